@@ -115,6 +115,7 @@ function side(nodeId: number, nonce: number) {
     hello: () => ({
       ...{ versionMin: 0, versionMax: 0, nodeId, expectedId: -1 },
       ...{ clusterId: 'c', channel: 'raft', wallMs: 0 },
+      ...{ incarnation: '', brokerEpoch: -1, yourEpoch: -1 },
     }),
     send: (frame) => void sent.push(frame),
   })

@@ -1,7 +1,15 @@
 // The state of one replica and the ports through which the replication core acts. The core has no
 // clock and does no I/O. Its state is plain data, so a test can copy it and explore every order of
 // events.
-import type { Append, Baseline, EpochStart, Message, Position, Promised, Reset } from './messages.ts'
+import type {
+  Append,
+  Baseline,
+  EpochStart,
+  Message,
+  Position,
+  Promised,
+  Reset,
+} from './messages.ts'
 
 /** The metadata of a partition. Replicas are identified by their broker ids. */
 export interface Assignment {

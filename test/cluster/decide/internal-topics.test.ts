@@ -10,13 +10,15 @@ async function withOldOffsets(configs: Record<string, string>): Promise<ReturnTy
   await it.place([1, 2, 3], configs)
   const topic = it.image().topicByName('t')
   const topicId = '00000000-0000-4000-8000-00000000ffff'
-  await it.log.propose(encodeEntry([
-    { kind: 'topic', topicId, name: OFFSETS_TOPIC },
-    ...Array.from(topic?.configs ?? [], ([name, value]) => {
-      return { kind: 'config', owner: 'topic', ownerId: topicId, name, value } as const
-    }),
-    { kind: 'partition', topicId, ...it.partition() },
-  ]))
+  await it.log.propose(
+    encodeEntry([
+      { kind: 'topic', topicId, name: OFFSETS_TOPIC },
+      ...Array.from(topic?.configs ?? [], ([name, value]) => {
+        return { kind: 'config', owner: 'topic', ownerId: topicId, name, value } as const
+      }),
+      { kind: 'partition', topicId, ...it.partition() },
+    ]),
+  )
   expect(it.partition(OFFSETS_TOPIC).quorum.write).toBe(1)
   return it
 }

@@ -136,7 +136,10 @@ function compareRuntimes({
 }
 
 async function runMutants(names: readonly string[]): Promise<void> {
-  const all = names.length > 0 ? names : Object.keys({ ...CLUSTER_MUTANTS, ...DIRECTED_MUTANTS, ...RAFT_MUTANTS })
+  const all =
+    names.length > 0
+      ? names
+      : Object.keys({ ...CLUSTER_MUTANTS, ...DIRECTED_MUTANTS, ...RAFT_MUTANTS })
   let [tried, killed] = [0, 0]
   await distribute(
     all.map((mutant) => ({ mutant })),

@@ -5,6 +5,7 @@ import { Cleaner, viewOf } from '../../../src/log/compaction/cleaner.ts'
 import type { CleanOptions, CleanStats } from '../../../src/log/compaction/cleaner.ts'
 import { Compactor } from '../../../src/log/compaction/compactor.ts'
 import type { CompactorOptions } from '../../../src/log/compaction/compactor.ts'
+import { PURGE_OFFSET_FILE } from '../../../src/log/compaction/purge-offset.ts'
 import { CompactionJob } from '../../../src/log/compaction/job.ts'
 import { planCompaction } from '../../../src/log/compaction/plan.ts'
 import type { CompactionPlan } from '../../../src/log/compaction/plan.ts'
@@ -193,10 +194,11 @@ export class CompactedBed {
     return recordsOf(await this.bytes(from))
   }
 
-  /** Names in the partition's directory. */
-  files(): Promise<readonly string[]> {
+  /** Names in the partition's directory, without the purge offset. */
+  async files(): Promise<readonly string[]> {
     const { topicId, index } = partition(0)
-    return this.harness.run(this.harness.disk.list(`topics/${topicId}/${index}`))
+    const names = await this.harness.run(this.harness.disk.list(`topics/${topicId}/${index}`))
+    return names.filter((name) => name !== PURGE_OFFSET_FILE)
   }
 
   /**

@@ -32,7 +32,8 @@ function startingLeader(): ModelReplica {
 }
 
 function begin(follower: ModelReplica, starts: Record<number, number>, localStart = 0): void {
-  receive(follower, 0, { kind: 'begin', epoch, lineage: lineageOf(starts), end: 20, localStart })
+  const offsets = { end: 20, localStart, purgedTo: 0, cleanedTo: 0 }
+  receive(follower, 0, { kind: 'begin', epoch, lineage: lineageOf(starts), ...offsets })
 }
 
 test('commonPrefix() matches lineages whose fronts were trimmed differently', () => {
@@ -75,7 +76,7 @@ test.each([
 ])('only a completed reset keeps a log whole and raises its high watermark: %o', (row) => {
   const follower = replicaWith(1, { 3: 0 }, 10)
   begin(follower, { 5: 15 }, 15)
-  const baseline = { logStart: 15, base: 15, lineage: lineageOf({ 5: 15 }) }
+  const baseline = { logStart: 15, base: 15, purgedTo: 0, lineage: lineageOf({ 5: 15 }) }
   receive(follower, 0, { kind: 'reset', epoch, ...baseline, producers: new Uint8Array(15) })
   follower.resume(row.hasSucceeded)
   expect(promiseOf(follower).isWhole).toBe(row.hasSucceeded)

@@ -83,7 +83,7 @@ export class ModelLog implements CoreLog {
   }
 
   /** The first part has the records. A second one says that they are holes. */
-  append({ parts: [records = [], hole] }: Append): void {
+  append({ parts: [records = new Uint8Array(0), hole] }: Append): void {
     for (const record of records) {
       if (hole !== undefined) this.holes.push(this.end)
       this.write(record)
@@ -115,7 +115,13 @@ export class ModelLog implements CoreLog {
   reset({ logStart, lineage, producers, purgedTo }: Reset): void {
     this.#assertIdle()
     this.isIncomplete = true
-    this.pending = { kind: 'reset', logStart, starts: [...lineage], records: [...producers], purgedTo }
+    this.pending = {
+      kind: 'reset',
+      logStart,
+      starts: [...lineage],
+      records: [...producers],
+      purgedTo,
+    }
   }
 
   prepare(logStart: number): void {

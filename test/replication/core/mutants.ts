@@ -77,7 +77,10 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     purges,
     core('receiver', 'mayContinue(log, message, common.end) ? common : null', 'common'),
   ),
-  'purge-overtakes-stream': unsafe(purges, core('sender', ' || isOvertakenByPurge(log, stream)', '')),
+  'purge-overtakes-stream': unsafe(
+    purges,
+    core('sender', ' || isOvertakenByPurge(log, stream)', ''),
+  ),
   // Promises an epoch but goes on following the previous one.
   'no-fence': unsafe(
     scripted('elect 1 without 0, append 0 without 1, then wait 0 without 0'),

@@ -32,7 +32,7 @@ function cut({ network }: SimCluster, side: readonly Machine[], rest: readonly M
 
 /** Asks `leader` for a write during ten seconds. None may succeed. */
 async function expectNoWrite(it: Scenario, leader: number): Promise<void> {
-  for (const untilMs = it.cluster.nowMs + 10_000; it.cluster.nowMs < untilMs; ) {
+  for (const untilMs = it.cluster.nowMs + 10_000; it.cluster.nowMs < untilMs;) {
     assert.notEqual(await it.codeOfProduce(leader, ['lost']).catch(() => -1), ErrorCode.NONE)
     await it.cluster.sleep(100)
   }

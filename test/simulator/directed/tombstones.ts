@@ -210,7 +210,9 @@ export const TOMBSTONES: Scenarios = {
         ask(async (broker) => {
           const topics = [{ name: topic.name, partitions: [{ committedOffset: 7 }] }]
           const body = { groupId, generationIdOrMemberEpoch: -1, topics }
-          return succeeded((await client.call(broker, Api.offsetCommit, 8, body)).topics[0]?.partitions[0])
+          return succeeded(
+            (await client.call(broker, Api.offsetCommit, 8, body)).topics[0]?.partitions[0],
+          )
         })
       await commit('gone')
       await alter(cluster, OFFSETS_TOPIC, EAGER)
@@ -220,7 +222,9 @@ export const TOMBSTONES: Scenarios = {
       await it.caughtUp(3)
       await cluster.machine(3).stop()
       await ask(async (broker) => {
-        const { results } = await client.call(broker, Api.deleteGroups, 2, { groupsNames: ['gone'] })
+        const { results } = await client.call(broker, Api.deleteGroups, 2, {
+          groupsNames: ['gone'],
+        })
         succeeded(results[0])
       })
       await cluster.until(async () => {
