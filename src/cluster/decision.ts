@@ -58,6 +58,11 @@ export interface ClusterRules {
   readonly balancesLeaders: boolean
   readonly leaderCheckIntervalMs: number
   readonly finalizesFeatures: boolean
+  readonly votersMax: number
+  /** How long a broker must be in service before replicas move to it for a better spread. */
+  readonly spreadDelayMs: number
+  /** No such move starts while this many partitions are moving. */
+  readonly spreadMovesMax: number
 }
 
 /** The broker settings that decide who can log in and administer the cluster. */

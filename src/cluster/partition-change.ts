@@ -28,7 +28,7 @@ const isReassigning = (partition: PartitionImage): boolean => {
   )
 }
 
-/** Copies the fields of a partition. All images are built here, so they share one object shape. */
+/** Copies the fields of a partition. All images are built here, so they share two shapes. */
 export const partitionImage = (state: PartitionImage): PartitionImage => ({
   index: state.index,
   leader: state.leader,
@@ -41,6 +41,7 @@ export const partitionImage = (state: PartitionImage): PartitionImage => ({
   quorum: state.quorum,
   unsettled: state.unsettled,
   acceptsLoss: state.acceptsLoss,
+  ...(state.movable !== undefined && state.movable.length > 0 && { movable: state.movable }),
 })
 
 /** The partition in its next epoch. */
@@ -69,5 +70,6 @@ export const afterSettle = (before: PartitionImage): PartitionImage =>
 /** The partition with a new assignment. */
 export const afterAssign = (
   before: PartitionImage,
-  { replicas, previousReplicas, wantedLeader }: Assignment,
-): PartitionImage => partitionImage({ ...before, replicas, previousReplicas, wantedLeader })
+  { replicas, previousReplicas, wantedLeader, movable = [] }: Assignment,
+): PartitionImage =>
+  partitionImage({ ...before, replicas, previousReplicas, wantedLeader, movable })

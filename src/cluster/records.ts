@@ -71,6 +71,11 @@ export interface Assignment {
   readonly previousReplicas: readonly number[] | null
   /** The broker that the leader should hand over to once it has caught up, or -1. */
   readonly wantedLeader: number
+  /**
+   * The replicas that the controller chose although they share a host or rack with another one. It
+   * moves them when it can do better. Absent if there are none. Needs `stratalog.version` 3.
+   */
+  readonly movable?: readonly number[]
 }
 
 /** The full state of a partition. */
@@ -185,6 +190,13 @@ export const settledOn = (
   acceptsLoss: false,
 })
 
+/** A record for readers outside the cluster, which may be older than its feature level. */
+export function exported(record: MetadataRecord): MetadataRecord {
+  if (record.kind !== 'partition') return record
+  const { movable, ...older } = record
+  return movable === undefined ? record : older
+}
+
 const writeQuorum = (writer: Writer, quorum: Quorum): void => {
   writer.uvarint(quorum.write)
   writer.uvarint(quorum.seal)
@@ -280,11 +292,13 @@ const readAssignment = (reader: Reader): Assignment => ({
   wantedLeader: reader.varint(),
 })
 
-// Version 0 ends with a list of epoch starts. No release uses it, so it is written empty.
+// Version 0 ends with a list of epoch starts. No release uses it, so it is written empty. Version 2
+// adds the movable replicas.
 const partitionCodec: Codec<RecordOf<'partition'>> = {
   tag: 7,
-  version: 1,
+  version: 2,
   versionOf: (record) => {
+    if (record.movable !== undefined) return 2
     const isMoving = record.previousReplicas !== null || record.wantedLeader !== -1
     const isSettled = record.unsettled === null && sameIds(record.replicas, record.copyset)
     return isSettled && !isMoving && !record.acceptsLoss ? 0 : 1
@@ -300,6 +314,7 @@ const partitionCodec: Codec<RecordOf<'partition'>> = {
     writeAssignment(writer, record)
     writeOptional(writer, record.unsettled, writeMembers)
     writer.bool(record.acceptsLoss)
+    if (record.movable !== undefined) writeIds(writer, record.movable)
   },
   read: (reader, version) => {
     const record: RecordOf<'partition'> = {
@@ -320,6 +335,7 @@ const partitionCodec: Codec<RecordOf<'partition'>> = {
       ...readAssignment(reader),
       unsettled: readOptional(reader, readMembers),
       acceptsLoss: reader.bool(),
+      ...(version >= 2 && { movable: readIds(reader) }),
     }
   },
 }
@@ -437,17 +453,20 @@ const codecs: Codecs<MetadataRecord> = {
   },
   assign: {
     tag: 15,
-    version: 0,
+    version: 1,
+    versionOf: (record) => (record.movable === undefined ? 0 : 1),
     write: (writer, record) => {
       writer.uuid(record.topicId)
       writer.uvarint(record.index)
       writeAssignment(writer, record)
+      if (record.movable !== undefined) writeIds(writer, record.movable)
     },
-    read: (reader) => ({
+    read: (reader, version) => ({
       kind: 'assign',
       topicId: reader.uuid(),
       index: reader.uvarint(),
       ...readAssignment(reader),
+      ...(version >= 1 && { movable: readIds(reader) }),
     }),
   },
   // Tag 9 is reserved. The first release can decode it but never writes it.

@@ -9,7 +9,7 @@ import type { ConfigMap, TopicImage } from './image.ts'
 import { ClusterImage } from './image.ts'
 import { imageOf } from './image-apply.ts'
 import type { ConfigOwner, MetadataRecord } from './records.ts'
-import { readRecord, writeRecord } from './records.ts'
+import { exported, readRecord, writeRecord } from './records.ts'
 import { NO_SECURITY, securityRecords } from './security/security-image.ts'
 
 /** "STMD": Stratalog metadata. */
@@ -69,7 +69,13 @@ export const imageRecords = function* (image: ClusterImage): Generator<MetadataR
 }
 
 /** Encodes an image. The caller owns the bytes. */
-export const encodeSnapshot = (image: ClusterImage): Uint8Array => {
+export const encodeSnapshot = (image: ClusterImage): Uint8Array =>
+  encodeRecords(image, (record) => record)
+
+function encodeRecords(
+  image: ClusterImage,
+  convert: (record: MetadataRecord) => MetadataRecord,
+): Uint8Array {
   const writer = new Writer(4096)
   writer.uint32(MAGIC)
   writer.uint8(VERSION)
@@ -79,7 +85,7 @@ export const encodeSnapshot = (image: ClusterImage): Uint8Array => {
   writer.uint32(0)
   let count = 0
   for (const record of imageRecords(image)) {
-    writeRecord(writer, record)
+    writeRecord(writer, convert(record))
     count += 1
   }
   writer.patchUint32(countAt, count)
@@ -93,7 +99,7 @@ export const encodeSnapshot = (image: ClusterImage): Uint8Array => {
 export const encodeBucketSnapshot = (image: ClusterImage): Uint8Array => {
   const { acls, roleMembers, quotas } = image.security
   const security = { ...NO_SECURITY, acls, roleMembers, quotas }
-  return encodeSnapshot(new ClusterImage({ ...image.state, security }))
+  return encodeRecords(new ClusterImage({ ...image.state, security }), exported)
 }
 
 /** Decodes an image. Throws FormatError unless `bytes` is exactly one snapshot. */

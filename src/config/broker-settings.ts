@@ -212,6 +212,11 @@ const network: readonly Setting[] = [
     'Silence after which a broker is fenced or a controller replaced. Set it on all brokers.',
     { floor: 1200 },
   ),
+  int('metadata.voters.max', 5, 'Most voters of the metadata quorum. Below 5, there are three.', {
+    min: 3,
+    max: 5,
+    dynamic: true,
+  }),
   long(
     'broker.replacement.delay.ms',
     300_000,
@@ -304,6 +309,13 @@ const topics: readonly Setting[] = [
       min: 1,
       max: 32_767,
     },
+  ),
+  int(
+    'replica.spread.moves.max',
+    8,
+    'Partitions that may move at a time when the controller separates replicas that share a ' +
+      'host or rack. 0 turns that off.',
+    { min: 0, max: 1000, dynamic: true },
   ),
   int('replica.scatter.width', 4, 'Number of other brokers that a broker shares partitions with.', {
     min: 1,

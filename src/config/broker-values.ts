@@ -74,6 +74,8 @@ export interface BrokerSettings {
   /** Null if the default follows the size of the cluster. */
   readonly defaultReplicas: number | null
   readonly scatterWidth: number
+  readonly spreadMovesMax: number
+  readonly votersMax: number
   readonly balancesLeaders: boolean
   readonly leaderCheckIntervalMs: number
   readonly finalizesFeatures: boolean
@@ -234,6 +236,8 @@ export const brokerValues = (
     defaultReplicas: isSet('default.replication.factor')
       ? number('default.replication.factor')
       : null,
+    spreadMovesMax: number('replica.spread.moves.max'),
+    votersMax: number('metadata.voters.max'),
     scatterWidth: number('replica.scatter.width'),
     balancesLeaders: boolean('auto.leader.rebalance.enable'),
     leaderCheckIntervalMs: number('leader.imbalance.check.interval.seconds') * 1000,

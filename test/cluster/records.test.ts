@@ -62,6 +62,7 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
   }),
   fc.record({ kind: kind('settle'), topicId, index: nat, epoch: nat }),
   fc.record({ kind: kind('assign'), topicId, index: nat, ...assignment }),
+  fc.record({ kind: kind('assign'), topicId, index: nat, ...assignment, movable: ids }),
   fc.record({ kind: kind('drain'), id, draining: fc.boolean() }),
   fc.record({
     kind: kind('brokerDetails'),

@@ -36,6 +36,8 @@ const aliases = ['localhost', '127.0.0.1', '::1', '0.0.0.0', '::']
 export class SimNetwork implements Link {
   /** Faults that happened, by name. */
   readonly counts = { cut: 0, reset: 0, silenced: 0, refused: 0 }
+  /** Connections to refuse, as `from>to`. Open ones and the other direction keep working. */
+  readonly firewall = new Set<string>()
   readonly options: Required<SimNetworkOptions>
   /** The current one-way delay. It starts as `options.latencyMs`. */
   latencyMs: readonly [number, number]
@@ -230,7 +232,7 @@ export class SimNetwork implements Link {
       this.carry(from, to.host, () => {
         const key = `${to.host}|${to.port}`
         const accept = this.#listeners.get(key)
-        if (accept === undefined) {
+        if (accept === undefined || this.firewall.has(`${from}>${to.host}`)) {
           this.carry(to.host, from, () => refuse('ECONNREFUSED'))
           return
         }

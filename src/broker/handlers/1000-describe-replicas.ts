@@ -1,7 +1,7 @@
 // DescribeReplicas returns the state of this broker's replicas and, on request, its metadata and
 // diagnostics. It needs no other broker, so it works during any outage. Settings and security
 // metadata are left out because they hold secrets. This API is Stratalog's own and not advertised.
-import { encodeEntry } from '../../cluster/records.ts'
+import { encodeEntry, exported } from '../../cluster/records.ts'
 import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { imageRecords } from '../../cluster/snapshot.ts'
 import { Operation } from '../../security/acl/acl.ts'
@@ -41,6 +41,10 @@ export const describeReplicasApi: Api = defineApi({
       const records = [...imageRecords(image())].filter(
         (record) => record.kind !== 'config' && !isSecurityRecord(record),
       )
-      return { ...report, metadata: encodeEntry(records), topics: topicReports(image(), settings) }
+      return {
+        ...report,
+        metadata: encodeEntry(records.map(exported)),
+        topics: topicReports(image(), settings),
+      }
     },
 })

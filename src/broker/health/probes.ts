@@ -48,7 +48,7 @@ function reasonOf({ behind, problems }: Delay, counts: (id: number) => boolean):
   ].join('; ')
 }
 
-/** Serves /syncz, /stopz and the gauges of health. Each probe returns the reason to wait, or null. */
+/** Serves /syncz, /stopz and the gauges. Each probe returns the reason to wait, or null. */
 export class HealthProbes {
   readonly #deps: SurveyorDeps
   readonly #surveyor: Surveyor

@@ -88,6 +88,12 @@ export const controllerPolicy = (
     balancesLeaders: settings.broker.balancesLeaders,
     leaderCheckIntervalMs: settings.broker.leaderCheckIntervalMs,
     finalizesFeatures: settings.broker.finalizesFeatures,
+    votersMax: settings.broker.votersMax,
+    spreadDelayMs: Math.min(
+      settings.broker.replacementDelayMs,
+      settings.broker.leaderCheckIntervalMs,
+    ),
+    spreadMovesMax: settings.broker.spreadMovesMax,
   }),
   administration: () => administrationRules(settings.read),
   inheritsAckFrom: (configs, brokerSetting) =>

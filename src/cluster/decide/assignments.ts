@@ -14,6 +14,7 @@ import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
 import { OFFSETS_TOPIC } from '../topic-name.ts'
 import type { Located } from './epochs.ts'
+import { movableOf } from './movable.ts'
 import { validateAssignment } from './topics.ts'
 
 /** A partition by topic name and index. */
@@ -36,7 +37,15 @@ export interface Move extends PartitionName {
 /** A partition with the replicas that a decision has chosen for it. */
 export interface Planned extends Located {
   replicas: readonly number[]
+  /** Defaults to the movable replicas of the partition that remain. */
+  readonly movable?: readonly number[] | undefined
 }
+
+/** A plan whose new replicas the controller has chosen, and not an operator. */
+export const chosenPlan = (image: ClusterImage, plan: Planned): Planned => ({
+  ...plan,
+  movable: movableOf(image, plan.replicas, plan.partition),
+})
 
 /**
  * Decides each named partition on its own. `decide` returns the record to commit, or an outcome if
@@ -83,11 +92,12 @@ export const successorOf = (image: ClusterImage, { partition, replicas }: Planne
 
 /** Builds the record that assigns the planned replicas. */
 export const assignRecord = (
-  { topic, partition, replicas }: Planned,
+  { topic, partition, replicas, movable = partition.movable }: Planned,
   wantedLeader: number,
 ): MetadataRecord => {
   const previous = partition.previousReplicas ?? partition.replicas
   const previousReplicas = sameMembers(previous, replicas) ? null : previous
+  const kept = movable?.filter((id) => replicas.includes(id)) ?? []
   return {
     kind: 'assign',
     topicId: topic.id,
@@ -95,6 +105,7 @@ export const assignRecord = (
     replicas,
     previousReplicas,
     wantedLeader,
+    ...(kept.length > 0 && { movable: kept }),
   }
 }
 
@@ -132,7 +143,11 @@ export const reassign = (
     }
     const fault = validateAssignment(image, replicas)
     if (fault !== null) return errorOutcome(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
-    if (sameIds(replicas, partition.replicas)) return OK
+    // The controller never improves on an operator's list, even if it repeats the current one.
+    if (sameIds(replicas, partition.replicas)) {
+      if (partition.movable === undefined) return OK
+      return assignRecord({ topic, partition, replicas, movable: [] }, partition.wantedLeader)
+    }
     if (replicas.length !== partition.replicas.length) {
       const conflict =
         allowsFactorChange || item.replicas === null
@@ -141,7 +156,7 @@ export const reassign = (
       if (conflict !== null) return errorOutcome(ErrorCode.INVALID_REPLICATION_FACTOR, conflict)
     }
     // A handover that the previous assignment asked for no longer applies.
-    const plan = { topic, partition: { ...partition, wantedLeader: -1 }, replicas }
+    const plan = { topic, partition: { ...partition, wantedLeader: -1 }, replicas, movable: [] }
     return assignRecord(plan, successorOf(image, plan))
   })
 
@@ -224,7 +239,7 @@ export const setReplicationFactor = (
     const replicas = grown(placer, shrunk(placer, { topic, partition }, factor), factor)
     if (replicas.length < factor)
       throw invalid(`only ${eligible} broker(s) are live and not draining; add brokers first`)
-    return { topic, partition, replicas }
+    return chosenPlan(image, { topic, partition, replicas })
   })
   return decideMoves(plans, (plan) => successorOf(image, plan))
 }

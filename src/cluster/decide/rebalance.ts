@@ -6,7 +6,7 @@ import type { ControllerPolicy, Decision } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
 import { isEligible, Placer } from '../placement/placer.ts'
 import type { Move, Planned } from './assignments.ts'
-import { decideMoves, withLightestLeader } from './assignments.ts'
+import { chosenPlan, decideMoves, withLightestLeader } from './assignments.ts'
 
 /** Maximum passes over all partitions. Each pass moves at most one replica of a partition. */
 const PASSES_MAX = 8
@@ -76,6 +76,9 @@ export const rebalance = (
   plans.sort((a, b) => position(a) - position(b))
   improve(placer, plans, moveReplica)
   improve(placer, plans, moveLeader)
-  const { entries, result } = decideMoves(plans, ({ replicas }) => replicas[0] ?? -1)
+  const { entries, result } = decideMoves(
+    plans.map((plan) => chosenPlan(image, plan)),
+    ({ replicas }) => replicas[0] ?? -1,
+  )
   return { entries: validateOnly ? [] : entries, result }
 }

@@ -1,6 +1,7 @@
 // The controller's periodic work. It completes interrupted failovers, runs the unclean elections
 // that topics allow, moves replicas off absent and draining brokers, grows the offsets topic,
-// returns leadership to preferred leaders, and finalizes features.
+// separates replicas that share a host or rack, returns leadership to preferred leaders, and
+// finalizes features.
 //
 // A pass visits every partition. It is skipped while its inputs equal those of the last pass that
 // found nothing to do. The state here is only a cache and timers, so a new controller needs none.
@@ -12,11 +13,12 @@ import { isEligible, Placer } from '../placement/placer.ts'
 import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
 import { OFFSETS_TOPIC } from '../topic-name.ts'
-import { assignRecord, grown, successorOf } from './assignments.ts'
 import { pinInternalTopics } from './configs.ts'
+import { assignRecord, chosenPlan, grown, successorOf } from './assignments.ts'
 import { canPreferredLead, lacksQuorum, uncleanEpoch } from './elections.ts'
 import { hasLiveLeader, leaderPicker, repairEpochs } from './epochs.ts'
 import { finalizeFeatures } from './features.ts'
+import { Spreader } from './spread.ts'
 
 const uncleanElections = (image: ClusterImage, policy: ControllerPolicy): MetadataRecord[] => {
   const records: MetadataRecord[] = []
@@ -74,7 +76,7 @@ const repairAssignments = (
     const wantedLeader = successorOf(image, plan)
     if (wantedLeader === partition.wantedLeader && sameIds(plan.replicas, partition.replicas))
       return
-    records.push(assignRecord(plan, wantedLeader))
+    records.push(assignRecord(chosenPlan(image, plan), wantedLeader))
   })
   return records
 }
@@ -104,6 +106,7 @@ export class Reconciler {
   readonly #policy: ControllerPolicy
   /** The inputs of the last pass that changed nothing. */
   #idleInputs: readonly unknown[] = []
+  readonly #spreader = new Spreader()
   #checks = new Map<number, LeaderCheck>()
 
   constructor(policy: ControllerPolicy) {
@@ -115,7 +118,9 @@ export class Reconciler {
     const repairs = this.#repair(image, absent)
     const due = this.#dueLeaders(image, nowMs)
     const elections = due.size === 0 ? [] : preferredElections(imageWith(image, repairs), due)
-    return { entries: chunked([...repairs, ...elections]), result: null }
+    const urgent = [...repairs, ...elections]
+    const moves = this.#spreader.decide(imageWith(image, urgent), this.#policy.cluster(), nowMs)
+    return { entries: chunked([...urgent, ...moves]), result: null }
   }
 
   #repair(image: ClusterImage, absent: ReadonlySet<number>): MetadataRecord[] {

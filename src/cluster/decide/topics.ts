@@ -17,6 +17,7 @@ import {
   validateTopicName,
 } from '../topic-name.ts'
 import { withPinnedSettings } from './internal-topics.ts'
+import { movableOf } from './movable.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
@@ -65,7 +66,14 @@ export interface NewPartitions {
   readonly assignments: readonly (readonly number[])[] | null
 }
 
-type Placement = { readonly replicas: readonly (readonly number[])[] } | Outcome
+/** The replicas of new partitions. */
+interface Placed {
+  readonly replicas: readonly (readonly number[])[]
+  /** Set if the controller chose them. */
+  readonly isChosen?: true
+}
+
+type Placement = Placed | Outcome
 
 /** The replication factor if neither the request nor a setting gives one. */
 const DEFAULT_REPLICAS = 3
@@ -147,7 +155,7 @@ const placeManually = (image: ClusterImage, topic: NewTopic): Placement => {
 
 const placeByCount = (placer: Placer, count: number, size: number): Placement => {
   const replicas = placer.place({ count, size })
-  if (replicas !== null) return { replicas }
+  if (replicas !== null) return { replicas, isChosen: true }
   const registered = placer.image.state.brokers.size
   const reason =
     registered < size
@@ -203,7 +211,9 @@ const partitionRecord = (
   policy: ControllerPolicy,
   topic: { readonly topicId: string; readonly index: number; readonly configs: ConfigMap },
   replicas: readonly number[],
+  { isChosen }: Pick<Placed, 'isChosen'>,
 ): MetadataRecord => {
+  const movable = isChosen && movableOf(image, replicas)
   const quorum = policy.quorum(topic.configs, replicas.length)
   const live = replicas.filter((id) => image.broker(id)?.fenced === false)
   // The first epoch has nothing to seal, so one live replica is enough to lead it.
@@ -218,6 +228,7 @@ const partitionRecord = (
     leaderBrokerEpoch: image.broker(leader)?.epoch ?? -1,
     ...settledOn(replicas, quorum),
     unsettled: replicas.length === 1 ? null : NO_MEMBERS,
+    ...(movable && { movable }),
   }
 }
 
@@ -225,7 +236,7 @@ const topicEntry = (
   image: ClusterImage,
   policy: ControllerPolicy,
   created: CreatedTopic,
-  placed: readonly (readonly number[])[],
+  placed: Placed,
 ): MetadataRecord[] => {
   const { topicId, name } = created
   const configs = new Map(created.configs)
@@ -233,8 +244,8 @@ const topicEntry = (
   for (const [config, value] of configs) {
     entry.push({ kind: 'config', owner: 'topic', ownerId: topicId, name: config, value })
   }
-  for (const [index, replicas] of placed.entries()) {
-    entry.push(partitionRecord(image, policy, { topicId, index, configs }, replicas))
+  for (const [index, replicas] of placed.replicas.entries()) {
+    entry.push(partitionRecord(image, policy, { topicId, index, configs }, replicas, placed))
   }
   return entry
 }
@@ -320,7 +331,7 @@ export const createTopics = (
     const topicId = policy.newTopicId()
     const created = { ...OK, name, topicId, partitions: count, replicas, configs: [...configs] }
     results.set(name, created)
-    entries.push(topicEntry(image, policy, created, placed.replicas))
+    entries.push(topicEntry(image, policy, created, placed))
   }
   return { entries: validateOnly ? [] : entries, result: [...results.values()] }
 }
@@ -473,7 +484,7 @@ export const createPartitions = (
       const currentCount = topic.partitions.size
       const count = request.count - currentCount
       const size = topic.partitions.get(0)?.replicas.length ?? 1
-      const placed =
+      const placed: Placement =
         count > partitionsLeft
           ? tooManyPartitions()
           : request.assignments === null
@@ -485,7 +496,13 @@ export const createPartitions = (
         const { id: topicId, configs } = topic
         entries.push(
           placed.replicas.map((replicas, i) =>
-            partitionRecord(image, policy, { topicId, index: currentCount + i, configs }, replicas),
+            partitionRecord(
+              image,
+              policy,
+              { topicId, index: currentCount + i, configs },
+              replicas,
+              placed,
+            ),
           ),
         )
       }

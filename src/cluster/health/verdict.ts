@@ -3,7 +3,7 @@
 // functions are pure. Each problem is a plain sentence with the action to take.
 import { hasLevel, HEALING_LEVEL } from '../decide/features.ts'
 import type { ClusterImage } from '../image.ts'
-import { VOTERS, VOTERS_HEALING } from '../member/voter-plan.ts'
+import { VOTERS, VOTERS_MAX } from '../member/voter-plan.ts'
 import { spreadCheck } from '../placement/placer.ts'
 import type { PartitionHealth } from './partition-health.ts'
 import { partitionHealth, partitionRisk } from './partition-health.ts'
@@ -119,7 +119,7 @@ function quorumProblems(survey: Survey): Problem[] {
   }
   const { size } = image.state.brokers
   if (size === 2) return warn('a cluster of two has only one voter', 'Add a third broker.')
-  if (size < VOTERS_HEALING || hasLevel(image, HEALING_LEVEL)) return []
+  if (size < VOTERS_MAX || hasLevel(image, HEALING_LEVEL)) return []
   return warn(
     `${size} brokers have ${quorum.voters.length} voters, so two failures can stop all failovers`,
     'Upgrade all brokers, and leave auto.feature.upgrade.enable on.',

@@ -1,15 +1,16 @@
 // Responds to brokers that introduce themselves. A new process is accepted if its advertised
 // address leads back to it and no other process responds under its id. Until then it changes
-// nothing here, so a duplicate cannot divert the traffic of the running broker.
+// nothing here, so a duplicate cannot divert the traffic of the running broker. A broker without a
+// cluster checks the address too, so that no cluster is founded by a broker that cannot be dialed.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
-import type { Address } from '../../ports/network.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { AddressBook } from './address-book.ts'
 import type { MemberContext } from './context.ts'
 import type { BrokerProcess } from './member-state.ts'
 import { addressText, isOlder } from './member-state.ts'
 import type { Hello, Welcome } from './methods.ts'
 import { HELLO, IDENTIFY } from './methods.ts'
+import { checkReach, identify, requireReach } from './reach.ts'
 
 /** The part of the quorum that admits brokers. */
 export interface Admitter {
@@ -30,6 +31,8 @@ export class Admission {
   readonly #context: MemberContext
   readonly #book: AddressBook
   readonly #admitter: Admitter
+  /** The process of each broker that has responded at its advertised address. */
+  readonly #reached = new Map<number, string>()
 
   constructor(context: MemberContext, book: AddressBook, admitter: Admitter) {
     this.#context = context
@@ -46,9 +49,16 @@ export class Admission {
     const book = this.#book
     const { sender } = hello
     let isDiskStale = false
-    if (book.isMember) {
-      this.#checkOrigin(hello, from)
-      if (book.peer(from)?.incarnation !== sender.incarnation) await this.#verify(sender)
+    const { isMember } = book
+    if (isMember) this.#checkOrigin(hello, from)
+    if (isMember && book.peer(from)?.incarnation !== sender.incarnation) await this.#verify(sender)
+    // The address book also learns of processes from their responses, which prove no address.
+    else if (this.#reached.get(from) !== sender.incarnation)
+      await requireReach(this.#context, sender)
+    this.#reached.set(from, sender.incarnation)
+    // This broker has joined a cluster meanwhile, and members check more.
+    if (book.isMember !== isMember) return this.#welcome(hello, from)
+    if (isMember) {
       isDiskStale = isOlder(sender, book.peer(from)) || this.#admitter.hasForgotten(hello)
       if (!isDiskStale) {
         book.put(sender)
@@ -88,11 +98,11 @@ export class Admission {
 
   async #verify(sender: BrokerProcess): Promise<void> {
     const known = this.#book.peer(sender.id)
-    const reaching = this.#identify(sender)
+    const reaching = identify(this.#context, sender)
     const hasMoved = known !== undefined && addressText(known) !== addressText(sender)
     const [reached, previous] = await Promise.all([
       reaching,
-      hasMoved ? this.#identify(known) : reaching,
+      hasMoved ? identify(this.#context, known) : reaching,
     ])
     for (const other of [previous, reached]) {
       if (other instanceof Error || other.id !== sender.id) continue
@@ -103,23 +113,10 @@ export class Admission {
           'another --node-id and an empty data directory, or stop the other one',
       )
     }
-    if (reached instanceof Error || reached.id !== sender.id) {
-      const cause = reached instanceof Error ? reached.message : `broker ${reached.id} responds`
-      throw new OperatingError(
-        'retry',
-        `Broker ${this.#book.self.id} cannot reach broker ${sender.id} at ` +
-          `${addressText(sender)}: check --internal and internal.advertised (${cause})`,
-      )
-    }
+    checkReach(this.#context, sender, reached)
     const current = this.#book.peer(sender.id)?.incarnation ?? ''
     if (current !== (known?.incarnation ?? '') && current !== sender.incarnation) {
       throw new OperatingError('retry', `Two processes are starting as broker ${sender.id}`)
     }
-  }
-
-  #identify({ host, port }: Address): Promise<BrokerProcess | Error> {
-    const { peers, clock, options } = this.#context
-    const deadlineMs = clock.monotonicMs() + options.sessionMs
-    return peers.call(IDENTIFY, { host, port }, {}, { deadlineMs }).catch(asError)
   }
 }

@@ -39,10 +39,11 @@ import { Quorum, voterIds } from './quorum.ts'
 import type { BrokerProfile } from './registration.ts'
 import { Registration, replacedError } from './registration.ts'
 import { Steward } from './steward.ts'
+import { VOTERS, votersExpected } from './voter-plan.ts'
 
 /** The longest wait for each step of leaving. */
 const LEAVE_STEP_MS = 1000
-/** The longest wait for the other founders, so that the first topics get all their replicas. */
+/** The longest wait for the other founders and their votes, so that a cluster starts complete. */
 const FOUNDERS_WAIT_MS = 3000
 const DISK_FULL_RETRY_MS = 500
 const NO_IMAGE = ClusterImage.empty()
@@ -218,10 +219,11 @@ export class ClusterMember {
     const { hasRegistered, founders } = this.#book.state
     await this.#running.registration.register(profile)
     if (hasRegistered || founders.length === 0 || this.image().topicCount > 0) return
-    await conditions.wait(
-      () => options.listed.every(({ id }) => this.image().isLive(id)),
-      FOUNDERS_WAIT_MS,
-    )
+    const { finalizesFeatures, votersMax } = options.policy.cluster()
+    const isComplete = (): boolean =>
+      options.listed.every(({ id }) => this.image().isLive(id)) &&
+      this.voters.length >= votersExpected(this.image(), finalizesFeatures ? votersMax : VOTERS)
+    await conditions.wait(isComplete, FOUNDERS_WAIT_MS)
   }
 
   /** The controller's view of the quorum. Throws a KafkaError if there is no controller. */

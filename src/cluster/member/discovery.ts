@@ -16,6 +16,7 @@ import type { MemberContext } from './context.ts'
 import { addressText, outdatedDirectory } from './member-state.ts'
 import type { Hello, Welcome } from './methods.ts'
 import { HELLO } from './methods.ts'
+import { isMiss, reachesItself } from './reach.ts'
 import { VOTERS } from './voter-plan.ts'
 
 const RETRY_FIRST_MS = 10
@@ -88,11 +89,14 @@ export class Discovery {
       if (member !== undefined && !this.#book.isMember)
         await this.#book.enter(member.clusterId, member.founders)
       if (welcomes.some(({ isDiskStale }) => isDiskStale)) return 'stale'
-      // A misconfigured observer must not keep the sole voter from starting.
-      if (!needsPeers && this.#book.isClustered) return 'accepted'
-      if (errors[0] !== undefined && welcomes.length === 0 && errors.every(isRefusal))
+      const misses = errors.filter((error) => isMiss(error, options.nodeId)).length
+      if (!needsPeers && this.#book.isClustered) {
+        // A misconfigured observer must not keep the sole voter from starting.
+        if (misses === 0 || member !== undefined) return 'accepted'
+        if (await reachesItself(this.#context, this.#book.self)) return 'accepted'
+      } else if (errors[0] !== undefined && welcomes.length === 0 && errors.every(isRefusal)) {
         throw errors[0]
-      if (!needsPeers) {
+      } else if (!needsPeers) {
         if (errors.length > 0)
           this.#context.telemetry.log('warn', 'starting without the configured peers', {
             reasons: errors.map(({ message }) => message),
@@ -100,8 +104,9 @@ export class Discovery {
           })
         return 'accepted'
       }
-      if (this.#book.isMember ? welcomes.length > 0 : await this.#tryFounding(round))
-        return 'accepted'
+      // One peer with a broken resolver must not keep out a broker that most others can dial.
+      const isWelcome = welcomes.filter(({ isMember }) => isMember).length > misses
+      if (this.#book.isMember ? isWelcome : await this.#tryFounding(round)) return 'accepted'
       if (clock.monotonicMs() >= remindMs) {
         remindMs = clock.monotonicMs() + REMIND_MS
         this.#logWait(log, round)
@@ -205,7 +210,9 @@ export class Discovery {
       options.listed.length > 0
         ? 'start every listed broker with the same --peer list; a new cluster needs all of them'
         : 'give --join the internal address of a running broker'
-    const advice = log.voters.length > 0 ? quorumAdvice(log) : toEnter
+    const toReach = `correct internal.advertised, or open ${addressText(this.#book.self)} to peers`
+    const isMissed = errors.some((error) => isMiss(error, options.nodeId))
+    const advice = isMissed ? toReach : log.voters.length > 0 ? quorumAdvice(log) : toEnter
     telemetry.log('warn', 'waiting for other brokers', {
       reasons,
       lastIndex: log.lastIndex,

@@ -18,7 +18,7 @@ import type { Hello, QuorumStatus } from './methods.ts'
 import type { Quorum } from './quorum.ts'
 import { voterIds } from './quorum.ts'
 import type { Seat } from './voter-plan.ts'
-import { nextVoterStep } from './voter-plan.ts'
+import { nextVoterStep, votersAllowed } from './voter-plan.ts'
 
 const REVIEW_TICKS = 8
 /** A member without a registration is dropped after this much silence. */
@@ -234,7 +234,9 @@ export class Steward {
     const { voters, learners } = driver.members
     const self = { id: driver.leadership.leader, disk: this.#book.disk, match: Infinity }
     const replicas = [self, ...driver.progress()]
-    const step = nextVoterStep(replicas.map((replica) => this.#seatOf(replica)))
+    const allowed = votersAllowed(this.#quorum.node.image(), this.#context.options.policy.cluster())
+    const seats = replicas.map((replica) => this.#seatOf(replica))
+    const step = nextVoterStep(seats, allowed)
     if (step === null) return null
     const id = raftIdOf(step.id)
     if (step.action === 'transfer') {

@@ -56,13 +56,16 @@ export class Placer {
   /** The brokers that `spare` has chosen for a set of replicas, by that set. */
   readonly #spares = new Map<string, Set<LoadedBroker>>()
 
-  constructor(image: ClusterImage, scatterWidth: number) {
+  /** `targets` narrows down the eligible brokers that may receive replicas. */
+  constructor(image: ClusterImage, scatterWidth: number, targets?: ReadonlySet<number>) {
     this.image = image
     this.#scatterWidth = scatterWidth
     for (const broker of image.brokers()) {
       this.#brokers.set(broker.id, { replicas: 0, leaders: 0, ...broker })
     }
-    this.#eligible = [...this.#brokers.values()].filter(isEligible)
+    this.#eligible = [...this.#brokers.values()].filter(
+      (broker) => isEligible(broker) && (targets?.has(broker.id) ?? true),
+    )
     image.forEachPartition(({ replicas }) => this.#count(replicas, 1))
   }
 

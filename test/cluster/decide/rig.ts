@@ -31,7 +31,11 @@ export const rig = (brokers: number, statics: Configs = {}) => {
     controller.changeEpochs(identity(partition().leader), [{ ...reference(), copyset, leader }])
   const register = (
     id: number,
-    { rack = null, level = 1 }: { rack?: string | null; level?: number } = {},
+    {
+      rack = null,
+      level = 1,
+      feature = 'f',
+    }: { rack?: string | null; level?: number; feature?: string } = {},
   ) =>
     controller.registerBroker({
       id,
@@ -40,7 +44,7 @@ export const rig = (brokers: number, statics: Configs = {}) => {
       endpoints: [],
       rack,
       host: `h${id}`,
-      details: { internal: null, http: null, features: [{ name: 'f', min: 1, max: level }] },
+      details: { internal: null, http: null, features: [{ name: feature, min: 1, max: level }] },
     })
   const unfence = (id: number) => controller.setFenced(identity(id), false)
   return {

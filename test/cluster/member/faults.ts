@@ -69,7 +69,7 @@ function repair(cluster: SimCluster): void {
   }
 }
 
-/** Ends all faults and waits until all brokers have had a lease and three voters for a while. */
+/** Ends all faults and waits until all brokers have had a lease and all voters for a while. */
 async function heal(cluster: SimCluster): Promise<void> {
   let sinceMs = cluster.nowMs
   await cluster.until(() => {
@@ -78,7 +78,7 @@ async function heal(cluster: SimCluster): Promise<void> {
       (machine) =>
         machine.state === 'running' &&
         memberOf(machine).hasLease &&
-        memberOf(machine).voters.length === 3,
+        memberOf(machine).voters.length === (cluster.machines.length < 5 ? 3 : 5),
     )
     if (!isHealthy) sinceMs = cluster.nowMs
     return cluster.nowMs - sinceMs > 3000

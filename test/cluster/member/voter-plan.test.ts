@@ -21,7 +21,7 @@ const seatsOf = (seats: readonly Partial<Seat>[]): Seat[] =>
 function stepsOf(start: readonly Seat[]): string[] {
   const steps: string[] = []
   let seats = start
-  for (let step = nextVoterStep(seats); step !== null; step = nextVoterStep(seats)) {
+  for (let step = nextVoterStep(seats, 5); step !== null; step = nextVoterStep(seats, 5)) {
     const { action, id } = step
     steps.push(`${action} ${id}`)
     seats = seats.map((seat) => {
@@ -30,7 +30,7 @@ function stepsOf(start: readonly Seat[]): string[] {
     })
     const voters = seats.filter(({ isVoter }) => isVoter)
     const working = voters.filter(({ isReady, hasLostDisk }) => isReady && !hasLostDisk)
-    if (2 * working.length <= voters.length || steps.length > 12)
+    if (2 * working.length <= voters.length || steps.length > 16)
       throw new Error(JSON.stringify({ start, steps }))
   }
   return steps
@@ -55,6 +55,29 @@ test.each<[string, Partial<Seat>[], string[]]>([
     [{ standing: 'leaving' }, {}, {}, {}],
     ['promote 4', 'transfer 2', 'demote 1'],
   ],
+  ['grows to five', [{}, {}, {}, {}, {}], ['promote 4', 'promote 5']],
+  ['stays at three until five are ready', [{}, {}, {}, {}, { isReady: false }], []],
+  [
+    'shrinks to three working voters',
+    [
+      {},
+      { isReady: false },
+      {},
+      { isVoter: true },
+      { isVoter: true, isReady: false, standing: 'leaving' },
+    ],
+    ['demote 2', 'demote 5'],
+  ],
+  [
+    'stays at three if five would depend on one rack',
+    ['a', 'b', 'c', 'a', 'a'].map((rack) => ({ rack })),
+    [],
+  ],
+  [
+    'takes a second core before a third voter of one rack',
+    [...['a', 'b', 'c', 'a', 'a'].map((rack) => ({ rack })), { rack: 'b', host: 'h1' }],
+    ['promote 4', 'promote 6'],
+  ],
 ])('nextVoterStep() %s', (_, seats, steps) => {
   expect(stepsOf(seatsOf(seats))).toEqual(steps)
 })
@@ -62,7 +85,7 @@ test.each<[string, Partial<Seat>[], string[]]>([
 test('nextVoterStep() converges and never gives up a working majority', () => {
   const prng = new Prng(1)
   for (let round = 0; round < 20_000; round++) {
-    const voters = 1 + prng.below(4)
+    const voters = 1 + prng.below(6)
     const seats = Array.from({ length: voters + prng.below(4) }, (_, at): Partial<Seat> => ({
       isVoter: at < voters,
       isReady: at === 0 || prng.chance(0.8),

@@ -33,9 +33,14 @@ export function converge(run: Run, monitor: Monitor): Promise<void> {
   return eventually(run, function* () {
     yield* divergences(run, (topic, partition) => acceptLoss(run, monitor, topic, partition))
     const { machines } = run.cluster
-    for (const { broker } of machines.filter((one) => !run.lost.has(one))) {
+    const left = machines.filter((one) => !run.lost.has(one))
+    const serving = left.filter(({ id }) => run.image.broker(id)?.draining === false)
+    // A lost broker keeps its vote until the replacement delay ends.
+    const counts = serving.length >= 5 ? [5] : run.lost.size > 0 ? [3, 5] : [3]
+    for (const { broker } of left) {
       const { voters } = broker.member
-      if (machines.length >= 3 && voters.length !== 3) yield `the voters are ${voters.join()}`
+      if (machines.length >= 3 && !counts.includes(voters.length))
+        yield `the voters are ${voters.join()}`
     }
     if (run.plan.hosts > 0) yield* sharedHosts(run)
   })

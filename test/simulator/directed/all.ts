@@ -1,10 +1,14 @@
 // All directed scenarios. test/mutants/directed.ts names the bugs that they must find.
+import { ADMISSION_SCENARIOS } from './admission.ts'
 import { FULL_FOLLOWERS } from './full-followers.ts'
+import { GAUGE_SCENARIOS } from './gauges.ts'
 import { INTERNAL } from './internal-topics.ts'
+import { PLACEMENT_SCENARIOS } from './placement.ts'
 import { REPLACED } from './replaced.ts'
 import { SPARES } from './spares.ts'
 import type { Scenarios } from './support.ts'
 import { TOMBSTONES } from './tombstones.ts'
+import { VOTER_SCENARIOS } from './voters.ts'
 
 /** The scenarios by the sentence that each proves. */
 export const DIRECTED: Scenarios = {
@@ -13,4 +17,8 @@ export const DIRECTED: Scenarios = {
   ...REPLACED,
   ...SPARES,
   ...TOMBSTONES,
+  ...ADMISSION_SCENARIOS,
+  ...GAUGE_SCENARIOS,
+  ...PLACEMENT_SCENARIOS,
+  ...VOTER_SCENARIOS,
 }

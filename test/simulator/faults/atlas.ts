@@ -68,7 +68,7 @@ export class Atlas {
       ([{ state }, levels]) => state !== 'running' && levels.has('fsync'),
     )
     const isHealthy =
-      voters.length === 3 &&
+      [3, 5].includes(voters.length) &&
       voters.every(({ disk, lastIndex }) => !this.#lostDisks.has(disk) && lastIndex === committed)
     if (isRestoring || !isHealthy || hit.filter(({ isVoter }) => isVoter).length > 1) return false
     if (!this.permit(machines, 'disk')) return false

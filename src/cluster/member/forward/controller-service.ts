@@ -12,6 +12,7 @@ import type { MemberContext } from '../context.ts'
 import type { ForwardRequest, ForwardResponse } from '../methods.ts'
 import { AWAIT_IMAGE, FORWARD } from '../methods.ts'
 import type { Quorum } from '../quorum.ts'
+import { requireReach } from '../reach.ts'
 import { decodeValues, encodeValues } from './plain-data.ts'
 
 /** The longest wait for the other brokers to apply a change. */
@@ -88,7 +89,10 @@ export class ControllerService {
       const text = `The controller does not support ${method}: upgrade all brokers first`
       throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, text)
     }
-    const result = await this.run(name, decodeValues(body))
+    const args = decodeValues(body)
+    if (name === 'setFenced')
+      await this.#checkUnfenced(args as Parameters<ControllerApi['setFenced']>)
+    const result = await this.run(name, args)
     const response = { version: this.#quorum.node.image().version, body: encodeValues([result]) }
     this.#results.set(id, response)
     this.#resultBytes += response.body.length
@@ -98,6 +102,15 @@ export class ControllerService {
       this.#resultBytes -= old.body.length
     }
     return response
+  }
+
+  /** A broker that only dials out can send heartbeats, but must not lead or hold replicas. */
+  async #checkUnfenced([{ id, epoch }, fenced]: Parameters<
+    ControllerApi['setFenced']
+  >): Promise<void> {
+    const broker = this.#quorum.node.image().broker(id)
+    if (fenced || broker?.epoch !== epoch || !broker.fenced || broker.internal === null) return
+    await requireReach(this.#context, { id, ...broker.internal })
   }
 
   async #spread(image: ClusterImage): Promise<void> {

@@ -1,9 +1,9 @@
-// Scenarios in which the gauges and /stopz must show a fault. They use plain assertions, so that
-// they also run against mutants.
+// Scenarios in which the gauges and /stopz must show a fault.
 import { deepStrictEqual, match, ok, strictEqual } from 'node:assert'
 import { must } from '../../../src/base/assert.ts'
 import { scenario } from '../../replication/scenario.ts'
-import type { SimCluster } from '../../simulator/cluster.ts'
+import type { SimCluster } from '../cluster.ts'
+import type { Scenarios } from './support.ts'
 
 /** Scrapes a broker and returns its offline partitions, its verdict and its problems of `kind`. */
 async function scrape(cluster: SimCluster, id: number, kind: string): Promise<number[]> {
@@ -30,7 +30,7 @@ const losingTwo = (fault: 'kill' | 'pause') =>
   })
 
 /** The scenarios by title. */
-export const GAUGE_SCENARIOS = {
+export const GAUGE_SCENARIOS: Scenarios = {
   'A partition counts as offline although no controller can fence its dead leader':
     losingTwo('kill'),
   'A partition counts as offline while its leader and the quorum hang': losingTwo('pause'),
@@ -69,4 +69,4 @@ export const GAUGE_SCENARIOS = {
     await it.produce('a')
     deepStrictEqual(await scrape(cluster, 1, 'no-quorum'), [0, 1, 0])
   }),
-} as const
+}

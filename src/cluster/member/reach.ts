@@ -1,0 +1,50 @@
+// Checks that a broker's advertised address leads to it. A broker that can only dial out still
+// takes part in Raft, because its peers respond on its links. It would then be chosen as a leader
+// or a replica that nobody can connect to.
+import { OperatingError, asError } from '../../base/errors.ts'
+import type { Address } from '../../ports/network.ts'
+import type { MemberContext } from './context.ts'
+import type { BrokerProcess, PeerAddress } from './member-state.ts'
+import { addressText } from './member-state.ts'
+import { IDENTIFY } from './methods.ts'
+
+/** Older brokers use the same words, so `isMiss` recognizes their errors too. */
+const missText = (id: number): string => `cannot reach broker ${id} at `
+
+/** Asks which process listens at an address. Returns the error if none responds in a session. */
+export function identify(
+  { peers, clock, options }: MemberContext,
+  { host, port }: Address,
+): Promise<BrokerProcess | Error> {
+  const deadlineMs = clock.monotonicMs() + options.sessionMs
+  return peers.call(IDENTIFY, { host, port }, {}, { deadlineMs }).catch(asError)
+}
+
+/** Throws `retry` unless `reached`, a result of `identify`, is broker `peer`. */
+export function checkReach(
+  { options }: MemberContext,
+  peer: PeerAddress,
+  reached: BrokerProcess | Error,
+): void {
+  if (!(reached instanceof Error) && reached.id === peer.id) return
+  const cause = reached instanceof Error ? reached.message : `broker ${reached.id} responds`
+  throw new OperatingError(
+    'retry',
+    `Broker ${options.nodeId} ${missText(peer.id)}${addressText(peer)}: ` +
+      `check --internal and internal.advertised (${cause})`,
+  )
+}
+
+/** Dials `peer`. Throws `retry` unless it responds. */
+export async function requireReach(context: MemberContext, peer: PeerAddress): Promise<void> {
+  checkReach(context, peer, await identify(context, peer))
+}
+
+/** Whether `error` is a peer's report that it cannot dial broker `id`. */
+export const isMiss = (error: Error, id: number): boolean => error.message.includes(missText(id))
+
+/** Whether this broker's address leads back to it. The handshake then finds its id twice. */
+export async function reachesItself(context: MemberContext, self: PeerAddress): Promise<boolean> {
+  const reached = await identify(context, self)
+  return reached instanceof Error && reached.message.includes(`both sides have node id ${self.id};`)
+}
