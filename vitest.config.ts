@@ -1,13 +1,23 @@
 // Configuration of the main test suite. Tests that need tools from outside npm are in test/lanes.
+// Vitest starts projects in the order of their names, so the short unit tests come last.
 import { defineConfig } from 'vitest/config'
+import { projectFiles } from './test/projects.ts'
+import { Totals } from './test/totals.ts'
 
 export default defineConfig({
   test: {
-    include: ['test/**/*.test.ts'],
-    exclude: ['test/lanes/**', '**/node_modules/**'],
-    testTimeout: 120_000,
-    hookTimeout: 60_000,
-    pool: 'forks',
     maxWorkers: 2,
+    ...('TEST_TOTALS' in process.env && { reporters: ['default', new Totals()] }),
+    projects: Object.entries(projectFiles()).map(([name, include]) => ({
+      test: {
+        name,
+        include,
+        // Unit tests share a process, which then loads the source only once.
+        isolate: name !== 'unit',
+        pool: 'forks',
+        testTimeout: 120_000,
+        hookTimeout: 60_000,
+      },
+    })),
   },
 })

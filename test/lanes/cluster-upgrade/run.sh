@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Upgrades a cluster from feature level 1 under load. Needs the git history in addition to what
+# Upgrades a cluster of the last release under load. Needs the git history in addition to what
 # ../cluster/isolate.sh lists.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
-export LANE_RELEASE=fdbbdb1
+export LANE_RELEASE=06f7a25
 git cat-file -e "$LANE_RELEASE" 2>/dev/null || skip_lane "needs commit $LANE_RELEASE"
 isolated test/lanes/cluster-upgrade/upgrade.ts

@@ -1,17 +1,21 @@
 // Upgrades three brokers one at a time under load, with one rollback. Each mixed cluster must
 // survive a crash of its controller and create a topic. The feature level must rise only after the
-// last broker, and no client may see an error.
+// last broker, and no client may see an error. The old command line must work on the new cluster.
 import { strictEqual } from 'node:assert'
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
 import { must } from '../../../src/base/assert.ts'
 import { SUPPORTED_FEATURES } from '../../../src/cluster/decide/features.ts'
 import { Client } from '../../broker/harness.ts'
 import { Api } from '../../broker/requests.ts'
-import { Brokers, until } from '../cluster/brokers.ts'
+import { Brokers, kafkaOf, until } from '../cluster/brokers.ts'
 import { Load, QUICK_RETRIES } from '../cluster/load.ts'
 import { addressOf } from '../cluster/network.ts'
 
 /** Each step switches this broker to the other version. */
 const STEPS = [1, 2, 1, 3, 1]
+/** The highest feature level of the release that run.sh names. */
+const OLD_LEVEL = 2
 const feature = must(SUPPORTED_FEATURES[0], 'The build has a feature')
 const brokers = new Brokers(3)
 const upgraded = new Set<number>()
@@ -24,15 +28,23 @@ async function finalizedLevel(): Promise<number | undefined> {
   return finalizedFeatures.find(({ name }) => name === feature.name)?.maxVersionLevel
 }
 
+const levelIs = (level: number): Promise<void> =>
+  until('the feature level', async () => ((await finalizedLevel()) === level ? [] : [level]))
+
 await brokers.run(async () => {
   const oldLauncher = brokers.unpackRelease()
   const start = (id: number): void =>
     upgraded.has(id) ? brokers.start([id]) : brokers.start([id], undefined, oldLauncher)
   brokers.ids.forEach(start)
   await brokers.healthy()
+  await levelIs(OLD_LEVEL)
   const size = { partitions: 3, replicas: 3 }
   const tiering = ['remote.storage.enable=true', 'tier.upload.max.lag.ms=1000']
-  const partitions = await brokers.createTopic('orders', size, tiering)
+  const partitions = [
+    ...(await brokers.createTopic('orders', size, tiering)),
+    ...(await brokers.createTopic('strong', size, ['replication.mode=strong'])),
+    ...(await brokers.createTopic('write', size, ['ack.after=write'])),
+  ]
   const load = new Load(brokers, { partitions, rate: 30, settings: QUICK_RETRIES })
   await load.start()
   const restart = async (id: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> => {
@@ -41,15 +53,17 @@ await brokers.run(async () => {
     start(id)
     await brokers.healthy()
   }
+  const crashController = async (): Promise<void> =>
+    restart(must((await brokers.healthy()).quorum, 'A quorum').leader, 'SIGKILL')
   for (const [step, id] of STEPS.entries()) {
-    await restart(must((await brokers.healthy()).quorum, 'A quorum').leader, 'SIGKILL')
+    await crashController()
     await brokers.createTopic(`step${step}`, size)
-    strictEqual(await finalizedLevel(), 1)
+    strictEqual(await finalizedLevel(), OLD_LEVEL)
     if (!upgraded.delete(id)) upgraded.add(id)
     await restart(id, 'SIGTERM')
   }
-  await until('the new level', async () =>
-    (await finalizedLevel()) === feature.max ? [] : [feature.max],
-  )
+  await levelIs(feature.max)
+  await crashController()
+  await promisify(execFile)(oldLauncher, ['cluster', 'status', '--bootstrap', kafkaOf(1)])
   return { lane: 'cluster-upgrade', level: feature.max, operations: await load.finish() }
 })

@@ -1,6 +1,6 @@
-// Worker process. Runs seeds FIRST, FIRST + STEP, … until it has recovered WANTED crash images or
-// times out, then prints JSON.
-// `node images.ts WANTED FIRST STEP SECONDS`
+// Worker process. Runs seeds FIRST, FIRST + STEP, … until it has recovered WANTED crash images,
+// then prints JSON.
+// `node images.ts WANTED FIRST STEP`
 import { Prng } from '../../../src/base/prng.ts'
 import {
   COMPACTED_SHAPE,
@@ -9,13 +9,12 @@ import {
 } from '../../log/compaction/crash-scenario.ts'
 import { SHAPE, runScenario, noCounts } from '../../log/crash-checks.ts'
 
-const [wanted = 1, first = 1, step = 1, seconds = Infinity] = process.argv.slice(2).map(Number)
+const [wanted = 1, first = 1, step = 1] = process.argv.slice(2).map(Number)
 const counts = noCounts()
 const compacted = noCompactedCounts()
 const failed: string[] = []
-const endMs = performance.now() + seconds * 1000
 const images = (): number => counts.images + compacted.images
-for (let seed = first; images() < wanted && performance.now() < endMs; seed += step) {
+for (let seed = first; images() < wanted; seed += step) {
   try {
     await runScenario(new Prng(seed), SHAPE, counts)
   } catch (error) {

@@ -8,10 +8,7 @@ import { promisify } from 'node:util'
 const run = promisify(execFile)
 const script = fileURLToPath(new URL('images.ts', import.meta.url))
 const [images = 100_000, seed = 1] = process.argv.slice(2).map(Number)
-// A full run takes about ten minutes on two cores. Under LANE_SECONDS, the lane uses a fraction of
-// the remaining time and reports its progress.
-const SHARE = 8
-const seconds = Number(process.env['LANE_SECONDS'] ?? 7200 * SHARE) / SHARE
+// A full run takes about ten minutes on two cores.
 const workers = availableParallelism()
 
 interface Outcome {
@@ -27,7 +24,7 @@ interface Outcome {
 
 const outcomes = await Promise.all(
   Array.from({ length: workers }, async (_, i): Promise<Outcome> => {
-    const args = [Math.ceil(images / workers), seed + i, workers, seconds]
+    const args = [Math.ceil(images / workers), seed + i, workers]
     const { stdout } = await run(process.execPath, [script, ...args.map(String)])
     return JSON.parse(stdout) as Outcome
   }),

@@ -1,20 +1,16 @@
 #!/usr/bin/env bash
 # Builds the cluster of docs/security.md. Then tests Java, librdkafka, KafkaJS, franz-go and aiokafka
 # with SCRAM and with mutual TLS, and Kafka's tools for ACLs, users, quotas and delegation tokens.
-# Needs the tools of the java, go and librdkafka lanes, and skips the clients that lack them.
+# Needs the tools of the java, go and librdkafka lanes.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$lane_dir/../support/clients.sh"
 
-flags=()
-if install_kafka_jars; then flags+=(--jars "$KAFKA_JARS"); else skip java 'not installed'; fi
-if install_python_clients; then flags+=(--python "$PYTHON_VENV/bin/python"); else skip python 'not installed'; fi
+install_kafka_jars
+install_python_clients
 cp "$lane_dir"/../go/go.{mod,sum} "$WORK"
-if has_tools go && timeout 600 go -C "$WORK" build github.com/twmb/franz-go/pkg/{kgo,sasl/scram}; then
-  flags+=(--go)
-else
-  skip go 'not installed'
-fi
+timeout 600 go -C "$WORK" build github.com/twmb/franz-go/pkg/{kgo,sasl/scram}
+flags=(--jars "$KAFKA_JARS" --python "$PYTHON_VENV/bin/python" --go)
 CHECK_SECONDS=600 check_program 'secure clients' \
   "$root/node_modules/node/bin/node" "$lane_dir/lane.ts" --folder "$WORK" "${flags[@]}"
 lane_end

@@ -15,8 +15,6 @@ import { FAULT_NAMES, PROFILE_NAMES, TASK_NAMES, profileOf } from '../../simulat
 import type { Job, MutantResult, SeedResult } from './worker.ts'
 
 const WORKERS = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
-/** The lane leaves a fifth of the remaining time of a CI run to the other lanes. */
-const DEADLINE_MS = Number(process.env['LANE_SECONDS'] ?? Infinity) * 800
 /** Stack traces are costly, and the replay of a seed prints them. */
 const WORKER_FLAGS = ['--max-semi-space-size=32', '--single-threaded-gc', '--stack-trace-limit=0']
 const KILL_RATE_MIN = 0.95
@@ -49,7 +47,7 @@ function judge(hasPassed: boolean, text: string): void {
   console.log(`${hasPassed ? 'ok' : 'FAILED'} ${text}`)
 }
 
-/** Spreads jobs over worker processes. The jobs that are left at the deadline count as skipped. */
+/** Spreads jobs over worker processes. */
 async function distribute<J extends Job>(
   jobs: readonly J[],
   onResult: (job: J, result: J extends { mutant: string } ? MutantResult : SeedResult) => void,
@@ -62,7 +60,7 @@ async function distribute<J extends Job>(
       const send = (): unknown => (job === undefined ? child.kill() : child.send(job))
       child.on('message', (result: Parameters<typeof onResult>[1]) => {
         if (job !== undefined) onResult(job, result)
-        job = performance.now() < DEADLINE_MS ? left.pop() : undefined
+        job = left.pop()
         send()
       })
       child.on('exit', () => {
@@ -72,9 +70,6 @@ async function distribute<J extends Job>(
       send()
     })
   await Promise.all(jobs.slice(0, WORKERS).map(work))
-  if (left.length === 0) return
-  tally.skipped++
-  console.log(`skipped ${left.length} of ${jobs.length} jobs`)
 }
 
 async function runSeeds([count = '1100', first = '1', name]: readonly string[]): Promise<void> {
@@ -130,7 +125,7 @@ function compareRuntimes({
 }): void {
   for (const [runtime, flags] of Object.entries(RUNTIMES)) {
     const replay = [...flags, 'test/simulator/replay.ts', String(seed), profile]
-    const { output } = spawnSync(runtime, replay, { encoding: 'utf8', timeout: 300_000 })
+    const { output } = spawnSync(runtime, replay, { encoding: 'utf8' })
     judge(String(output).includes(trace), `seed ${seed} has trace ${trace} on ${runtime}`)
   }
 }

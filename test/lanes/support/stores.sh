@@ -28,7 +28,7 @@ export -f install_faketime
 install_go() {
   local name=$1 package=$2
   if [ "$(cat "$STORES/bin/$name.version" 2>/dev/null)" = "$package" ]; then return; fi
-  GOBIN=$STORES/bin go install "$package"
+  GOBIN=$STORES/bin go install "$package" || return
   echo "$package" >"$STORES/bin/$name.version"
 }
 

@@ -10,10 +10,7 @@ import { addCounts, idle, noChaosCounts, type ChaosCounts } from '../../tier/cha
 
 const script = fileURLToPath(new URL('worker.ts', import.meta.url))
 const [wanted = 10_000, seed = 1] = process.argv.slice(2).map(Number)
-// A full run takes half an hour on one core. Under LANE_SECONDS, the lane uses a fraction of the
-// remaining time and reports its progress.
-const SHARE = 8
-const seconds = Number(process.env['LANE_SECONDS'] ?? 7200 * SHARE) / SHARE
+// A full run takes half an hour on one core.
 const workers = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
 /** The number of runs after which every expected event must have occurred. */
 const ENOUGH = 200
@@ -26,7 +23,7 @@ interface Outcome {
 
 const outcomes = await Promise.all(
   Array.from({ length: workers }, async (_, i): Promise<Outcome> => {
-    const args = [Math.ceil(wanted / workers), seed + i, workers, seconds]
+    const args = [Math.ceil(wanted / workers), seed + i, workers]
     const stdio = ['ignore', 'pipe', 'inherit'] as const
     const child = spawn(process.execPath, [script, ...args.map(String)], { stdio: [...stdio] })
     const [printed] = await Promise.all([text(child.stdout), once(child, 'close')])

@@ -1,16 +1,15 @@
-// Worker process. Simulates seeds FIRST, FIRST + STEP, … until it has run WANTED or times out.
+// Worker process. Simulates seeds FIRST, FIRST + STEP, … until it has run WANTED.
 // Prints the result as JSON and progress to stderr.
-// `node worker.ts WANTED FIRST STEP SECONDS`
+// `node worker.ts WANTED FIRST STEP`
 import { simulate } from '../../tier/chaos/simulation.ts'
 import { noChaosCounts } from '../../tier/chaos/counts.ts'
 
-const [wanted = 1, first = 1, step = 1, seconds = Infinity] = process.argv.slice(2).map(Number)
+const [wanted = 1, first = 1, step = 1] = process.argv.slice(2).map(Number)
 const counts = noChaosCounts()
 const failed: string[] = []
-const endMs = performance.now() + seconds * 1000
 let runs = 0
 const PROGRESS_EVERY = 250
-for (let seed = first; runs < wanted && performance.now() < endMs; seed += step) {
+for (let seed = first; runs < wanted; seed += step) {
   runs++
   try {
     await simulate(seed, counts)

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Tests tiered storage on each kind of store. The `story` part produces, archives, kills, replays,
 # verifies and restores. The `failures` part injects store failures. STORY_MIB sets the data size
-# (default 96, full run 5120). STORY_STORES and PARTS select stores and parts. Parts that exceed the
-# remaining time are skipped.
+# (default 96, full run 5120). STORY_STORES and PARTS select stores and parts.
 set -euo pipefail
 export STORY_MIB=${STORY_MIB:-96}
 PARTS=${PARTS:-story failures}
@@ -19,14 +18,8 @@ run_script() {
   node --disable-warning=TimeoutNegativeWarning "test/lanes/tier-clouds/$1.ts" "${@:2}"
 }
 
-# Runs a part if it fits into the remaining time, or if there is no limit.
-part() { # PART STORE SECONDS
-  [[ " $PARTS " = *" $1 "* ]] || return 0
-  if [ $((${LANE_SECONDS:-1000000} - SECONDS)) -ge "$3" ]; then
-    check_program "$1 on $2" bash -euc "run_script $1 $2"
-  else
-    skip "$1 on $2" 'no time is left'
-  fi
+part() { # PART STORE
+  if [[ " $PARTS " = *" $1 "* ]]; then check_program "$1 on $2" bash -euc "run_script $1 $2"; fi
 }
 
 export root
@@ -34,8 +27,8 @@ export -f run_script
 install_stores
 check 'faketime is installed' bash -euc install_faketime
 for store in ${STORY_STORES:-azurite versitygw fake-gcs-server rgw}; do
-  part story "$store" "$story_s"
+  part story "$store"
   # A second server with the same protocol adds no coverage.
-  if [ "$store" != rgw ]; then part failures "$store" "$failures_s"; fi
+  if [ "$store" != rgw ]; then part failures "$store"; fi
 done
 lane_end

@@ -1,0 +1,48 @@
+// Sorts the test files into Vitest projects by what they import, so a new file needs no entry.
+import { existsSync, globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+
+const ROOT = join(import.meta.dirname, '..')
+const PROCESSES =
+  /from '(node:(child_process|net|http|tls|worker_threads)|miniflare|.*src\/main.ts)'/
+/** Changes state that other files in the same process would see. */
+const GLOBAL_MOCKS = /\bvi\.(mock|stub|useFake|spyOn)|process\.env\[.*\] = /
+const SIMULATION = /\b(SimCluster|loadMutant)\b/
+/** Files that explore many seeds or states without a whole cluster. */
+const SEARCH = /\b(simulation|crash|model|chaos|fuzz|million|scale|agreement)\b/
+/** Other files that take several seconds each. */
+const SLOW =
+  /\/(no-effect|eviction|cold-reader|restart-scenarios|disk-cache|archived-prefix|skip)\.test/
+const IMPORT = /^(?:import|export) (?!type )[^'=]*'(\.[^']+)'/gm
+
+const texts = new Map<string, string>()
+
+/** Returns the text of a file and of all test support that it imports. */
+function sourcesOf(file: string): string[] {
+  const paths = new Set([file])
+  const sources: string[] = []
+  for (const path of paths) {
+    const text = texts.get(path) ?? readFileSync(join(ROOT, path), 'utf8')
+    texts.set(path, text)
+    sources.push(text)
+    for (const [, specifier = ''] of text.matchAll(IMPORT)) {
+      const target = join(dirname(path), specifier)
+      if (target.startsWith('test/') && existsSync(join(ROOT, target))) paths.add(target)
+    }
+  }
+  return sources
+}
+
+/** Returns the test files of each project. Every file outside the lanes is in exactly one. */
+export function projectFiles(): Record<'simulation' | 'system' | 'unit', string[]> {
+  const files = { simulation: [] as string[], system: [] as string[], unit: [] as string[] }
+  for (const file of globSync('test/**/*.test.ts', { cwd: ROOT })) {
+    if (file.startsWith('test/lanes/')) continue
+    const sources = sourcesOf(file)
+    const uses = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text))
+    if (uses(SIMULATION)) files.simulation.push(file)
+    else if (uses(PROCESSES) || uses(GLOBAL_MOCKS)) files.system.push(file)
+    else files[SEARCH.test(file) || SLOW.test(file) ? 'simulation' : 'unit'].push(file)
+  }
+  return files
+}
