@@ -27,6 +27,8 @@ export interface Promised extends Position {
   readonly epoch: number
   /** Whether the sender still has everything that it has ever acknowledged. */
   readonly isWhole: boolean
+  /** Whether the sender is not whole only for lack of proof. It knows of no loss. */
+  readonly isUnproven: boolean
   readonly logStart: number
 }
 

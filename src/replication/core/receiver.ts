@@ -17,8 +17,9 @@ export function promiseOf({ state, log }: Core): Promised {
   // R = 1, a fresh one would replace the whole log without reporting a loss.
   const mayBeEmpty = sealing.copyset.length === 1 || (log.isFresh && !isAvailable)
   const isWhole = !log.isIncomplete && (log.lastEpoch >= 0 || mayBeEmpty)
+  const isUnproven = log.isIncomplete ? log.isUnproven : !isWhole && !isAvailable
   const { lastEpoch, end, logStart } = log
-  return { kind: 'promised', epoch, lastEpoch, end, isWhole, logStart }
+  return { kind: 'promised', epoch, lastEpoch, end, isWhole, isUnproven, logStart }
 }
 
 /** Accepts a stream from replica `from`. */

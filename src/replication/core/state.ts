@@ -102,6 +102,8 @@ export interface CoreLog extends Position {
   readonly heldEpoch: number
   /** Whether the log may have lost something that this replica acknowledged. Durable. */
   readonly isIncomplete: boolean
+  /** Whether it is incomplete only because recovery dropped what looked like a torn write. */
+  readonly isUnproven: boolean
   /** Whether no earlier process has acknowledged anything. An empty log has then lost nothing. */
   readonly isFresh: boolean
   /** Below this offset the log may lack records that cancel older ones. Durable. See purge.ts. */

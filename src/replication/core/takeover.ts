@@ -68,6 +68,9 @@ function sealOutcome(assignment: Assignment, lead: Leadership): 'waiting' | 'saf
     const mayLearnMore = assignment.isAvailable && silent.some((id) => live.includes(id))
     return mayLearnMore && lead.isPatient ? 'waiting' : 'safe'
   }
+  // The newest of all logs is safe unless W replicas have lost data, and R of them know of no loss.
+  const plausible = votes.filter(({ isWhole, isUnproven }) => isWhole || isUnproven)
+  if (silent.length === 0 && plausible.length >= sealing.quorum) return 'safe'
   if (acceptsLoss === 'never') return 'waiting'
   if (silent.length === 0) return 'lossy'
   return acceptsLoss === 'always' && !lead.isPatient ? 'lossy' : 'waiting'

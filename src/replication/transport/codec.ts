@@ -57,7 +57,12 @@ const SCHEMAS: Readonly<Record<Entry['kind'], Schema<object>>> = {
     ['isUnfit', 'bool'],
   ]),
   seal: schema('seal', 3, [EPOCH]),
-  promised: schema('promised', 4, [...POSITION, ['isWhole', 'bool'], LOG_START]),
+  promised: schema('promised', 4, [
+    ...POSITION,
+    ['isWhole', 'bool'],
+    LOG_START,
+    ['isUnproven', 'bool', { tag: 5 }],
+  ]),
   copy: schema('copy', 5, [EPOCH]),
   begin: schema('begin', 6, [
     EPOCH,

@@ -36,8 +36,7 @@ export function checkProgress(
   if (state.assignment.leader < 0) return
   if (state.lead?.stage === 'sealing' && hasLost && acceptsLoss === 'never') {
     const logs = sealing.copyset.map((id) => at(replicas, id).log)
-    const whole = logs.filter((one) => !one.isIncomplete && (one.lastEpoch >= 0 || one.isFresh))
-    if (whole.length < sealing.quorum) return
+    if (logs.filter((one) => !one.isIncomplete || one.isUnproven).length < sealing.quorum) return
   }
   demand(state.lead?.stage === 'open', 'progress: the epoch does not open')
   demand(state.highWatermark === log.end, 'progress: a record is not acknowledged')

@@ -9,6 +9,8 @@ export const LIMITED = [
   'break',
   'restart',
   'lose',
+  'tear',
+  'hide',
   'remove',
   'trim',
   'fail',

@@ -40,6 +40,7 @@ export class ModelLog implements CoreLog {
   heldEnd = 0
   heldEpoch = -1
   isIncomplete = false
+  isUnproven = false
   isFresh = true
   hasArchive = true
   pending: SlowOperation | null = null
@@ -104,6 +105,7 @@ export class ModelLog implements CoreLog {
   markWhole(): void {
     this.#assertIdle()
     this.isIncomplete = false
+    this.isUnproven = false
   }
 
   truncate(to: Position): void {
@@ -122,6 +124,7 @@ export class ModelLog implements CoreLog {
       records: [...producers],
       purgedTo,
     }
+    this.isUnproven = false
   }
 
   prepare(logStart: number): void {

@@ -91,10 +91,11 @@ export class ModelReplica implements Core {
   }
 
   /** Restarts with the log up to `positions()[kept]`, or with an empty disk if there is none. */
-  restart(kept: number, mayHaveLost: boolean): void {
+  restart(kept: number, mark: 'lost' | 'unproven' | null): void {
     const position = this.log.positions()[kept]
     // The broker can prove this at most if the process has never held anything.
     const isFresh = this.log.isFresh && this.log.lastEpoch < 0
+    const wasLost = this.log.isIncomplete && !this.log.isUnproven
     if (position === undefined) {
       this.log = new ModelLog()
     } else {
@@ -102,7 +103,10 @@ export class ModelReplica implements Core {
       this.log.cut(position)
     }
     this.log.isFresh = isFresh
-    if (mayHaveLost) this.log.isIncomplete = true
+    if (mark !== null) {
+      this.log.isIncomplete = true
+      this.log.isUnproven = mark === 'unproven' && !wasLost
+    }
     this.state = initialState(this.state.self, this.log.logStart)
   }
 }

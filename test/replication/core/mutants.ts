@@ -107,6 +107,14 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     core('receiver', 'const isWhole = ', 'const isWhole = log.lastEpoch < 0 || '),
   ),
   'weak-mode-eligible': unsafe(loss, core('receiver', '!log.isIncomplete && (', '(')),
+  'torn-tail-is-whole': unsafe(
+    scripted('append 0 without 2, hide 1 without 2, elect 2 without 0'),
+    core('takeover', 'silent.length === 0 && ', ''),
+  ),
+  'torn-tails-wait': stuck(
+    three({ elect: 1, tear: 2 }),
+    core('takeover', 'isWhole || isUnproven', 'isWhole'),
+  ),
   // The core drops acknowledgements with their stream, which hides this bug. The mutant keeps them.
   'whole-at-hw': unsafe(
     loss,

@@ -34,6 +34,8 @@ export interface Step {
     | 'trim' // 0: retention, 1: local retention, 2: an upload
     | 'restart' // the last position that survives
     | 'lose' // the same, or -1 for none
+    | 'tear' // like 'restart', but the broker cannot prove that it has lost nothing
+    | 'hide' // like 'lose', but the loss looks like a torn write
   readonly id: number
   readonly peer: number
   readonly value: number
@@ -141,8 +143,12 @@ export class ReplicaTable {
         else log[value === 1 ? 'localStart' : 'archivedEnd'] = trimmable(replica)
         return events.progress(replica)
       case 'restart':
+        return replica.restart(value, null)
       case 'lose':
-        return replica.restart(value, kind === 'lose')
+        return replica.restart(value, 'lost')
+      case 'tear':
+      case 'hide':
+        return replica.restart(value, 'unproven')
       case 'elect':
       case 'settle':
       case 'wait':
@@ -182,8 +188,8 @@ function localSteps(replica: ModelReplica): Step[] {
   const isCompactable = localStart <= VALUE && trimmable(replica) > TOMBSTONE
   if (!isBusy && isCompactable && !holes.includes(TOMBSTONE)) steps.push(step('compact', self))
   for (let kept = -1; kept < positions; kept++) {
-    if (kept >= held) steps.push(step('restart', self, kept))
-    if (kept <= held) steps.push(step('lose', self, kept))
+    if (kept >= held) steps.push(step('restart', self, kept), step('tear', self, kept))
+    if (kept <= held) steps.push(step('lose', self, kept), step('hide', self, kept))
   }
   return steps
 }

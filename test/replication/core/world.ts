@@ -140,11 +140,13 @@ export class World {
       const unread = this.#unread(id)
       while (this.#list(state, unread).includes(value)) this.#shift(state, unread)
     }
-    const interrupts = kind === 'restart' || kind === 'fail'
-    if (kind === 'lose' || (interrupts && this.#replica(state, id).state.staysWhole))
-      state[LOST] = 1
+    const restarts = ['restart', 'lose', 'tear', 'hide'].includes(kind)
+    const interrupts = restarts || kind === 'fail'
+    const { state: core, log } = this.#replica(state, id)
+    const isResetting = core.staysWhole || log.pending?.kind === 'reset'
+    if (kind === 'lose' || (interrupts && isResetting)) state[LOST] = 1
     this.#run(state, event)
-    if (kind === 'restart' || kind === 'lose') {
+    if (restarts) {
       for (const other of this.#ids) if (other !== id) this.#close(state, id, other)
       // A broker catches up with the metadata log before it replicates.
       state[this.#unread(id)] = 0
