@@ -1,16 +1,20 @@
 // Leader election. A node runs a pre-vote before it raises its term, so a node that returns from a
 // network partition cannot depose a healthy leader. A node also ignores vote requests while its
 // current leader holds a lease. Section numbers refer to the Raft paper.
+//
+// A node whose log had a torn tail may have lost an entry that it acknowledged. If that entry is
+// committed, another voter has it. The node therefore learns the logs of all other voters from
+// their pre-votes, and supports no candidate whose log is older than any of them.
 import { assert } from '../base/assert.ts'
 import type { VoteReply, VoteRequest } from './messages.ts'
 import { NO_NODE } from './messages.ts'
 import type { Term } from '../base/units.ts'
 import { term as asTerm } from '../base/units.ts'
 import type { NodeId } from './membership.ts'
-import { voterOf } from './membership.ts'
+import { isVoter, voterOf } from './membership.ts'
 import { isSoleVoter } from './quorum.ts'
 import { startLeading } from './leader.ts'
-import type { State } from './state.ts'
+import type { LogEnd, State } from './state.ts'
 import {
   becomeCandidate,
   becomeFollower,
@@ -39,6 +43,25 @@ export function abandonLeader(s: State): void {
   if (mayCampaign(s) && s.pendingSnapshot === null) campaign(s, 'pre')
 }
 
+/** Notes the log of a candidate. Call it for every vote request, whatever its term. */
+export function noteWitness(s: State, { from, disk, lastIndex, lastTerm }: VoteRequest): void {
+  if (isVoter(members(s), from, disk)) s.witnesses?.set(from, { index: lastIndex, term: lastTerm })
+}
+
+/** Whether a log that ends at `end` has every committed entry that this node may have lost. */
+function coversLostTail(s: State, end: LogEnd): boolean {
+  const { witnesses } = s
+  if (witnesses === null) return true
+  return members(s).voters.every(({ id }) => {
+    const other = witnesses.get(id)
+    if (other === undefined) return id === s.options.id
+    return (end.term - other.term || end.index - other.index) >= 0
+  })
+}
+
+const mayLead = (s: State): boolean =>
+  coversLostTail(s, { index: s.log.lastIndex, term: s.log.lastTerm })
+
 function requestVote(s: State, to: NodeId, kind: 'pre' | 'real' | 'transfer'): void {
   const pre = kind === 'pre'
   const term: Term = pre ? asTerm(s.term + 1) : s.term
@@ -66,6 +89,7 @@ function outranks(s: State, rival: VoteRequest): boolean {
 /** Requests votes. `pre` starts a pre-vote. `transfer` overrides the current leader's lease. */
 export function campaign(s: State, kind: 'pre' | 'real' | 'transfer'): void {
   assert(mayCampaign(s), 'Only a voter may campaign')
+  if (kind !== 'pre' && !mayLead(s)) return
   const pre = kind === 'pre'
   if (pre) becomePreCandidate(s)
   else becomeCandidate(s)
@@ -107,8 +131,8 @@ export function onVote(s: State, message: VoteRequest): void {
   if (outranks(s, message)) return
   const isVoteFree = s.vote === message.from || (s.vote === NO_NODE && s.leader === NO_NODE)
   const canVote = isVoteFree || (message.pre && message.term > s.term)
-  const isUpToDate = s.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm })
-  const granted = canVote && isUpToDate
+  const end = { index: message.lastIndex, term: message.lastTerm }
+  const granted = canVote && s.log.isUpToDate(end) && coversLostTail(s, end)
   if (granted && !message.pre) {
     assert(message.term === s.term, 'Vote granted for a different term')
     s.vote = message.from

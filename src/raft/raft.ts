@@ -11,6 +11,7 @@ import { term as asTerm } from '../base/units.ts'
 import {
   abandonLeader,
   campaign,
+  noteWitness,
   onVote,
   onVoteReply,
   ownVoteDurable,
@@ -50,6 +51,8 @@ export interface RaftStart {
   readonly snapshot: Snapshot
   /** Contiguous entries that start at or before `snapshot.index + 1`. */
   readonly entries: readonly Entry[]
+  /** Whether the log may lack acknowledged entries at its end. See `trustLog`. */
+  readonly isUnproven?: boolean
 }
 
 /** A proposal's log position. It has committed once an entry with both values is applied. */
@@ -178,6 +181,11 @@ export class Raft {
     if (this.#s.role === 'leader') probeAgain(this.#s, id)
   }
 
+  /** Reports that the log has caught up with a leader since the start, and so lacks nothing. */
+  trustLog(): void {
+    this.#s.witnesses = null
+  }
+
   /** Discards what the leader knows about the log of `id`, which may have lost entries. */
   forgetProgress(id: NodeId): void {
     const progress = this.#s.progress.get(id)
@@ -234,6 +242,7 @@ export class Raft {
   step(message: Message): void {
     const s = this.#s
     if (message.to !== s.options.id || message.from === s.options.id) return
+    if (message.type === 'vote') noteWitness(s, message)
     if (!checkTerm(s, message)) return
     switch (message.type) {
       case 'vote':
@@ -343,6 +352,7 @@ function initialState(options: RaftOptions, start: RaftStart): State {
     heartbeatElapsed: 0,
     electionTimeout: 0,
     random: options.seed >>> 0,
+    witnesses: start.isUnproven === true ? new Map() : null,
     tally: new Tally(),
     rivals: new Set(),
     progress: new Map(),

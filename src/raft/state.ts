@@ -67,6 +67,12 @@ export interface ReadRound {
   readonly reads: readonly PendingRead[]
 }
 
+/** The last entry of a log. */
+export interface LogEnd {
+  readonly index: number
+  readonly term: Term
+}
+
 /** The complete state of a node. Only the functions in this folder modify it. */
 export interface State {
   readonly options: RaftOptions
@@ -84,6 +90,9 @@ export interface State {
   /** The election timeout in ticks. Randomized on every role change. */
   electionTimeout: number
   random: number
+
+  /** The logs of the other voters, while this node cannot prove that its own is complete. */
+  witnesses: Map<NodeId, LogEnd> | null
 
   tally: Tally
   /** Pre-candidates that this node has asked to yield since it last knew a leader. */

@@ -4,7 +4,7 @@ import { OperatingError } from '../../src/base/errors.ts'
 import { term } from '../../src/base/units.ts'
 import type { Recovered } from '../../src/cluster/raft/raft-storage.ts'
 import { RaftStorage } from '../../src/cluster/raft/raft-storage.ts'
-import { STATE_BLOCK } from '../../src/cluster/raft/raft-format.ts'
+import { HINT_AT, STATE_BLOCK } from '../../src/cluster/raft/raft-format.ts'
 import type { Entry, HardState, Snapshot } from '../../src/raft/messages.ts'
 import { CrashDisk, testCrypto } from './crash-disk.ts'
 import { ALONE, entry, openStorage, storageOptions } from './raft-support.ts'
@@ -113,6 +113,9 @@ describe('RaftStorage', () => {
     for (let size = lastBatchAt; size < whole.length; size++) {
       const torn = disk.copy()
       torn.put(LOG, whole.subarray(0, size))
+      // The state file names a batch only once it is durable.
+      await expect(open(torn.copy())).rejects.toThrow('durable')
+      torn.put('raft/state', disk.bytes('raft/state').subarray(0, HINT_AT))
       expect((await open(torn)).entries).toEqual(before.slice(0, 2))
       // The truncation is permanent, so the next batch follows the remaining ones.
       expect(torn.bytes(LOG).length).toBe(lastBatchAt)

@@ -138,6 +138,11 @@ export class RaftDriver {
     if (this.#failed) throw failedError()
   }
 
+  /** Reports that the log has caught up with a leader since the start. */
+  trustLog(): void {
+    this.#raft.trustLog()
+  }
+
   /** Processes a message from a peer. */
   receive(message: Message): void {
     this.#input(() => this.#raft.step(message))

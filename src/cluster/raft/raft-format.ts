@@ -21,6 +21,8 @@ import type { Entry, EntryKind, HardState, Snapshot } from '../../raft/messages.
 const RAFT_FORMAT = 1
 /** Block size of the state file. Separate blocks confine a torn write to one part. */
 export const STATE_BLOCK = 4096
+/** The position of an unsynced third slot, which names the last batch. */
+export const HINT_AT: number = 3 * STATE_BLOCK
 export const LOG_HEADER_BYTES = 52
 export const BATCH_HEADER_BYTES = 24
 /** Maximum size of a batch body and of a snapshot. Larger ones are invalid. */

@@ -8,7 +8,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Entry, HardState, Snapshot } from '../../raft/messages.ts'
 import type { LogHeader, RaftIdentity, Slot } from './raft-format.ts'
-import { BATCH_HEADER_BYTES, LOG_HEADER_BYTES, STATE_BLOCK } from './raft-format.ts'
+import { BATCH_HEADER_BYTES, HINT_AT, LOG_HEADER_BYTES, STATE_BLOCK } from './raft-format.ts'
 import { decodeBatch, decodeBatchHeader, decodeLogHeader } from './raft-format.ts'
 import { BATCH_BYTES_MAX, SNAPSHOT_BYTES_MAX } from './raft-format.ts'
 import { decodeSlot, decodeSnapshot, decodeStateHeader } from './raft-format.ts'
@@ -47,6 +47,8 @@ interface RecoveryOptions {
   readonly disk: Disk
   readonly crypto: Pick<Crypto, 'crc32c'>
   readonly directory: string
+  /** Called before a torn tail is truncated. It may be damage to an acknowledged batch. */
+  readonly onTornTail?: () => Promise<void>
 }
 
 /** The name of a log file. Zero padding makes names sort in log order. */
@@ -84,7 +86,7 @@ export async function recover(options: RecoveryOptions): Promise<Recovery | null
   const lastIndex = last?.index ?? snapshot.index
   const lastTerm = last?.term ?? snapshot.term
   const { slot } = state
-  if (log.batch < slot.batch || Math.max(lastIndex, snapshot.index) < slot.commit) {
+  if (log.batch < state.durableBatch || Math.max(lastIndex, snapshot.index) < slot.commit) {
     throw corrupt(directory, 'its log ends before the last position known to be durable')
   }
   return {
@@ -144,7 +146,9 @@ async function readBoundedFile(
 
 async function readState(
   options: RecoveryOptions,
-): Promise<RaftIdentity & { readonly slot: Slot; readonly repairSlots: boolean }> {
+): Promise<
+  RaftIdentity & Pick<Recovery, 'slot' | 'repairSlots'> & { readonly durableBatch: number }
+> {
   const crc = options.crypto.crc32c
   const path = `${options.directory}/state`
   const bytes = await readBoundedFile(options, 'state', 16 * STATE_BLOCK)
@@ -154,7 +158,13 @@ async function readState(
   const newest =
     copyA === null ? copyB : copyB === null || copyA.sequence >= copyB.sequence ? copyA : copyB
   if (newest === null) throw corrupt(path, 'both copies of term and vote are unreadable')
-  return { ...identity, slot: newest, repairSlots: copyA?.sequence !== copyB?.sequence }
+  const durableBatch = Math.max(newest.batch, decodeSlot(crc, bytes.subarray(HINT_AT))?.batch ?? 0)
+  return {
+    ...identity,
+    durableBatch,
+    slot: newest,
+    repairSlots: copyA?.sequence !== copyB?.sequence,
+  }
 }
 
 /** Reads the newest snapshot. Never falls back to an older one, whose log may be deleted. */
@@ -248,7 +258,7 @@ class Replay {
 async function readLog(
   options: RecoveryOptions,
   names: readonly string[],
-  state: { readonly diskId: number; readonly slot: Slot },
+  state: { readonly diskId: number; readonly durableBatch: number },
 ): Promise<Replay> {
   const replay = new Replay()
   const logs = names.filter((name) => name.endsWith('.wal')).sort()
@@ -258,6 +268,7 @@ async function readLog(
     const isLast = i === logs.length - 1
     if (isLast && i > 0 && isTornHeader(options, file)) {
       // The crash happened before the header was durable, so the file has no batches.
+      await options.onTornTail?.()
       await options.disk.remove(path)
       await options.disk.syncDirectory(options.directory)
       continue
@@ -271,9 +282,10 @@ async function readLog(
       if (!isLast || hasBatchAfter(options, replay, { file, nonce: header.nonce, from: end + 1 })) {
         throw corrupt(path, `the batch at byte ${end} is unreadable and others follow it`)
       }
-      if (replay.batch < state.slot.batch) {
+      if (replay.batch < state.durableBatch) {
         throw corrupt(path, `the batch at byte ${end} is unreadable, but was durable`)
       }
+      await options.onTornTail?.()
       await truncateFile(options, path, end)
     }
     if (isLast && lastAt < end) await rewrite(options, path, lastAt, file.subarray(lastAt, end))

@@ -8,8 +8,8 @@
 // two copies that are synced one after the other, so a crash can tear only one.
 //
 // After any failure the state of the device is unknown, and all later writes fail. Recovery reads
-// each file whole, up to a size limit. If the last batch is corrupted before the next write of the
-// state file, it looks like a torn write. Only the other voters can then restore it.
+// each file whole, up to a size limit. The state file also names the last batch, without a sync.
+// Damage to that batch therefore looks like a torn write only after a power cut.
 import { assert, must } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
@@ -21,7 +21,7 @@ import type { Disk, DiskFile } from '../../ports/disk.ts'
 import type { Membership } from '../../raft/membership.ts'
 import type { Entry, HardState, Snapshot } from '../../raft/messages.ts'
 import type { RaftIdentity, Slot } from './raft-format.ts'
-import { LOG_HEADER_BYTES, STATE_BLOCK } from './raft-format.ts'
+import { HINT_AT, LOG_HEADER_BYTES, STATE_BLOCK } from './raft-format.ts'
 import { encodeBatch, encodeLogHeader, encodeSlot, encodeSnapshot } from './raft-format.ts'
 import { encodeStateHeader } from './raft-format.ts'
 import type { LogFile, Recovery } from './raft-recovery.ts'
@@ -37,6 +37,8 @@ export interface RaftStorageOptions {
   readonly logFileBytes: number
   /** Called when the disk is full. The write is repeated when it resolves. By default it fails. */
   readonly awaitSpace?: (error: OperatingError) => Promise<void>
+  /** Called before recovery truncates a torn tail. It may be damage to an acknowledged batch. */
+  readonly onTornTail?: () => Promise<void>
 }
 
 /** The state recovered from disk. */
@@ -44,6 +46,8 @@ export interface Recovered extends RaftIdentity {
   readonly hardState: HardState
   readonly snapshot: Snapshot
   readonly entries: readonly Entry[]
+  /** Whether the log may lack acknowledged entries at its end. The owner keeps track of that. */
+  readonly isUnproven?: boolean
 }
 
 /** The parts of a Ready that must be persisted. */
@@ -235,6 +239,8 @@ export class RaftStorage {
     await withSpace(this.#options, () => this.#active.writeNow(this.#activeBytes, [bytes]))
     await this.#active.sync()
     this.#batch += 1
+    const hint = encodeSlot(this.#options.crypto.crc32c, { ...this.#slot, batch: this.#batch })
+    await withSpace(this.#options, () => this.#state.writeNow(HINT_AT, [hint]))
     this.#activeBytes += bytes.length
     this.#lastIndex = last.index
     this.#lastTerm = last.term

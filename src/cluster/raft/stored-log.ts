@@ -17,7 +17,8 @@ import { NO_NODE } from '../../raft/messages.ts'
 import type { RaftStorageOptions, Recovered } from './raft-storage.ts'
 import { RaftStorage } from './raft-storage.ts'
 
-const DIRECTORY = 'raft'
+/** The directory of the metadata log. */
+export const RAFT_DIRECTORY = 'raft'
 const LOG_FILE_BYTES = 4 * 1024 * 1024
 /** A forced quorum skips the terms that the lost voters may have used. */
 const FORCED_TERM_GAP = 1000
@@ -43,15 +44,15 @@ export interface StoredLogOptions extends Omit<RaftStorageOptions, 'directory' |
 
 /** Opens or creates the log. Throws `corrupt` or `refused` if the directory is unusable. */
 export async function openStoredLog(given: StoredLogOptions): Promise<StoredLog> {
-  const options = { ...given, directory: DIRECTORY, logFileBytes: LOG_FILE_BYTES }
+  const options = { ...given, directory: RAFT_DIRECTORY, logFileBytes: LOG_FILE_BYTES }
   const found = await RaftStorage.open(options)
   if (found !== null) {
     const isUnused = lastIndexOf(found) === 0 && membersOf(found).voters.length === 0
     if (!isUnused || !given.isAlone) return found
     // An earlier process tried in vain to join a cluster. Without its state the log is unformatted.
     await found.storage.close()
-    await given.disk.remove(`${DIRECTORY}/state`)
-    await given.disk.syncDirectory(DIRECTORY)
+    await given.disk.remove(`${RAFT_DIRECTORY}/state`)
+    await given.disk.syncDirectory(RAFT_DIRECTORY)
   }
   const self = { id: raftIdOf(given.nodeId), disk: randomUint32(given.crypto) }
   const members = given.isAlone ? membership([self]) : NO_MEMBERS
@@ -61,7 +62,7 @@ export async function openStoredLog(given: StoredLogOptions): Promise<StoredLog>
 
 /** Deletes a closed log. The caller must repeat this after a crash. */
 export async function removeStoredLog(disk: Disk): Promise<void> {
-  await disk.remove(DIRECTORY)
+  await disk.remove(RAFT_DIRECTORY)
   await disk.syncDirectory('')
 }
 
