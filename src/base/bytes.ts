@@ -56,3 +56,7 @@ export function uuidText(bytes: Uint8Array, at: number): string {
   lastFormatted = { text, bytes: own }
   return text
 }
+
+/** Whether two uint32 values differ in at most one of their bytes. */
+export const differInOneByte = (a: number, b: number): boolean =>
+  [0xff, 0xff00, 0xff0000, 0xff000000].some((mask) => ((a ^ b) & ~mask) === 0)

@@ -70,3 +70,7 @@ export const asError = (caught: unknown): Error =>
 /** Whether `error` is an OperatingError of kind `closed`. */
 export const isClosed = (error: unknown): boolean =>
   error instanceof OperatingError && error.kind === 'closed'
+
+/** Whether `error` indicates corrupt data, as opposed to an I/O error or a bug. */
+export const isDamage = (error: unknown): boolean =>
+  error instanceof FormatError || (error instanceof OperatingError && error.kind === 'corrupt')

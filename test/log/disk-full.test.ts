@@ -137,7 +137,7 @@ describe('a journal on a full disk', () => {
 it('a journal retries a failed preallocation once space is available', async () => {
   const scheduler = new Scheduler()
   const disk = new SimDisk(scheduler, new Prng(1))
-  const makeRoom = disk.faults.fill('journal/')
+  const makeRoom = disk.faults.fill('journal/0')
   const harness = await Harness.open({ scheduler, disk }, [new Model(0, settings())], TINY)
   await harness.settle()
   expect(disk.faults.counts.ENOSPC).toBe(1)

@@ -65,11 +65,11 @@ it('LogStore names the damaged journal file and the remedy', async () => {
   }
   const rotten = await refused((disk) => disk.rot('journal/00000002.wal', 20_000))
   expect(rotten).toContain('(journal/00000002.wal, byte 16378)')
-  expect(rotten).toContain('`stratalog dump` of that file shows')
+  expect(rotten).toContain('--set recovery.accept.loss=true')
   expect(rotten).toContain('backup')
   const missing = await refused(async (disk) => {
     await old.scheduler.settle(disk.remove('journal/00000002.wal'))
     disk.kill()
   })
-  expect(missing).toContain('(behind journal/00000001.wal, byte ')
+  expect(missing).toContain('(journal/00000001.wal, byte ')
 })

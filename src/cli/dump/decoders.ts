@@ -8,13 +8,20 @@ import { ledgerDecoder } from './ledger.ts'
 import { raftLogDecoder } from './raft-log.ts'
 import { raftSnapshotDecoder, raftStateDecoder } from './raft-state.ts'
 import { segmentDecoder } from './segment.ts'
-import { logStartDecoder, metaDecoder, purgeOffsetDecoder, replicasDecoder } from './small-files.ts'
+import {
+  logStartDecoder,
+  metaDecoder,
+  purgeOffsetDecoder,
+  replicasDecoder,
+  tipDecoder,
+} from './small-files.ts'
 import { tailDecoder } from './tail.ts'
 
 /** The decoders of every file that a broker writes. */
 export const fileDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   metaDecoder,
   replicasDecoder,
+  tipDecoder,
   logStartDecoder,
   purgeOffsetDecoder,
   ...archiveDecoders(crypto),

@@ -25,8 +25,8 @@ async function* dumpLedger(crypto: Crypto, path: string): AsyncGenerator<DumpRow
       return
     }
     for (const entry of file.entries) {
-      const { topicId, index: partition, generation, files, seed, change } = entry
-      yield { what: 'partition', topicId, partition, generation, files }
+      const { topicId, index: partition, generation, files, syncedEnd, seed, change } = entry
+      yield { what: 'partition', topicId, partition, generation, files, syncedEnd }
       yield* lineageRows(entry.lineage)
       for (const end of entry.validEnds) yield { what: 'truncation', end }
       if (seed !== null) yield { what: 'seed', base: seed.base, bytes: seed.producers.length }

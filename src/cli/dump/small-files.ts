@@ -1,8 +1,10 @@
-// Decodes the single-row files: `meta.json` and `replicas.json` at the root of a data directory,
+// Decodes the single-row files: `meta.json`, `replicas.json` and `journal.tip` of a data directory,
 // and a partition's `log-start` and `purge-offset`.
 import { FormatError } from '../../base/errors.ts'
 import { parseMeta } from '../../broker/data-directory.ts'
+import { parseTwin } from '../../flow/twin-file.ts'
 import { PURGE_OFFSET_FILE, decodePurgeOffset } from '../../log/compaction/purge-offset.ts'
+import { TIP_PATH, decodeTip } from '../../log/journal/journal-tip.ts'
 import { decodeLogStart } from '../../log/partition/log-start.ts'
 import { int32At } from '../../record/header.ts'
 import { parseReplicasFile } from '../../replication/incomplete.ts'
@@ -17,21 +19,21 @@ const LOG_START_BYTES_MAX = 64
 /** Decodes the identity of a data directory. */
 export const metaDecoder: FileDecoder = {
   name: 'meta.json',
-  matches: (name) => name === 'meta.json' || name === 'meta.json.new',
+  matches: (name) => /^meta\.json(\.copy)?(\.new)?$/.test(name),
   dump: (path) =>
     dumpWhole(path, META_BYTES_MAX, (bytes) => ({
       what: 'meta',
-      ...parseMeta(new TextDecoder().decode(bytes)),
+      ...parseMeta(verified(bytes)),
     })),
 }
 
 /** Decodes the list of incomplete replicas. */
 export const replicasDecoder: FileDecoder = {
   name: 'replicas.json',
-  matches: (name) => name === 'replicas.json' || name === 'replicas.json.new',
+  matches: (name) => /^replicas\.json(\.copy)?(\.new)?$/.test(name),
   dump: (path) =>
     dumpWhole(path, REPLICAS_BYTES_MAX, (bytes) => {
-      const file = parseReplicasFile(bytes)
+      const file = parseReplicasFile(verified(bytes))
       if (file === null) throw new FormatError('the file is not a list of replicas')
       return { what: 'replicas', ...file }
     }),
@@ -61,6 +63,24 @@ export const purgeOffsetDecoder: FileDecoder = {
       if (offset === null) throw new FormatError('the purge offset does not verify')
       return { what: 'purge-offset', offset }
     }),
+}
+
+/** Decodes the acknowledged end of the journal. */
+export const tipDecoder: FileDecoder = {
+  name: 'journal tip',
+  matches: (name) => name === TIP_PATH,
+  dump: (path) =>
+    dumpWhole(path, LOG_START_BYTES_MAX, (bytes) => {
+      const tip = decodeTip(bytes)
+      if (tip === null) throw new FormatError('the tip does not verify')
+      return { what: 'tip', ...tip }
+    }),
+}
+
+function verified(bytes: Uint8Array): object {
+  const content = parseTwin(bytes)
+  if (content === null) throw new FormatError('the file is not JSON or does not verify')
+  return content.value
 }
 
 async function* dumpWhole(

@@ -62,6 +62,8 @@ export class SegmentBytes implements ChunkOwner {
   #waiters: { readonly to: number; readonly done: (error?: unknown) => void }[] = []
   /** The bytes of the last partial block when no chunk holds them. */
   #partialBlock: Uint8Array | null
+  /** The bytes below came from the file unverified. Only reads from the file check them. */
+  readonly #initialLength: number
 
   constructor(
     host: SegmentHost,
@@ -77,7 +79,7 @@ export class SegmentBytes implements ChunkOwner {
     this.host = host
     this.directory = location.directory
     this.path = location.path
-    this.length = state.length
+    this.length = this.#initialLength = state.length
     this.synced = state.synced
     this.issuedTo = state.length
     this.#file = new SegmentFile(host, location, state.exists, (error) => this.#fail(error))
@@ -85,9 +87,9 @@ export class SegmentBytes implements ChunkOwner {
     this.#partialBlock = state.stub
   }
 
-  /** Position of the first byte that is in memory; `length` when none is. */
+  /** Position of the first byte that can be read from memory; `length` when none is. */
   get cachedFrom(): number {
-    return this.chunks[0]?.position ?? this.length
+    return Math.max(this.#initialLength, this.chunks[0]?.position ?? this.length)
   }
 
   /** Exclusive end of the bytes written to the file. They are not necessarily synced. */
@@ -327,7 +329,8 @@ export class SegmentBytes implements ChunkOwner {
     const size = alignDown(cached - from + DIRECT_ALIGNMENT - 1, DIRECT_ALIGNMENT)
     const memory = pageAlignedPiece(size)
     const bytesRead = await this.read(from, memory)
-    assert(bytesRead >= cached - from, 'Evicted bytes are in the file')
+    if (bytesRead < cached - from)
+      throw new OperatingError('corrupt', `Cannot read ${this.path}: it is shorter than it was`)
     into.set(memory.subarray(at - from, cached - from))
     return into
   }

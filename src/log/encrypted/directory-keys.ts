@@ -4,8 +4,8 @@
 //
 //   absent ──key configured──▶ converting ──all files encrypted──▶ encrypted
 import { fromBase64, toBase64 } from '../../base/base64.ts'
-import { OperatingError } from '../../base/errors.ts'
-import { readFile, replaceFile } from '../../flow/whole-file.ts'
+import { OperatingError, isDamage } from '../../base/errors.ts'
+import { TwinFile } from '../../flow/twin-file.ts'
 import { KEY_BYTES } from '../../ports/cipher.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { MissingKeyError, wrappingKeyId, type Keyring } from '../../encryption/keyring.ts'
@@ -30,17 +30,13 @@ const contextOf = ({ state, keys }: DirectoryKeys, index: number): string =>
 
 /** Returns the content with its keys still wrapped, or null if the file does not exist. */
 async function readWrapped(disk: Disk): Promise<DirectoryKeys | null> {
-  if (!(await disk.list('')).includes(KEYS_FILE)) return null
-  const text = new TextDecoder().decode(await readFile(disk, KEYS_FILE))
   const message = `Cannot read ${KEYS_FILE}: it is damaged; restore it from a backup`
-  let value: { readonly state?: unknown; readonly keys?: unknown } | null
-  try {
-    value = JSON.parse(text) as typeof value
-  } catch (error) {
-    throw new OperatingError('corrupt', message, error)
-  }
-  const state = value?.state
-  const texts: unknown[] = Array.isArray(value?.keys) ? value.keys : []
+  const value = await new TwinFile(disk, KEYS_FILE).read().catch((error: unknown) => {
+    throw isDamage(error) ? new OperatingError('corrupt', message, error) : error
+  })
+  if (value === null) return null
+  const state = value['state']
+  const texts: unknown[] = Array.isArray(value['keys']) ? value['keys'] : []
   const keys = texts.map((key) => fromBase64(String(key)) ?? new Uint8Array(0))
   const masterId = keys[0] === undefined ? null : wrappingKeyId(keys[0])
   if (masterId === null || (state !== 'converting' && state !== 'encrypted')) {
@@ -84,6 +80,15 @@ export async function saveDirectoryKeys(
 ): Promise<void> {
   const wrapping = content.keys.map((key, i) => keyring.wrap(key, contextOf(content, i)))
   const keys = (await Promise.all(wrapping)).map((key) => toBase64(key))
-  const text = `${JSON.stringify({ state: content.state, keys }, null, 2)}\n`
-  await replaceFile(disk, KEYS_FILE, new TextEncoder().encode(text), { durable: true })
+  const file = new TwinFile(disk, KEYS_FILE)
+  await file.read()
+  await file.write({ state: content.state, keys })
+}
+
+/** Makes both copies of the file equal. Returns the name of a damaged one, or null. */
+export async function repairDirectoryKeys(disk: Disk): Promise<string | null> {
+  const file = new TwinFile(disk, KEYS_FILE)
+  await file.read()
+  await file.repair()
+  return file.damaged
 }

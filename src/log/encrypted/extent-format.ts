@@ -118,6 +118,12 @@ export function findExtents(key: FileKey, bytes: Uint8Array, address: number): E
   }
 }
 
+/** The address of the extent that follows `end`. Padding fills a page that has no room for one. */
+export function nextAddress({ address }: Place): number {
+  const room = PAGE_BYTES - (address % PAGE_BYTES)
+  return room <= EXTENT_OVERHEAD_BYTES ? address + room : address
+}
+
 /** Writes an extent's plaintext to `into`. Returns false if it fails authentication. */
 export const decryptExtent = (
   key: FileKey,

@@ -7,11 +7,17 @@
 // headers share one sector and reach the device together. Unreadable ranges read as zeros, and
 // journal recovery tells a torn tail from corruption as it does without encryption.
 import { assert, must } from '../../base/assert.ts'
-import { equalBytes } from '../../base/bytes.ts'
-import type { DiskFile } from '../../ports/disk.ts'
+import { differInOneByte, equalBytes } from '../../base/bytes.ts'
+import type { DamageHandler, DiskFile } from '../../ports/disk.ts'
 import { FILE_HEADER_BYTES } from '../journal/journal-format.ts'
 import type { Buffers } from './buffers.ts'
-import { encodeExtents, lengthOf, storedBytesMax, type Place } from './extent-format.ts'
+import {
+  encodeExtents,
+  lengthOf,
+  nextAddress,
+  storedBytesMax,
+  type Place,
+} from './extent-format.ts'
 import { findEnd, readPlaintext } from './extent-reader.ts'
 import { KEY_HEADER_BYTES, keyHeaderError, type FileKey, type FileKeys } from './file-keys.ts'
 
@@ -89,7 +95,7 @@ export class RecycledFile implements DiskFile {
     return block
   }
 
-  async read(at: number, into: Uint8Array): Promise<number> {
+  async read(at: number, into: Uint8Array, onDamage?: DamageHandler): Promise<number> {
     const size = await this.#file.size()
     const plain = into.subarray(0, Math.max(0, size - at))
     const header = plain.subarray(0, Math.max(0, FILE_HEADER_BYTES - at)).fill(0)
@@ -101,7 +107,16 @@ export class RecycledFile implements DiskFile {
     const end = (this.#end ??= await findEnd(source, size))
     const frames = plain.subarray(header.length)
     await readPlaintext({ ...source, end }, at + header.length, frames, () => undefined)
+    if (onDamage !== undefined && (await this.#hasMarker(this.#key, nextAddress(end))))
+      onDamage({ from: end.position, to: size })
     return plain.length
+  }
+
+  /** Whether an extent of this use of the file begins at `address`, even a damaged one. */
+  async #hasMarker(key: FileKey, address: number): Promise<boolean> {
+    const marker = new Uint8Array(4)
+    await this.#file.read(address, marker)
+    return differInOneByte(new DataView(marker.buffer).getUint32(0), key.marker)
   }
 
   sync(): Promise<void> {

@@ -10,7 +10,7 @@
 import { assert } from '../../base/assert.ts'
 import { crc32cRange } from '../../base/crc32c.ts'
 import { FormatError } from '../../base/errors.ts'
-import { uuidText } from '../../base/bytes.ts'
+import { differInOneByte, uuidText } from '../../base/bytes.ts'
 
 /** Size of a frame's header in bytes; the payload follows. */
 export const FRAME_HEADER_BYTES = 80
@@ -21,6 +21,8 @@ const JOURNAL_VERSION = 1
 
 const FRAME_MAGIC = 0x5346 // "SF"
 const FILE_MAGIC = 0x534c4a31 // "SLJ1"
+/** A header ends with its checksum's seed, by which recovery recognizes a damaged one. */
+const STAMP_AT = 76
 const TWO32 = 4294967296
 
 /** The types of journal frames. */
@@ -102,8 +104,8 @@ export function writeFrameHeader(
   setInt64(view, at + 56, frame.position)
   setInt64(view, at + 64, frame.durable)
   view.setUint32(at + 72, frame.generation)
-  view.setUint32(at + 76, 0)
   const seed = seedOf(location)
+  view.setUint32(at + STAMP_AT, seed)
   view.setUint32(at, crc32cRange(bytes, at + 4, at + FRAME_HEADER_BYTES, seed))
 }
 
@@ -136,6 +138,11 @@ export function readFrameHeader(
     durable: getInt64(view, at + 64),
   }
 }
+
+/** Whether a frame header was written at `at` for `location`, even if it is damaged now. */
+export const hasFrameStamp = (view: DataView, at: number, location: FrameLocation): boolean =>
+  at + FRAME_HEADER_BYTES <= view.byteLength &&
+  differInOneByte(view.getUint32(at + STAMP_AT), seedOf(location))
 
 /** The fields of a journal file's header. */
 export interface FileHeader {

@@ -1,12 +1,11 @@
 // Replays the journal at startup. Reads the files in write order, verifies every frame and passes
 // the valid frames to the caller.
 //
-// An invalid frame is a torn tail unless some frame records its position as durable. Replay stops
-// at a torn tail, whose appends were never acknowledged as durable. Any other invalid frame means
-// that acknowledged data is corrupt. Startup then fails and leaves the journal unchanged.
+// Replay stops at the first invalid frame. Acknowledged frames are lost if the tip or a later frame
+// records that position as acknowledged. Otherwise it looks like a torn write. After a power cut
+// that cannot be proved, because damage to the last synced frame looks the same.
 import { crc32cRange } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { readFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { HEADER_BYTES, CRC_EXCLUDED_BYTES, batchLength, crc } from '../../record/header.ts'
@@ -18,8 +17,10 @@ import {
   FRAME_HEADER_BYTES,
   FrameKind,
   decodeFileHeader,
+  hasFrameStamp,
   readFrameHeader,
 } from './journal-format.ts'
+import type { Tip } from './journal-tip.ts'
 
 /** A journal file found on disk. */
 export interface FoundFile {
@@ -27,6 +28,30 @@ export interface FoundFile {
   readonly size: number
   /** Null for a file that was preallocated but never used. */
   readonly header: FileHeader | null
+  /** Whether the file has something else than a header or zeros at its start. */
+  readonly isHeaderDamaged: boolean
+}
+
+/** What is known about the run that wrote the journal. */
+export interface JournalWitness {
+  /** `unknown` if that run kept no tip, and null if its tip is missing or damaged. */
+  readonly tip: Tip | 'unknown' | null
+  /** Whether the machine has not restarted since, so that unsynced writes have survived. */
+  readonly isSameBoot: boolean
+}
+
+/** Frames that a replay did not deliver, or may not have found. */
+export interface JournalLoss {
+  /** Whether acknowledged frames are known to be missing. */
+  readonly isCertain: boolean
+  /** Whether intact frames that were durable follow the damage. Continuing discards them. */
+  readonly discardsFrames: boolean
+  /** The partitions of the missing frames, or null if they are unknown. */
+  readonly partitions: readonly { readonly topicId: string; readonly index: number }[] | null
+  /** Where the journal ends, and why that is too early. */
+  readonly reason: string
+  /** The files from the damage on. */
+  readonly paths: readonly string[]
 }
 
 /** The outcome of a replay. */
@@ -35,6 +60,7 @@ export interface ReplayResult {
   readonly bytes: number
   /** Whether a torn tail was dropped. */
   readonly torn: boolean
+  readonly loss: JournalLoss | null
   readonly start: JournalStart
 }
 
@@ -54,35 +80,37 @@ export type FramesHandler = (frames: readonly ValidFrame[]) => Promise<void>
 export async function replayJournal(
   disk: Disk,
   crypto: Crypto,
-  options: { readonly fileBytes: number; readonly skip: boolean },
+  options: JournalWitness & { readonly fileBytes: number; readonly skip: boolean },
   onFrames: FramesHandler,
 ): Promise<ReplayResult> {
   const found = await findFiles(disk)
   const replay = new Replay(crypto, onFrames)
-  if (!options.skip) {
-    for (const file of liveFiles(found)) await replay.file(disk, file)
-    replay.finish()
-  }
+  const tip = currentTip(found, options.tip)
+  const live = options.skip ? [] : liveFiles(found, tip)
+  for (const file of live) await replay.file(disk, file)
+  const loss = options.skip ? null : replay.assess(found, live, { ...options, tip })
+  const promised = typeof tip === 'string' ? null : tip
   const spare: JournalFile[] = []
   found.sort((a, b) => sequenceOf(a) - sequenceOf(b))
-  for (const { slot, size, header } of found) {
+  for (const { slot, size, header, isHeaderDamaged } of found) {
     const opened = await disk.open(journalPath(slot), { mode: 'write' })
     const file = new JournalFile(slot, opened, size >= options.fileBytes)
     file.sequence = header?.fileSequence ?? 0
     file.salt = header?.salt ?? 0
-    file.live = header?.free === false
+    file.live = header?.free === false || isHeaderDamaged
     spare.push(file)
   }
   return {
     frames: replay.frames,
     bytes: replay.bytes,
     torn: replay.torn,
+    loss,
     start: {
       salt: randomSalt(crypto),
       inUse: [],
       spare,
       nextSlot: Math.max(-1, ...found.map((file) => file.slot)) + 1,
-      nextSequence: Math.max(0, ...found.map(sequenceOf)) + 1,
+      nextSequence: Math.max(promised?.oldestSequence ?? 0, ...found.map(sequenceOf)) + 1,
       // Start past all written data, so that positions never overlap with the previous run's.
       nextPosition: Math.max(
         0,
@@ -99,11 +127,12 @@ export async function replayJournal(
 export async function rereadJournal(
   disk: Disk,
   crypto: Crypto,
+  { tip }: JournalWitness,
   onFrames: FramesHandler,
 ): Promise<number> {
   const replay = new Replay(crypto, onFrames)
-  for (const file of liveFiles(await findFiles(disk))) await replay.file(disk, file)
-  replay.finish()
+  const found = await findFiles(disk)
+  for (const file of liveFiles(found, currentTip(found, tip))) await replay.file(disk, file)
   return replay.frames
 }
 
@@ -111,11 +140,23 @@ export async function rereadJournal(
 export const randomSalt = (crypto: Crypto): number =>
   new DataView(new Uint8Array(crypto.randomBytes(4)).buffer).getUint32(0)
 
+/** Rejects a tip that needs a file which was freed later. It is an old copy. */
+function currentTip(
+  found: readonly FoundFile[],
+  tip: JournalWitness['tip'],
+): JournalWitness['tip'] {
+  if (tip === null || tip === 'unknown') return tip
+  const isLater = ({ header }: FoundFile): boolean =>
+    header !== null && header.oldestLive + Number(header.free) > tip.oldestSequence
+  return found.some(isLater) ? null : tip
+}
+
 /** Returns the files that recovery needs, in write order. */
-function liveFiles(found: readonly FoundFile[]): readonly FoundFile[] {
+function liveFiles(found: readonly FoundFile[], tip: JournalWitness['tip']): readonly FoundFile[] {
   const live = found.filter((file) => file.header?.free === false)
   live.sort((a, b) => sequenceOf(a) - sequenceOf(b))
-  const oldest = live.at(-1)?.header?.oldestLive ?? 0
+  const oldest =
+    tip === null || tip === 'unknown' ? (live.at(-1)?.header?.oldestLive ?? 0) : tip.oldestSequence
   return live.filter((file) => sequenceOf(file) >= oldest)
 }
 
@@ -132,17 +173,37 @@ export async function findFiles(disk: Disk): Promise<FoundFile[]> {
     const file = await disk.open(journalPath(slot), { mode: 'read' })
     try {
       const head = new Uint8Array(FILE_HEADER_BYTES)
-      const bytesRead = await file.read(0, head)
-      found.push({
-        slot,
-        size: await file.size(),
-        header: decodeFileHeader(head.subarray(0, bytesRead)),
-      })
+      const bytesRead = await file.read(0, head).catch(unreadable)
+      const header = decodeFileHeader(head.subarray(0, Math.max(0, bytesRead)))
+      const isHeaderDamaged = header === null && (bytesRead < 0 || head.some((byte) => byte !== 0))
+      found.push({ slot, size: await file.size(), header, isHeaderDamaged })
     } finally {
       await file.close()
     }
   }
   return found
+}
+
+/** Turns a failed read into a length of -1. */
+function unreadable(error: unknown): number {
+  if (error instanceof OperatingError && error.kind === 'corrupt') return -1
+  throw error
+}
+
+/** Reads a whole file. `isDamaged` says that bytes after its readable frames were once written. */
+async function readJournalFile(
+  disk: Disk,
+  { slot, size }: FoundFile,
+): Promise<{ readonly bytes: Uint8Array; readonly isDamaged: boolean }> {
+  const file = await disk.open(journalPath(slot), { mode: 'read' })
+  try {
+    const bytes = new Uint8Array(size)
+    let isDamaged = false
+    const count = await file.read(0, bytes, () => (isDamaged = true)).catch(unreadable)
+    return { bytes: bytes.subarray(0, Math.max(0, count)), isDamaged: isDamaged || count < 0 }
+  } finally {
+    await file.close()
+  }
 }
 
 /** The state of one pass over all files. */
@@ -151,15 +212,12 @@ class Replay {
   readonly #onFrames: FramesHandler
   frames = 0
   bytes = 0
-  torn = false
-  /** Journal position of the first invalid frame; -1 while all were valid. */
-  #brokenAt = -1
-  /** The file and byte of that position. */
-  #brokenIn = ''
-  /** The file and byte where the last file's frames ended. */
-  #endedIn = ''
-  /** Journal position at which the next file must start, or -1 before the first file. */
-  #next = -1
+  /** The first invalid frame: its journal position, its file and a description. */
+  #broken: Spot | null = null
+  /** Where the last file's frames ended. The next file must start there. */
+  #end: Spot | null = null
+  /** The partitions of the frames from the invalid one on. Null once a header is unreadable. */
+  #dropped: Map<string, { topicId: string; index: number }> | null = new Map()
   /** The highest durable position recorded in any frame. */
   #durable = 0
 
@@ -168,43 +226,49 @@ class Replay {
     this.#onFrames = onFrames
   }
 
+  get torn(): boolean {
+    return this.#broken !== null
+  }
+
   async file(disk: Disk, found: FoundFile): Promise<void> {
     const header = found.header
     if (header === null) return
-    const bytes = await readFile(disk, journalPath(found.slot))
+    const { bytes, isDamaged } = await readJournalFile(disk, found)
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    if (this.#next >= 0 && this.#next !== header.basePosition && this.#brokenAt < 0) {
-      this.#brokenAt = this.#next
-      this.#brokenIn = `behind ${this.#endedIn}`
-      this.torn = true
-    }
+    const { salt, fileSequence, basePosition } = header
+    const spot = (at: number): Spot => ({ position: basePosition + at, file: found, at })
+    if (this.#end !== null && this.#end.position !== basePosition) this.#loseTrack(this.#end)
     const valid: ValidFrame[] = []
     let at = FILE_HEADER_BYTES
     for (;;) {
-      const { salt, fileSequence } = header
-      const location = { salt, fileSequence, filePosition: at }
-      const frame = readFrameHeader(bytes, view, at, location)
+      const frame = readFrameHeader(bytes, view, at, { salt, fileSequence, filePosition: at })
       if (frame === null) break
-      const payload = bytes.subarray(
-        at + FRAME_HEADER_BYTES,
-        at + FRAME_HEADER_BYTES + frame.length,
-      )
-      if (!payloadIsValid(this.#crypto, frame, payload)) break
-      // Skip frames that follow a torn frame, because they come after unacknowledged appends.
+      const from = at + FRAME_HEADER_BYTES
+      const payload = bytes.subarray(from, from + frame.length)
+      if (!payloadIsValid(this.#crypto, frame, payload)) this.#broken ??= spot(at)
       if (frame.durable > this.#durable) this.#durable = frame.durable
-      if (this.#brokenAt < 0) valid.push({ frame, payload })
-      at += FRAME_HEADER_BYTES + frame.length
+      const { topicId, partition: index } = frame
+      if (this.#broken === null) valid.push({ frame, payload })
+      else this.#dropped?.set(`${topicId}/${index}`, { topicId, index })
+      at = from + frame.length
     }
     await this.#onFrames(valid)
     this.frames += valid.length
     for (const { payload } of valid) this.bytes += payload.length
-    this.#next = header.basePosition + at
-    this.#endedIn = `${journalPath(found.slot)}, byte ${at}`
-    this.#scanRemainder(bytes, view, header, at)
+    this.#end = spot(at)
+    const hasStamp = hasFrameStamp(view, at, { salt, fileSequence, filePosition: at })
+    if (this.#scanRemainder(bytes, view, header, at) || hasStamp || isDamaged)
+      this.#loseTrack(this.#end)
+  }
+
+  #loseTrack(at: Spot): void {
+    this.#broken ??= at
+    this.#dropped = null
   }
 
   /** Searches for valid frame headers from `end` on. Any match means a broken frame at `end`. */
-  #scanRemainder(bytes: Uint8Array, view: DataView, header: FileHeader, end: number): void {
+  #scanRemainder(bytes: Uint8Array, view: DataView, header: FileHeader, end: number): boolean {
+    let isFound = false
     for (let at = end; at + FRAME_HEADER_BYTES <= bytes.length; at++) {
       const magic = bytes.indexOf(0x53, at + 4)
       if (magic < 0) break
@@ -214,27 +278,57 @@ class Replay {
       const location = { salt, fileSequence, filePosition: at }
       const frame = readFrameHeader(bytes, view, at, location)
       if (frame === null) continue
-      if (this.#brokenAt < 0) {
-        this.#brokenAt = header.basePosition + end
-        this.#brokenIn = this.#endedIn
-      }
       if (frame.durable > this.#durable) this.#durable = frame.durable
-      this.torn = true
+      isFound = true
       at += FRAME_HEADER_BYTES + frame.length - 1
     }
+    return isFound
   }
 
-  /** Throws `corrupt` if an invalid frame precedes a position known to be durable. */
-  finish(): void {
-    if (this.#brokenAt < 0 || this.#durable <= this.#brokenAt) return
-    throw new OperatingError(
-      'corrupt',
-      `Cannot start: the journal is damaged at position ${this.#brokenAt} (${this.#brokenIn}), ` +
-        `below position ${this.#durable} that was durable, so acknowledged records would be ` +
-        'missing; nothing was changed. Restore that file as it was, or the whole data directory ' +
-        'from a backup; `stratalog dump` of that file shows what is left in it',
-    )
+  /** Compares the replayed files with what had been acknowledged. Null if nothing is missing. */
+  assess(
+    found: readonly FoundFile[],
+    live: readonly FoundFile[],
+    witness: JournalWitness,
+  ): JournalLoss | null {
+    const tip = witness.tip === 'unknown' ? null : witness.tip
+    const promised = Math.max(tip?.synced ?? 0, witness.isSameBoot ? (tip?.written ?? 0) : 0)
+    const needed = tip !== null && promised > tip.oldestPosition ? promised : 0
+    const stop = this.#broken ?? this.#end
+    const end = stop?.position ?? 0
+    const lacksOldest = needed > 0 && live[0]?.header?.fileSequence !== tip?.oldestSequence
+    const discardsFrames = this.#broken !== null && this.#durable > end
+    const isCertain = discardsFrames || lacksOldest || needed > end
+    const headless = found.filter(({ isHeaderDamaged }) => isHeaderDamaged)
+    const isBlind = lacksOldest || headless.length > 0 || witness.tip === null
+    if (!isCertain) {
+      const isExact = tip !== null && witness.isSameBoot
+      if (isExact || (this.#broken === null && !isBlind)) return null
+    }
+    const isTraced = !isBlind && (this.#end?.position ?? 0) >= needed
+    const place = stop === null ? '' : ` (${journalPath(stop.file.slot)}, byte ${stop.at})`
+    const after = stop === null ? [] : live.slice(live.indexOf(stop.file))
+    return {
+      isCertain,
+      discardsFrames,
+      partitions: isTraced && this.#dropped !== null ? [...this.#dropped.values()] : null,
+      reason: lacksOldest
+        ? 'a file of the journal is missing or has a damaged header'
+        : isCertain
+          ? `the journal is damaged at position ${end}${place}, below position ` +
+            `${Math.max(needed, this.#durable)} that was acknowledged`
+          : `the end of the journal cannot be proved${place}`,
+      paths: [...headless, ...after].map(({ slot }) => journalPath(slot)),
+    }
   }
+}
+
+/** A place in the journal. */
+interface Spot {
+  readonly position: number
+  readonly file: FoundFile
+  /** The byte in that file. */
+  readonly at: number
 }
 
 /** Verifies the payload's length, the CRC of each batch and the frame's digest. */

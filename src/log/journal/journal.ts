@@ -21,6 +21,7 @@ import { MiB } from '../../base/units.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import type { Frame } from './journal-format.ts'
 import { FILE_HEADER_BYTES, FRAME_HEADER_BYTES, encodeFileHeader } from './journal-format.ts'
+import type { JournalTip } from './journal-tip.ts'
 import { StagedFrames } from './staged-frames.ts'
 
 /** Directory of the journal files, relative to the data directory. */
@@ -77,6 +78,12 @@ export interface JournalOptions {
   readonly reserveBytes?: number
 }
 
+/** The files that the journal writes to. It closes the tip. */
+export interface JournalDeps {
+  readonly disk: Disk
+  readonly tip: JournalTip
+}
+
 /** Callbacks from the journal to the log store. */
 export interface JournalEvents {
   /** Everything below journal position `position` is durable. */
@@ -112,6 +119,7 @@ type FrameFields = Omit<Frame, 'topicId' | 'length' | 'durable'> & {
 /** The shared write-ahead log. */
 export class Journal {
   readonly #disk: Disk
+  readonly #tip: JournalTip
   readonly #options: JournalOptions
   readonly #events: JournalEvents
   #current: JournalFile
@@ -131,6 +139,8 @@ export class Journal {
   /** The current file's header. */
   #header: Uint8Array = new Uint8Array(0)
 
+  /** The position after the last frame. Unlike `position`, it excludes an unwritten header. */
+  #framesEnd = 0
   #durable: number
   #syncWanted = false
   #syncing: Promise<void> | null = null
@@ -142,13 +152,14 @@ export class Journal {
   syncs = 0
 
   private constructor(
-    disk: Disk,
+    { disk, tip }: JournalDeps,
     options: JournalOptions,
     events: JournalEvents,
     start: JournalStart,
     current: JournalFile,
   ) {
     this.#disk = disk
+    this.#tip = tip
     this.#options = options
     this.#events = events
     this.#current = current
@@ -162,12 +173,14 @@ export class Journal {
 
   /** Opens the journal for writing after recovery. */
   static async open(
-    disk: Disk,
+    deps: JournalDeps,
     options: JournalOptions,
     events: JournalEvents,
     start: JournalStart,
   ): Promise<Journal> {
+    const { disk, tip } = deps
     await disk.makeDirectory(JOURNAL_DIRECTORY)
+    await tip.open({ sequence: start.nextSequence, basePosition: start.nextPosition })
     await disk.syncDirectory('.')
     for (const file of start.spare) if (file.live) await markFree(file)
     let current = start.spare[0]
@@ -179,7 +192,7 @@ export class Journal {
     }
     // Sync for existing files too: the process that created them may have died before syncing.
     await disk.syncDirectory(JOURNAL_DIRECTORY)
-    const journal = new Journal(disk, options, events, { ...start, nextSlot }, current)
+    const journal = new Journal(deps, options, events, { ...start, nextSlot }, current)
     journal.#activate(current, start.nextPosition)
     journal.#prepareSpare()
     return journal
@@ -283,12 +296,18 @@ export class Journal {
     }
     this.#needsHeader = false
     current.at += staged.bytes
+    this.#framesEnd = this.position
     this.bytesWritten += staged.bytes
     this.#unsynced.add(current)
     staged.clear()
     if (!current.preallocated) this.#rotateIfReady()
     if (!current.headerSynced) this.#syncHeader(current)
     return this.position
+  }
+
+  /** Records that the committed frames are about to be acknowledged without a sync. */
+  acknowledgeWritten(): void {
+    this.#tip.advance('written', this.#framesEnd)
   }
 
   /**
@@ -335,6 +354,7 @@ export class Journal {
     // An in-flight write of the live header must not overwrite the free header.
     await this.#headerSync
     try {
+      await this.#tip.startAt(this.#full[1] ?? this.#current)
       await markFree(file)
     } catch (error) {
       // Copy-on-write file systems need space even to overwrite. The checkpointer retries.
@@ -378,6 +398,7 @@ export class Journal {
     while (this.#syncing !== null) await this.#syncing
     await this.#headerSync
     for (const file of [this.#current, ...this.#full, ...this.#spare]) await file.file.close()
+    await this.#tip.close()
   }
 
   #activate(file: JournalFile, position: number): void {
@@ -477,6 +498,7 @@ export class Journal {
 
   async #sync(): Promise<void> {
     const upTo = this.position
+    const framesEnd = this.#framesEnd
     const files = [...this.#unsynced]
     this.#unsynced.clear()
     try {
@@ -484,6 +506,7 @@ export class Journal {
         await file.file.sync()
         file.headerSynced = true
       }
+      this.#tip.advance('synced', framesEnd)
     } catch (error) {
       this.#fail(error)
       return

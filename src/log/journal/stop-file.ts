@@ -123,7 +123,6 @@ export class StopFile implements StopFrames {
     return this.#pending.get(partitionDirectory(identity))?.isCurrent === true
   }
 
-  /** Returns the generation of an unopened partition's frames, or null if it has none. */
   generationOf(identity: PartitionIdentity): number | null {
     return this.#pending.get(partitionDirectory(identity))?.frames[0]?.frame.generation ?? null
   }

@@ -5,6 +5,9 @@
 //   block: magic u32 · body length u32 · body crc u32 · entry…
 //   entry: topic id · partition i32 · generation u32 · files u8 · ends u8 · { end i64 }… · lineage
 //   · seed length u32 · [ base i64 · producers ] · change u8 · [ i64 · i64 ]
+//
+// A block ends with a trailer in the form of an entry with the index -1, which older versions drop.
+// Its seed has the block's sequence number and, after one byte, the synced end of each entry.
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
@@ -15,6 +18,7 @@ import { Lineage } from '../state/lineage.ts'
 /** The first four bytes of every block: "SLG1". */
 export const LEDGER_MAGIC = 0x534c4731
 const HEADER_BYTES = 12
+const TRAILER = { topicId: '00000000-0000-0000-0000-000000000000', index: -1 }
 const FILES = ['none', 'present', 'lost'] as const
 const ChangeKind = { none: 0, truncate: 1, reset: 2 } as const
 
@@ -44,15 +48,56 @@ export interface LedgerEntry {
   readonly change: FileChange | null
   /** Whether the partition has durable files. `lost` means that they were deleted externally. */
   readonly files: (typeof FILES)[number]
+  /** The log is durable outside the journal up to this offset. A shorter log has lost records. */
+  readonly syncedEnd: Offset
 }
 
+/** The content of a ledger file. */
+export interface LedgerFile {
+  /** In write order. */
+  readonly entries: LedgerEntry[]
+  /** The length of the valid blocks. */
+  readonly length: number
+  /** The sequence number of the last block, or 0 if an older version wrote it. */
+  readonly sequence: number
+  /** The CRC of the valid blocks. */
+  readonly digest: number
+}
+
+/** Returns the entry of a partition without history. */
+export const emptyEntry = ({
+  topicId,
+  index,
+}: Pick<LedgerEntry, 'topicId' | 'index'>): LedgerEntry => ({
+  topicId,
+  index,
+  generation: 0,
+  validEnds: [],
+  lineage: new Lineage(),
+  seed: null,
+  change: null,
+  files: 'none',
+  syncedEnd: offset(0),
+})
+
 /** Encodes one block. */
-export function encodeLedgerBlock(crypto: Crypto, entries: Iterable<LedgerEntry>): Uint8Array {
+export function encodeLedgerBlock(
+  crypto: Crypto,
+  entries: Iterable<LedgerEntry>,
+  sequence: number,
+): Uint8Array {
   const to = new Writer(1024)
   to.uint32(LEDGER_MAGIC)
   to.uint32(0)
   to.uint32(0)
-  for (const entry of entries) encodeEntry(entry, to)
+  const ends = new Writer(64)
+  ends.uint8(0)
+  for (const entry of entries) {
+    encodeEntry(entry, to)
+    ends.int64(entry.syncedEnd)
+  }
+  const seed = { base: offset(sequence), producers: ends.bytes() }
+  encodeEntry({ ...emptyEntry(TRAILER), seed }, to)
   to.patchUint32(4, to.at - HEADER_BYTES)
   to.patchUint32(8, crypto.crc32c(to.bytes().subarray(HEADER_BYTES), LEDGER_MAGIC))
   return to.bytes()
@@ -78,19 +123,27 @@ function encodeEntry(entry: LedgerEntry, to: Writer): void {
   to.int64(change.kind === 'truncate' ? change.position : change.base)
 }
 
-/**
- * Returns the entries of a ledger file in write order, and the length of its valid blocks. Throws
- * FormatError on damage that a torn write cannot explain.
- */
-export function decodeLedger(
-  crypto: Crypto,
-  bytes: Uint8Array,
-): { readonly entries: LedgerEntry[]; readonly length: number } {
+/** Decodes a ledger file. Throws FormatError on damage that a torn write cannot explain. */
+export function decodeLedger(crypto: Crypto, bytes: Uint8Array): LedgerFile {
   const entries: LedgerEntry[] = []
   let length = 0
+  let sequence = 0
   for (let body = bodyAt(crypto, bytes, 0); body !== null; body = bodyAt(crypto, bytes, length)) {
     const from = new Reader(body)
-    while (from.left > 0) entries.push(decodeEntry(from))
+    const block: LedgerEntry[] = []
+    while (from.left > 0) block.push(decodeEntry(from))
+    const trailer = block.at(-1)?.index === TRAILER.index ? block.pop()?.seed : null
+    const ends = trailer && new Reader(trailer.producers, 1)
+    for (const entry of block) {
+      // An older version may have copied a trailer to the middle of a block.
+      if (entry.index === TRAILER.index) continue
+      const hasEnd = ends && trailer.producers.length === 1 + 8 * block.length
+      entries.push(hasEnd ? { ...entry, syncedEnd: decodeOffset(ends) } : entry)
+    }
+    const previous = sequence
+    sequence = trailer?.base ?? 0
+    if (previous > 0 && sequence > 0 && sequence !== previous + 1)
+      throw new FormatError(`The ledger lacks a block before byte ${length}`)
     length += HEADER_BYTES + body.length
   }
   // The first block is never torn, because it is synced before the file gets its name.
@@ -99,7 +152,7 @@ export function decodeLedger(
     isDamaged = bodyAt(crypto, bytes, at) !== null
   }
   if (isDamaged) throw new FormatError(`The ledger is damaged at byte ${length}`)
-  return { entries, length }
+  return { entries, length, sequence, digest: crypto.crc32c(bytes.subarray(0, length)) }
 }
 
 /** Returns the body of the block at `at`, or null if there is no valid block. */
@@ -128,7 +181,18 @@ function decodeEntry(from: Reader): LedgerEntry {
     seedBytes === 0
       ? null
       : { base: decodeOffset(from), producers: new Uint8Array(from.raw(seedBytes)) }
-  return { topicId, index, generation, validEnds, lineage, seed, change: decodeChange(from), files }
+  const change = decodeChange(from)
+  return {
+    topicId,
+    index,
+    generation,
+    validEnds,
+    lineage,
+    seed,
+    change,
+    files,
+    syncedEnd: offset(0),
+  }
 }
 
 function decodeChange(from: Reader): FileChange | null {

@@ -4,17 +4,24 @@
 // Updates take effect in memory, and `save` makes them durable. Epoch starts are also journaled, so
 // they need saving only before a journal file is recycled. A truncation is saved immediately.
 // Changed entries are appended to the file, which is rewritten when half of it is obsolete.
+//
+// No other file and no peer has this history, so it is stored twice. The newer valid copy counts.
 import { FormatError, OperatingError } from '../../base/errors.ts'
-import { readFile, replaceFile } from '../../flow/whole-file.ts'
+import { offset, type Offset } from '../../base/units.ts'
+import { readIfPresent, twinOf } from '../../flow/twin-file.ts'
+import { parentDirectory, replaceFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { JOURNAL_DIRECTORY } from '../journal/journal.ts'
-import { Lineage } from '../state/lineage.ts'
-import { decodeLedger, encodeLedgerBlock, type LedgerEntry } from './ledger-format.ts'
+import { ignoreTransient } from '../store/free-space.ts'
+import type { LedgerEntry, LedgerFile } from './ledger-format.ts'
+import { decodeLedger, emptyEntry, encodeLedgerBlock } from './ledger-format.ts'
 
 const NAME = 'ledger'
 /** Path of the ledger, relative to the data directory. */
 export const LEDGER_PATH: string = `${JOURNAL_DIRECTORY}/${NAME}`
+/** Both copies. The second outlasts the journal's directory. */
+export const LEDGER_PATHS: readonly string[] = [LEDGER_PATH, twinOf(NAME)]
 /** A file with fewer entries than this is not worth rewriting. */
 const REWRITE_ENTRIES_MIN = 64
 
@@ -25,19 +32,9 @@ interface Slot {
   entry: LedgerEntry
   /** The ledger's update count when the entry last changed. */
   updatedAt: number
+  /** The same without the changes of `noteSynced`. */
+  requiredAt: number
 }
-
-/** Returns the entry of a partition without history. */
-export const emptyEntry = ({ topicId, index }: Key): LedgerEntry => ({
-  topicId,
-  index,
-  generation: 0,
-  validEnds: [],
-  lineage: new Lineage(),
-  seed: null,
-  change: null,
-  files: 'none',
-})
 
 /** The ledger of one broker. */
 export class Ledger {
@@ -45,7 +42,10 @@ export class Ledger {
   readonly #crypto: Crypto
   readonly #topics = new Map<string, Map<number, Slot>>()
   #updates = 0
+  /** The update count of the last change that must not be dropped on a full disk. */
+  #required = 0
   #savedUpdates = 0
+  #sequence = 0
   #saving: Promise<void> | null = null
   /** Length of the file's valid blocks, or 0 if the next save must rewrite the file. */
   #fileBytes = 0
@@ -56,28 +56,67 @@ export class Ledger {
     this.#crypto = deps.crypto
   }
 
-  /** Reads the file, if any. `clean` follows a clean shutdown. Throws `corrupt` on damage. */
-  async load(clean: boolean): Promise<void> {
-    if (!(await this.#disk.list(JOURNAL_DIRECTORY)).includes(NAME)) return
-    try {
-      const file = decodeLedger(this.#crypto, await readFile(this.#disk, LEDGER_PATH))
-      for (const entry of file.entries) this.#set(entry)
-      this.#fileBytes = file.length
-      this.#fileEntries = file.entries.length
-    } catch (error) {
-      if (!(error instanceof FormatError)) throw error
-      throw new OperatingError(
-        'corrupt',
-        `Cannot read ${LEDGER_PATH}: ${error.message}. Restore the data directory from a backup, ` +
-          'or empty it if other brokers hold its partitions. A broker that was never part of a ' +
-          'cluster can start without this file',
-        error,
-      )
-    }
-    if (clean) return
+  /**
+   * Reads the newer copy, if any, and rewrites both if they differ. The second copy is ignored
+   * unless `hasCopy`. Returns the path of a damaged copy. Throws `corrupt` if none is valid.
+   */
+  async load(
+    start: Readonly<Record<'clean' | 'hasCopy' | 'mustExist', boolean>>,
+  ): Promise<string | null> {
+    const copies = await this.#readCopies(start.hasCopy ? LEDGER_PATHS : [LEDGER_PATH])
+    const valid = copies.filter((copy) => typeof copy !== 'string')
+    const [file] = valid.sort((a, b) => b.sequence - a.sequence)
+    if (file === undefined && (start.mustExist || copies.includes('damaged')))
+      throw new OperatingError('corrupt', `${LEDGER_PATH} is damaged and has no valid copy`)
+    // An older version does not lower the synced ends when it truncates.
+    for (const entry of file?.entries ?? [])
+      this.#set(start.hasCopy ? entry : { ...entry, syncedEnd: offset(0) })
+    if (copies[0] === 'absent') await this.#disk.makeDirectory(JOURNAL_DIRECTORY)
+    this.#sequence = file?.sequence ?? 0
+    this.#fileEntries = file?.entries.length ?? 0
     // The previous process may have died before it synced the entries that recovery now acts on.
-    await this.#withFile((file) => file.sync())
-    await this.#disk.syncDirectory(JOURNAL_DIRECTORY)
+    for (const [i, path] of LEDGER_PATHS.entries()) {
+      if (start.clean || typeof copies[i] !== 'object') continue
+      await this.#withFile(path, (opened) => opened.sync())
+      await this.#disk.syncDirectory(parentDirectory(path))
+    }
+    if (valid[1] && valid[1].digest === file?.digest) this.#fileBytes = file.length
+    else await this.#rewriteBoth()
+    // A crash between the two writes leaves one copy a step behind.
+    const isBehind = (copy: (typeof copies)[number]): boolean =>
+      (typeof copy === 'string' ? 0 : copy.sequence) < (file?.sequence ?? 0) - 1
+    return LEDGER_PATHS[copies.findIndex(isBehind)] ?? null
+  }
+
+  /** Rewrites both copies unless they are as they were saved. Returns a damaged path, or null. */
+  async repair(): Promise<string | null> {
+    const sequence = this.#sequence
+    if (this.#saving !== null || this.#fileBytes === 0) return null
+    const copies = await this.#readCopies(LEDGER_PATHS)
+    const bad = copies.findIndex((copy) => typeof copy === 'string' || copy.sequence !== sequence)
+    // A concurrent save changes the files while they are read.
+    if (bad < 0 || this.#saving !== null || sequence !== this.#sequence) return null
+    await this.#rewriteBoth()
+    return LEDGER_PATHS[bad] ?? null
+  }
+
+  #readCopies(paths: readonly string[]): Promise<(LedgerFile | 'absent' | 'damaged')[]> {
+    const read = async (path: string): Promise<LedgerFile | 'absent' | 'damaged'> => {
+      const bytes = await readIfPresent(this.#disk, path)
+      try {
+        return bytes === null ? 'absent' : decodeLedger(this.#crypto, bytes)
+      } catch (error) {
+        if (error instanceof FormatError) return 'damaged'
+        throw error
+      }
+    }
+    return Promise.all(paths.map(read))
+  }
+
+  #rewriteBoth(): Promise<void> {
+    this.#fileBytes = 0
+    this.#updates++
+    return this.save()
   }
 
   /** Returns a partition's entry, including unsaved updates. */
@@ -92,23 +131,37 @@ export class Ledger {
 
   /** Changes a partition's entry in memory. */
   update(key: Key, change: Partial<LedgerEntry>): void {
-    this.#updates++
+    this.#required = ++this.#updates
     this.#set({ ...this.get(key), ...change })
+  }
+
+  /** Raises a partition's synced end. On a full disk `save` leaves this change for later. */
+  noteSynced(key: Key, syncedEnd: Offset): void {
+    const entry = this.get(key)
+    if (syncedEnd <= entry.syncedEnd) return
+    this.#updates++
+    this.#set({ ...entry, syncedEnd }, this.#slot(key)?.requiredAt ?? 0)
   }
 
   /** Whether all updates of a partition are durable. */
   isSaved(key: Key): boolean {
-    return (this.#slot(key)?.updatedAt ?? 0) <= this.#savedUpdates
+    return (this.#slot(key)?.requiredAt ?? 0) <= this.#savedUpdates
   }
 
   /** Makes all updates so far durable. Concurrent calls share writes. Retry after `full`. */
   async save(): Promise<void> {
     const updates = this.#updates
-    while (this.#savedUpdates < updates) {
-      this.#saving ??= this.#write().finally(() => {
-        this.#saving = null
-      })
-      await this.#saving
+    const required = this.#required
+    try {
+      while (this.#savedUpdates < updates) {
+        this.#saving ??= this.#write().finally(() => {
+          this.#saving = null
+        })
+        await this.#saving
+      }
+    } catch (error) {
+      if (this.#savedUpdates < required) throw error
+      ignoreTransient(error)
     }
   }
 
@@ -138,9 +191,10 @@ export class Ledger {
     return all
   }
 
-  #set(entry: LedgerEntry): void {
+  #set(entry: LedgerEntry, requiredAt = this.#updates): void {
     const slots = this.#topics.get(entry.topicId) ?? new Map<number, Slot>()
-    this.#topics.set(entry.topicId, slots.set(entry.index, { entry, updatedAt: this.#updates }))
+    const slot = { entry, updatedAt: this.#updates, requiredAt }
+    this.#topics.set(entry.topicId, slots.set(entry.index, slot))
   }
 
   async #write(): Promise<void> {
@@ -148,37 +202,55 @@ export class Ledger {
     const slots = this.#slots()
     const changed = slots.filter(({ updatedAt }) => updatedAt > this.#savedUpdates)
     const entriesMax = Math.max(REWRITE_ENTRIES_MIN, 2 * slots.length)
-    if (this.#fileBytes === 0 || this.#fileEntries + changed.length >= entriesMax) {
+    const fits = this.#fileBytes > 0 && this.#fileEntries + changed.length < entriesMax
+    if (!fits || !(await this.#append(changed.map(({ entry }) => entry))))
       await this.#rewrite(this.entries())
-    } else await this.#append(changed.map(({ entry }) => entry))
     this.#savedUpdates = updates
   }
 
-  async #append(entries: readonly LedgerEntry[]): Promise<void> {
-    const block = encodeLedgerBlock(this.#crypto, entries)
-    await this.#withFile(async (file) => {
-      await file.writeBehind(this.#fileBytes, block)
-      await file.sync()
-    })
+  /** Returns false if a copy has been deleted or cut short meanwhile. */
+  async #append(entries: readonly LedgerEntry[]): Promise<boolean> {
+    const block = encodeLedgerBlock(this.#crypto, entries, this.#sequence + 1)
+    const at = this.#fileBytes
+    let isIntact = true
+    const append = async (file: DiskFile): Promise<void> => {
+      if ((await file.size()) < at) isIntact = false
+      else await file.writeBehind(at, block).then(() => file.sync())
+    }
+    await onBothCopies((path) =>
+      this.#withFile(path, append).catch((error: unknown) => {
+        if (!(error instanceof OperatingError) || error.kind !== 'absent') throw error
+        isIntact = false
+      }),
+    )
+    this.#sequence++
     this.#fileBytes += block.length
     this.#fileEntries += entries.length
+    return isIntact
   }
 
   async #rewrite(entries: readonly LedgerEntry[]): Promise<void> {
-    const block = encodeLedgerBlock(this.#crypto, entries)
+    const block = encodeLedgerBlock(this.#crypto, entries, ++this.#sequence)
     // After a failure the path may name either file, so appending would be unsafe.
     this.#fileBytes = 0
-    await replaceFile(this.#disk, LEDGER_PATH, block, { durable: true })
+    await onBothCopies((path) => replaceFile(this.#disk, path, block, { durable: true }))
     this.#fileBytes = block.length
     this.#fileEntries = entries.length
   }
 
-  async #withFile(use: (file: DiskFile) => Promise<void>): Promise<void> {
-    const file = await this.#disk.open(LEDGER_PATH, { mode: 'write' })
+  async #withFile(path: string, use: (file: DiskFile) => Promise<void>): Promise<void> {
+    const file = await this.#disk.open(path, { mode: 'write' })
     try {
       await use(file)
     } finally {
       await file.close()
     }
   }
+}
+
+/** Writes both copies concurrently. Fails only after both writes have ended. */
+async function onBothCopies(write: (path: string) => Promise<void>): Promise<void> {
+  const writes = LEDGER_PATHS.map(write)
+  await Promise.allSettled(writes)
+  await Promise.all(writes)
 }

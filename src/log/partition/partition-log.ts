@@ -168,6 +168,11 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return this.host.ledger.get(this.identity).files === 'lost'
   }
 
+  /** The end that the log had when it was last synced. It exceeds `nextOffset` after a loss. */
+  get syncedEnd(): Offset {
+    return this.host.ledger.get(this.identity).syncedEnd
+  }
+
   /** Offsets below this are durable in segment files. */
   get persistedEnd(): Offset {
     return this.#persistedEnd
@@ -460,6 +465,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     // The segments now hold all valid batches of earlier generations.
     if (validEnds.length > 0) ledger.update(this.identity, { validEnds: [] })
     if (files === 'none' && end > 0) ledger.update(this.identity, { files: 'present' })
+    ledger.noteSynced(this.identity, end)
   }
 
   /**

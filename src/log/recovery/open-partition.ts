@@ -20,6 +20,8 @@ import { partitionDirectory } from '../store/log-host.ts'
 import { type LogStarts, loadLogStart } from '../partition/log-start.ts'
 import { isUnfinished } from '../compaction/cleaned-file.ts'
 import { PartitionLog } from '../partition/partition-log.ts'
+import { ignoreTransient } from '../store/free-space.ts'
+import { copyAside } from '../store/set-aside.ts'
 import { PartitionState } from '../state/partition-state.ts'
 import { Segment, segmentPath, tailPath } from '../segment/segment.ts'
 import { loadPurgeOffset, type StoredPurgeOffset } from '../compaction/purge-offset.ts'
@@ -147,6 +149,11 @@ export class PartitionOpening {
     return this.#segments.at(-1)?.end ?? this.#starts.local
   }
 
+  /** Whether the bytes that follow the valid batches were durable, so that they cannot be torn. */
+  get #wasDurable(): boolean {
+    return this.#settings.ackAfter === 'fsync' || this.#end < this.#entry.syncedEnd
+  }
+
   /** Whether replayed batches stay in memory until the hole is known to be harmless. */
   get #defersWrites(): boolean {
     return this.#hole !== null && this.#host.disk.appendOnly === true
@@ -248,6 +255,8 @@ export class PartitionOpening {
       const length = header.batchLength(payload, at)
       if (at >= presentBytes) {
         const batch = payload.subarray(at, at + length)
+        if (header.uncheckedBaseOffset(batch, 0) !== segment.end)
+          throw this.#corruptionError(segment.path, segment.end, end)
         segment.bytes.append(batch)
         segment.indexBatch(batch, nowMs)
         this.#state.apply(batch, 0, length, nowMs, segment.aborted)
@@ -293,10 +302,14 @@ export class PartitionOpening {
    * Truncates the last segment after its valid batches. Syncs immediately, so that the removed
    * bytes cannot reappear after later appends.
    */
-  async #truncateExcess(): Promise<void> {
+  async #truncateExcess(hasHole: boolean): Promise<void> {
     const last = this.#segments.at(-1)
     if (!this.#hasExcess || last === undefined) return
     const { disk, openFiles } = this.#host
+    if (this.#end < this.#entry.syncedEnd || hasHole)
+      await copyAside(this.#host, last.path, { from: last.bytes.length, to: Infinity }).catch(
+        ignoreTransient,
+      )
     const open = (): Promise<DiskFile> => disk.open(last.path, { mode: 'write' })
     await openFiles.withFile(open, async (file) => {
       // Replayed data may not have been flushed yet.
@@ -371,12 +384,12 @@ export class PartitionOpening {
   async #toLog(): Promise<PartitionLog> {
     await this.#opener.loadProducers()
     const hole = this.#hole
-    if (hole !== null && hole.end > this.#end && this.#settings.ackAfter === 'fsync') {
+    if (hole !== null && hole.end > this.#end && this.#wasDurable) {
       const path = must(this.#segments.at(-1), 'A hole is in a segment').path
       throw this.#corruptionError(path, hole.from, hole.to)
     }
     this.#dismissHole()
-    await this.#truncateExcess()
+    await this.#truncateExcess(hole !== null)
     await this.#dropUnreachable()
     for (const segment of this.#segments.slice(0, -1)) await this.#finishSegment(segment)
     const last = this.#segments.at(-1)
@@ -414,6 +427,11 @@ export class PartitionOpening {
     const { lineage: saved, files } = this.#entry
     const found = [...this.#state.lineage.entries(), ...this.#epochStarts]
     const lineage = recoveredLineage(saved, found, end)
+    // An old copy of a segment can have batches that a truncation has since replaced.
+    for (const [epoch, last] of this.#opener.lastOffsets) {
+      if (last >= logStart && last < end && (lineage.epochAt(last) ?? epoch) > epoch)
+        throw this.#corruptionError(partitionDirectory(this.identity), last, end)
+    }
     lineage.truncateFromStart(logStart)
     this.#state.lineage = lineage
     const isLost = files === 'present' && !this.#hasFiles
@@ -434,7 +452,7 @@ export class PartitionOpening {
   async #dropUnreachable(): Promise<void> {
     const { disk } = this.#host
     for (const base of this.#pending) {
-      if (this.#settings.ackAfter === 'fsync') {
+      if (this.#wasDurable) {
         throw this.#corruptionError(segmentPath(this.identity, base), this.#end, base)
       }
       await this.#removeSegment(base)

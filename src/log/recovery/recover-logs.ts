@@ -4,23 +4,22 @@
 //
 // A partition with damaged files is quarantined. Its journal frames are copied to its directory,
 // and it stays closed while the other partitions serve requests.
-import { FormatError, OperatingError } from '../../base/errors.ts'
+import { OperatingError, isDamage } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import type { ValidFrame } from '../journal/journal-recovery.ts'
+import type { JournalWitness, ValidFrame } from '../journal/journal-recovery.ts'
 import { replayJournal, rereadJournal } from '../journal/journal-recovery.ts'
 import type { JournalStart } from '../journal/journal.ts'
 import { QUARANTINE_FILE_NAME, FrameFileWriter } from '../journal/frame-file.ts'
 import type { LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 import { PartitionOpening } from './open-partition.ts'
+import { acceptJournalLoss, type PreviousRun } from './store-loss.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 
 /** The broker state and metadata that recovery depends on. */
-export interface LogRecovery {
-  /** Whether the last shutdown was clean, so that the journal needs no replay. */
-  readonly clean: boolean
+export interface LogRecovery extends PreviousRun {
   /** Returns a partition's settings, or null if the partition was deleted. */
   settingsOf(identity: PartitionIdentity): LogSettings | null
   /** Returns a topic's name, for log messages. */
@@ -39,11 +38,11 @@ interface FrameGroup {
 
 /**
  * Replays the journal and passes each recovered log, with its directory, to `adopt`. Returns the
- * initial state of the new journal. Throws `corrupt` if the journal itself is damaged.
+ * initial state of the new journal. Throws `corrupt` if the broker refuses a loss in the journal.
  */
 export async function recoverLogs(
   host: LogHost,
-  journal: { readonly fileBytes: number },
+  journal: JournalWitness & { readonly fileBytes: number },
   recovery: LogRecovery,
   telemetry: Pick<Telemetry, 'log'>,
   adopt: (directory: string, log: PartitionLog) => void,
@@ -86,7 +85,7 @@ export async function recoverLogs(
     if (opening === null) return
     for (const { frame, payload } of frames) await opening.replay(frame, payload)
   }
-  const options = { fileBytes: journal.fileBytes, skip: recovery.clean }
+  const options = { ...journal, skip: recovery.clean }
   const replayed = await replayJournal(host.disk, host.crypto, options, (frames) =>
     forEachConcurrent(byPartition(frames), OPEN_CONCURRENCY, (group) =>
       cacheBudget.with(Math.max(1, group.bytes), () =>
@@ -94,11 +93,14 @@ export async function recoverLogs(
       ),
     ),
   )
+  const { disk, clock, crypto, directories } = host
+  const deps = { disk, clock, crypto, directories, telemetry }
+  if (replayed.loss !== null) await acceptJournalLoss(deps, recovery, replayed.loss)
   const begun = [...openings].filter(isBegun)
   await forEachConcurrent(begun, OPEN_CONCURRENCY, ([key, opening]) =>
     quarantineOnDamage(opening.identity, async () => adopt(key, await opening.finish())),
   )
-  if (damaged.size > 0) await quarantineFrames(host, damaged, replayed.frames)
+  if (damaged.size > 0) await quarantineFrames(host, journal, damaged, replayed.frames)
   if (!recovery.clean) {
     const { frames, bytes, torn } = replayed
     telemetry.log('info', 'journal replayed', { frames, bytes, torn, partitions: openings.size })
@@ -123,16 +125,13 @@ function byPartition(frames: readonly ValidFrame[]): Iterable<FrameGroup> {
 const isBegun = (entry: [string, PartitionOpening | null]): entry is [string, PartitionOpening] =>
   entry[1] !== null
 
-/** Whether `error` indicates corrupt partition data, as opposed to an I/O error or a bug. */
-const isDamage = (error: unknown): boolean =>
-  error instanceof FormatError || (error instanceof OperatingError && error.kind === 'corrupt')
-
 /**
  * Writes a quarantine file for each partition in `directories`. Rereads the journal, so that the
  * first pass need not retain frames for this rare case.
  */
 async function quarantineFrames(
   host: LogHost,
+  witness: JournalWitness,
   directories: ReadonlySet<string>,
   expectedFrames: number,
 ): Promise<void> {
@@ -144,7 +143,7 @@ async function quarantineFrames(
     writers.set(directory, await FrameFileWriter.begin(host, directory))
   }
   if (writers.size === 0) return
-  const frames = await rereadJournal(host.disk, host.crypto, (valid) => {
+  const frames = await rereadJournal(host.disk, host.crypto, witness, (valid) => {
     for (const { frame, payload } of valid) {
       const identity = { topicId: frame.topicId, index: frame.partition }
       writers.get(partitionDirectory(identity))?.add(frame, payload)

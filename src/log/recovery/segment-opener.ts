@@ -6,7 +6,7 @@
 // not truncated, because only the caller knows whether records are missing.
 import { must } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
-import type { Offset } from '../../base/units.ts'
+import { offset, type Offset } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import { DIRECT_ALIGNMENT } from '../../ports/disk.ts'
 import { SegmentBytes } from '../cache/segment-bytes.ts'
@@ -64,6 +64,8 @@ export class SegmentOpener {
   readonly #names: ReadonlySet<string>
   /** Prefetched footers, keyed by base offset. */
   readonly #ends = new Map<Offset, Promise<SegmentEnd>>()
+  /** The last offset of each leader epoch in the files of the unsealed segments. */
+  readonly lastOffsets: Map<number, Offset> = new Map()
   #first = true
   /** The last sealed segment, until its producer snapshot is loaded or superseded. */
   #snapshot: SealedSegment | null = null
@@ -177,6 +179,11 @@ export class SegmentOpener {
     const builder = loaded.builder ?? new SegmentBuilder(base, crypto)
     const aborted = loaded.aborted ?? new AbortedList()
     const checkpointed = builder.dataLength
+    const noteEpoch = (): void => {
+      if (builder.dataLength > 0)
+        this.lastOffsets.set(builder.maxEpoch, offset(builder.endOffset - 1))
+    }
+    noteEpoch()
     let hole: Hole | null = null
     let hasExcess = false
     // An encrypted disk changes an empty file when it opens it for writing.
@@ -195,6 +202,7 @@ export class SegmentOpener {
         afterGap ||= position !== builder.dataLength
         if (afterGap) return
         builder.append(bytes, at, length)
+        noteEpoch()
         this.#state.apply(bytes, at, length, nowMs, aborted)
       })
       if (result.outcome === 'corrupt') {

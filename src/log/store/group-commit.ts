@@ -80,8 +80,13 @@ export class GroupCommit {
     this.#turns.value++
     let position: number
     try {
-      for (const log of dirty) log.stage(journal)
+      let skipsSync = false
+      for (const log of dirty) {
+        log.stage(journal)
+        skipsSync ||= log.settings.ackAfter === 'write'
+      }
       position = journal.commit()
+      if (skipsSync) journal.acknowledgeWritten()
     } catch (error) {
       this.#deps.onFailure(error)
       for (const log of dirty.splice(0)) log.dirty = false

@@ -114,6 +114,8 @@ export interface StopFrames {
   syncedTo(identity: PartitionIdentity, segmentBase: number): number | null
   /** Whether the stop file holds all unsynced data of the partition, so opening needs no sync. */
   covers(identity: PartitionIdentity): boolean
+  /** Returns the generation of an unopened partition's frames, or null if it has none. */
+  generationOf(identity: PartitionIdentity): number | null
   /** Marks the partition as open. Its log is responsible for the frames' data from now on. */
   markOpened(identity: PartitionIdentity): void
 }

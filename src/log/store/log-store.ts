@@ -6,7 +6,6 @@
 //   running ──▶ failed (permanent, no further acknowledgements)        running ──▶ closed
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError, isClosed } from '../../base/errors.ts'
-import { offset } from '../../base/units.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
@@ -23,13 +22,14 @@ import { DamageRegistry } from './damage.ts'
 import { Directories } from './directories.ts'
 import { GroupCommit } from './group-commit.ts'
 import { Journal, type JournalOptions } from '../journal/journal.ts'
-import { type StopFrame, StopFile } from '../journal/stop-file.ts'
+import { JournalTip } from '../journal/journal-tip.ts'
+import type { StopFile, StopFrame } from '../journal/stop-file.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from './log-host.ts'
 import { partitionDirectory } from './log-host.ts'
 import { type LogStarts, saveLogStart } from '../partition/log-start.ts'
 import { canUseStopFile, stopFrames } from '../partition/stop-frames.ts'
-import { Ledger, emptyEntry } from '../ledger/ledger.ts'
-import { finishFileChange, finishFileChanges } from '../truncation/file-change.ts'
+import { Ledger } from '../ledger/ledger.ts'
+import { finishFileChanges } from '../truncation/file-change.ts'
 import { LazyFlush } from '../cache/lazy-flush.ts'
 import { OpenFiles } from '../cache/open-files.ts'
 import { SmallWrites } from '../cache/small-writes.ts'
@@ -38,6 +38,8 @@ import type { PartitionLog } from '../partition/partition-log.ts'
 import { Backpressure } from './backpressure.ts'
 import type { LogRecovery } from '../recovery/recover-logs.ts'
 import { recoverLogs } from '../recovery/recover-logs.ts'
+import { removeLog, shortenLog } from '../recovery/salvage.ts'
+import { loadLedger, openStopFile, readWitness } from '../recovery/store-loss.ts'
 import type { RetryableWriter } from './free-space.ts'
 import { FreeSpace, ignoreTransient, isTransient } from './free-space.ts'
 import { IndexCache } from '../segment/sealed-segment.ts'
@@ -187,20 +189,23 @@ export class LogStore implements LogHost {
     onFailure: (error: Error) => void,
   ): Promise<LogStore> {
     const store = new LogStore(deps, options, recovery, onFailure)
-    store.#stopFile = await StopFile.open(store, recovery.clean)
-    await store.ledger.load(recovery.clean)
+    const shared = { ...deps, directories: store.directories }
+    const witness = await readWitness(shared, recovery)
+    store.#stopFile = await openStopFile(shared, recovery)
+    await loadLedger(shared, recovery, store.ledger, witness)
     await finishFileChanges(store)
-    const journal = { fileBytes: options.journal.fileBytes }
+    const journal = { ...witness, fileBytes: options.journal.fileBytes }
     const start = await recoverLogs(store, journal, recovery, deps.telemetry, (key, log) => {
       store.#logs.set(key, log)
     })
     await store.ledger.save()
+    const onJournalFailure = (error: unknown): void => store.#fail('Journal write failed', error)
     store.#journal = await Journal.open(
-      deps.disk,
+      { disk: deps.disk, tip: new JournalTip({ ...deps, onFailure: onJournalFailure }) },
       options.journal,
       {
         onDurable: (position) => store.#commits.onDurable(position),
-        onFailure: (error) => store.#fail('Journal write failed', error),
+        onFailure: onJournalFailure,
         onWriteError: (error) => store.#onWriteError(error),
         onRotate: () => store.#onRotate(),
       },
@@ -342,16 +347,13 @@ export class LogStore implements LogHost {
    * Durably removes a partition's log, which may be open, closed or damaged. Opening the partition
    * again yields an empty log. On a full disk this waits until the ledger can be saved.
    */
-  remove(identity: PartitionIdentity): Promise<void> {
-    return this.#closeAndRemove(identity, async () => {
-      const { ledger, stopFile } = this
-      const last = Math.max(ledger.get(identity).generation, stopFile.generationOf(identity) ?? 0)
-      const change = { kind: 'reset', logStart: offset(0), base: offset(0) } as const
-      ledger.update(identity, { ...emptyEntry(identity), generation: last + 1, change })
-      stopFile.markOpened(identity)
-      await this.retry(() => ledger.save())
-      await this.retry(() => finishFileChange(this, identity))
-    })
+  remove(identity: PartitionIdentity, { setsAside = false } = {}): Promise<void> {
+    return this.#closeAndRemove(identity, () => removeLog(this, identity, setsAside))
+  }
+
+  /** Closes a damaged log. The next open keeps only the valid batches at the start of its files. */
+  shorten(identity: PartitionIdentity): Promise<void> {
+    return this.#closeAndRemove(identity, () => shortenLog(this, identity))
   }
 
   /** Closes the logs of a deleted topic and removes its files. The id must not be used again. */
@@ -500,6 +502,9 @@ export class LogStore implements LogHost {
     }
     await this.ledger.save()
     await this.stopFile.replace(frames(), this.#isKnown)
+    for (const log of deferred)
+      if (!log.closed) this.ledger.noteSynced(log.identity, log.nextOffset)
+    await this.ledger.save()
   }
 
   /** Makes all data durable and closes the store. The next startup needs no journal replay. */

@@ -63,7 +63,7 @@ export function prepareReset(log: TruncatedLog, reset: LogReset): Truncation {
   const seed = reset.producers === null ? null : { base, producers: reset.producers }
   const change = { kind: 'reset', logStart, base } as const
   return {
-    entry: { lineage, seed, change, validEnds: [], files: 'none' },
+    entry: { lineage, seed, change, validEnds: [], files: 'none', syncedEnd: base },
     producers: seededProducers(log.state, seed, base),
     active: { segment: Segment.create(log.host, log.identity, base), index: 0 },
     starts: { log: logStart, local: base },
@@ -92,10 +92,11 @@ export async function prepareTruncation(
   const entries = state.lineage.entries()
   const epochs = entries.filter(({ epoch }) => epoch <= keep.lastEpoch)
   const end = offset(Math.min(keep.end, entries[epochs.length]?.start ?? log.nextOffset))
-  const { validEnds } = host.ledger.get(log.identity)
+  const { validEnds, syncedEnd } = host.ledger.get(log.identity)
   const entryAt = (at: Offset): Truncation['entry'] => ({
     lineage: Lineage.of(epochs.filter(({ start }) => start <= at)),
     validEnds: [...validEnds.map((before) => offset(Math.min(before, at))), at],
+    syncedEnd: offset(Math.min(syncedEnd, at)),
   })
   if (end === log.nextOffset) {
     return { entry: entryAt(end), producers: state.producers, active: null, starts: null }

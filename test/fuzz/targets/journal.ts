@@ -135,15 +135,15 @@ async function replay(files: readonly Uint8Array[]): Promise<number[] | null> {
   }
   const offsets: number[] = []
   try {
-    const options = { fileBytes: FILE_BYTES, skip: false }
-    await replayJournal(disk, crypto, options, (frames) => {
+    const options = { fileBytes: FILE_BYTES, skip: false, tip: null, isSameBoot: false }
+    const { loss } = await replayJournal(disk, crypto, options, (frames) => {
       for (const { frame, payload } of frames) {
         if (payload.length !== frame.length) throw new Error('A payload has another length')
         offsets.push(frame.baseOffset)
       }
       return Promise.resolve()
     })
-    return offsets
+    return loss?.discardsFrames === true ? null : offsets
   } catch (error) {
     const refused = error instanceof OperatingError && error.kind === 'corrupt'
     if (refused || error instanceof FormatError) return null

@@ -2,11 +2,11 @@
 // trip. The first byte selects raw input or one block with a repaired header.
 import { FormatError } from '../../../src/base/errors.ts'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
-import { emptyEntry } from '../../../src/log/ledger/ledger.ts'
 import type { LedgerEntry } from '../../../src/log/ledger/ledger-format.ts'
 import {
   LEDGER_MAGIC,
   decodeLedger,
+  emptyEntry,
   encodeLedgerBlock,
 } from '../../../src/log/ledger/ledger-format.ts'
 import { Lineage } from '../../../src/log/state/lineage.ts'
@@ -20,12 +20,14 @@ export function seeds(): Uint8Array[] {
   const base = offset(9)
   const lineage = Lineage.of([{ epoch: leaderEpoch(2), start: base }])
   const seed = { base, producers: Uint8Array.of(1, 2, 3) }
-  const block = encodeLedgerBlock(crypto, [
-    { ...empty, lineage, validEnds: [base], files: 'present' },
+  const entries: LedgerEntry[] = [
+    { ...empty, lineage, validEnds: [base], files: 'present', syncedEnd: base },
     { ...empty, generation: 1, change: { kind: 'truncate', segmentBase: base, position: 61 } },
     { ...empty, seed, change: { kind: 'reset', logStart: base, base } },
-  ])
-  return [Uint8Array.of(0, ...block, ...block), Uint8Array.of(1, ...block)]
+  ]
+  const block = encodeLedgerBlock(crypto, entries, 1)
+  const next = encodeLedgerBlock(crypto, entries, 2)
+  return [Uint8Array.of(0, ...block, ...next), Uint8Array.of(1, ...block)]
 }
 
 /** Runs one input. Throws if an invariant is violated. */
@@ -44,7 +46,7 @@ export function run(input: Uint8Array): void {
     if (error instanceof FormatError) return
     throw error
   }
-  const block = encodeLedgerBlock(crypto, entries)
-  const again = encodeLedgerBlock(crypto, decodeLedger(crypto, block).entries)
+  const block = encodeLedgerBlock(crypto, entries, 1)
+  const again = encodeLedgerBlock(crypto, decodeLedger(crypto, block).entries, 1)
   if (Buffer.compare(block, again) !== 0) throw new Error('Entries change in a round trip')
 }

@@ -21,7 +21,8 @@ import { diskEncryption } from './support.ts'
 const crypto = createCrypto()
 const KEY = Buffer.from(new Prng(1).bytes(32)).toString('base64')
 /** The files without records or credentials. A new kind of file needs a decision in `layoutOf`. */
-const PLAIN = /(\.(json|pid|tail)|^(lock|store-life)|\/(index|state|ledger|log-start))$/
+const PLAIN =
+  /^ledger$|^journal\.tip$|(\.(json|pid|tail)|^(lock|store-life)|\/(index|state|ledger|log-start))$/
 
 /** Lists the files of a data directory, without the bucket in it. */
 const filesOf = (root: string): string[] =>
@@ -57,7 +58,7 @@ test('A master key hides old and new records and names, and dump reads them with
   expect(valuesIn(records)).toEqual(['planted before', 'planted after'])
   await lab.broker.close()
   expect(foldersWith(root, 'planted')).toEqual(new Set())
-  const encrypted = filesOf(root).filter((name) => !PLAIN.test(name))
+  const encrypted = filesOf(root).filter((name) => !PLAIN.test(name.replace(/\.copy$/, '')))
   expect(encrypted.filter((name) => layoutOf(name) === 'plain')).toEqual([])
 
   const services = { decoders: () => Promise.resolve(fileDecoders(crypto)) }

@@ -75,7 +75,7 @@ test('A power cut at any step of the conversion loses nothing', async () => {
   expect(images.length).toBeGreaterThan(20)
   for (const disk of images) {
     if (disk.paths().some((path) => hasKeyHeader(disk.peek(path)))) {
-      expect(parseMeta(text(disk, 'meta.json')).format).toBe(4)
+      expect(parseMeta(JSON.parse(text(disk, 'meta.json'))).format).toBe(4)
     }
     await verify(old, disk, [1])
     for (const path of disk.paths().filter((name) => layoutOf(name) !== 'plain')) {
@@ -96,7 +96,7 @@ test('A conversion that finds the disk full continues at the next start', async 
 test('A rotation rewrites no data, survives power cuts and retires the old key', async () => {
   const old = await killedDirectory()
   await verify(old, old.disk, [1])
-  const data = (): string[][] => contents(old.disk).filter(([path]) => !path?.endsWith('.json'))
+  const data = (): string[][] => contents(old.disk).filter(([path]) => !path?.includes('.json'))
   const before = data()
   const images = await imagesOfStart(old, old.disk, [2, 1])
   expect(data()).toEqual(before)
@@ -125,15 +125,28 @@ test('A start without the right keys is refused and changes nothing', async () =
   await refuses(/cannot be undone/, [1], false)
   const reopened = text(disk, 'keys.json').replace('encrypted', 'converting')
   for (const damaged of ['', 'null', '{"state":"encrypted","keys":[7]}', reopened]) {
-    await old.run(replaceFile(disk, 'keys.json', Buffer.from(damaged), { durable: true }))
+    for (const name of ['keys.json', 'keys.json.copy'])
+      await old.run(replaceFile(disk, name, Buffer.from(damaged), { durable: true }))
     await refuses(/keys.json.*damaged/, [1])
   }
   await old.run(disk.remove('keys.json'))
+  await old.run(disk.remove('keys.json.copy'))
   await refuses(/keys.json is missing/, [1])
 })
+
+test.each(['keys.json', 'keys.json.copy'])(
+  'A damaged %s is repaired from the other',
+  async (name) => {
+    const old = await killedDirectory()
+    await verify(old, old.disk, [1])
+    old.disk.rot(name, 60)
+    await verify(old, old.disk, [1])
+    expect(text(old.disk, 'keys.json')).toBe(text(old.disk, 'keys.json.copy'))
+  },
+)
 
 test('encryption.disk.enable=false leaves a directory in the released format', async () => {
   const old = await killedDirectory()
   expect((await old.run(open(old.disk, [1], false))).disk).toBe(old.disk)
-  expect(parseMeta(text(old.disk, 'meta.json')).format).toBe(1)
+  expect(parseMeta(JSON.parse(text(old.disk, 'meta.json'))).format).toBe(1)
 })

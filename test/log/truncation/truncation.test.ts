@@ -3,7 +3,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { KiB, MiB, offset } from '../../../src/base/units.ts'
-import { LEDGER_PATH } from '../../../src/log/ledger/ledger.ts'
+import { LEDGER_PATH, LEDGER_PATHS } from '../../../src/log/ledger/ledger.ts'
 import { EPOCHS_PER_OFFSET_MAX } from '../../../src/log/state/lineage.ts'
 import { partitionDirectory } from '../../../src/log/store/log-host.ts'
 import { SimFile } from '../../sim/disk-file.ts'
@@ -76,7 +76,8 @@ describe('PartitionLog.startEpoch()', () => {
     const h = await manyLogs()
     for (const { index } of h.models) h.startEpoch(index)
     const paths = await syncsDuring(() => recycleJournal(h, 0))
-    expect(paths.filter((path) => !/\.wal$|\/0\//.test(path)).length).toBeLessThan(3)
+    expect(paths.filter((path) => !/\.wal$|\/0\/|ledger|\.tip$/.test(path)).length).toBeLessThan(3)
+    expect(paths.filter((path) => path.includes('ledger')).length).toBeLessThan(h.models.length / 4)
   })
 
   it('keeps the lineage and the ledger of an idle partition bounded', async () => {
@@ -103,7 +104,7 @@ describe('PartitionLog.truncate()', () => {
     const paths = await syncsDuring(() =>
       h.run(Promise.all(h.models.map(({ index }) => h.at(index).truncate(offset(1), 0)))),
     )
-    expect(paths.length).toBeLessThan(4)
+    expect(paths.filter((path) => path !== 'ledger.copy').length).toBeLessThan(4)
     expect((await restart(h)).at(199).nextOffset).toBe(1)
   })
 
@@ -231,9 +232,9 @@ describe('a partition whose directory was deleted', () => {
 
 describe('a damaged ledger', () => {
   it.each([
-    [20, 'is damaged at byte 0'],
+    [20, 'is damaged and has no valid copy'],
     [-1, 'lacks its last truncation'],
-  ])('is reported (byte %i)', async (at, message) => {
+  ])('is repaired from its copy, and reported if both are (byte %i)', async (at, message) => {
     const h = await Harness.fresh()
     for (let i = 0; i < 2; i++) {
       h.at(0).append(makeBatch({ base: 0 }), 0)
@@ -241,8 +242,16 @@ describe('a damaged ledger', () => {
     }
     h.append(0)
     await h.settle()
-    h.disk.rot(LEDGER_PATH, at < 0 ? h.disk.peek(LEDGER_PATH).length + at : at)
-    await expect(restart(h)).rejects.toThrow(message)
+    const rot = (disk: typeof h.disk, path: string): void =>
+      disk.rot(path, at < 0 ? disk.peek(path).length + at : at)
+    const both = h.disk.copy()
+    rot(h.disk, LEDGER_PATH)
+    const { store } = await restart(h)
+    expect(store.ledger.get(h.at(0).identity).generation).toBe(2)
+    expect(h.disk.peek(LEDGER_PATH)).toEqual(h.disk.peek('ledger.copy'))
+    for (const path of LEDGER_PATHS) rot(both, path)
+    const opening = Harness.open({ scheduler: h.scheduler, disk: both }, h.models)
+    await expect(opening).rejects.toThrow(message)
   })
 })
 

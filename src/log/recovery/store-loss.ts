@@ -1,0 +1,114 @@
+// Opens the files that all partitions share, and decides what happens if they lack acknowledged
+// data. The broker first records the loss durably or refuses it. Only then does recovery set the
+// damaged files aside and continue, because continuing destroys the evidence.
+import { OperatingError, isDamage } from '../../base/errors.ts'
+import { readIfPresent } from '../../flow/twin-file.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import type { FrameFileDeps } from '../journal/frame-file.ts'
+import type { JournalLoss, JournalWitness } from '../journal/journal-recovery.ts'
+import { TIP_PATH, decodeTip } from '../journal/journal-tip.ts'
+import { STOP_FILE_PATH, StopFile } from '../journal/stop-file.ts'
+import { LEDGER_PATH, LEDGER_PATHS, type Ledger } from '../ledger/ledger.ts'
+import { ignoreTransient } from '../store/free-space.ts'
+import { copyAside, moveAside, type AsideDeps } from '../store/set-aside.ts'
+
+/** Acknowledged data that a shared file lacks, or may lack. */
+export interface StoreLoss extends JournalLoss {
+  /** Whether the history of the logs is lost, without which they cannot be compared with others. */
+  readonly isLedger?: boolean
+}
+
+/** What the broker knows about its previous run. */
+export interface PreviousRun {
+  /** Whether it shut down cleanly, so that the journal needs no replay. */
+  readonly clean: boolean
+  /** False if it was an older version, which keeps no tip and no copy of the ledger. */
+  readonly hasProofs?: boolean
+  /** Whether the machine has not restarted since. */
+  readonly isSameBoot?: boolean
+  /**
+   * Durably records a loss. Returns false to refuse it, which fails the start. By default, a loss
+   * is refused if continuing would discard intact frames.
+   */
+  onLoss?(loss: StoreLoss): Promise<boolean>
+}
+
+type Deps = AsideDeps & FrameFileDeps & { readonly telemetry: Pick<Telemetry, 'log'> }
+
+/** Reports a loss to the broker. Throws `corrupt` if it refuses. */
+async function report({ telemetry }: Deps, run: PreviousRun, loss: StoreLoss): Promise<void> {
+  if (!((await run.onLoss?.(loss)) ?? !loss.discardsFrames)) {
+    throw new OperatingError(
+      'corrupt',
+      `Cannot start: ${loss.reason}, so acknowledged records would be missing; nothing was ` +
+        'changed. Restore the data directory from a backup, or start with an empty directory if ' +
+        'other brokers hold all its partitions. To continue without the missing records, add ' +
+        '--set recovery.accept.loss=true to the start command',
+    )
+  }
+  if (loss.isCertain)
+    telemetry.log('error', 'the data directory is damaged', { reason: loss.reason })
+}
+
+const lossOf = (reason: string, paths: readonly string[]): StoreLoss => ({
+  isCertain: true,
+  discardsFrames: true,
+  partitions: null,
+  reason,
+  paths,
+})
+
+/** Reports a loss in the journal, and keeps the damaged files if there is room. */
+export async function acceptJournalLoss(
+  deps: Deps,
+  run: PreviousRun,
+  loss: JournalLoss,
+): Promise<void> {
+  await report(deps, run, loss)
+  if (!loss.isCertain) return
+  for (const path of loss.paths) {
+    await copyAside(deps, path).catch((error: unknown) => {
+      if (!isDamage(error)) ignoreTransient(error)
+    })
+  }
+}
+
+/** Reads the tip of the journal. */
+export async function readWitness({ disk }: Deps, run: PreviousRun): Promise<JournalWitness> {
+  const isSameBoot = run.isSameBoot ?? false
+  if (run.hasProofs === false) return { tip: 'unknown', isSameBoot }
+  const bytes = await readIfPresent(disk, TIP_PATH)
+  return { tip: bytes && decodeTip(bytes), isSameBoot }
+}
+
+/** Opens the stop file, or continues without a damaged one. */
+export async function openStopFile(deps: Deps, run: PreviousRun): Promise<StopFile> {
+  try {
+    return await StopFile.open(deps, run.clean)
+  } catch (error) {
+    if (!isDamage(error)) throw error
+    await report(deps, run, lossOf(`${STOP_FILE_PATH} is damaged`, [STOP_FILE_PATH]))
+    await moveAside(deps, [STOP_FILE_PATH])
+    return StopFile.open(deps, run.clean)
+  }
+}
+
+/** Loads the ledger from its better copy. A tip proves that the ledger has existed. */
+export async function loadLedger(
+  deps: Deps,
+  run: PreviousRun,
+  ledger: Ledger,
+  { tip }: JournalWitness,
+): Promise<void> {
+  const start = { clean: run.clean, hasCopy: run.hasProofs !== false }
+  try {
+    const path = await ledger.load({ ...start, mustExist: tip !== null && tip !== 'unknown' })
+    if (path !== null) deps.telemetry.log('warn', 'a file was repaired from its copy', { path })
+  } catch (error) {
+    if (!isDamage(error)) throw error
+    const loss = lossOf(`${LEDGER_PATH} is damaged and has no valid copy`, LEDGER_PATHS)
+    await report(deps, run, { ...loss, isLedger: true })
+    await moveAside(deps, LEDGER_PATHS)
+    await ledger.load({ ...start, mustExist: false })
+  }
+}
