@@ -16,7 +16,6 @@ import { GroupCoordinator } from '../group/coordinator.ts'
 import { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
-import { readUnsynced } from '../replication/incomplete.ts'
 import { NO_AUDIT } from '../security/audit/audit-event.ts'
 import type { Diagnostics } from '../wire/diagnostics.ts'
 import { servedApis } from './apis.ts'
@@ -36,8 +35,8 @@ import { registerBrokerGauges, registerStateGauges } from './telemetry/state-gau
 import { serveDiagnostics } from './telemetry/diagnostics.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
-import { markIncomplete, removeOrphans } from './partitions/startup.ts'
 import { HealthProbes } from './health/probes.ts'
+import { RestartMarks, removeOrphans } from './partitions/startup.ts'
 import { openingSettings } from './partitions/topic-rules.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
@@ -185,6 +184,8 @@ export class Broker {
       encryption: this.#ports.diskEncryption,
     })
     this.#directory = directory
+    for (const path of directory.repaired)
+      telemetry.log('warn', 'a file was repaired from its copy', { path })
     const { disk } = directory
     this.#ports = { ...this.#ports, disk }
     const { member, fresh } = await this.#openMember(directory)
@@ -192,23 +193,36 @@ export class Broker {
     const image = member.image()
     this.#applyBrokerSettings(image)
     const tools = { crypto, compression }
-    const isUnsynced = await readUnsynced(disk)
+    const marks = new RestartMarks(disk, { settings, telemetry, image })
+    await marks.load({
+      bootId: this.#options.bootId ?? null,
+      diskId: member.diskId,
+      isLogRebuilt: member.isLogRebuilt,
+      wasClean: directory.wasClean,
+      incarnation: member.incarnation,
+    })
     const store = await LogStore.open(
       { disk, clock, crypto, telemetry },
       logStoreOptions(this.#options),
       {
         clean: directory.wasClean,
+        hasProofs: directory.hasProofs,
+        isSameBoot: marks.isSameBoot,
+        onLoss: (loss) => marks.onLoss(loss),
         settingsOf: ({ topicId, index }) => {
           const isRecovering = this.#partitions === null
           const current = isRecovering ? image : member.image()
           const found = Partitions.logSettingsOf(current, settings, topicId, index)
-          return found && openingSettings(found, isRecovering && isUnsynced({ topicId, index }))
+          return (
+            found && openingSettings(found, isRecovering && marks.mayBeTorn({ topicId, index }))
+          )
         },
         topicName: (topicId) => member.image().topicById(topicId)?.name ?? topicId,
       },
       (error) => this.#fail(error),
     )
     this.#store = store
+    await directory.recordProofs()
     const { supervisor } = this
     this.#audit = await openAudit(this.#ports, settings)
     const stores = (await this.#ports.openStores?.()) ?? []
@@ -216,12 +230,8 @@ export class Broker {
     this.#tiering = await Tiering.open(ports, settings, directory.clusterId, supervisor)
     const startup = { store, settings, telemetry, image }
     await removeOrphans(startup)
-    const incomplete = await markIncomplete(startup, {
-      bootId: this.#options.bootId ?? null,
-      diskId: member.diskId,
-      wasClean: directory.wasClean,
-      incarnation: member.incarnation,
-    })
+    await marks.save()
+    const { incomplete } = marks
     const tier = this.#tiering?.tier ?? null
     const partitions = new Partitions({
       ...startup,

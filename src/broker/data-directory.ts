@@ -1,15 +1,16 @@
 // Locks the data directory and maintains meta.json, which records the owner, the format and whether
 // the last shutdown was clean. The broker opens it before anything else. A directory from another
 // node, another cluster or a newer version is rejected without being modified. So is an encrypted
-// directory whose key is missing.
-import { OperatingError } from '../base/errors.ts'
+// directory whose key is missing. The file has a second copy, which replaces a damaged first one.
+import { OperatingError, asError, isDamage } from '../base/errors.ts'
 import { MiB } from '../base/units.ts'
 import type { MemberState, MemberStore } from '../cluster/member/member-state.ts'
 import { parseMemberState } from '../cluster/member/member-state.ts'
+import { repairDirectoryKeys } from '../log/encrypted/directory-keys.ts'
 import { reclaimJournalSpace } from '../log/journal/reclaim-space.ts'
 import { STOP_FILE_PATH } from '../log/journal/stop-file.ts'
 import type { Disk } from '../ports/disk.ts'
-import { replaceFile } from '../flow/whole-file.ts'
+import { TwinFile, parseObject, readIfPresent, twinOf } from '../flow/twin-file.ts'
 import type { DiskEncryption } from './security/disk-encryption.ts'
 import {
   activateKeys,
@@ -28,7 +29,6 @@ const FORMAT_STOP_FILE = 2
 const FORMAT_CLUSTER = 3
 /** The files are encrypted. Older versions would truncate them as torn writes. */
 const FORMAT_ENCRYPTED = 4
-const META_BYTES_MAX = MiB
 /** Free disk space needed to start and serve reads. */
 const START_BYTES = 32 * MiB
 
@@ -43,6 +43,8 @@ export interface DirectoryMeta {
   readonly stopFile?: boolean
   /** From format 3 on, what the broker knows about its cluster. */
   readonly member?: MemberState
+  /** The journal's tip and the ledger's copy are current. Older versions drop this field. */
+  readonly hasProofs?: boolean
 }
 
 /** The identity of the broker that opens the directory. */
@@ -66,12 +68,23 @@ export class DataDirectory implements MemberStore {
   #hasStopFile: boolean
   #clusterId: string
   #member: MemberState | null
-  #writing: Promise<unknown> = Promise.resolve()
+  #hasProofs: boolean
+  readonly file: TwinFile
+  /** The damaged copies of files that opening has replaced. */
+  readonly repaired: string[] = []
   readonly nodeId: number
   /** True if the last shutdown was clean or the directory is new. */
   readonly wasClean: boolean
 
-  private constructor(disk: Disk, release: () => Promise<void>, meta: DirectoryMeta) {
+  private constructor(
+    disk: Disk,
+    release: () => Promise<void>,
+    file: TwinFile,
+    meta: DirectoryMeta,
+  ) {
+    this.file = file
+    if (file.damaged !== null) this.repaired.push(file.damaged)
+    this.#hasProofs = meta.hasProofs === true
     this.#disk = disk
     this.#release = release
     this.#hasStopFile = meta.format === FORMAT_STOP_FILE || meta.stopFile === true
@@ -85,12 +98,13 @@ export class DataDirectory implements MemberStore {
   static async open(disk: Disk, owner: DirectoryOwner): Promise<DataDirectory> {
     // Check before locking, because locking creates a file. The check under the lock is the
     // authoritative one.
-    const existing = await readMeta(disk)
+    const file = new TwinFile(disk, NAME)
+    const existing = await readMeta(disk, file)
     if (existing !== null) check(existing, owner)
     await checkKeys(disk, owner.encryption, existing?.format === FORMAT_ENCRYPTED)
     const release = await disk.lock('lock')
     try {
-      const found = await readMeta(disk)
+      const found = await readMeta(disk, file)
       const meta = found ?? {
         format: FORMAT,
         clusterId: owner.isJoining === true ? '' : (owner.clusterId ?? owner.newClusterId()),
@@ -98,7 +112,7 @@ export class DataDirectory implements MemberStore {
         clean: true,
       }
       if (found !== null) check(found, owner)
-      const directory = new DataDirectory(disk, release, meta)
+      const directory = new DataDirectory(disk, release, file, meta)
       await directory.#prepareFiles(found, owner.encryption)
       // An unlisted stop file is left over from an interrupted shutdown, and the journal has the
       // same frames. It may be stale if an older version has run since.
@@ -122,6 +136,8 @@ export class DataDirectory implements MemberStore {
     }
     if (encryption?.isEnabled !== true) return
     const keys = await activateKeys(disk, encryption, found)
+    const damaged = await repairDirectoryKeys(disk)
+    if (damaged !== null) this.repaired.push(damaged)
     this.#decrypted = decryptedView(disk, encryption, keys)
     if (keys.state === 'encrypted') return
     // The format must keep older versions out before the first file changes.
@@ -142,6 +158,18 @@ export class DataDirectory implements MemberStore {
     return this.#member
   }
 
+  /** Whether the last run kept the files that prove how much the log has acknowledged. */
+  get hasProofs(): boolean {
+    return this.#hasProofs
+  }
+
+  /** Records that the log store has opened, and keeps those files from now on. */
+  async recordProofs(): Promise<void> {
+    if (this.#hasProofs) return
+    this.#hasProofs = true
+    await this.#writeMeta(false)
+  }
+
   saveMember(clusterId: string, member: MemberState): Promise<void> {
     this.#clusterId = clusterId
     this.#member = member
@@ -154,7 +182,7 @@ export class DataDirectory implements MemberStore {
       this.#hasStopFile = hasStopFile
       await this.#writeMeta(true)
     }
-    await this.#writing
+    await this.file.idle()
     await this.#release()
   }
 
@@ -172,16 +200,13 @@ export class DataDirectory implements MemberStore {
         ? { format: stopFile ? FORMAT_STOP_FILE : FORMAT, clusterId, nodeId, clean }
         : { format: FORMAT_CLUSTER, clusterId, nodeId, clean, stopFile, member }
     const meta = this.#decrypted === null ? plain : { ...plain, format: FORMAT_ENCRYPTED, stopFile }
-    const bytes = new TextEncoder().encode(`${JSON.stringify(meta, null, 2)}\n`)
-    const write = this.#writing.then(() => replaceFile(this.#disk, NAME, bytes, { durable: true }))
-    this.#writing = write.catch(() => undefined)
-    await write
+    await this.file.write(this.#hasProofs ? { ...meta, hasProofs: true } : meta)
   }
 }
 
-async function readMeta(disk: Disk): Promise<DirectoryMeta | null> {
+async function readMeta(disk: Disk, file: TwinFile): Promise<DirectoryMeta | null> {
   const names = await disk.list('')
-  if (!names.includes(NAME)) {
+  if (!names.includes(NAME) && !names.includes(twinOf(NAME))) {
     if (names.includes(KAFKA_NAME)) {
       throw new OperatingError(
         'refused',
@@ -197,29 +222,36 @@ async function readMeta(disk: Disk): Promise<DirectoryMeta | null> {
         'with an empty directory',
     )
   }
-  const file = await disk.open(NAME, { mode: 'read' })
-  try {
-    const bytes = new Uint8Array(Math.min(await file.size(), META_BYTES_MAX))
-    const count = await file.read(0, bytes)
-    return parseMeta(new TextDecoder().decode(bytes.subarray(0, count)))
-  } finally {
-    await file.close()
-  }
+  const value = await file.read().catch((error: unknown) => {
+    if (!isDamage(error)) throw error
+    const advice =
+      'restore it, or start with an empty directory if other brokers hold its partitions'
+    throw new OperatingError('corrupt', `${asError(error).message}; ${advice}`, error)
+  })
+  return parseMeta((file.damaged === NAME ? await readNewerFormat(disk) : null) ?? value ?? {})
 }
 
-/** Parses meta.json. Throws `corrupt` if it is invalid. */
-export function parseMeta(text: string): DirectoryMeta {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch (error) {
-    throw new OperatingError('corrupt', `Cannot read ${NAME}: it is not JSON`, error)
-  }
-  const { format, clusterId, nodeId, clean, stopFile, member } = value as Partial<DirectoryMeta>
+/** A newer version may verify the file differently. Damage, in contrast, keeps the file's size. */
+async function readNewerFormat(disk: Disk): Promise<object | null> {
+  const [first, second] = [await readIfPresent(disk, NAME), await readIfPresent(disk, twinOf(NAME))]
+  const value = first === null || first.length === second?.length ? null : parseObject(first)
+  return Number(value?.['format']) > FORMAT_ENCRYPTED ? value : null
+}
+
+/** Checks the parsed content of meta.json. Throws `corrupt` if it is invalid. */
+export function parseMeta(value: object): DirectoryMeta {
+  const { format, clusterId, nodeId, clean, stopFile, member, hasProofs } =
+    value as Partial<DirectoryMeta>
   if (typeof format !== 'number' || typeof clusterId !== 'string' || typeof nodeId !== 'number') {
     throw new OperatingError('corrupt', `Cannot read ${NAME}: a field is missing`)
   }
-  const meta = { format, clusterId, nodeId, clean: clean === true }
+  const meta = {
+    format,
+    clusterId,
+    nodeId,
+    clean: clean === true,
+    ...(hasProofs === true && { hasProofs }),
+  }
   if (format !== FORMAT_CLUSTER && format !== FORMAT_ENCRYPTED) return meta
   const isAlone = format === FORMAT_ENCRYPTED && member === undefined
   if (isAlone) return { ...meta, stopFile: stopFile === true }

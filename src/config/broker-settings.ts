@@ -229,6 +229,11 @@ const network: readonly Setting[] = [
     'Bytes of metadata changes between two local snapshots.',
     { min: 1 },
   ),
+  boolean(
+    'recovery.accept.loss',
+    'false',
+    'Whether recovery may give up damaged records that no other broker holds.',
+  ),
   long(
     'cluster.force.quorum.term',
     -1,

@@ -39,6 +39,7 @@ export interface BrokerSettings {
   readonly replacementDelayMs: number
   readonly metadataSnapshotBytes: number
   readonly forcedQuorumTerm: number
+  readonly acceptsRecoveryLoss: boolean
   readonly clusterKeyFile: string | null
   /** Paths of PEM files. Either all are set or none. */
   readonly internalTls: Readonly<Record<'cert' | 'key' | 'ca', string | null>>
@@ -199,6 +200,7 @@ export const brokerValues = (
     brokerSessionMs: number('broker.session.timeout.ms'),
     replacementDelayMs: number('broker.replacement.delay.ms'),
     metadataSnapshotBytes: number('metadata.log.max.record.bytes.between.snapshots'),
+    acceptsRecoveryLoss: boolean('recovery.accept.loss'),
     forcedQuorumTerm: number('cluster.force.quorum.term'),
     clusterKeyFile: lookup('cluster.key.file'),
     internalTls: {

@@ -49,7 +49,7 @@ export interface ReplicaHost {
   readonly metrics: ReplicationMetrics
   readonly links: Links
   readonly pacing: Pacing
-  readonly incomplete: Pick<IncompleteReplicas, 'has' | 'add' | 'delete' | 'lowerLevel'>
+  readonly incomplete: Pick<IncompleteReplicas, 'has' | 'markOf' | 'add' | 'delete' | 'lowerLevel'>
   /** The partitions for which no earlier process of this broker has acknowledged anything. */
   readonly fresh: { has(partition: PartitionIdentity): boolean }
   readonly requests: EpochRequests

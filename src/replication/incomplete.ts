@@ -4,8 +4,8 @@
 //
 // Marking a replica must be durable before its log changes. Clearing a mark may be late, because a
 // stale mark only delays a failover.
-import { OperatingError } from '../base/errors.ts'
-import { readFile, replaceFile } from '../flow/whole-file.ts'
+import { isDamage } from '../base/errors.ts'
+import { TwinFile } from '../flow/twin-file.ts'
 import type { AckAfter, PartitionIdentity } from '../log/store/log-host.ts'
 import type { Disk } from '../ports/disk.ts'
 
@@ -14,6 +14,15 @@ const FORMAT = 1
 /** A registration can commit after its process has died, so several incarnations are kept. */
 const INCARNATIONS_MAX = 16
 
+/**
+ * The reasons for a mark, weakest first. An `unproven` replica knows of no loss but cannot rule one
+ * out. A `short` one is a sole replica that continues after an offset gap.
+ */
+const MARKS = ['unproven', 'short', 'lost'] as const
+
+/** Why a replica is incomplete. */
+export type Mark = (typeof MARKS)[number]
+
 /** The contents of replicas.json. */
 export interface ReplicasFile {
   readonly format: number
@@ -21,16 +30,22 @@ export interface ReplicasFile {
   readonly diskId: number
   readonly incarnations: readonly string[]
   readonly incomplete: readonly string[]
+  /** The marks of those incomplete replicas that are not `lost`. */
+  readonly marks?: Readonly<Record<string, Mark>>
   /** The replicated topics that were acknowledged without a sync, by id. */
   readonly levels: Readonly<Record<string, AckAfter>>
 }
+
+type Start = Pick<ReplicasFile, 'bootId' | 'diskId' | 'incarnations'>
 
 /** The circumstances of a start. */
 export interface Restart {
   /** Changes when the machine restarts. Null if the platform has none. */
   readonly bootId: string | null
-  /** The id of the metadata log. It changes when the quorum finds that log out of date. */
+  /** The id of the metadata log. It changes when that log is replaced. */
   readonly diskId: number
+  /** Whether the metadata log was replaced because it was damaged, and not out of date. */
+  readonly isLogRebuilt: boolean
   readonly wasClean: boolean
   /** The last incarnation of this broker that the controller knows, if any. */
   readonly registered: string | null
@@ -50,11 +65,11 @@ const keyOf = ({ topicId, index }: PartitionIdentity): string => `${topicId}/${i
 
 /** The durable set of incomplete replicas. */
 export class IncompleteReplicas {
-  readonly #disk: Disk
-  #bootId: string | null = null
-  #diskId = 0
-  #incarnations: readonly string[] = []
-  #keys = new Set<string>()
+  readonly file: TwinFile
+  /** The start that the file describes. It is the previous one until `recordStart`. */
+  #start: Start = { bootId: null, diskId: 0, incarnations: [] }
+  #nextStart = this.#start
+  #marks = new Map<string, Mark>()
   #levels = new Map<string, AckAfter>()
   #writing: Promise<unknown> = Promise.resolve()
   /** The write that has not started yet. All changes until then share it. */
@@ -62,36 +77,49 @@ export class IncompleteReplicas {
   #isDirty = false
 
   constructor(disk: Disk) {
-    this.#disk = disk
+    this.file = new TwinFile(disk, NAME)
   }
 
-  /** Reads the file and assesses the restart. A missing or damaged file counts as a lost disk. */
-  async load({ bootId, diskId, wasClean, registered, incarnation }: Restart): Promise<Damage> {
-    const found = await readContent(this.#disk)
+  /** Reads the file and assesses the restart. Without a valid copy, the disk counts as lost. */
+  async load(restart: Restart): Promise<Damage> {
+    const { bootId, diskId, wasClean, registered, incarnation } = restart
+    const found = parseReplicasFile(
+      await this.file.read().catch((error: unknown) => {
+        if (!isDamage(error)) throw error
+      }),
+    )
     const known = found?.incarnations ?? []
     const recent = [...known.slice(2 - INCARNATIONS_MAX), registered ?? incarnation, incarnation]
-    this.#keys = new Set(found?.incomplete)
+    this.#marks = new Map(found?.incomplete.map((key) => [key, found.marks?.[key] ?? 'lost']))
     this.#levels = new Map(Object.entries(found?.levels ?? {}))
-    this.#bootId = bootId
-    this.#incarnations = [...new Set(recent)]
-    this.#diskId = diskId
-    if (registered !== null && (!known.includes(registered) || found?.diskId !== diskId))
-      return 'disk'
+    this.#start = { bootId: found?.bootId ?? null, diskId: found?.diskId ?? 0, incarnations: known }
+    this.#nextStart = { bootId, diskId, incarnations: [...new Set(recent)] }
+    const isOtherDisk = found?.diskId !== diskId && !restart.isLogRebuilt
+    if (registered !== null && (!known.includes(registered) || isOtherDisk)) return 'disk'
     if (wasClean) return 'none'
     return bootId !== null && bootId === found?.bootId ? 'memory' : 'page cache'
   }
 
   /** The recent processes on this disk. */
   get incarnations(): readonly string[] {
-    return this.#incarnations
+    return this.#nextStart.incarnations
   }
 
   get size(): number {
-    return this.#keys.size
+    return this.#marks.size
   }
 
   has(partition: PartitionIdentity): boolean {
-    return this.#keys.size > 0 && this.#keys.has(keyOf(partition))
+    return this.markOf(partition) !== undefined
+  }
+
+  markOf(partition: PartitionIdentity): Mark | undefined {
+    return this.#marks.size === 0 ? undefined : this.#marks.get(keyOf(partition))
+  }
+
+  /** Whether a replica is known to lack data, so that holes in its log are expected. */
+  hasLost(partition: PartitionIdentity): boolean {
+    return (this.markOf(partition) ?? 'unproven') !== 'unproven'
   }
 
   /** The weakest level of a topic's unsynced records. `ack.after` may have changed since. */
@@ -112,22 +140,26 @@ export class IncompleteReplicas {
     void this.#save()
   }
 
-  /** Replaces the set, and durably records it together with this start. */
-  replace(partitions: readonly PartitionIdentity[]): Promise<void> {
-    this.#keys = new Set(partitions.map(keyOf))
+  /** Replaces the marks, and durably records them together with this start. */
+  recordStart(marks: readonly (readonly [PartitionIdentity, Mark])[]): Promise<void> {
+    this.#marks = new Map(marks.map(([partition, mark]) => [keyOf(partition), mark]))
+    this.#start = this.#nextStart
     this.#levels.clear()
     return this.#save()
   }
 
-  /** Marks a replica and resolves once that is durable. */
-  add(partition: PartitionIdentity): Promise<void> {
-    this.#keys.add(keyOf(partition))
+  /** Marks replicas and resolves once that is durable. A stronger mark stays. */
+  add(partitions: readonly PartitionIdentity[], mark: Mark): Promise<void> {
+    for (const partition of partitions) {
+      const rank = MARKS.indexOf(this.markOf(partition) ?? mark)
+      if (rank <= MARKS.indexOf(mark)) this.#marks.set(keyOf(partition), mark)
+    }
     return this.#save()
   }
 
   /** Clears a mark and saves that in the background. */
   delete(partition: PartitionIdentity): void {
-    if (this.#keys.delete(keyOf(partition))) void this.#save()
+    if (this.#marks.delete(keyOf(partition))) void this.#save()
   }
 
   /** Repeats the last write if it failed. */
@@ -138,6 +170,7 @@ export class IncompleteReplicas {
   /** Waits for the writes in flight. Never rejects. */
   async close(): Promise<void> {
     await this.#writing
+    await this.file.idle()
   }
 
   #save(): Promise<void> {
@@ -147,14 +180,12 @@ export class IncompleteReplicas {
       this.#isDirty = false
       const content: ReplicasFile = {
         format: FORMAT,
-        bootId: this.#bootId,
-        diskId: this.#diskId,
-        incarnations: this.#incarnations,
-        incomplete: [...this.#keys],
+        ...this.#start,
+        incomplete: [...this.#marks.keys()],
+        marks: Object.fromEntries([...this.#marks].filter(([, mark]) => mark !== 'lost')),
         levels: Object.fromEntries(this.#levels),
       }
-      const bytes = new TextEncoder().encode(`${JSON.stringify(content, null, 2)}\n`)
-      return replaceFile(this.#disk, NAME, bytes, { durable: true })
+      return this.file.write(content)
     })
     this.#nextWrite = write
     this.#writing = write.catch(() => (this.#isDirty = true))
@@ -162,30 +193,9 @@ export class IncompleteReplicas {
   }
 }
 
-/** Returns a test for the replicas that may hold unsynced records. Log recovery needs it. */
-export async function readUnsynced(disk: Disk): Promise<(partition: PartitionIdentity) => boolean> {
-  const found = await readContent(disk)
-  const keys = new Set([...(found?.incomplete ?? []), ...Object.keys(found?.levels ?? {})])
-  return (partition) => keys.has(partition.topicId) || keys.has(keyOf(partition))
-}
-
-/** Parses the file. Returns null if it is damaged. */
-export function parseReplicasFile(bytes: Uint8Array): ReplicasFile | null {
-  let content: ReplicasFile | null
-  try {
-    content = JSON.parse(new TextDecoder().decode(bytes)) as ReplicasFile | null
-  } catch {
-    return null
-  }
+/** Checks the parsed content of the file. Returns null if it is not a list of replicas. */
+export function parseReplicasFile(value: unknown): ReplicasFile | null {
+  const content = value as ReplicasFile | null | undefined
   if (content?.format !== FORMAT) return null
   return Array.isArray(content.incarnations) && Array.isArray(content.incomplete) ? content : null
-}
-
-async function readContent(disk: Disk): Promise<ReplicasFile | null> {
-  try {
-    return parseReplicasFile(await readFile(disk, NAME))
-  } catch (error) {
-    if (error instanceof OperatingError && error.kind === 'absent') return null
-    throw error
-  }
 }

@@ -98,6 +98,10 @@ export class ReplicaLog implements CoreLog {
     return this.#log.purgeOffset.cleanedTo
   }
 
+  get isUnproven(): boolean {
+    return this.#host.incomplete.markOf(this.#log.identity) === 'unproven'
+  }
+
   get isFresh(): boolean {
     return this.#host.fresh.has(this.#log.identity)
   }
@@ -200,7 +204,8 @@ export class ReplicaLog implements CoreLog {
   appendGap(): void {
     const log = this.#log
     const { store, telemetry, metrics } = this.#host
-    const { base, end } = new OffsetGap(log.nextOffset)
+    const base = log.nextOffset
+    const { end } = new OffsetGap(offset(Math.max(base, log.syncedEnd)))
     const { topicId, index: partition } = log.identity
     // Fetches skip a segment without records, so the gap gets its own. Sealing also syncs it.
     log.roll()
@@ -271,7 +276,7 @@ export class ReplicaLog implements CoreLog {
   ): Promise<void> {
     const log = this.#log
     this.isIncomplete = true
-    await this.#host.incomplete.add(log.identity)
+    await this.#host.incomplete.add([log.identity], 'lost')
     if (to.base === 0 && this.end === 0 && this.lastEpoch < 0) return
     await log.reset({
       logStart: offset(to.logStart),

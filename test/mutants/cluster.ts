@@ -53,12 +53,7 @@ const REPLICATION = {
     '!this.#resigned',
   ),
   'skip-read-quorum': bug('reads', 'replication/leader', 'this.#rules.readQuorum <= 1', 'true'),
-  'whole-after-crash': bug(
-    'weak',
-    'broker/partitions/startup',
-    'isMarked || incomplete.has(identity)',
-    'incomplete.has(identity)',
-  ),
+  'whole-after-crash': bug('weak', 'broker/partitions/startup', "isLost ? 'lost' : "),
   'loss-without-gap': bug(
     'weak',
     'replication/replica-log',

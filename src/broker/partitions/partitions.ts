@@ -21,9 +21,10 @@ import type { Leader } from '../../replication/leader.ts'
 import { Replica } from '../../replication/replica.ts'
 import { statusOf, type ReplicaStatus } from '../../replication/status.ts'
 import { Backlog, SLICE_REPLICAS } from './backlog.ts'
-import { isLedBy, placementOf } from './placement.ts'
+import { openLog } from './open-log.ts'
+import { isLedBy, isSoleReplica, placementOf } from './placement.ts'
 import { Replication, type ReplicationDeps } from './replication.ts'
-import { logSettings, openingSettings, topicRules } from './topic-rules.ts'
+import { logSettings, topicRules } from './topic-rules.ts'
 
 /** Interval between the deadline checks of requests and replicas. */
 const TICK_MS = 100
@@ -264,18 +265,14 @@ export class Partitions {
     const { store, settings } = this.#deps
     await this.#pause()
     const before = this.#topicSettings(topic.id)
-    if (before === null || this.#placement(identity) === null) return
-    const mayBeTorn = this.#deps.incomplete.has(identity)
-    const log = await store.open(
+    const partition = this.describe(topic.id, identity.index)
+    if (before === null || !partition || this.#placement(identity) === null) return
+    const isSole = isSoleReplica(partition, this.#replication.selfId)
+    const log = await openLog(this.#deps, {
       identity,
-      openingSettings(logSettings(before, settings), mayBeTorn),
-    )
-    if (log.hasLostFiles && this.image().brokers().length > 1) {
-      // The journal's ledger still has the epochs of the deleted records.
-      await this.#deps.incomplete.add(identity)
-      await store.remove(identity)
-      return this.#openReplica(topic, identity)
-    }
+      settings: logSettings(before, settings),
+      isSole,
+    })
     // The metadata may have changed meanwhile.
     if (!this.#isRunning || store.get(identity) !== log) return
     const values = this.#topicSettings(topic.id)
@@ -303,7 +300,12 @@ export class Partitions {
     const partition = this.describe(topicId, index)
     if (!this.#isRunning || partition === undefined || !this.#holds(partition)) return null
     const values = this.#topicSettings(topicId)
-    return values && placementOf(this.image(), partition, values, identity)
+    const placement = values && placementOf(this.image(), partition, values, identity)
+    // No other broker has the records that a sole replica has lost, so waiting would not help.
+    const isShort = this.#deps.incomplete.markOf({ topicId, index }) === 'short'
+    const continues =
+      isShort && placement?.acceptsLoss === 'never' && isSoleReplica(partition, identity.id)
+    return continues ? { ...placement, acceptsLoss: 'all-responded' } : placement
   }
 
   #holds(partition: PartitionImage | undefined): boolean {

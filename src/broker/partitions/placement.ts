@@ -9,6 +9,12 @@ import type { Placement } from '../../replication/host.ts'
 export const isLedBy = (partition: PartitionImage, self: BrokerIdentity): boolean =>
   partition.leader === self.id && partition.leaderBrokerEpoch === self.epoch
 
+/** Whether broker `id` is the only one that is known to hold the partition's records. */
+export function isSoleReplica(partition: PartitionImage, id: number): boolean {
+  const { copyset } = partition.unsettled ?? partition
+  return copyset.length === 1 && copyset[0] === id
+}
+
 /** The placement of a partition as the broker `self` sees it. */
 export function placementOf(
   image: ClusterImage,

@@ -1,12 +1,16 @@
 // Reconciles the data directory with the metadata before the broker registers. The image must have
 // caught up with the committed log. A lagging image would make live partitions look deleted.
-import type { ClusterImage } from '../../cluster/image.ts'
+import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
+import type { StoreLoss } from '../../log/recovery/store-loss.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
+import type { Disk } from '../../ports/disk.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import { canLose, IncompleteReplicas, type Restart } from '../../replication/incomplete.ts'
+import type { Damage, Mark, Restart } from '../../replication/incomplete.ts'
+import { canLose, IncompleteReplicas } from '../../replication/incomplete.ts'
+import { isSoleReplica } from './placement.ts'
 
 /** Dependencies of the startup steps. */
 export interface StartupDeps {
@@ -16,7 +20,9 @@ export interface StartupDeps {
   readonly image: ClusterImage
 }
 
-const isAlone = ({ image, settings }: StartupDeps): boolean =>
+type MarkDeps = Omit<StartupDeps, 'store'>
+
+const isAlone = ({ image, settings }: MarkDeps): boolean =>
   image.brokers().every(({ id }) => id === settings.broker.nodeId)
 
 /** Removes the files of deleted topics and of partitions that have moved to other brokers. */
@@ -38,36 +44,97 @@ export async function removeOrphans(deps: StartupDeps): Promise<void> {
   }
 }
 
-/** Durably marks the replicas that may have lost acknowledged records since the last process. */
-export async function markIncomplete(
-  deps: StartupDeps,
-  restart: Omit<Restart, 'registered'>,
-): Promise<IncompleteReplicas> {
-  const { store, image, settings, telemetry } = deps
-  const { nodeId } = settings.broker
-  const incomplete = new IncompleteReplicas(store.disk)
-  // A lone broker has its metadata on the same disk, so the two cannot disagree.
-  const registered = isAlone(deps) ? null : (image.broker(nodeId)?.incarnation ?? null)
-  const damage = await incomplete.load({ ...restart, registered })
-  const marked: PartitionIdentity[] = []
-  for (const topic of isAlone(deps) && incomplete.size === 0 ? [] : image.allTopics()) {
-    const levels = [settings.topic(topic.configs).ackAfter, incomplete.levelOf(topic.id)]
-    const isAffected = levels.some((level) => canLose(damage, level))
-    for (const partition of topic.partitions.values()) {
-      const holders = holdersOf(partition)
-      if (!holders.includes(nodeId)) continue
-      const identity = { topicId: topic.id, index: partition.index }
+/** Marks the replicas that may have lost acknowledged records since the last process. */
+export class RestartMarks {
+  readonly incomplete: IncompleteReplicas
+  readonly #deps: MarkDeps
+  #damage: Damage = 'none'
+  #isLogRebuilt = false
+
+  constructor(disk: Disk, deps: MarkDeps) {
+    this.incomplete = new IncompleteReplicas(disk)
+    this.#deps = deps
+  }
+
+  /** Assesses the restart. Call it before log recovery. */
+  async load(restart: Omit<Restart, 'registered'>): Promise<void> {
+    const { image, settings, telemetry } = this.#deps
+    const known = image.broker(settings.broker.nodeId)?.incarnation ?? null
+    // A lone broker has its metadata on the same disk, so the two cannot disagree.
+    const registered = isAlone(this.#deps) ? null : known
+    this.#damage = await this.incomplete.load({ ...restart, registered })
+    this.#isLogRebuilt = restart.isLogRebuilt
+    const path = this.incomplete.file.damaged
+    if (path !== null) telemetry.log('warn', 'a file was repaired from its copy', { path })
+  }
+
+  /** Whether the page cache has survived since the last process. */
+  get isSameBoot(): boolean {
+    return this.#damage === 'memory'
+  }
+
+  /** Whether a replica may hold unsynced records, so that recovery must expect holes. */
+  mayBeTorn(identity: PartitionIdentity): boolean {
+    return (
+      this.incomplete.hasLost(identity) || this.incomplete.levelOf(identity.topicId) !== 'fsync'
+    )
+  }
+
+  /** Durably marks the replicas that a loss affects. Returns false if it needs consent. */
+  async onLoss(loss: StoreLoss): Promise<boolean> {
+    const { image, settings } = this.#deps
+    const { nodeId, acceptsRecoveryLoss } = settings.broker
+    const sole: PartitionIdentity[] = []
+    const shared: PartitionIdentity[] = []
+    for (const identity of loss.partitions ?? this.#held().map(({ identity }) => identity)) {
+      const partition = image.partition(identity.topicId, identity.index)
+      if (partition === undefined || !holdersOf(partition).includes(nodeId)) continue
+      ;(isSoleReplica(partition, nodeId) ? sole : shared).push(identity)
+    }
+    const needsConsent = loss.isLedger === true || (loss.discardsFrames && sole.length > 0)
+    if (needsConsent && !acceptsRecoveryLoss) return false
+    if (loss.isCertain && sole.length > 0) await this.incomplete.add(sole, 'short')
+    if (shared.length > 0) await this.incomplete.add(shared, loss.isCertain ? 'lost' : 'unproven')
+    return true
+  }
+
+  /** Durably records the marks together with this start. Call it after log recovery. */
+  async save(): Promise<void> {
+    const { settings, telemetry } = this.#deps
+    const { incomplete } = this
+    const damage = this.#damage
+    const marks: [PartitionIdentity, Mark][] = []
+    const held = isAlone(this.#deps) && incomplete.size === 0 ? [] : this.#held()
+    for (const { identity, topic, partition } of held) {
+      const levels = [settings.topic(topic.configs).ackAfter, incomplete.levelOf(topic.id)]
+      const isShared = holdersOf(partition).length > 1
       // A sole replica continues after a crash with what it has, as its `ack.after` allows.
-      const isMarked = isAffected && (holders.length > 1 || damage === 'disk')
-      if (isMarked || incomplete.has(identity)) marked.push(identity)
+      const isLost =
+        levels.some((level) => canLose(damage, level)) && (isShared || damage === 'disk')
+      // A new metadata log cannot vouch for the age of the disk.
+      const fallback = this.#isLogRebuilt && isShared ? 'unproven' : undefined
+      const mark = isLost ? 'lost' : (incomplete.markOf(identity) ?? fallback)
+      if (mark !== undefined) marks.push([identity, mark])
+    }
+    await incomplete.recordStart(marks)
+    if (marks.length > 0) {
+      telemetry.log('warn', 'replicas may be incomplete until they catch up', {
+        lost: damage,
+        partitions: marks.length,
+      })
     }
   }
-  await incomplete.replace(marked)
-  if (marked.length > 0) {
-    telemetry.log('warn', 'replicas may be incomplete until they catch up', {
-      lost: damage,
-      partitions: marked.length,
-    })
+
+  #held(): { identity: PartitionIdentity; topic: TopicImage; partition: PartitionImage }[] {
+    const { image, settings } = this.#deps
+    return [...image.allTopics()].flatMap((topic) =>
+      [...topic.partitions.values()]
+        .filter((partition) => holdersOf(partition).includes(settings.broker.nodeId))
+        .map((partition) => ({
+          identity: { topicId: topic.id, index: partition.index },
+          topic,
+          partition,
+        })),
+    )
   }
-  return incomplete
 }

@@ -8,7 +8,9 @@ import type { BrokerProcess, Founder, MemberState, PeerAddress } from './member-
 
 const UNKNOWN_PROCESS = { incarnation: '', disk: 0, run: 0 }
 
-type Facts = Partial<Pick<MemberState, 'hasRegistered' | 'discardsLog' | 'listen' | 'advertised'>>
+type Facts = Partial<
+  Pick<MemberState, 'hasRegistered' | 'discardsLog' | 'isLogUnproven' | 'listen' | 'advertised'>
+>
 
 /** The member state of a running broker. */
 export class AddressBook {

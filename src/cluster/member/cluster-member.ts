@@ -5,9 +5,10 @@
 //   register:  register ▶ unfence
 //   leave:     ask to be fenced ▶ transfer Raft leadership
 import { must } from '../../base/assert.ts'
-import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
+import { KafkaError, OperatingError, asError, isDamage } from '../../base/errors.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
+import { moveAside } from '../../log/store/set-aside.ts'
 import { listenInternal } from '../../peer/listen.ts'
 import { PeerNetwork } from '../../peer/peer-network.ts'
 import type { Peers } from '../../peer/peers.ts'
@@ -23,12 +24,13 @@ import { imageDelta } from '../image-delta.ts'
 import { ClusterImage, type BrokerImage } from '../image.ts'
 import type { StoredLog } from '../raft/stored-log.ts'
 import { forceSoleVoter, lastIndexOf, membersOf, openStoredLog } from '../raft/stored-log.ts'
-import { raftIdOf, removeStoredLog, withFirstMembers } from '../raft/stored-log.ts'
+import { RAFT_DIRECTORY, raftIdOf, removeStoredLog, withFirstMembers } from '../raft/stored-log.ts'
 import { AddressBook } from './address-book.ts'
 import { Admission } from './admission.ts'
 import { Conditions } from './conditions.ts'
 import type { MemberContext, MemberOptions, MemberPorts } from './context.ts'
 import { ControllerSearch } from './controller-search.ts'
+import { awaitOtherController } from './damaged-log.ts'
 import { Discovery } from './discovery.ts'
 import { DiskWitness } from './disk-witness.ts'
 import { ControllerService } from './forward/controller-service.ts'
@@ -68,6 +70,8 @@ export class ClusterMember {
   #log: StoredLog | null = null
   #parts: Parts | null = null
   #isCaughtUp = false
+  /** Whether this process has replaced a damaged metadata log. */
+  isLogRebuilt = false
 
   constructor(ports: MemberPorts, options: MemberOptions) {
     this.#network = new PeerNetwork({
@@ -194,6 +198,8 @@ export class ClusterMember {
       }
     }
     this.#isCaughtUp = true
+    this.#running.quorum.driver.trustLog()
+    if (this.#book.state.isLogUnproven === true) await this.#book.update({ isLogUnproven: false })
     this.#running.registration.retirePrevious()
     for (const broker of this.image().brokers()) this.#noteProcess(broker)
     for (const { id, internal } of this.image().liveBrokers()) {
@@ -316,7 +322,7 @@ export class ClusterMember {
     const book = this.#book
     if (book.state.discardsLog) {
       await removeStoredLog(disk)
-      await book.update({ discardsLog: false })
+      await book.update({ discardsLog: false, isLogUnproven: false })
     }
     const awaitSpace = (error: Error): Promise<void> => {
       this.#diskFailures.report(this, error, { advice: 'free some disk space' })
@@ -324,9 +330,36 @@ export class ClusterMember {
       return sleep(clock, DISK_FULL_RETRY_MS, signal)
     }
     const isAlone = book.isMember && !book.isClustered
-    this.#log = await openStoredLog({ disk, crypto, nodeId: options.nodeId, isAlone, awaitSpace })
+    // A new log would know no topics, and the start would delete their files.
+    if (
+      isAlone &&
+      (await disk.list(RAFT_DIRECTORY)).length === 0 &&
+      (await disk.list('topics')).length > 0
+    )
+      await this.#discardDamagedLog(new Error(`Cannot recover ${RAFT_DIRECTORY}: it is missing`))
+    const onTornTail = (): Promise<void> => book.update({ isLogUnproven: true })
+    const open = (): Promise<StoredLog> =>
+      openStoredLog({ disk, crypto, nodeId: options.nodeId, isAlone, awaitSpace, onTornTail })
+    const log = await open().catch(async (error: unknown) => {
+      if (!isDamage(error)) throw error
+      await this.#discardDamagedLog(asError(error))
+      return open()
+    })
+    const isUnproven = book.state.isLogUnproven === true && book.isClustered
+    this.#log = { ...log, recovered: { ...log.recovered, isUnproven } }
     book.disk = this.#log.recovered.diskId
     return this.#log
+  }
+
+  async #discardDamagedLog(damage: Error): Promise<void> {
+    await awaitOtherController(this.#context, this.#book, damage)
+    this.#context.telemetry.log('error', 'the metadata log is damaged and is copied again', {
+      reason: damage.message,
+    })
+    await this.#book.update({ discardsLog: true })
+    await moveAside(this.#context, [`${RAFT_DIRECTORY}/`])
+    await this.#book.update({ discardsLog: false, isLogUnproven: false })
+    this.isLogRebuilt = true
   }
 
   async #listen(isAlone: boolean): Promise<void> {

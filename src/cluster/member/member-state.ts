@@ -38,6 +38,8 @@ export interface MemberState {
   readonly hasRegistered: boolean
   /** The metadata log is out of date and must be deleted before it is opened. */
   readonly discardsLog: boolean
+  /** The metadata log had a torn tail and has not caught up since. */
+  readonly isLogUnproven?: boolean
 }
 
 /** Stores the member state. */

@@ -6,7 +6,7 @@ import type { Machine } from '../../simulator/machine.ts'
 import { controllerOf, create, followerOf, memberOf, settled } from './support.ts'
 
 const formatOf = ({ disk }: Machine): number =>
-  parseMeta(new TextDecoder().decode(disk.peek('meta.json'))).format
+  parseMeta(JSON.parse(new TextDecoder().decode(disk.peek('meta.json')))).format
 
 function unset(machine: Machine, ...names: string[]): void {
   machine.settings = Object.fromEntries(
@@ -188,7 +188,9 @@ describe('a restart', () => {
       void machine.start()
       await cluster.until(() => cluster.logged('start a majority of the voters').length > 0)
       await machine.stop()
-      expect(parseMeta(new TextDecoder().decode(machine.disk.peek('meta.json'))).clean).toBe(true)
+      expect(
+        parseMeta(JSON.parse(new TextDecoder().decode(machine.disk.peek('meta.json')))).clean,
+      ).toBe(true)
     }))
 
   test.each([1, 2])('of broker %i with an empty disk rejoins and gets its vote back', (id) =>
