@@ -104,6 +104,23 @@ test.each([
 )
 
 test(
+  'a wrong epoch in the last batch of a segment does not win a seal',
+  scenario({}, async (it, cluster) => {
+    await it.produce('first')
+    await it.caughtUp(2)
+    await cluster.machine(2).stop()
+    await it.produce('second')
+    await Promise.all([cluster.machine(1).stop(), cluster.machine(3).stop()])
+    const { files } = cluster.machine(2)
+    files.remove(files.last('.tail'))
+    files.flip(files.last('.seg'), 15, 6)
+    await cluster.startAll()
+    expect(await it.values()).toEqual(['first', 'second'])
+    await it.caughtUp(2)
+  }),
+)
+
+test(
   'a committed metadata entry is not taken for a torn write after a power cut',
   scenario({}, async (_, cluster) => {
     await cluster.machine(3).stop()

@@ -32,7 +32,7 @@ export async function openLog(
         throw error
       })
   let log = await open()
-  const { syncedEnd } = store.ledger.get(identity)
+  const { syncedEnd, lineage } = store.ledger.get(identity)
   if (log instanceof Error) {
     if (isSole && !broker.broker.acceptsRecoveryLoss) throw log
   } else if (log.nextOffset >= syncedEnd && !log.hasLostFiles) return log
@@ -54,5 +54,7 @@ export async function openLog(
   }
   // The gap must lie beyond every offset that was assigned.
   if (isSole) store.ledger.noteSynced(identity, syncedEnd)
+  // Only a batch header vouches for a later epoch, and a wrong one could win a seal.
+  else await log.truncate(log.nextOffset, lineage.latestEpoch ?? -1)
   return log
 }

@@ -63,7 +63,7 @@ export class SegmentBytes implements ChunkOwner {
   /** The bytes of the last partial block when no chunk holds them. */
   #partialBlock: Uint8Array | null
   /** The bytes below came from the file unverified. Only reads from the file check them. */
-  readonly #initialLength: number
+  readonly #unverifiedTo: number
 
   constructor(
     host: SegmentHost,
@@ -73,13 +73,15 @@ export class SegmentBytes implements ChunkOwner {
       readonly synced: number
       readonly exists: boolean
       readonly stub: Uint8Array | null
+      readonly unverifiedTo?: number
     },
   ) {
     assert(state.synced <= state.length, 'No more is durable than was appended')
     this.host = host
     this.directory = location.directory
     this.path = location.path
-    this.length = this.#initialLength = state.length
+    this.length = state.length
+    this.#unverifiedTo = state.unverifiedTo ?? 0
     this.synced = state.synced
     this.issuedTo = state.length
     this.#file = new SegmentFile(host, location, state.exists, (error) => this.#fail(error))
@@ -89,7 +91,7 @@ export class SegmentBytes implements ChunkOwner {
 
   /** Position of the first byte that can be read from memory; `length` when none is. */
   get cachedFrom(): number {
-    return Math.max(this.#initialLength, this.chunks[0]?.position ?? this.length)
+    return Math.max(this.#unverifiedTo, this.chunks[0]?.position ?? this.length)
   }
 
   /** Exclusive end of the bytes written to the file. They are not necessarily synced. */
@@ -304,7 +306,8 @@ export class SegmentBytes implements ChunkOwner {
     const rest = await this.copyFrom(from, length)
     const stub = flushed > from ? rest.subarray(0, flushed - from) : null
     const synced = Math.min(this.synced, flushed)
-    const state = { length: flushed, synced, exists: flushed > 0, stub }
+    const unverifiedTo = Math.min(this.cachedFrom, flushed)
+    const state = { length: flushed, synced, exists: flushed > 0, stub, unverifiedTo }
     const next = new SegmentBytes(this.host, { directory: this.directory, path: this.path }, state)
     this.restrict(0)
     next.restrict(0)

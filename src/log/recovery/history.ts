@@ -53,3 +53,17 @@ export function recoveredLineage(saved: Lineage, found: EpochStart[], end: Offse
   }
   return lineage
 }
+
+/**
+ * Whether a segment file cannot be right in ending `epoch` at the offset `last`. No checksum covers
+ * a batch's epoch, and an old copy of the file can have batches that a truncation has replaced.
+ */
+export function contradictsHistory(
+  { lineage: saved, syncedEnd }: LedgerEntry,
+  recovered: Lineage,
+  { epoch, last }: { readonly epoch: number; readonly last: Offset },
+): boolean {
+  if ((recovered.epochAt(last) ?? epoch) > epoch) return true
+  const isKnown = last < syncedEnd || epoch <= (saved.latestEpoch ?? -1)
+  return isKnown && (saved.epochAt(last) ?? epoch) !== epoch
+}

@@ -30,7 +30,7 @@ import type { EpochStart } from '../state/lineage.ts'
 import { Producers } from '../state/producers.ts'
 import { seededProducers } from '../truncation/truncation.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
-import { recoveredLineage, validPayload } from './history.ts'
+import { contradictsHistory, recoveredLineage, validPayload } from './history.ts'
 import type { Hole } from './segment-opener.ts'
 import { SegmentOpener } from './segment-opener.ts'
 
@@ -248,6 +248,10 @@ export class PartitionOpening {
     // The segment was deleted after the stop file recorded its first part.
     if (presentBytes < 0 && isDeleted) return false
     if (presentBytes < 0) throw this.#corruptionError(segment.path, segment.end, frame.baseOffset)
+    for (const [epoch, last] of presentBytes > 0 ? this.#opener.lastOffsets : []) {
+      if (last >= frame.baseOffset && last < end && epoch > frame.epoch)
+        throw this.#corruptionError(segment.path, last, end)
+    }
     if (presentBytes >= payload.length) return true
     const nowMs = this.#host.clock.wallMs()
     let at = 0
@@ -427,9 +431,12 @@ export class PartitionOpening {
     const { lineage: saved, files } = this.#entry
     const found = [...this.#state.lineage.entries(), ...this.#epochStarts]
     const lineage = recoveredLineage(saved, found, end)
-    // An old copy of a segment can have batches that a truncation has since replaced.
     for (const [epoch, last] of this.#opener.lastOffsets) {
-      if (last >= logStart && last < end && (lineage.epochAt(last) ?? epoch) > epoch)
+      if (
+        last >= logStart &&
+        last < end &&
+        contradictsHistory(this.#entry, lineage, { epoch, last })
+      )
         throw this.#corruptionError(partitionDirectory(this.identity), last, end)
     }
     lineage.truncateFromStart(logStart)

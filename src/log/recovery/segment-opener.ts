@@ -6,13 +6,15 @@
 // not truncated, because only the caller knows whether records are missing.
 import { must } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
-import { offset, type Offset } from '../../base/units.ts'
+import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import { DIRECT_ALIGNMENT } from '../../ports/disk.ts'
+import * as header from '../../record/header.ts'
 import { SegmentBytes } from '../cache/segment-bytes.ts'
 import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 import { Segment, segmentPath, tailPath } from '../segment/segment.ts'
+import { checkBatch } from '../segment/batch-check.ts'
 import { scanFile } from '../segment/batch-scan.ts'
 import { SealedSegment } from '../segment/sealed-segment.ts'
 import { SegmentBuilder } from '../segment/segment-builder.ts'
@@ -218,13 +220,34 @@ export class SegmentOpener {
     })
     // A damaged segment is shorter than `synced`. Replaying the stop file detects that gap.
     const length = builder.dataLength
+    const isWhole = stub?.length === length && this.#holdsBatches(stub, base)
+    const unverifiedTo = isWhole ? 0 : checkpointed
     const bytes = new SegmentBytes(
       this.#host,
       { directory: partitionDirectory(this.#identity), path },
-      { length, synced: Math.min(synced ?? checkpointed, length), exists: true, stub },
+      {
+        length,
+        synced: Math.min(synced ?? checkpointed, length),
+        exists: true,
+        stub,
+        unverifiedTo,
+      },
     )
     const init = { base, bytes, aborted, builder, sealed: null, tail: loaded.tail }
     return { segment: new Segment(this.#host, init), hasExcess, hole }
+  }
+
+  /** Whether `bytes` are the intact batches from `base` on. */
+  #holdsBatches(bytes: Uint8Array, base: Offset): boolean {
+    const next = { nextOffset: base, epoch: leaderEpoch(-1), gaps: false, offsetLimit: Infinity }
+    for (let at = 0; at < bytes.length;) {
+      const length = checkBatch(this.#host.crypto, bytes, at, bytes.length, next, bytes.length)
+      const epoch = this.#state.lineage.epochAt(next.nextOffset)
+      if (length < 0 || header.leaderEpoch(bytes, at) !== epoch) return false
+      next.nextOffset = offset(header.uncheckedNextOffset(bytes, at))
+      at += length
+    }
+    return true
   }
 
   async #loadTail(
