@@ -258,8 +258,6 @@ const ON_REQUEST: readonly Profile[] = [
   'damage',
   'damage-storm',
   'tombstones',
-  'full-disk',
-  'death',
   'two-deaths',
   'twins',
   'hosts',

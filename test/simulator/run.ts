@@ -47,6 +47,9 @@ export interface Partition {
   readonly deletions: Map<number, number>
 }
 
+/** A fault of a machine that never heals. */
+export type Loss = 'dead' | 'below reserve' | 'no space'
+
 /** Whether acknowledged records of a topic may disappear. */
 export const mayLose = (topic: Topic): boolean =>
   topic.isBeyondAtlas || topic.plan.mode === 'available' || topic.plan.isUnclean === true
@@ -78,7 +81,7 @@ export class Run {
   /** The names of the tasks that are running. */
   readonly tasks = new Set<string>()
   /** The machines with a fault that never heals. */
-  readonly lost = new Map<Machine, 'dead' | 'full'>()
+  readonly lost = new Map<Machine, Loss>()
   /** The hosts on which a file was damaged, and a description of the last damage. */
   readonly damagedHosts = new Set<string>()
   lastDamage: string | null = null

@@ -81,7 +81,7 @@ async function endRetention(run: Run): Promise<void> {
   }
 }
 
-/** Yields the replicas that retention has not reached. A full disk is no excuse. */
+/** Yields the replicas that retention has not reached. A disk below its reserve is no excuse. */
 function* overdue(run: Run, { topic, index, name }: Partition): Generator<string> {
   const { leader = -1, copyset = [] } = run.image.partition(topic.topicId, index) ?? {}
   const startOn = (id: number): number =>
@@ -89,7 +89,8 @@ function* overdue(run: Run, { topic, index, name }: Partition): Generator<string
       .find((machine) => machine.id === id)
       ?.broker.store?.get({ topicId: topic.topicId, index })?.logStart ?? 0
   const start = Math.max(1, startOn(leader))
-  for (const id of copyset)
+  const canWrite = (id: number): boolean => run.lost.get(run.cluster.machine(id)) !== 'no space'
+  for (const id of copyset.filter(canWrite))
     if (startOn(id) < start)
       yield `broker ${id} keeps expired records of ${name} from ${startOn(id)}`
 }

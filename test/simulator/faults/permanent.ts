@@ -2,30 +2,31 @@
 // broker's id. The rest of the cluster must converge without an operator.
 import type { Machine } from '../machine.ts'
 import { pick, sample } from '../plan.ts'
-import type { Run } from '../run.ts'
+import type { Loss, Run } from '../run.ts'
 import type { Atlas } from './atlas.ts'
 import { boot } from './boot.ts'
 
 /** Whether the plan lets one more machine fail for good. If so, it counts as lost from now on. */
-function lose(run: Run, machine: Machine): boolean {
+function lose(run: Run, machine: Machine, how: Loss): boolean {
   if (run.lost.size >= run.plan.lostMax || run.lost.has(machine)) return false
-  run.lost.set(machine, 'dead')
+  run.lost.set(machine, how)
   return true
 }
 
 /** Ends a machine's process, which never starts again. */
 export function die(run: Run, machine: Machine): void {
-  if (!lose(run, machine)) return
+  if (!lose(run, machine, 'dead')) return
   run.note('die', { id: machine.id })
   machine[pick(run.prng, ['kill', 'powerCut'] as const)]()
 }
 
-/** Lets other files take a disk's space down to half of the broker's reserve. */
+/** Lets other files take half of the broker's reserve of disk space, or all of it. */
 export function stayFull(run: Run, machine: Machine): void {
-  if (!lose(run, machine)) return
-  run.lost.set(machine, 'full')
-  run.note('stayFull', { id: machine.id })
-  machine.disk.leaveFree(Number(machine.settings['disk.reserve.bytes']) / 2)
+  const how = pick(run.prng, ['below reserve', 'no space'] as const)
+  if (!lose(run, machine, how)) return
+  run.note('stayFull', { id: machine.id, how })
+  const reserveBytes = Number(machine.settings['disk.reserve.bytes'])
+  machine.disk.leaveFree(how === 'no space' ? 0 : reserveBytes / 2)
 }
 
 /**
