@@ -183,6 +183,11 @@ export class SimCluster implements World {
     }
   }
 
+  /** Keeps clients from bootstrapping from a broker whose metadata is stale, until `heal`. */
+  shun(id: number): void {
+    this.#isolated.add(id)
+  }
+
   /** Ends all network partitions. */
   heal(): void {
     this.#isolated.clear()

@@ -193,7 +193,7 @@ const PROFILES = {
     tasks: ['elect'],
     hasGateway: false,
     settings: { 'disk.reserve.bytes': String(64 << 20) },
-    topic: { ...DURABLE, replicas: 3, storage: 'local', retentionMs: 8000 },
+    topic: { ...DURABLE, replicas: 3, storage: 'local', retentionMs: 8000, hasQuorumReads: false },
   },
   death: {
     brokers: 4,
@@ -208,7 +208,7 @@ const PROFILES = {
     tasks: [],
     lostMax: 2,
     hasGroup: false,
-    topic: { ...DURABLE, replicas: 5 },
+    topic: { ...DURABLE, replicas: 5, hasQuorumReads: false },
   },
   twins: {
     brokers: 3,

@@ -25,6 +25,8 @@ export function stayFull(run: Run, machine: Machine): void {
   const how = pick(run.prng, ['below reserve', 'no space'] as const)
   if (!lose(run, machine, how)) return
   run.note('stayFull', { id: machine.id, how })
+  // Without any space the broker cannot follow the metadata log.
+  if (how === 'no space') run.cluster.shun(machine.id)
   const reserveBytes = Number(machine.settings['disk.reserve.bytes'])
   machine.disk.leaveFree(how === 'no space' ? 0 : reserveBytes / 2)
 }
