@@ -254,14 +254,7 @@ export type Profile = keyof typeof PROFILES
 export const PROFILE_NAMES = Object.keys(PROFILES) as Profile[]
 
 /** Profiles that run only if a caller names them. */
-const ON_REQUEST: readonly Profile[] = [
-  'damage',
-  'damage-storm',
-  'tombstones',
-  'two-deaths',
-  'twins',
-  'hosts',
-]
+const ON_REQUEST: readonly Profile[] = ['damage', 'damage-storm']
 const ROTATION = PROFILE_NAMES.filter((name) => !ON_REQUEST.includes(name) && name !== 'wide')
 /** A wide seed costs as much as five others. */
 const SEEDS_PER_WIDE = 100

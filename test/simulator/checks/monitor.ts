@@ -60,6 +60,8 @@ export class Monitor {
     const { damagedHosts, cluster } = this.#run
     if (INJECTED.test(text) || this.#missesDeletedArchive(line)) return true
     if (damagedHosts.has(line.host) || (damagedHosts.size > 0 && DAMAGE.test(text))) return true
+    // Of two processes with one id, either may be the one that is refused.
+    if (cluster.replaced.length > 0 && text.includes('is in use by the broker')) return true
     return cluster.replaced.some(({ host }) => host === line.host)
   }
 
