@@ -53,6 +53,30 @@ const REPLICATION = {
     '!this.#resigned',
   ),
   'skip-read-quorum': bug('reads', 'replication/leader', 'this.#rules.readQuorum <= 1', 'true'),
+  'short-log-is-whole': bug(
+    'damage',
+    'broker/partitions/open-log',
+    'log.nextOffset >= syncedEnd',
+    'true',
+  ),
+  'ignore-journal-loss': bug(
+    'damage',
+    'log/recovery/recover-logs',
+    'replayed.loss !== null',
+    'false',
+  ),
+  'stop-on-damaged-metadata': bug(
+    'damage',
+    'cluster/member/damaged-log',
+    'book.isClustered &&',
+    'false &&',
+  ),
+  'trust-first-copy': bug(
+    'damage',
+    'flow/twin-file',
+    'copies[sequences.indexOf(newest)]',
+    'copies[0]',
+  ),
   'whole-after-crash': bug('weak', 'broker/partitions/startup', "isLost ? 'lost' : "),
   'loss-without-gap': bug(
     'weak',

@@ -63,7 +63,10 @@ export const PLACEBO: Mutant = [core('quorum', 'count >= write', 'count > write 
 /** The planted bugs by name. */
 export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   'ack-w-1': unsafe(failover, core('quorum', 'count >= write', 'count >= write - 1')),
-  'seal-r-1': unsafe(failover, core('takeover', '>= sealing.quorum', '>= sealing.quorum - 1')),
+  'seal-r-1': unsafe(
+    failover,
+    core('takeover', ').length >= sealing.quorum', ').length >= sealing.quorum - 1'),
+  ),
   // The leader waits for its metadata to show the successor, which it has already made whole.
   'zombie-acks-to-lagging-leader': unsafe(
     scripted(
@@ -112,7 +115,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     core('takeover', 'silent.length === 0 && ', ''),
   ),
   'torn-tails-wait': stuck(
-    three({ elect: 1, tear: 2 }),
+    { ...THREE, leaders: [1], instant: ['hold', 'pump', 'resume'], limits: { elect: 1, tear: 2 } },
     core('takeover', 'isWhole || isUnproven', 'isWhole'),
   ),
   // The core drops acknowledgements with their stream, which hides this bug. The mutant keeps them.

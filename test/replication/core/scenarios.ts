@@ -70,7 +70,6 @@ export const LARGE_SEARCHES: Readonly<Record<string, Scenario>> = {
   'a failover and a restart': { ...failover, limits: { ...once, restart: 1 } },
   'a failover and a lost disk': { ...failover, limits: { ...once, lose: 1 } },
   'a failover and a hidden loss': { ...failover, limits: { ...once, hide: 1 } },
-  'two torn tails': { ...failover, limits: { elect: 1, tear: 2 } },
   'a failover and a trimmed front': { ...failover, limits: { ...once, trim: 1 } },
   'a failover and a retry': { ...failover, limits: { ...once, retry: 1 } },
   'retries during a reset': { ...pair, limits: { ...once, trim: 1, retry: 2 } },
