@@ -246,7 +246,7 @@ export class ReplicaLog implements CoreLog {
             'give all brokers the same --store',
         )
       }
-      await this.#reset(owned)
+      await this.#makingRoom(to.logStart, () => this.#reset(owned))
       // Any purge offset is true of an empty log, so a crash between the two steps does no harm.
       await this.#log.purgeOffset.reset(to.purgedTo)
     })
@@ -304,10 +304,21 @@ export class ReplicaLog implements CoreLog {
     this.#host.store.background('follow the log start', reported)
   }
 
+  /** Runs `change`. If the disk has no byte left, deletes what the leader has and tries again. */
+  async #makingRoom(logStart: number, change: () => Promise<void>): Promise<void> {
+    try {
+      await change()
+    } catch (error) {
+      if (!(error instanceof OperatingError && error.kind === 'full')) throw error
+      if (!this.#log.isTruncating) await this.#log.discardSegmentsBelow(offset(logStart))
+      await change()
+    }
+  }
+
   #nextTrim(): Promise<void> | null {
     const log = this.#log
-    if (this.#wantedLogStart > log.logStart)
-      return log.advanceLogStart(offset(this.#wantedLogStart))
+    const wanted = offset(this.#wantedLogStart)
+    if (wanted > log.logStart) return this.#makingRoom(wanted, () => log.advanceLogStart(wanted))
     const firstEnd = log.segments[1]?.base ?? Infinity
     if (firstEnd <= this.#wantedLogStart) return log.dropSegmentsBelow(log.logStart)
     if (firstEnd > this.#wantedLocalStart || !this.hasArchive) return null

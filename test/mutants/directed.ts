@@ -74,10 +74,16 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'wanted',
   ),
   'full-follower-hears-nothing': bug(
-    'A lower retention frees space',
+    'A lower retention frees space on a full',
     'replication/feed',
     '!this.#link.isBlocked',
     'true',
+  ),
+  'full-follower-needs-room': bug(
+    'A lower retention frees space on a follower that has no byte',
+    'replication/replica-log',
+    'await this.#log.discardSegmentsBelow(offset(logStart))',
+    ';',
   ),
   'full-follower-holds-up-epoch': bug(
     'Retention frees a full follower',

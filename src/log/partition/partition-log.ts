@@ -584,15 +584,28 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   }
 
   /**
+   * Like `dropSegmentsBelow`, for a disk without room for the start offsets. It saves them last, so
+   * a crash in between looks like lost segments. Only a follower can afford that.
+   */
+  async discardSegmentsBelow(to: Offset): Promise<void> {
+    await this.#drop(to, (base) => ({ log: base, local: base }), false)
+    const save = (): void => {
+      const write = () => this.#bounds.save({ log: this.logStart, local: this.localStart })
+      this.host.background('save the log start', this.withSegmentLock(write), save)
+    }
+    save()
+  }
+
+  /**
    * Persists the start offsets, then deletes the segments. A power cut may restore deleted files,
    * or leave the start offsets as the only record of the next offset.
    */
-  async #drop(to: Offset, startsFor: (base: Offset) => LogStarts): Promise<void> {
+  async #drop(to: Offset, startsFor: (base: Offset) => LogStarts, saves = true): Promise<void> {
     await this.withSegmentLock(async () => {
       const kept = this.segments.find((_, i) => (this.segments[i + 1]?.base ?? Infinity) > to)
       if (kept === undefined || kept === this.segments[0]) return
       const starts = startsFor(kept.base)
-      await this.#bounds.save(starts)
+      if (saves) await this.#bounds.save(starts)
       // If the log was closed meanwhile, the next open deletes the segments.
       if (this.#closed) return
       this.#raiseStarts(starts)

@@ -129,8 +129,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     core('quorum', 'streamTo(state, member)?.ackedEnd', 'state.lead[member]'),
     core(
       'sender',
-      'const { end, localStart } = log',
-      'const { end, localStart } = log, hw = state.highWatermark',
+      'const lineage = log.lineage()',
+      'const lineage = log.lineage(), hw = state.highWatermark',
     ),
     core('sender', "kind: 'begin',", "kind: 'begin', hw,"),
     core('receiver', 'wholeAt: message.end', 'wholeAt: message.hw'),

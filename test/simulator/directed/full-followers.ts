@@ -37,6 +37,24 @@ export const FULL_FOLLOWERS: Scenarios = {
     await expectFreed(it, 3)
   }),
 
+  'A lower retention frees space on a follower that has no byte left': scenario(
+    { ...OPTIONS, brokers: 4, replicas: [1, 2, 4] },
+    async (it, cluster) => {
+      const machine = cluster.machine(4)
+      await write(it, 10)
+      await cluster.sleep(3000)
+      machine.disk.leaveFree(0)
+      await expectFreed(it, 4)
+      machine.disk.leaveFree(2 ** 30)
+      await cluster.sleep(3000)
+      machine.kill()
+      await machine.start()
+      await it.caughtUp(4)
+      assert.equal(it.replica(4)?.log.logStart, it.replica(1)?.log.logStart)
+      assert.deepEqual(cluster.logged('damaged'), [])
+    },
+  ),
+
   'A full follower drops a log that retention has overtaken, and catches up later': scenario(
     OPTIONS,
     async (it, cluster) => {
@@ -58,8 +76,8 @@ export const FULL_FOLLOWERS: Scenarios = {
       await fill(it, 2)
       await cluster.until(() => it.replica(1)?.view.isOpen === true)
       await cluster.client.produceTo(1, it.topic, ['uncommitted'], { acks: 1 })
-      await cluster.machine(1).stop()
-      await cluster.machine(1).start()
+      // The next epoch starts after the record that the follower lacks.
+      await alter(cluster, it.topic.name, { 'ack.after': 'write' })
       await expectFreed(it, 2)
     },
   ),
