@@ -6,7 +6,7 @@ import type { FakeCluster, FakePartition } from './fake-cluster.ts'
 import { startCluster } from './fake-handlers.ts'
 import { runCli } from './harness.ts'
 
-const [PRODUCE, FETCH, METADATA, OFFSET_COMMIT, LIST_GROUPS] = [0, 1, 3, 8, 16]
+const [PRODUCE, FETCH, METADATA, OFFSET_COMMIT, LIST_GROUPS, CREATE_TOPICS] = [0, 1, 3, 8, 16, 19]
 
 let cluster: FakeCluster
 let second: FakePartition
@@ -69,4 +69,19 @@ test('consume commits its progress when it is interrupted during a failover', as
   const argv = ['consume', 'orders', '--group', 'g', '--bootstrap', cluster.bootstrap]
   const done = await runCli(argv, { stopped: stop.signal, onOut: () => stop.abort() })
   expect([done.code, cluster.groups.get('g')?.offsets.get('orders/0')]).toEqual([0, 1])
+})
+
+test.each([
+  ['is the requested one', 3, '5', 0],
+  ['has other partitions', 2, '5', 1],
+  ['has other settings', 3, '6', 1],
+])('topic create retries and finds a topic that %s', async (_, partitions, retention, code) => {
+  cluster.intercept = (key) => {
+    if (key !== CREATE_TOPICS || cluster.topics.has('t')) return true
+    cluster.topic('t', partitions).settings.set('retention.ms', retention)
+    return false
+  }
+  const create = () => cli('topic create t --partitions 3 --config retention.ms=5')
+  expect((await create()).code).toBe(code)
+  expect((await create()).err).toContain('already exists')
 })

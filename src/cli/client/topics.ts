@@ -1,6 +1,8 @@
 // Admin requests for topics: create, list, describe, alter and delete. The functions return plain
 // objects, which the commands format.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { canonical } from '../../config/setting.ts'
+import { topicSetting } from '../../config/topic-settings.ts'
 import type { MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
 import type { DescribeConfigsResponse } from '../../wire/messages/32-describe-configs.ts'
 import {
@@ -13,7 +15,7 @@ import {
 } from './apis.ts'
 import { checkTopic } from './client.ts'
 import type { Client } from './client.ts'
-import { check, retrying } from './retry.ts'
+import { check, isRetriableCode, leaderCode, retrying } from './retry.ts'
 
 const TOPIC_RESOURCE = 2
 const TIERED = 'remote.storage.enable'
@@ -38,9 +40,14 @@ export interface TopicSetting {
   readonly source: string
 }
 
-/** Creates a topic. Throws KafkaError with the broker's error message. */
+/**
+ * Creates a topic. Throws KafkaError with the broker's error message. A failed attempt may have
+ * created the topic, so a retry that finds it as requested succeeds.
+ */
 export async function createTopic(client: Client, topic: NewTopic): Promise<void> {
+  let attempts = 0
   await retrying(client.stopped, async () => {
+    attempts += 1
     const response = await client.callController(createTopics, {
       topics: [
         {
@@ -53,7 +60,25 @@ export async function createTopic(client: Client, topic: NewTopic): Promise<void
       timeoutMs: TIMEOUT_MS,
     })
     const [result] = response.topics
+    const mayBeOwn = attempts > 1 && result?.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
+    if (mayBeOwn && (await existsAsRequested(client, topic))) return
     check(result?.errorCode ?? 0, `Cannot create topic ${topic.name}`, result?.errorMessage)
+  })
+}
+
+async function existsAsRequested(client: Client, topic: NewTopic): Promise<boolean> {
+  const [found] = (await client.metadata([topic.name])).topics
+  const code = leaderCode(found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  if (isRetriableCode(code)) check(code, `Cannot create topic ${topic.name}`)
+  if (found === undefined || code !== ErrorCode.NONE) return false
+  const [count, size] = [found.partitions.length, found.partitions[0]?.replicaNodes.length]
+  if ((topic.partitions ?? count) !== count || (topic.replicas ?? size) !== size) return false
+  if (topic.settings.length === 0) return true
+  const actual = await topicSettings(client, topic.name)
+  return [...new Map(topic.settings)].every(([name, text]) => {
+    const setting = topicSetting(name)
+    const value = actual.find((one) => one.name === name)?.value
+    return value === text || (setting !== undefined && value === canonical(setting, text))
   })
 }
 

@@ -22,6 +22,7 @@ import { printRows } from '../../output.ts'
 import { wholeNumber } from '../../values.ts'
 import type { ListingFlags } from '../common.ts'
 import { withClient, withListing } from '../common.ts'
+import { collapseInternal } from './shared.ts'
 
 const HANDOVER_MS = 30_000
 const STUCK_MS = 1000
@@ -137,7 +138,9 @@ export function electCommand(io: Io): Command {
         error: message,
       }))
       const empty = acceptsLoss ? 'no partition is stuck' : 'the preferred leaders already lead'
-      await printRows(io, rows, { json: flags.json === true, empty })
+      const isWhole = flags.json === true || name !== undefined
+      const shown = isWhole ? rows : collapseInternal(rows, ['elected', 'error'])
+      await printRows(io, shown, { json: flags.json === true, empty })
       const failed = rows.filter(({ elected }) => !elected).length
       if (failed > 0) throw new CheckFailedError(`${failed} election(s) failed`)
     })

@@ -18,7 +18,7 @@ import { printFields } from '../../output.ts'
 import { hostPortText } from '../../values.ts'
 import type { ListingFlags } from '../common.ts'
 import { withClient, withListing } from '../common.ts'
-import { brokerId, printJson, printTable } from './shared.ts'
+import { brokerId, collapseInternal, printJson, printTable } from './shared.ts'
 
 /** The largest number of simultaneous failures for which the loss probability is shown. */
 const FAILURES_MAX = 5
@@ -93,7 +93,7 @@ function brokerRows({ image, quorum, reports }: Survey): Row[] {
 export function statusCommand(io: Io): Command {
   return withListing(new Command('status'))
     .description('print the brokers and the partitions that need attention; exit 3 if degraded')
-    .option('--all', 'include healthy partitions')
+    .option('--all', 'list every partition, also healthy and internal ones')
     .action(async (flags: ListingFlags & { readonly all?: true }) => {
       const survey = await withClient(flags, io, surveyCluster)
       const { image, quorum } = survey
@@ -135,7 +135,8 @@ export function statusCommand(io: Io): Command {
         }
         await printFields(io, fields, false)
         await printTable(io, brokers, Infinity)
-        await printTable(io, partitions, flags.all === true ? Infinity : undefined)
+        if (flags.all === true) await printTable(io, partitions, Infinity)
+        else await printTable(io, collapseInternal(partitions, ['state']))
         await printProblems(io, findings)
       }
       if (!isHealthy) throw new CheckFailedError(`The cluster is degraded: ${problems.join('; ')}`)

@@ -5,6 +5,7 @@ import type { ClusterImage, PartitionImage, TopicImage } from '../../../cluster/
 import type { Client } from '../../client/client.ts'
 import { clusterMetadata } from '../../client/cluster.ts'
 import { pause, retrying } from '../../client/retry.ts'
+import { isInternalTopic } from '../../../cluster/topic-name.ts'
 import type { Io } from '../../io.ts'
 import { CheckFailedError } from '../../io.ts'
 import type { Row } from '../../output.ts'
@@ -39,6 +40,32 @@ export async function printTable(
   await printRows(io, rows.slice(0, rowsMax).map(titled), { json: false, empty: '' })
   if (rows.length > rowsMax)
     await io.out.write(`and ${rows.length - rowsMax} more; --json prints all\n`)
+}
+
+/**
+ * Merges the rows of each internal topic that agree in `keys`, so that 50 partitions of
+ * `__consumer_offsets` do not hide the user's. Other lists are united, and other cells that differ
+ * become `various`.
+ */
+export function collapseInternal(rows: readonly Row[], keys: readonly string[]): Row[] {
+  const groups = new Map<unknown, Row[]>()
+  for (const row of rows) {
+    const isInternal = isInternalTopic(String(row['topic']))
+    const key = isInternal ? JSON.stringify(['topic', ...keys].map((name) => row[name])) : row
+    const group = groups.get(key) ?? []
+    groups.set(key, group)
+    group.push(row)
+  }
+  return [...groups.values()].map((group): Row => {
+    const [first = {}] = group
+    if (group.length === 1) return first
+    const merged = Object.entries(first).map(([name, cell]): [string, Row[string]] => {
+      const cells = new Set(group.flatMap((row) => row[name] ?? []))
+      if (Array.isArray(cell)) return [name, [...cells].map(Number).sort((a, b) => a - b)]
+      return [name, cells.size > 1 ? 'various' : ([...cells][0] ?? null)]
+    })
+    return { ...Object.fromEntries(merged), partition: `${group.length} partitions` }
+  })
 }
 
 /** Flags of the commands that start moves. */
