@@ -16,6 +16,7 @@ import {
   OFFSETS_TOPIC,
   validateTopicName,
 } from '../topic-name.ts'
+import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
 import { withPinnedSettings } from './internal-topics.ts'
 import { movableOf } from './movable.ts'
 
@@ -209,7 +210,10 @@ const NO_MEMBERS: EpochMembers = { copyset: [], quorum: { write: 0, seal: 0 } }
 const partitionRecord = (
   image: ClusterImage,
   policy: ControllerPolicy,
-  topic: { readonly topicId: string; readonly index: number; readonly configs: ConfigMap },
+  topic: Pick<TopicImage, 'name' | 'configs'> & {
+    readonly topicId: string
+    readonly index: number
+  },
   replicas: readonly number[],
   { isChosen }: Pick<Placed, 'isChosen'>,
 ): MetadataRecord => {
@@ -224,7 +228,7 @@ const partitionRecord = (
     topicId,
     index,
     leader,
-    leaderEpoch: 0,
+    leaderEpoch: firstEpoch(image, topic.name),
     leaderBrokerEpoch: image.broker(leader)?.epoch ?? -1,
     ...settledOn(replicas, quorum),
     unsettled: replicas.length === 1 ? null : NO_MEMBERS,
@@ -245,7 +249,7 @@ const topicEntry = (
     entry.push({ kind: 'config', owner: 'topic', ownerId: topicId, name: config, value })
   }
   for (const [index, replicas] of placed.replicas.entries()) {
-    entry.push(partitionRecord(image, policy, { topicId, index, configs }, replicas, placed))
+    entry.push(partitionRecord(image, policy, { topicId, name, index, configs }, replicas, placed))
   }
   return entry
 }
@@ -382,6 +386,7 @@ export const deleteTopics = (
   { duplicates, ids, names }: DeletionRequest = deletionRequest(references),
 ): Decision<readonly (Outcome & TopicReference)[]> => {
   const entries: MetadataRecord[][] = []
+  const floors = new Map<string, number>()
   const result = references.flatMap((reference): (Outcome & TopicReference)[] => {
     const { topicId } = reference
     const invalid = (message: string): Outcome => errorOutcome(ErrorCode.INVALID_REQUEST, message)
@@ -412,7 +417,10 @@ export const deleteTopics = (
     // The result for the topic's name already reports the error.
     if (topicId !== null && names.has(topic.name)) return []
     if (topic.name === AUDIT_TOPIC) return [{ ...AUDIT_READ_ONLY, ...known }]
-    entries.push([{ kind: 'removeTopic', topicId: topic.id }])
+    entries.push([
+      { kind: 'removeTopic', topicId: topic.id },
+      raiseFirstEpoch(image, topic, floors),
+    ])
     return [{ ...OK, ...known }]
   })
   return { entries, result }
@@ -499,7 +507,7 @@ export const createPartitions = (
             partitionRecord(
               image,
               policy,
-              { topicId, index: currentCount + i, configs },
+              { topicId, name, index: currentCount + i, configs },
               replicas,
               placed,
             ),

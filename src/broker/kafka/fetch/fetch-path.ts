@@ -30,6 +30,9 @@ export const fetchApi: DeclaredApi = {
 /** Last version whose clients do not understand KAFKA_STORAGE_ERROR [F20]. */
 const LAST_WITHOUT_STORAGE_ERROR = 5
 
+/** The replica id of tools such as kafka-replica-verification. */
+const DEBUGGING_ID = -2
+
 /** Dependencies of FetchPath. */
 export interface FetchDeps extends Omit<FetchTaskDeps, 'late'> {
   readonly sessions: FetchSessions
@@ -67,6 +70,8 @@ export class FetchPath {
       this.#send(source, slot, session, [], 0, context)
       return null
     }
+    const isDebugging =
+      request.replicaId === DEBUGGING_ID || request.replicaState.replicaId === DEBUGGING_ID
     const quotaBytes = source.meter?.fetchBytesMax ?? this.#deps.bytesMax
     const task = new FetchTask(this.#deps, source, slot, session, {
       version,
@@ -74,7 +79,8 @@ export class FetchPath {
       minBytes: source.meter === null ? request.minBytes : Math.min(request.minBytes, quotaBytes),
       maxBytes: Math.min(Math.max(request.maxBytes, 0), this.#deps.bytesMax, quotaBytes),
       maxWaitMs: request.maxWaitMs,
-      rack: request.rackId,
+      rack: isDebugging ? '' : request.rackId,
+      isDebugging,
       isReplica: request.replicaId >= 0 || request.replicaState.replicaId >= 0,
     })
     const parts = task.run()

@@ -7,6 +7,7 @@
 // deleted topic would poll thousands of times a second. The same holds for a refused topic.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { offset } from '../../../base/units.ts'
+import { firstEpoch } from '../../../cluster/decide/first-epochs.ts'
 import type { Cancel, Clock } from '../../../ports/clock.ts'
 import { checkedPart, isArchived, isDecided, isSegmentBehind, partOf } from './fetch-part.ts'
 import type { FetchTarget, PartitionFetch } from './fetch-part.ts'
@@ -52,6 +53,8 @@ export interface FetchLimits {
   readonly rack: string
   /** The request has a replica id. As in Kafka, it then needs ClusterAction instead of Read. */
   readonly isReplica: boolean
+  /** The client inspects this replica, whether or not it leads. It needs Read, like a consumer. */
+  readonly isDebugging: boolean
 }
 
 /** The bytes left in a response, and whether it is still empty. */
@@ -123,7 +126,8 @@ export class FetchTask {
         absent.set(target, partOf(target, null, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
       } else if (leader !== undefined) {
         // A new partition opens within milliseconds. Until then it has no offsets to report.
-        const isNew = leader.leaderEpoch === 0 && !leader.isOpen
+        const isNew =
+          !leader.isOpen && leader.leaderEpoch <= firstEpoch(partitions.image(), topic?.name ?? '')
         if (isNew && leader.pending !== null) (opening ??= []).push(leader.pending)
         const confirming = leader.confirm(target.fetchOffset, target.lastFetchedEpoch)
         if (confirming === null) continue
@@ -256,9 +260,10 @@ export class FetchTask {
       return refuse(broken ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER)
     }
     const { view, leader, placement } = replica
-    const { rack } = this.#limits
+    const { rack, isDebugging } = this.#limits
     const { currentLeaderEpoch: epoch, fetchOffset } = target
-    const mayFollow = rack !== '' && view.isFollowing && replica.allowsFollowerReads
+    const mayFollow =
+      (isDebugging || (rack !== '' && replica.allowsFollowerReads)) && view.isFollowing
     const canServe = leader !== undefined || (mayFollow && fetchOffset >= view.log.localStart)
     if (!canServe || this.#unconfirmed?.has(target) === true) {
       return refuse(ErrorCode.NOT_LEADER_OR_FOLLOWER)
