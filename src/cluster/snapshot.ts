@@ -10,6 +10,7 @@ import { ClusterImage } from './image.ts'
 import { imageOf } from './image-apply.ts'
 import type { ConfigOwner, MetadataRecord } from './records.ts'
 import { exported, readRecord, writeRecord } from './records.ts'
+import type { SecurityImage } from './security/security-image.ts'
 import { NO_SECURITY, securityRecords } from './security/security-image.ts'
 
 /** "STMD": Stratalog metadata. */
@@ -94,11 +95,15 @@ function encodeRecords(
 
 /**
  * Encodes an image for a bucket, without credentials and tokens. Every gateway reads the bucket,
- * and a SCRAM credential lets its reader guess the password offline and pose as a broker.
+ * and a SCRAM credential lets its reader guess the password offline and pose as a broker. `secrets`
+ * replaces the image's.
  */
-export const encodeBucketSnapshot = (image: ClusterImage): Uint8Array => {
+export const encodeBucketSnapshot = (
+  image: ClusterImage,
+  secrets: SecurityImage['secrets'] = NO_SECURITY.secrets,
+): Uint8Array => {
   const { acls, roleMembers, quotas } = image.security
-  const security = { ...NO_SECURITY, acls, roleMembers, quotas }
+  const security = { ...NO_SECURITY, acls, roleMembers, quotas, secrets }
   return encodeRecords(new ClusterImage({ ...image.state, security }), exported)
 }
 

@@ -4,7 +4,7 @@
 import { hex } from '../../base/bytes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
-import { isSeeded } from '../../cluster/security/credentials.ts'
+import { isOutdated, isSeeded, lacksSalt } from '../../cluster/security/credentials.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Audit } from '../../security/audit/audit-event.ts'
@@ -27,9 +27,19 @@ export async function applyInitialCredentials(
   lines: readonly InitialCredential[],
 ): Promise<string | null> {
   const { member, crypto, telemetry, audit } = deps
-  const seeds = lines
-    .map((line) => ({ ...line, credential: encodeCredential(line.credential) }))
-    .filter((seed) => !isSeeded(member.image(), seed))
+  const image = member.image()
+  const all = lines.map((line) => ({ ...line, credential: encodeCredential(line.credential) }))
+  const renewed = new Set(all.filter((seed) => !isOutdated(image, seed)).map(({ user }) => user))
+  for (const user of new Set(all.map((seed) => seed.user))) {
+    if (renewed.has(user) || image.security.credentials.has(user)) continue
+    const advice =
+      'the password was changed or the user deleted before the restore; to set a password, ' +
+      `append the output of 'stratalog secure credential ${user} --password-file FILE'`
+    telemetry.log('warn', 'initial credentials skipped', { user, advice })
+  }
+  const seeds = all.filter(
+    (seed) => lacksSalt(image, seed) || !(isSeeded(image, seed) || isOutdated(image, seed)),
+  )
   if (seeds.length === 0) return null
   const users = await orKafkaError(member.controller.seedCredentials(seeds, newDecoyKey(crypto)))
   if (users instanceof KafkaError) return users.message

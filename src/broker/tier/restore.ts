@@ -9,11 +9,13 @@
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import { SECURITY_FEATURE } from '../../cluster/decide/features.ts'
+import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
 import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
 import { isSecurityRecord } from '../../cluster/security/security-records.ts'
+import { isUserNote, notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import type { Settings } from '../../config/settings.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -69,6 +71,8 @@ export interface Restored {
   readonly groupRecords: number
   /** Topics that had no archive and were recreated empty. */
   readonly emptyTopics: readonly string[]
+  /** SCRAM users that the initial credentials do not bring back. Absent if there are none. */
+  readonly usersToCreate?: readonly string[]
 }
 
 const RESTORE_CONCURRENCY = 8
@@ -127,6 +131,9 @@ export async function restoreCluster(
       const emptyTopics = await writeMetadata(node, image, found, { nodeId, crypto, warn })
       const groups = snapshot.groups.map((entry) => movedOffset(entry, node.image(), found))
       const groupRecords = await writeGroups(ports, settings, node.image(), groups)
+      const users = notedUsers(image.security)
+      const isSecured = snapshot.policy !== undefined || image.security.acls.size > 0
+      for (const message of userAdvice(users, isSecured)) warn(message)
       isComplete = true
       return {
         clusterId,
@@ -136,6 +143,7 @@ export async function restoreCluster(
         records: [...found.values()].reduce((sum, { records }) => sum + records, 0),
         groupRecords,
         emptyTopics,
+        ...(users.others.length > 0 && { usersToCreate: users.others }),
       }
     } finally {
       await node.close()
@@ -143,6 +151,28 @@ export async function restoreCluster(
   } finally {
     await directory.close(isComplete)
   }
+}
+
+/** Tells the operator which logins return and which do not. */
+function* userAdvice({ initial, others }: NotedUsers, isSecured: boolean): Generator<string> {
+  if (initial.length + others.length === 0) {
+    if (!isSecured) return
+    yield (
+      'The snapshot lists no SCRAM users. Create any that the cluster had again. The passwords in ' +
+      'sasl.initial.credentials.file apply again, even if they were changed: review that file'
+    )
+  }
+  if (initial.length > 0) {
+    yield `sasl.initial.credentials.file brings back these unchanged users: ${initial.join(', ')}`
+  }
+  if (others.length > 0) {
+    yield (
+      `A bucket holds no SCRAM users. Create these again: ${others.join(', ')}. If one is ` +
+      "the only super user, append the output of 'stratalog secure credential USER " +
+      "--password-file FILE' to sasl.initial.credentials.file"
+    )
+  }
+  yield 'ACLs, roles and quotas are restored. Delegation tokens are not'
 }
 
 async function readSnapshot(
@@ -261,13 +291,7 @@ async function writeMetadata(
     const next = restoredRecord(record, ids, found, nodeId)
     if (next !== null) records.push(next)
   }
-  if (records.some(isSecurityRecord)) {
-    records.unshift(SECURITY_FEATURE)
-    warn(
-      'ACLs, roles and quotas are restored. A bucket holds no SCRAM users or delegation tokens: ' +
-        'create them again',
-    )
-  }
+  if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
     const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
     await node.propose(encodeEntry(chunk))
@@ -293,13 +317,15 @@ function restoredRecord(
     case 'feature':
     case 'fence':
       return null
+    case 'secret':
+      return isUserNote(record.name) ? null : record
     case 'producerIds':
       return { ...record, next: record.next + PRODUCER_IDS_SKIPPED }
     case 'topic':
       return { ...record, topicId: idOf(record.topicId) }
     case 'config':
       // Properties, such as the bucket's incarnation, belong to the old cluster.
-      if (record.ownerId === PROPERTY_OWNER) return null
+      if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) return null
       return record.owner === 'topic' ? { ...record, ownerId: idOf(record.ownerId) } : record
     case 'partition':
       return {

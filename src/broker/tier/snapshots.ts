@@ -7,6 +7,7 @@
 //                                                           └──failed──▶ backoff ──▶ writing
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
+import { userNotes } from '../../cluster/security/user-notes.ts'
 import { encodeBucketSnapshot } from '../../cluster/snapshot.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import { partitionFor } from '../../group/hash.ts'
@@ -209,7 +210,7 @@ export class Snapshots {
     const groups = [...earlier, ...collected.flatMap((records) => records ?? [])]
     return {
       clusterId,
-      metadata: encodeBucketSnapshot(member.image()),
+      metadata: encodeBucketSnapshot(member.image(), userNotes(member.image().security)),
       groups,
       ...(security && { policy: security.document().bytes }),
     }

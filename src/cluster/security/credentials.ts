@@ -8,6 +8,7 @@ import type { ClusterImage } from '../image.ts'
 import type { SecurityImage } from './security-image.ts'
 import { applySecurity } from './security-image.ts'
 import type { CredentialChange, SecurityRecord } from './security-records.ts'
+import { SEEDED, isRetired } from './user-notes.ts'
 
 /** The name of the decoy key among the cluster's secrets. */
 export const DECOY_KEY = 'scram/decoy-key'
@@ -28,11 +29,25 @@ export interface SeedCredential extends CredentialChange {
   readonly id: string
 }
 
-const markerOf = ({ id }: SeedCredential): string => `scram/seeded/${id}`
+const markerOf = ({ id }: SeedCredential): string => SEEDED + id
 
 /** Whether the cluster has ever applied this credential. */
 export const isSeeded = (image: ClusterImage, seed: SeedCredential): boolean =>
   image.security.secrets.has(markerOf(seed))
+
+/** Whether the marker lacks its salt, because an earlier version applied the credential. */
+export const lacksSalt = (image: ClusterImage, seed: SeedCredential): boolean =>
+  image.security.secrets.get(markerOf(seed)) === ''
+
+/** Whether a restored cluster had already replaced or deleted this credential. */
+export const isOutdated = (image: ClusterImage, { credential }: SeedCredential): boolean =>
+  credential !== null && isRetired(image.security, credential)
+
+const marker = (seed: SeedCredential): SecurityRecord => ({
+  kind: 'secret',
+  name: markerOf(seed),
+  value: seed.credential?.salt ?? '',
+})
 
 const withDecoyKey = (
   image: ClusterImage,
@@ -86,11 +101,12 @@ export function seedCredentials(
   seeds: readonly SeedCredential[],
   decoyKey: string,
 ): Decision<readonly string[]> {
-  const fresh = seeds.filter((seed) => !isSeeded(image, seed))
+  const fresh = seeds.filter((seed) => !isSeeded(image, seed) && !isOutdated(image, seed))
   const records = fresh.flatMap((seed): SecurityRecord[] => [
     { kind: 'credential', user: seed.user, mechanism: seed.mechanism, credential: seed.credential },
-    { kind: 'secret', name: markerOf(seed), value: '' },
+    marker(seed),
   ])
+  records.push(...seeds.filter((seed) => lacksSalt(image, seed)).map(marker))
   const result = [...new Set(fresh.map(({ user }) => user))]
   return { entries: atomic(withDecoyKey(image, records, decoyKey)), result }
 }

@@ -41,6 +41,10 @@ export class Stage {
     })
   }
 
+  async stop(): Promise<void> {
+    await this.#broker?.close()
+  }
+
   /** Client commands get the admin's profile unless the line has `--profile`. */
   run(line: string, options?: RunOptions): Promise<Outcome> {
     const profile = /^secure |--profile/.test(line) ? '' : '--profile ~/secure/admin/profile.yaml'

@@ -1,0 +1,48 @@
+// Tests which users a secure broker has after `tier restore`.
+import { appendFileSync, rmSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
+import { expect, onTestFinished, test } from 'vitest'
+import { services } from '../../../src/cli/wiring.ts'
+import { runCli } from '../harness.ts'
+import { Stage } from './stage.ts'
+
+test('a restore lists the users to create, and revives no replaced password', async () => {
+  const stage = new Stage()
+  onTestFinished(() => stage.close())
+  const store = pathToFileURL(stage.path('bucket')).href
+  await stage.init(`--store ${store}`)
+  for (const name of ['first', 'second', 'third']) stage.write(name, `${name}-password\n`)
+  const seed = async (user: string, file: string): Promise<void> => {
+    const lines = await stage.ok(`secure credential ${user} --password-file ~/${file}`)
+    appendFileSync(stage.path('secure/broker-1/credentials'), lines)
+  }
+  const logins = async (...attempts: string[]): Promise<boolean[]> => {
+    const run = (login: string) =>
+      stage.run(`topic list --user ${login.replace(' ', ' --password-file ~/')}`)
+    return (await Promise.all(attempts.map(run))).map(({ code }) => code === 0)
+  }
+  const restore = async (): Promise<{ out: string; err: string }> => {
+    await stage.stop()
+    rmSync(stage.path('data'), { recursive: true })
+    const flags = ['--store', store, '--data-dir', stage.path('data'), '--json']
+    return runCli(['tier', 'restore', ...flags], { services })
+  }
+  for (const user of ['kept', 'gone']) await seed(user, 'first')
+  await stage.start()
+  await stage.ok('user create app --new-password-file ~/first')
+  await stage.ok('user delete gone')
+  await stage.ok('user update admin --new-password-file ~/second')
+
+  const { out, err } = await restore()
+  expect(JSON.parse(out)).toMatchObject({ usersToCreate: ['admin', 'app'] })
+  expect(err).toContain('unchanged users: kept\n')
+  await stage.start()
+  const attempts = ['kept first', 'gone first', 'admin secure/admin/password', 'admin third']
+  expect(await logins(...attempts)).toEqual([true, false, false, false])
+
+  // A second restore still knows the retired lines, and a new line applies at the first start.
+  await restore()
+  await seed('admin', 'third')
+  await stage.start()
+  expect(await logins(...attempts)).toEqual([true, false, false, true])
+}, 90_000)
