@@ -164,7 +164,7 @@ async function assemble(
     return stores
   }
   cleanups.push(reserveDescriptors(descriptors?.reserved ?? 0))
-  const guardFor = await loadHttpGuard(settings, ports)
+  const guardFor = await loadHttpGuard(settings, ports, telemetry)
   const deps = httpDeps(settings, telemetry)
   let app = startingApp(deps)
   const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
@@ -264,6 +264,7 @@ function startingApp(deps: EarlyHttpDeps): HttpApp {
 async function loadHttpGuard(
   { read }: Settings,
   ports: Pick<BrokerPorts, 'clock' | 'crypto' | 'compression'>,
+  telemetry: Telemetry,
 ): Promise<((broker: Broker) => BrokerGuard) | null> {
   const access = httpAccess(read)
   if (access === null) return null
@@ -273,7 +274,11 @@ async function loadHttpGuard(
     access.authFile === null ? null : await readConfig(access.authFile, fs.readFileSync, 'access')
   const auth = file && parseAuthSettings(file.path, file.content)
   return ({ security }) =>
-    brokerGuard(must(security.http, 'The broker is secured'), auth, { ...ports, fetch })
+    brokerGuard(must(security.http, 'The broker is secured'), auth, {
+      ...ports,
+      fetch,
+      log: (...line) => telemetry.log(...line),
+    })
 }
 
 /** Creates the HTTP app of a started broker, with its gateway. */

@@ -1,19 +1,18 @@
 // Verifies JSON Web Tokens from trusted issuers. The settings fix each issuer's algorithm, audience
-// and key source, so a token cannot choose them (RFC 8725). Each word of the `scope` claim (RFC
-// 8693) can be a grant.
+// and key source, so a token cannot choose them (RFC 8725). Each scope or role can be a grant.
 import {
   createLocalJWKSet,
-  createRemoteJWKSet,
-  customFetch,
   decodeJwt,
+  type CompactVerifyGetKey,
   type FetchImplementation,
   type JSONWebKeySet,
   type JWTPayload,
-  type JWTVerifyGetKey,
 } from 'jose'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
+import type { Telemetry } from '../../src/ports/telemetry.ts'
 import { userPrincipal } from '../../src/security/identity.ts'
+import { KeySet } from '../../src/security/jwt/key-set.ts'
 import { verifyJwt } from '../../src/security/jwt/verifier.ts'
 import { userNameProblem } from '../../src/security/sasl/user-name.ts'
 import { parseGrant, type Grant, type Principal } from './permissions.ts'
@@ -24,10 +23,17 @@ export const JWT_ALGORITHMS = ['ES256', 'ES384', 'EdDSA', 'RS256', 'PS256'] as c
 /** A trusted token issuer. */
 export interface JwtIssuer {
   readonly issuer: string
-  readonly audience: string
+  /** The accepted values of `aud`, or of `client_id` in a token without `aud`. */
+  readonly audience: string | readonly string[]
   readonly algorithm: (typeof JWT_ALGORITHMS)[number]
   /** The URL of the issuer's key set (JWKS), or the key set itself. */
   readonly keys: string | JSONWebKeySet
+  /** The claim with the user name. Defaults to `sub`. */
+  readonly subjectClaim?: string | undefined
+  /** The claims with grants. Defaults to the first of `scope`, `scp` and `roles` in the token. */
+  readonly grantClaims?: readonly string[] | undefined
+  /** Text before each grant, such as Cognito's `RESOURCE/`. */
+  readonly grantPrefix?: string | undefined
 }
 
 /** Tolerated clock skew. */
@@ -36,8 +42,23 @@ const TOKEN_LENGTH_MAX = 8_192
 /** Maximum token age. Tokens cannot be revoked, so they must expire. */
 const AGE_S_MAX = 86_400
 
+/** The age at which remote keys are reloaded. */
+const REFRESH_MS = 600_000
+const LOAD_MS_MAX = 5000
+/** RFC 8693 and Cognito, then Okta and Entra's users, then Entra's applications. */
+const GRANT_CLAIMS = ['scope', 'scp', 'roles']
+
 interface TrustedIssuer extends JwtIssuer {
-  readonly find: JWTVerifyGetKey
+  readonly find: CompactVerifyGetKey
+}
+
+/** The ports of the issuers. */
+export interface IssuerPorts {
+  readonly fetch: FetchImplementation
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>
+  readonly log?: Telemetry['log']
+  /** Whether the runtime cancels I/O with the request that began it, as a Worker does. */
+  readonly isolated?: boolean
 }
 
 /** The issuers of one gateway. */
@@ -45,17 +66,11 @@ export class JwtIssuers {
   readonly #issuers: ReadonlyMap<string, TrustedIssuer>
   readonly #clock: Pick<Clock, 'wallMs'>
 
-  /** `fetch` loads remote key sets. They are cached, and reloaded for an unknown key. */
-  constructor(
-    issuers: readonly JwtIssuer[],
-    {
-      fetch,
-      clock,
-    }: { readonly fetch: FetchImplementation; readonly clock: Pick<Clock, 'wallMs'> },
-  ) {
-    this.#clock = clock
+  /** Remote key sets are cached, and stay in use while their issuer is down. */
+  constructor(issuers: readonly JwtIssuer[], ports: IssuerPorts) {
+    this.#clock = ports.clock
     this.#issuers = new Map(
-      issuers.map((entry) => [entry.issuer, { ...entry, find: keysOf(entry.keys, fetch) }]),
+      issuers.map((entry) => [entry.issuer, { ...entry, find: keysOf(entry, ports) }]),
     )
   }
 
@@ -70,7 +85,7 @@ export class JwtIssuers {
       if (issuer === undefined) return null
       const rules = {
         issuer: issuer.issuer,
-        audiences: [issuer.audience],
+        audiences: [issuer.audience].flat(),
         algorithms: [issuer.algorithm],
         keys: issuer.find,
         clockSkewSeconds: TOLERANCE_S,
@@ -78,7 +93,7 @@ export class JwtIssuers {
       }
       const result = await verifyJwt(token, rules, this.#clock.wallMs())
       if ('problem' in result) return null
-      return principalOf(issuer.issuer, result.claims)
+      return principalOf(issuer, result.claims)
     } catch (error) {
       if (error instanceof OperatingError) throw error
       // decodeJwt throws for a malformed token.
@@ -87,42 +102,59 @@ export class JwtIssuers {
   }
 }
 
-const keysOf = (keys: JwtIssuer['keys'], fetch: FetchImplementation): JWTVerifyGetKey =>
-  typeof keys === 'string'
-    ? createRemoteJWKSet(new URL(keys), {
-        [customFetch]: (...request) => requireOk(fetch(...request)),
-      })
-    : createLocalJWKSet(keys)
-
-/** Maps a failed key fetch to `retry`, so that a valid token does not get a 401. */
-async function requireOk(pending: Promise<Response>): Promise<Response> {
-  const response = await pending.catch((cause: unknown) => {
-    throw keysUnavailable(cause)
-  })
-  if (response.ok) return response
-  // Release the connection. A Worker has only six.
-  void response.body?.cancel().catch(() => undefined)
-  throw keysUnavailable()
+function keysOf({ issuer, keys }: JwtIssuer, ports: IssuerPorts): CompactVerifyGetKey {
+  if (typeof keys !== 'string') return createLocalJWKSet(keys)
+  const { clock, fetch, log = () => undefined } = ports
+  return new KeySet({
+    clock,
+    telemetry: { log },
+    read: () => download(fetch, keys),
+    refreshMs: REFRESH_MS,
+    advice: `check the keys URL of issuer ${issuer} in the auth settings`,
+    isPerRequest: ports.isolated === true,
+    retriesUntilLoaded: true,
+  }).find
 }
 
-const keysUnavailable = (cause?: unknown): OperatingError =>
-  new OperatingError('retry', "Cannot fetch the keys of the token's issuer: try again later", cause)
+/** Throws `retry`, so that a valid token does not get a 401. The error never quotes the URL. */
+async function download(fetch: FetchImplementation, url: string): Promise<string> {
+  const headers = new Headers({ accept: 'application/json, application/jwk-set+json' })
+  const signal = AbortSignal.timeout(LOAD_MS_MAX)
+  let reason: string
+  try {
+    const response = await fetch(url, { method: 'GET', headers, redirect: 'manual', signal })
+    if (response.ok) return await response.text()
+    // Release the connection. A Worker has only six.
+    void response.body?.cancel().catch(() => undefined)
+    reason = `HTTP status ${response.status}`
+  } catch (error) {
+    const { code = 'no response' } = (error as { cause?: { code?: string } }).cause ?? {}
+    reason = code
+  }
+  throw new OperatingError('retry', `Cannot read the URL: ${reason}`)
+}
 
-function principalOf(issuer: string, payload: JWTPayload): Principal | null {
-  const { sub, scope, exp = 0 } = payload
+function principalOf(trusted: JwtIssuer, payload: JWTPayload): Principal | null {
+  const { issuer, subjectClaim = 'sub', grantClaims, grantPrefix } = trusted
+  const { [subjectClaim]: sub, exp = 0 } = payload
+  const claims = grantClaims ?? GRANT_CLAIMS.filter((name) => name in payload).slice(0, 1)
   if (typeof sub !== 'string' || sub === '') return null
   return {
     name: `${sub} of ${issuer}`,
     user: userPrincipal(sub),
     mechanism: 'jwt',
-    grants: grantsOf(scope),
+    grants: claims.flatMap((name) => grantsOf(payload[name], grantPrefix)),
     expiresAtMs: (exp + TOLERANCE_S) * 1000,
     ...(userNameProblem(sub) !== null && { isUnbound: true }),
   }
 }
 
-/** Parses the grants in a `scope` claim, ignoring scopes meant for other services. */
-export function grantsOf(scope: unknown): Grant[] {
-  if (typeof scope !== 'string') return []
-  return scope.split(' ').flatMap((word) => parseGrant(word) ?? [])
+/** Parses a claim that is a list or has words. It ignores those meant for other services. */
+export function grantsOf(claim: unknown, prefix = ''): Grant[] {
+  const words: unknown[] = typeof claim === 'string' ? claim.split(' ') : [claim].flat()
+  return words.flatMap((word) =>
+    typeof word === 'string' && word.startsWith(prefix)
+      ? (parseGrant(word.slice(prefix.length)) ?? [])
+      : [],
+  )
 }

@@ -1,6 +1,5 @@
 // Parses the auth settings: API keys, token issuers, browser origins and quotas. An error names the
 // offending field. One invalid field rejects the whole file.
-import type { FetchImplementation } from 'jose'
 import * as z from 'zod/mini'
 import { UsageError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -10,7 +9,7 @@ import { POLICY_HEARTBEAT_MS, type ClusterSecurity } from '../../src/security/ga
 import { ApiKeys, type ApiKey } from './api-keys.ts'
 import { Auth } from './auth.ts'
 import type { Guard } from './guard.ts'
-import { JWT_ALGORITHMS, JwtIssuers, type JwtIssuer } from './jwt.ts'
+import { JWT_ALGORITHMS, JwtIssuers, type IssuerPorts, type JwtIssuer } from './jwt.ts'
 import { Links } from './links.ts'
 import { parseGrant, type Grant } from './permissions.ts'
 import { Quotas, type QuotaLimits } from './quota.ts'
@@ -47,6 +46,8 @@ const grant = z.string().check(
   }),
 )
 
+const name = z.string().check(z.minLength(1))
+
 const FILE_SCHEMA = z.strictObject({
   keys: z.optional(
     z.array(
@@ -63,7 +64,12 @@ const FILE_SCHEMA = z.strictObject({
     z.array(
       z.strictObject({
         issuer: z.string().check(z.minLength(1)),
-        audience: z.string().check(z.minLength(1)),
+        audience: z.union([name, z.array(name).check(z.minLength(1))], {
+          error: 'expected a string or a list of strings',
+        }),
+        subjectClaim: z.optional(name),
+        grantClaims: z.optional(z.array(name)),
+        grantPrefix: z.optional(name),
         algorithm: z.enum(JWT_ALGORITHMS),
         keys: z.union([
           z.url({ protocol: /^https?$/ }),
@@ -162,10 +168,9 @@ function jsonOf(value: unknown): unknown {
 const grantsOf = (text: string): Grant[] => [parseGrant(text) ?? []].flat()
 
 /** The ports of a guard. */
-export interface GuardPorts {
+export interface GuardPorts extends IssuerPorts {
   readonly clock: Clock
   readonly crypto: Pick<Crypto, 'sha256'>
-  readonly fetch: FetchImplementation
   /** Quota counters shared between gateways. If absent, each gateway counts separately. */
   readonly sharedQuotas?: SharedQuotas | null
   /** If absent, only the settings' own grants apply. */

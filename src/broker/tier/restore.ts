@@ -158,7 +158,7 @@ function* userAdvice({ initial, others }: NotedUsers, isSecured: boolean): Gener
   if (initial.length + others.length === 0) {
     if (!isSecured) return
     yield (
-      'The snapshot lists no SCRAM users. Create any that the cluster had again. The passwords in ' +
+      'The snapshot lists no SCRAM users. Create again any that the cluster had. Passwords in ' +
       'sasl.initial.credentials.file apply again, even if they were changed: review that file'
     )
   }

@@ -1,6 +1,6 @@
-// A broker's cache of an issuer's public keys (JWKS, RFC 7517). It reloads when the keys are stale
-// or a token names an unknown key. Loads are rate-limited, so clients cannot flood the issuer. The
-// last good keys stay in use while the issuer is unavailable.
+// The cache of an issuer's public keys (JWKS, RFC 7517) in brokers and gateways. It reloads when
+// the keys are stale or a token names an unknown key. Loads are rate-limited, so clients cannot
+// flood the issuer. The last good keys stay in use while the issuer is unavailable.
 import { createLocalJWKSet, errors, type CompactVerifyGetKey, type JSONWebKeySet } from 'jose'
 import { OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -15,6 +15,12 @@ export interface KeySetDeps {
   /** Returns the document in bounded time. Throws an OperatingError that holds no secret. */
   readonly read: () => Promise<string>
   readonly refreshMs: number
+  /** The remedy in the log line of a failed load. */
+  readonly advice?: string
+  /** Lifts the rate limit until the first keys have loaded. */
+  readonly retriesUntilLoaded?: boolean
+  /** The runtime cancels a load when its request ends, so no caller may await another's. */
+  readonly isPerRequest?: boolean
 }
 
 /** Finds the verification keys of tokens. */
@@ -32,11 +38,11 @@ export class KeySet {
 
   /** Returns a token's key. Throws `retry` if the key is not cached and the last load failed. */
   readonly find: CompactVerifyGetKey = async (header, token) => {
-    const { clock, refreshMs } = this.#deps
-    if (clock.monotonicMs() - this.#loadedAtMs >= refreshMs) {
+    const { clock, refreshMs, isPerRequest = false } = this.#deps
+    if (this.#keys !== null && clock.monotonicMs() - this.#loadedAtMs >= refreshMs) {
       const loading = this.load()
       // During an outage, clients with cached keys must not wait for each timeout.
-      if (this.#problem === null) await loading
+      if (this.#problem === null || isPerRequest) await loading
     }
     try {
       if (this.#keys !== null) return await this.#keys(header, token)
@@ -53,7 +59,14 @@ export class KeySet {
 
   /** Loads the keys unless the last attempt was recent. It logs a failure and never rejects. */
   load(): Promise<void> {
-    if (this.#deps.clock.monotonicMs() - this.#attemptedAtMs >= LOAD_INTERVAL_MS_MIN) {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const isUrgent = this.#keys === null && this.#deps.retriesUntilLoaded === true
+    if (isUrgent || nowMs - this.#attemptedAtMs >= LOAD_INTERVAL_MS_MIN) {
+      if (this.#deps.isPerRequest === true) {
+        // Other requests go on with the cached keys. Without any, each must load its own.
+        if (this.#keys !== null) this.#attemptedAtMs = nowMs
+        return this.#load()
+      }
       this.#loading ??= this.#load().finally(() => (this.#loading = null))
     }
     return this.#loading ?? Promise.resolve()
@@ -67,7 +80,7 @@ export class KeySet {
       this.#problem = null
     } catch (error) {
       const reason = error instanceof OperatingError ? error.message : 'The document is not a JWKS'
-      const advice = 'check sasl.oauthbearer.jwks.endpoint.url'
+      const { advice = 'check sasl.oauthbearer.jwks.endpoint.url' } = this.#deps
       if (reason !== this.#problem) telemetry.log('warn', 'cannot load JWKS', { reason, advice })
       this.#problem = reason
     }

@@ -9,7 +9,7 @@ const JWT_LENGTH_MAX = 16_384
 /** The conditions that a token must meet. */
 export interface JwtRules {
   readonly issuer: string
-  /** The token must name at least one of these. */
+  /** `aud` must name one of these. A token without `aud` must have one as its `client_id`. */
   readonly audiences: readonly string[]
   /** Public-key algorithms only. */
   readonly algorithms: readonly string[]
@@ -57,8 +57,11 @@ function checkClaims(claims: JWTPayload, rules: JwtRules, now: number): JwtResul
   const { issuer, audiences, clockSkewSeconds, ageSecondsMax } = rules
   const { iss, aud, exp, nbf = 0, iat = 0 } = claims
   if (iss !== issuer) return { problem: 'the iss claim is not the expected issuer' }
-  if (!audiences.some((audience) => [aud].flat().includes(audience))) {
-    return { problem: 'the aud claim lacks the expected audience' }
+  // Cognito's access tokens name only the client.
+  const named = aud === undefined ? [claims['client_id']] : [aud].flat()
+  if (!audiences.some((audience) => named.includes(audience))) {
+    const subject = aud === undefined ? 'the token has no aud, and client_id' : 'the aud claim'
+    return { problem: `${subject} lacks the expected audience` }
   }
   if (!isTime(exp) || !isTime(nbf) || !isTime(iat)) {
     return { problem: 'the token needs an exp claim, and its times must be numbers' }
