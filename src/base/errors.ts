@@ -72,5 +72,5 @@ export const isClosed = (error: unknown): boolean =>
   error instanceof OperatingError && error.kind === 'closed'
 
 /** Whether `error` indicates corrupt data, as opposed to an I/O error or a bug. */
-export const isDamage = (error: unknown): boolean =>
+export const isDamage = (error: unknown): error is Error =>
   error instanceof FormatError || (error instanceof OperatingError && error.kind === 'corrupt')

@@ -8,8 +8,8 @@ export interface Observation {
   readonly caughtUp: readonly number[]
   /** Members that have held back the high watermark for a long time. */
   readonly stalling: readonly number[]
-  /** Whether the leader has found a damaged batch in its own log. */
-  readonly isDamaged?: boolean
+  /** The replicas with a damaged segment. They lead only if no other can. */
+  readonly damaged?: readonly number[]
   /** Whether a replica should not lead, because its disk is full or it is stopping. */
   isUnfit(id: number): boolean
 }
@@ -63,7 +63,9 @@ function nextLeader(
   seen: Observation,
 ): number | undefined {
   const fit = copyset.filter((id) => seen.caughtUp.includes(id) && !seen.isUnfit(id))
-  if (fit.includes(wantedLeader)) return wantedLeader
-  if (fit.includes(leader)) return seen.isDamaged === true ? successorOf(leader, fit) : leader
+  const intact = fit.filter((id) => seen.damaged?.includes(id) !== true)
+  if (intact.includes(wantedLeader)) return wantedLeader
+  if (intact.length > 0) return intact.includes(leader) ? leader : intact[0]
+  if (fit.includes(leader)) return leader
   return fit[0] ?? (copyset.includes(leader) ? leader : undefined)
 }

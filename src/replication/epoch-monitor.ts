@@ -6,7 +6,9 @@
 // its records were appended.
 import { ErrorCode } from '../base/error-codes.ts'
 import { isCopyset, planChange, successorOf } from './changes.ts'
-import { losePatience } from './core/events.ts'
+import { losePatience, retry } from './core/events.ts'
+import { comparePositions } from './core/history.ts'
+import type { Promised } from './core/messages.ts'
 import { heldBy, wantsSettle } from './core/quorum.ts'
 import type { Core, Leadership } from './core/state.ts'
 import type { Change, Placement, ReplicaHost } from './host.ts'
@@ -28,8 +30,6 @@ const COPY_MS = 200
 const ISOLATED_MS = 2000
 /** A member that holds back the high watermark for this long is stalling. */
 const STALLED_MS = 5000
-/** A damaged leader stays for this long, which limits the rate of epochs if all are damaged. */
-const DAMAGED_MS = 3000
 /** A leader without a lease assumes that it was replaced if no write commits for this long. */
 const CUT_OFF_MS = 500
 
@@ -47,13 +47,13 @@ export interface Monitored {
   readonly host: ReplicaHost
   readonly core: Core
   readonly placement: Placement
+  /** The replicas that are known to have a damaged segment. This one may be among them. */
+  readonly damaged: readonly number[]
 }
 
 /** Watches over one epoch of a leader. */
 export class EpochMonitor {
   readonly lead: Leadership
-  /** Set when a read finds a damaged batch. Another member then leads and serves its own copy. */
-  isDamaged = false
   readonly #replica: Monitored
   readonly #leader: Leader
   readonly #watchdog: Watchdog
@@ -64,6 +64,8 @@ export class EpochMonitor {
   /** The last time at which enough members were connected. */
   #connectedMs: number
   #isConnected = false
+  /** Whether promises have been held back, because a better member was asked to lead. */
+  #hasDeclined = false
   /** The high watermark at the last two ticks. A replica that has the older one has caught up. */
   #olderMark = Infinity
   #newerMark = Infinity
@@ -85,6 +87,10 @@ export class EpochMonitor {
     return this.#replica.host.store.clock.monotonicMs()
   }
 
+  get #isDamaged(): boolean {
+    return this.#replica.damaged.includes(this.#replica.host.selfId)
+  }
+
   get #isPlaced(): boolean {
     const { copyset, learners, replicas, wantedLeader } = this.#replica.placement
     return learners.length === 0 && replicas.length === copyset.length && wantedLeader < 0
@@ -94,7 +100,7 @@ export class EpochMonitor {
   get isIdle(): boolean {
     const { core, host } = this.#replica
     if (this.lead.stage !== 'open' || this.#handover !== null || !this.#isPlaced) return false
-    if (this.isDamaged || host.isUnfit() || !this.#watchdog.isIdle) return false
+    if (this.#isDamaged || host.isUnfit() || !this.#watchdog.isIdle) return false
     return this.#olderMark === core.log.end && this.#isConnected
   }
 
@@ -168,8 +174,12 @@ export class EpochMonitor {
 
   #tickOpening(elapsedMs: number): void {
     const { core, placement, host } = this.#replica
-    const { copyset, live, acceptsLoss, isAvailable, sealing } = placement
+    const { copyset, acceptsLoss, isAvailable, sealing } = placement
     const isUnclean = acceptsLoss === 'always' && !isAvailable && sealing.copyset.length > 0
+    if (this.#hasDeclined && elapsedMs >= PATIENCE_MS) {
+      this.#hasDeclined = false
+      retry(core, host.selfId)
+    }
     if (this.lead.isPatient && elapsedMs >= (isUnclean ? UNCLEAN_PATIENCE_MS : PATIENCE_MS))
       losePatience(core)
     if (elapsedMs >= HOLD_MS) this.#leader.release()
@@ -177,8 +187,38 @@ export class EpochMonitor {
     // An operator's consent to a loss applies to this epoch only.
     if (stage !== 'copying' || chosen === null || isLossy || elapsedMs < COPY_MS) return
     const isSlow = chosen.end - core.log.end > COPY_OFFSETS_MAX || host.isUnfit()
-    const canLead = copyset.includes(chosen.from) && live.includes(chosen.from)
-    if (isSlow && canLead) this.#request({ copyset, leader: chosen.from })
+    if (isSlow && this.#canLead(chosen.from)) this.#request({ copyset, leader: chosen.from })
+  }
+
+  #canLead(id: number): boolean {
+    const { placement, damaged } = this.#replica
+    return placement.copyset.includes(id) && placement.live.includes(id) && !damaged.includes(id)
+  }
+
+  /**
+   * The controller does not know about damage. A damaged replica that it has named passes the
+   * election on to an intact member that lacks nothing. Returns true if the promise must not count.
+   * If no new epoch follows, the seal starts again and the replica leads after all.
+   */
+  declines(from: number, promise: Promised): boolean {
+    const { core, placement, host } = this.#replica
+    const isEarly = this.lead.stage === 'sealing' && this.#nowMs - this.#startedMs < PATIENCE_MS
+    if (!isEarly || !this.#isDamaged || promise.epoch !== placement.epoch) return false
+    // An operator's consent to a loss applies to this epoch only.
+    const isBetter = promise.isWhole && placement.acceptsLoss !== 'always' && this.#canLead(from)
+    const isFit = host.links.to(from)?.isPeerUnfit === false
+    if (isBetter && isFit && comparePositions(promise, core.log) >= 0) {
+      this.#hasDeclined = true
+      this.#request({ copyset: placement.copyset, leader: from })
+    }
+    return this.#hasDeclined
+  }
+
+  /** Lets another member lead although it has not caught up. It never will, from this log. */
+  resign(): void {
+    const { placement, host } = this.#replica
+    const leader = placement.copyset.find((id) => id !== host.selfId && placement.live.includes(id))
+    if (leader !== undefined) this.#request({ copyset: placement.copyset, leader })
   }
 
   /** Whether the leader has the log and has long waited for W members to hold its epoch start. */
@@ -193,20 +233,20 @@ export class EpochMonitor {
     if (nowMs < this.#nextRequestMs || !host.hasLease()) return
     const isStalled = nowMs - this.#startedMs >= STALLED_MS
     const lacksStart = (id: number): boolean => heldBy(core, id) < this.lead.openAt
-    const change = this.#nextChange(isStalled ? placement.copyset.filter(lacksStart) : [], false)
+    const change = this.#nextChange(isStalled ? placement.copyset.filter(lacksStart) : [])
     // Another leader of the same members would wait as well.
     if (change === null || isCopyset(placement, change.copyset)) return
     const stays = change.copyset.includes(host.selfId)
     this.#request(stays ? { ...change, leader: host.selfId } : change)
   }
 
-  #nextChange(stalling: readonly number[], isDamaged: boolean): Change | null {
+  #nextChange(stalling: readonly number[]): Change | null {
     const { placement, host } = this.#replica
     const { copyset, learners } = placement
     return planChange(placement, {
       caughtUp: [...copyset, ...learners].filter((id) => this.hasCaughtUp(id)),
       stalling,
-      isDamaged,
+      damaged: this.#replica.damaged,
       isUnfit: (id) =>
         id === host.selfId ? host.isUnfit() : host.links.to(id)?.isPeerUnfit === true,
     })
@@ -222,10 +262,10 @@ export class EpochMonitor {
     }
     if (this.lead.stage !== 'open' || this.#handover !== null || nowMs < this.#nextRequestMs) return
     const isStalled = nowMs - this.#progressMs >= STALLED_MS
-    const isDamaged = this.isDamaged && nowMs - this.#startedMs >= DAMAGED_MS
+    const isDamaged = this.#isDamaged
     if ((this.#isPlaced && !isStalled && !isDamaged && !host.isUnfit()) || !host.hasLease()) return
     const holdsBack = (id: number): boolean => heldBy(core, id) <= core.state.highWatermark
-    const change = this.#nextChange(isStalled ? placement.copyset.filter(holdsBack) : [], isDamaged)
+    const change = this.#nextChange(isStalled ? placement.copyset.filter(holdsBack) : [])
     if (change === null) return
     if (change.leader === host.selfId || isStalled) return this.#request(change)
     this.#handover = { change, untilMs: nowMs + RETRY_MS }

@@ -31,7 +31,6 @@ export interface FeedOrigin {
   readonly reader: PartitionReader
   /** The high watermark that followers are told. */
   readonly sharedHighWatermark: number
-  readFailed(error: unknown): void
 }
 
 /** Sends one partition to one replica. */
@@ -182,16 +181,19 @@ export class Feed implements Source, Sleeper {
     const to = read.bytes === 0 ? limit : Math.min(read.nextOffset, limit)
     const segment =
       log.active.base < to ? log.active : log.segments.findLast(({ base }) => base < to)
-    this.#send(to, segment?.base ?? 0, read.parts)
+    const hasHoles =
+      from < log.active.base &&
+      log.segments.some(({ base, end, isCompacted }) => isCompacted && base < to && end > from)
+    this.#send(to, segment?.base ?? 0, read.parts, hasHoles)
     this.#link.whenWritten(read.release)
     this.#spend(read.bytes)
     host.metrics.sentBytes.value += read.bytes
     this.wake()
   }
 
-  #send(to: number, segmentBase: number, parts: readonly Uint8Array[]): void {
+  #send(to: number, segmentBase: number, parts: readonly Uint8Array[], hasHoles = false): void {
     const { core, log } = this.#origin
-    sendRecords(core, this.stream, { to, segmentBase, parts })
+    sendRecords(core, this.stream, { to, segmentBase, parts, hasHoles })
     this.#sentStarts = log.logStart + log.localStart
     this.#sentOffsets = segmentBase === log.active.base ? this.#offsets : -1
   }
@@ -206,6 +208,5 @@ export class Feed implements Source, Sleeper {
     if (!this.isCurrent || this.stream.end < core.log.localStart) return
     this.#retryAtMs = host.store.clock.monotonicMs() + RETRY_MS
     host.store.reportReadError(error, log.identity, this.stream.end)
-    this.#origin.readFailed(error)
   }
 }

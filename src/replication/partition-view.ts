@@ -39,8 +39,6 @@ export class PartitionView {
   tier: PartitionTier | null = null
   /** Resolves once `tier` is set. Null unless an archive is being opened. */
   tierOpening: Promise<void> | null = null
-  /** Receives the errors of reads from the local log. */
-  onReadError: ((error: unknown) => void) | null = null
   readonly #store: LogStore
   readonly #tools: RecordTools
   readonly #reader: PartitionReader
@@ -189,7 +187,6 @@ export class PartitionView {
   #readFailure(error: unknown, from: Offset): ReadOutcome {
     // Retention deleted the segment during the read, so the offset is now out of range.
     if (from < this.log.logStart) return failedRead(ErrorCode.OFFSET_OUT_OF_RANGE, from)
-    if (from >= this.log.localStart) this.onReadError?.(error)
     if (!isClosed(error)) this.#store.reportReadError(error, this.log.identity, from)
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from, asError(error).message)
   }

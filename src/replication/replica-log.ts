@@ -6,6 +6,7 @@ import { FormatError, OperatingError } from '../base/errors.ts'
 import { leaderEpoch, offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
+import { intactEnd } from '../log/repair/salvage.ts'
 import { BATCH_BYTES_MAX, batchFaultName, checkBatch } from '../log/segment/batch-check.ts'
 import type { Continuity } from '../log/segment/batch-check.ts'
 import { buildBatch } from '../record/builder.ts'
@@ -154,16 +155,16 @@ export class ReplicaLog implements CoreLog {
     const log = this.#log
     const nowMs = this.#host.store.clock.wallMs()
     if (message.segmentBase >= log.nextOffset && message.segmentBase <= message.to) {
-      this.#fillTo(message.segmentBase, nowMs)
+      this.#skipTo(message.segmentBase, message, nowMs)
       log.roll()
     }
     for (const part of message.parts) {
       for (let at = 0; at < part.length;) {
-        at += this.#appendBatch(part, at, nowMs)
+        at += this.#appendBatch(part, at, message, nowMs)
         if (this.endsInsideBatch) return
       }
     }
-    this.#fillTo(message.to, nowMs)
+    this.#skipTo(message.to, message, nowMs)
     this.reportedHighWatermark = Math.min(message.highWatermark, message.to)
     this.#wantedLogStart = Math.min(message.logStart, message.to)
     this.#wantedLocalStart = Math.min(message.localStart, message.to)
@@ -171,25 +172,43 @@ export class ReplicaLog implements CoreLog {
   }
 
   /** Appends the batch at `at` and returns its length. Throws FormatError if it is damaged. */
-  #appendBatch(bytes: Uint8Array, at: number, nowMs: number): number {
+  #appendBatch(bytes: Uint8Array, at: number, message: Append, nowMs: number): number {
     const log = this.#log
     const { crypto } = this.#host.store
     const length = checkBatch(crypto, bytes, at, bytes.length, ANY_POSITION, BATCH_BYTES_MAX)
     if (length < 0)
       throw new FormatError(`A replicated batch is damaged: ${batchFaultName(length)}`)
     const base = header.uncheckedBaseOffset(bytes, at)
-    // The sender's filler may begin inside this log. The rest of it counts as a hole.
-    if (base < log.nextOffset && header.recordCount(bytes, at) === 0) return length
+    const end = header.uncheckedNextOffset(bytes, at)
+    const isEmpty = header.recordCount(bytes, at) === 0
+    if (base < log.nextOffset && isEmpty) {
+      // The sender's filler may begin inside this log.
+      this.#fillTo(Math.min(end, message.to), nowMs)
+      return length
+    }
     if (base < log.nextOffset && log.nextOffset === log.localStart) {
       this.#splitAt = log.nextOffset
       return length
     }
-    if (base < log.nextOffset || header.leaderEpoch(bytes, at) !== log.epoch) {
+    const isInRange = base >= log.nextOffset && end <= message.to
+    if (!isInRange || header.leaderEpoch(bytes, at) !== log.epoch) {
       throw new FormatError(`A replicated batch at offset ${base} does not continue the log`)
     }
-    this.#fillTo(base, nowMs)
+    this.#skipTo(base, message, nowMs)
     log.appendReplicated(bytes.subarray(at, at + length), nowMs)
     return length
+  }
+
+  /**
+   * Fills a hole that compaction left. Throws FormatError if the jump may be a damaged offset.
+   * Earlier releases do not confirm their holes, so a compacted topic needs no confirmation.
+   */
+  #skipTo(end: number, { hasHoles }: Append, nowMs: number): void {
+    const { nextOffset, settings } = this.#log
+    if (end <= nextOffset) return
+    if (hasHoles !== true && settings.compaction === null)
+      throw new FormatError(`The replicated batches skip offsets ${nextOffset} to ${end}`)
+    this.#fillTo(end, nowMs)
   }
 
   #fillTo(end: number, nowMs: number): void {
@@ -225,14 +244,35 @@ export class ReplicaLog implements CoreLog {
     this.#host.incomplete.delete(this.#log.identity)
   }
 
-  truncate({ end, lastEpoch }: Position): void {
+  truncate({ end: wanted, lastEpoch }: Position, isLoss = false): void {
     this.#host.metrics.truncations.value++
     this.#rewrite(async () => {
+      const end = await this.#beforeDamage(wanted)
+      if (isLoss || end < wanted) await this.#markIncomplete()
       // A trim in flight may have passed the target. That needs an accepted loss.
       if (end < this.#log.localStart)
         await this.#reset({ logStart: 0, base: 0, lineage: [], producers: null })
       else await this.#log.truncate(offset(end), leaderEpoch(lastEpoch))
     })
+  }
+
+  /**
+   * A truncation reads its segment up to `end`, so it waits for a repair. If that repair waits for
+   * records that the truncation removes, the log is cut at the first damaged batch instead.
+   */
+  async #beforeDamage(end: number): Promise<number> {
+    const log = this.#log
+    const segment = log.segments.findLast(({ base }) => base <= end)
+    const damage = this.#host.store.damage
+      .list(log.identity)
+      .find(({ path }) => path === segment?.path)
+    if (segment === undefined || damage?.state !== 'unrepairable' || damage.from < end) return end
+    return Math.min(end, await intactEnd(log, segment))
+  }
+
+  async #markIncomplete(): Promise<void> {
+    this.isIncomplete = true
+    await this.#host.incomplete.add([this.#log.identity], 'lost')
   }
 
   reset(to: Reset): void {
@@ -275,8 +315,7 @@ export class ReplicaLog implements CoreLog {
     to: Omit<Baseline, 'producers'> & { readonly producers: Uint8Array | null },
   ): Promise<void> {
     const log = this.#log
-    this.isIncomplete = true
-    await this.#host.incomplete.add([log.identity], 'lost')
+    await this.#markIncomplete()
     if (to.base === 0 && this.end === 0 && this.lastEpoch < 0) return
     await log.reset({
       logStart: offset(to.logStart),

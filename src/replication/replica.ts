@@ -4,7 +4,7 @@
 //   following ◀──▶ leading (one Leader for consecutive epochs)        either ──▶ closed
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
-import { OperatingError, asError, isClosed } from '../base/errors.ts'
+import { FormatError, asError, isClosed } from '../base/errors.ts'
 import { leaderEpoch, offset, type Offset } from '../base/units.ts'
 import type { LogListener, PartitionLog } from '../log/partition/partition-log.ts'
 import { PartitionReader } from '../log/partition/partition-reader.ts'
@@ -22,10 +22,11 @@ import { PartitionView } from './partition-view.ts'
 import { ReplicaLog } from './replica-log.ts'
 import type { LinkedEndpoint } from './transport/links.ts'
 
-/** Delay after a failed truncation or reset. */
+/** Delay after a failed truncation or reset, and after a refused batch. */
 const RETRY_MS = 1000
 const ARCHIVE_WAIT_MS = 100
 const ARCHIVE_WAITS_MAX = 20
+const NO_REPLICAS: readonly number[] = []
 
 /** The partition that a replica holds. */
 export interface ReplicaOptions {
@@ -52,6 +53,8 @@ export class Replica implements LinkedEndpoint, LogListener {
   leader: Leader | undefined
   monitor: EpochMonitor | null = null
   isClosed = false
+  /** The replicas that are known to have a damaged segment. Only a leader hears of the others. */
+  damaged: readonly number[] = NO_REPLICAS
   readonly #options: ReplicaOptions
   readonly #replicaLog: ReplicaLog
   #rules: TopicRules
@@ -59,6 +62,8 @@ export class Replica implements LinkedEndpoint, LogListener {
   /** Whether the next append is sampled for the lag metric. */
   #isSampling = false
   #isFailing = false
+  /** The log end at which a received batch was last refused. */
+  #refusedAt = -1
   #isTicking = false
   #archiveWaits = 0
   /** The newest epoch of a message that came before its metadata. */
@@ -81,13 +86,13 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.reader = new PartitionReader(log, host.store.diskReader, host.store.cursor)
     const traffic = host.metrics.trafficOf(options.topicName)
     this.view = new PartitionView(host, log, this.reader, state, traffic)
-    this.view.onReadError = (error) => this.readFailed(error)
     this.#replicaLog = new ReplicaLog(host, this.view, this)
     const send = (to: number, message: Message): void =>
       host.links.to(to)?.send(this, this.#limited(message))
     this.core = { state, log: this.#replicaLog, send }
     this.slot = host.links.add(this)
     log.listener = this
+    this.#setDamaged(host.selfId, host.store.damage.has(log.identity))
     this.assign(options.placement)
   }
 
@@ -147,6 +152,8 @@ export class Replica implements LinkedEndpoint, LogListener {
   }
 
   #limited(message: Message): Message {
+    const isReport = message.kind === 'ack' || message.kind === 'promised'
+    if (isReport && this.damaged.includes(this.host.selfId)) return { ...message, isDamaged: true }
     if (message.kind !== 'append' || !this.#needsAllMembers) return message
     return { ...message, highWatermark: this.sharedHighWatermark }
   }
@@ -180,8 +187,32 @@ export class Replica implements LinkedEndpoint, LogListener {
     if (message.kind === 'behind' && this.#defer(from, message)) return
     if (message.kind === 'begin' && this.#declinesStreams) return
     if (message.kind === 'begin' && this.#awaitsArchive(from, message)) return
-    events.receive(this.core, from, message)
+    if (message.kind === 'ack' || message.kind === 'promised')
+      this.#setDamaged(from, message.isDamaged === true)
+    if (message.kind === 'promised' && this.monitor?.declines(from, message) === true) return
+    try {
+      events.receive(this.core, from, message)
+    } catch (error) {
+      if (!(error instanceof FormatError) || message.kind !== 'append') throw error
+      this.#refuse(from, error)
+    }
     this.#update()
+  }
+
+  /** Ends the stream that delivered a bad batch, and asks for a new one later. The link stays. */
+  #refuse(from: number, { message: reason }: FormatError): void {
+    const { host, core, log } = this
+    const { topicId, index: partition } = this.identity
+    const fields = { topicId, partition, broker: from, reason }
+    if (this.#refusedAt !== log.nextOffset)
+      host.telemetry.log('warn', 'a replicated batch was refused', fields)
+    this.#refusedAt = log.nextOffset
+    events.refuse(core)
+    host.store.clock.after(RETRY_MS, () => {
+      if (this.isClosed || core.state.inbound !== null || hasStarted(core.state)) return
+      this.connect(this.placement.leader)
+      this.#update()
+    })
   }
 
   /**
@@ -212,7 +243,6 @@ export class Replica implements LinkedEndpoint, LogListener {
     locating?.then(retry, (error: unknown) => {
       if (this.isClosed) return
       store.reportReadError(error, this.identity, this.log.localStart)
-      this.readFailed(error)
       store.clock.after(RETRY_MS, retry)
     })
     return locating !== null
@@ -253,12 +283,37 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.#replicaLog.trim()
   }
 
-  /** Gives leadership away if a read has found the local log damaged. */
-  readFailed(error: unknown): void {
-    const isDamage = error instanceof OperatingError && error.kind === 'corrupt'
-    if (!isDamage || this.monitor === null) return
-    this.monitor.isDamaged = true
-    this.activate()
+  /** Tells the leader whether this replica is damaged. A damaged leader hands over. */
+  damageChanged(): void {
+    const { selfId, store } = this.host
+    this.#setDamaged(selfId, store.damage.has(this.identity))
+    // The finder may be in the middle of a change to the log.
+    store.clock.turn(() => {
+      if (this.isClosed) return
+      this.held()
+      this.monitor?.plan(store.clock.monotonicMs())
+    })
+  }
+
+  #setDamaged(id: number, isDamaged: boolean): void {
+    if (this.damaged.includes(id) === isDamaged) return
+    this.damaged = isDamaged ? [...this.damaged, id] : this.damaged.filter((other) => other !== id)
+  }
+
+  /** Gives up the records from `end` on. The first is lost, and no other member has held it. */
+  abandonFrom(end: number): void {
+    if (this.isClosed || end < this.core.state.highWatermark) return
+    // A leader cannot take records back within its epoch. It comes here again as a follower.
+    if (this.monitor !== null) return this.monitor.resign()
+    events.discard(this.core, end)
+    this.#update()
+  }
+
+  /** Empties the log of a follower, which then copies the leader's as an incomplete replica. */
+  startOver(): void {
+    if (this.isClosed) return
+    events.discard(this.core, -1)
+    this.#update()
   }
 
   /** The leader has appended a batch. */

@@ -59,7 +59,8 @@ function bed(filesMax: number, direct = false) {
   const counted = counting(direct)
   const { disk } = counted
   const openFiles = new OpenFiles(filesMax)
-  const host = { disk, directories: new Directories(disk), openFiles }
+  const rest = { clock: { wallMs: () => 0 }, onLostBytes: () => undefined }
+  const host = { disk, directories: new Directories(disk), openFiles, ...rest }
   const failures: unknown[] = []
   const file = (name: string): SegmentFile =>
     new SegmentFile(host, { directory: 'd', path: `d/${name}` }, false, (error) =>

@@ -32,6 +32,47 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'predecessors?.includes(before.incarnation) === false',
     'false',
   ),
+  'offset-read-unchecked': bug(
+    'A lagging follower waits',
+    'log/cache/disk-reader',
+    '!== walk.nextOffset',
+    '< 0',
+  ),
+  'epoch-read-unchecked': bug(
+    'Three replicas with different',
+    'log/segment/batch-prefix',
+    'stored === epoch',
+    'true',
+  ),
+  'hole-read-unchecked': bug(
+    'An offset that is flipped',
+    'log/cache/disk-reader',
+    'crc !== sparse.prefixCrcAt(entry)',
+    'false',
+  ),
+  'jump-is-a-hole': bug(
+    'A follower refuses',
+    'replication/replica-log',
+    'hasHoles !== true',
+    'false',
+  ),
+  'bad-batch-closes-link': bug(
+    'A follower refuses',
+    'replication/replica',
+    'this.#refuse(from, error)',
+    'throw error',
+  ),
+  'damaged-replica-leads': bug(
+    'A damaged leader hands over',
+    'replication/replica',
+    'this.#setDamaged(from, message.isDamaged === true)',
+    'this.#setDamaged(from, false)',
+  ),
+  'gap-drops-segments': bug(
+    'A missing segment costs',
+    'log/recovery/open-partition',
+    'while (await this.#bridge(this.#pending[0]));',
+  ),
   'continue-after-purge': bug(
     'A replica that was away during a purge',
     'replication/core/receiver',

@@ -77,7 +77,10 @@ export class Partitions {
 
   constructor(deps: ReplicationDeps) {
     this.#deps = deps
-    this.#replication = new Replication(deps)
+    this.#replication = new Replication(
+      deps,
+      ({ topicId, index }) => this.#topics.get(topicId)?.replicas[index],
+    )
     this.#backlog = new Backlog(deps.store.clock, ({ identity }) => this.#refresh(identity))
   }
 
@@ -93,6 +96,7 @@ export class Partitions {
   start(): void {
     this.#isRunning = true
     this.#replication.links.start(this.#deps.member.peers)
+    this.#replication.repairer.start(this.#deps.member.peers)
     this.#linkBrokers()
     if (this.image().brokers().length > 1 || this.#deps.incomplete.size > 0) {
       for (const { id: topicId, partitions } of this.image().allTopics()) {

@@ -9,6 +9,7 @@ import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
+import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
 import type { Peers } from '../../peer/peers.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -16,6 +17,7 @@ import type { RecordTools } from '../../record/section.ts'
 import type { EpochRequests, ReplicaHost, Stall } from '../../replication/host.ts'
 import type { IncompleteReplicas } from '../../replication/incomplete.ts'
 import { replicationMetrics, type ReplicationMetrics } from '../../replication/metrics.ts'
+import { Repairer } from '../../replication/repair/repairer.ts'
 import type { Replica } from '../../replication/replica.ts'
 import { Links } from '../../replication/transport/links.ts'
 import { Pacing } from '../../replication/transport/pacing.ts'
@@ -67,6 +69,7 @@ export class Replication implements ReplicaHost {
   readonly links: Links
   readonly pacing: Pacing
   readonly requests: EpochRequests
+  readonly repairer: Repairer
   /** The open replicas. */
   readonly replicas: Set<Replica> = new Set()
   readonly ticking: Set<Replica> = new Set()
@@ -81,7 +84,8 @@ export class Replication implements ReplicaHost {
   /** The replicas that the current round of `#publish` has yet to visit. */
   #unpublished: Iterator<Replica, undefined> | null = null
 
-  constructor(deps: ReplicationDeps) {
+  /** `find` returns a partition's replica if it is open. */
+  constructor(deps: ReplicationDeps, find: (partition: PartitionIdentity) => Replica | undefined) {
     const { store, telemetry, settings, member } = deps
     this.#deps = deps
     this.selfId = settings.broker.nodeId
@@ -94,6 +98,7 @@ export class Replication implements ReplicaHost {
     this.links = new Links({ store, isUnfit: () => this.isUnfit() })
     this.pacing = new Pacing(store.clock, () => settings.broker.backfillBytesPerSecond)
     this.requests = epochRequests({ clock: store.clock, telemetry }, member)
+    this.repairer = new Repairer(this, find)
     this.#health = new ReplicationHealth(telemetry, this.replicas, this.ticking)
   }
 
@@ -152,6 +157,7 @@ export class Replication implements ReplicaHost {
     this.#publish(nowMs)
     this.links.grant()
     this.#health.tick(nowMs, this.store.full)
+    this.repairer.tick(nowMs)
     if (!this.store.full) this.incomplete.retry()
   }
 
@@ -185,10 +191,12 @@ export class Replication implements ReplicaHost {
   }
 
   async close(): Promise<void> {
+    const repairs = this.repairer.close(this.replicas)
     this.links.close()
     for (const replica of this.replicas) replica.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.replicas.clear()
     this.pacing.close()
+    await repairs
     await this.incomplete.close()
   }
 }

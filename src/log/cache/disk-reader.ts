@@ -1,4 +1,6 @@
-// Reads batches from segment files with direct I/O and verifies their CRCs before returning them.
+// Reads batches from segment files with direct I/O and verifies them before returning them: the
+// CRC, and the offset, epoch and magic that it leaves out.
+//
 // Reads use page-aligned windows from a separate memory budget, so a backfill never evicts the hot
 // tail from the write cache. The next window is prefetched for sequential readers.
 //
@@ -13,7 +15,11 @@ import type { Crypto } from '../../ports/crypto.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../ports/disk.ts'
 import * as header from '../../record/header.ts'
 import type { LogRead, ReadLimits } from './log-read.ts'
+import { BATCH_BYTES_MAX } from '../segment/batch-check.ts'
+import { fitsLineage, prefixCrc } from '../segment/batch-prefix.ts'
 import type { Segment } from '../segment/segment.ts'
+import type { SparseIndex } from '../segment/sparse-index.ts'
+import type { Lineage } from '../state/lineage.ts'
 
 /** Size of one read. */
 const WINDOW_BYTES = MiB
@@ -23,6 +29,26 @@ const WAITING_MAX = 100_000
 /** A read result with the file position at which the read ended. */
 export interface DiskRead extends LogRead {
   readonly endPosition: number
+}
+
+/** Where a read begins, and what its batches are checked against. */
+export interface ReadStart {
+  /** A batch boundary. In a compacted segment, the start of an index interval. */
+  readonly position: number
+  /** The base offset of the batch there. In a compacted segment, a lower bound. */
+  readonly offset: number
+  readonly lineage: Lineage
+  /** The index if the segment is compacted, or else null. */
+  readonly sparse: SparseIndex | null
+}
+
+/** The progress of one read. */
+interface Walk extends Pick<ReadStart, 'lineage' | 'sparse'> {
+  readonly segment: Segment
+  /** The end offset of the previous batch. */
+  nextOffset: number
+  /** The file position up to which `sparse` has confirmed the batch prefixes. */
+  confirmedTo: number
 }
 
 interface Window {
@@ -62,19 +88,20 @@ export class DiskReader {
   }
 
   /**
-   * Reads whole batches of `segment`, starting with the batch that contains `from`. `position` is a
-   * batch boundary at or before that batch. Throws `corrupt` if a batch fails its CRC.
+   * Reads whole batches of `segment`, starting with the batch that contains `from`. `start` is at
+   * or before that batch. Throws `corrupt` if a batch up to that one is damaged.
    */
-  read(segment: Segment, position: number, from: Offset, limits: ReadLimits): Promise<DiskRead> {
-    return this.#readSlots.with(1, () => this.#read(segment, position, from, limits))
+  read(segment: Segment, start: ReadStart, from: Offset, limits: ReadLimits): Promise<DiskRead> {
+    return this.#readSlots.with(1, () => this.#read(segment, start, from, limits))
   }
 
   async #read(
     segment: Segment,
-    position: number,
+    { position, offset: nextOffset, lineage, sparse }: ReadStart,
     from: Offset,
     limits: ReadLimits,
   ): Promise<DiskRead> {
+    const walk: Walk = { segment, lineage, sparse, nextOffset, confirmedTo: position }
     let limit = segment.readableFromFile
     let next = position
     let size = WINDOW_BYTES
@@ -84,12 +111,13 @@ export class DiskReader {
       let span: number
       try {
         // Skip batches below the requested offset.
-        span = this.#check(segment, window, at)
+        span = this.#check(walk, window, at)
         while (span > 0 && header.uncheckedNextOffset(window.memory, at) <= from) {
+          walk.nextOffset = header.uncheckedNextOffset(window.memory, at)
           at += span
-          span = this.#check(segment, window, at)
+          span = this.#check(walk, window, at)
         }
-        if (span > 0) return this.#collect(segment, window, at, from, limits, limit)
+        if (span > 0) return this.#collect(walk, window, at, from, limits, limit)
       } catch (error) {
         this.#unpin(window)
         throw error
@@ -113,7 +141,7 @@ export class DiskReader {
   }
 
   #collect(
-    segment: Segment,
+    walk: Walk,
     window: Window,
     start: number,
     from: Offset,
@@ -123,12 +151,12 @@ export class DiskReader {
     let end = start
     let nextOffset = from
     for (;;) {
-      const span = this.#spanOf(segment, window, end)
+      const span = this.#spanOf(walk, window, end)
       // Serve the batches before a corrupt one. The read that starts at it gets the error.
       if (!(span > 0) || header.uncheckedBaseOffset(window.memory, end) >= limits.end) break
       const exceedsLimit = end + span - start > limits.maxBytes
       if (exceedsLimit && !(end === start && limits.atLeastOne)) break
-      nextOffset = header.uncheckedNextOffset(window.memory, end)
+      nextOffset = walk.nextOffset = header.uncheckedNextOffset(window.memory, end)
       end += span
     }
     const endPosition = window.from + end
@@ -136,7 +164,14 @@ export class DiskReader {
       this.#unpin(window)
       return emptyAt(from, endPosition)
     }
-    if (endPosition < limit) this.#prefetch(segment, endPosition, limit)
+    if (endPosition < limit) {
+      const { segment, sparse } = walk
+      this.#prefetch(
+        segment,
+        sparse?.positionAt(sparse.floorPosition(endPosition)) ?? endPosition,
+        limit,
+      )
+    }
     const bytes = end - start
     const view = window.memory.subarray(start, end)
     if (this.#pinnedResponses >= this.#budget >> 2 && !window.oversized) {
@@ -153,9 +188,9 @@ export class DiskReader {
   }
 
   /** Like `#spanOf`, but throws `corrupt` for a damaged batch. */
-  #check(segment: Segment, window: Window, at: number): number {
-    const span = this.#spanOf(segment, window, at)
-    if (Number.isNaN(span)) throw corrupt(segment, window.from + at)
+  #check(walk: Walk, window: Window, at: number): number {
+    const span = this.#spanOf(walk, window, at)
+    if (Number.isNaN(span)) throw corrupt(walk.segment, window.from + at)
     return span
   }
 
@@ -163,11 +198,25 @@ export class DiskReader {
    * Returns the length of the valid batch at `at`. Returns 0 at the window's end, the negated
    * length if the batch is incomplete, and NaN if it is corrupt.
    */
-  #spanOf(segment: Segment, window: Window, at: number): number {
+  #spanOf(walk: Walk, window: Window, at: number): number {
     if (at + header.HEADER_BYTES > window.filled)
       return at >= window.filled ? 0 : -header.HEADER_BYTES
+    const { segment, sparse, lineage } = walk
+    const position = window.from + at
+    if (sparse === null) {
+      if (header.uncheckedBaseOffset(window.memory, at) !== walk.nextOffset) return NaN
+    } else if (position >= walk.confirmedTo) {
+      const entry = sparse.floorPosition(position)
+      const to = sparse.endOf(entry, segment.dataLength)
+      const crc = prefixCrc(window.memory.subarray(0, window.filled), at, to - window.from)
+      if (crc === null) return -header.HEADER_BYTES
+      if (crc !== sparse.prefixCrcAt(entry)) return NaN
+      walk.confirmedTo = to
+    }
     const length = header.batchLength(window.memory, at)
-    if (length < header.HEADER_BYTES || length > segment.dataLength) return NaN
+    const lengthMax = Math.min(segment.dataLength - position, BATCH_BYTES_MAX)
+    if (length < header.HEADER_BYTES || length > lengthMax) return NaN
+    if (!fitsLineage(window.memory, at, lineage)) return NaN
     if (at + length > window.filled) return -length
     const body = window.memory.subarray(at + header.CRC_EXCLUDED_BYTES, at + length)
     return this.#crypto.crc32c(body) === header.crc(window.memory, at) ? length : NaN

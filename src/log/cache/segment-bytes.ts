@@ -9,9 +9,9 @@
 // Writes never pass `#flushableTo`, which a journaled log advances only over journaled data. A hole
 // in the file is therefore either recoverable from the journal or real corruption.
 import { assert, must } from '../../base/assert.ts'
-import { OperatingError } from '../../base/errors.ts'
-import { KiB, alignDown } from '../../base/units.ts'
-import { DIRECT_ALIGNMENT, pageAlignedPiece } from '../../ports/disk.ts'
+import { OperatingError, isDamage } from '../../base/errors.ts'
+import { KiB, alignDown, alignUp } from '../../base/units.ts'
+import { DIRECT_ALIGNMENT, pageAlignedPiece, type FileRange } from '../../ports/disk.ts'
 import type { Arena, Chunk, ChunkOwner } from './arena.ts'
 import type { ChunkSizes } from './chunk-sizes.ts'
 import { SegmentFile } from '../segment/segment-file.ts'
@@ -225,9 +225,12 @@ export class SegmentBytes implements ChunkOwner {
     return this.#file.read(at, wanted)
   }
 
-  /** Keeps the file open until the returned function is called. */
-  hold(): Promise<() => void> {
-    return this.#file.hold()
+  /** Keeps the file open until the returned function is called. Null if it is too damaged. */
+  hold(): Promise<(() => void) | null> {
+    return this.#file.hold().catch((error: unknown) => {
+      if (isDamage(error)) return null
+      throw error
+    })
   }
 
   /** Returns a read-only view of the file, of known `size`, for reading trailer sections. */
@@ -336,6 +339,37 @@ export class SegmentBytes implements ChunkOwner {
       throw new OperatingError('corrupt', `Cannot read ${this.path}: it is shorter than it was`)
     into.set(memory.subarray(at - from, cached - from))
     return into
+  }
+
+  /** Like `copyFrom`, but bytes that are missing or unreadable become zeros. */
+  async salvage({ from: at, to }: FileRange): Promise<Uint8Array> {
+    const from = alignDown(at, DIRECT_ALIGNMENT)
+    const memory = pageAlignedPiece(alignUp(to - from, DIRECT_ALIGNMENT))
+    const cached = Math.min(Math.max(at, this.cachedFrom), to)
+    const rest = new Uint8Array(to - cached)
+    if (cached < to) this.copy(cached, rest)
+    const release = cached > at ? await this.hold() : null
+    try {
+      const stored = memory.subarray(0, alignUp(cached - from, DIRECT_ALIGNMENT))
+      if (release !== null) await this.#readAround(from, stored)
+    } finally {
+      release?.()
+    }
+    memory.set(rest, cached - from)
+    return memory.subarray(at - from, to - from)
+  }
+
+  /** Bisects a read that fails, to get the blocks around an unreadable one. */
+  async #readAround(at: number, into: Uint8Array): Promise<void> {
+    try {
+      await this.#file.read(at, into, () => undefined)
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      const half = alignDown(into.length / 2, DIRECT_ALIGNMENT)
+      if (half === 0) return void into.fill(0)
+      await this.#readAround(at, into.subarray(0, half))
+      await this.#readAround(at + half, into.subarray(half))
+    }
   }
 
   /** Unpins chunks that `views` pinned. May be called after `close`. */

@@ -5,11 +5,12 @@ import { assert, must } from '../../base/assert.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
+import type { PartitionLog } from '../partition/partition-log.ts'
 import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 import { Segment, segmentPath } from '../segment/segment.ts'
 import { SegmentBytes } from '../cache/segment-bytes.ts'
-import { SealedSegment, sealTrailer } from '../segment/sealed-segment.ts'
+import { SealedSegment, sealTrailer, type SealInput } from '../segment/sealed-segment.ts'
 import { SegmentBuilder } from '../segment/segment-builder.ts'
 import { decodeFooter } from '../segment/segment-format.ts'
 import { AbortedList } from '../state/aborted.ts'
@@ -32,6 +33,7 @@ export class CleanedFile {
   readonly target: string
   /** Bytes written so far. */
   bytesWritten = 0
+  readonly #log: PartitionLog
   readonly #host: LogHost
   readonly #identity: PartitionIdentity
   readonly #sources: readonly Segment[]
@@ -41,7 +43,9 @@ export class CleanedFile {
   #filled = 0
 
   /** `sources` are the adjacent sealed segments to replace, oldest first. */
-  constructor(host: LogHost, identity: PartitionIdentity, sources: readonly Segment[]) {
+  constructor(log: PartitionLog, sources: readonly Segment[]) {
+    const { host, identity } = log
+    this.#log = log
     const { base } = must(sources[0], 'A group has a segment')
     this.#host = host
     this.#identity = identity
@@ -87,25 +91,29 @@ export class CleanedFile {
 
   /** Seals and syncs the file. The returned segment is readable after the rename to `target`. */
   async finish(cleanedTo: Offset): Promise<Segment> {
-    await this.#flush()
-    const dataLength = this.bytesWritten
     const { aborted, lineage, maxEpoch } = await this.#mergeTrailers()
-    const last = must(must(this.#sources.at(-1), 'A last source').sealed, 'A sealed source')
+    const last = must(this.#sources.at(-1), 'A last source')
     const limits = { producersMax: PRODUCERS_MAX, expirationMs: Number.MAX_SAFE_INTEGER }
-    const { crypto } = this.#host
-    const trailer = sealTrailer(crypto, {
-      builder: this.#builder,
+    const reading = must(last.sealed, 'A sealed source').producers(limits)
+    return this.seal({
       aborted,
       lineage,
-      producers: await last.producers(limits),
+      producers: await this.#log.reading(last, 'compaction', reading),
       compacted: { endOffset: this.end, cleanedTo, maxEpoch },
     })
+  }
+
+  /** Like `finish`, with a trailer that does not come from the sources. */
+  async seal(input: Omit<SealInput, 'builder'>): Promise<Segment> {
+    await this.#flush()
+    const dataLength = this.bytesWritten
+    const trailer = sealTrailer(this.#host.crypto, { ...input, builder: this.#builder })
     await this.#write(new Uint8Array(trailer))
     const file = must(this.#file, 'The cleaned file is open')
     await file.sync()
     await this.#close()
     assert(this.#builder.dataLength === dataLength, 'The index covers all written bytes')
-    return this.#segment(trailer, aborted)
+    return this.#segment(trailer, input.aborted)
   }
 
   #segment(trailer: Uint8Array, aborted: AbortedList): Segment {
@@ -140,7 +148,8 @@ export class CleanedFile {
     for (const source of this.#sources) {
       const sealed = must(source.sealed, 'A sealed source')
       for (const span of source.aborted.spans) aborted.push(span)
-      for (const { epoch, start } of (await sealed.lineage()).entries()) {
+      const epochs = await this.#log.reading(source, 'compaction', sealed.lineage())
+      for (const { epoch, start } of epochs.entries()) {
         if (epoch > (lineage.latestEpoch ?? -1)) lineage.append(epoch, start)
       }
       maxEpoch = leaderEpoch(Math.max(maxEpoch, sealed.footer.maxEpoch))

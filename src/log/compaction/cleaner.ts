@@ -152,7 +152,7 @@ export class Cleaner {
     // Retention may delete segments during the round.
     if (segment.removed)
       throw new OperatingError('closed', `Cannot read ${segment.path}: it is gone`)
-    return new SegmentWalk(segment, this.#tools.crypto, this.#memory)
+    return new SegmentWalk(this.#log, segment, this.#memory)
   }
 
   /** Adds the keys of one batch. Returns the first offset that did not fit, or null. */
@@ -206,10 +206,9 @@ export class Cleaner {
     sources: readonly Segment[],
     initialRules: KeepRules,
   ): AsyncGenerator<void, boolean, void> {
-    const { host, identity } = this.#log
     const { stats } = this
     if (!containsSegments(this.#log, sources)) return false
-    const file = new CleanedFile(host, identity, sources)
+    const file = new CleanedFile(this.#log, sources)
     let isReplaced = false
     let removed = 0
     let purgedTo = 0

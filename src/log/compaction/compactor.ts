@@ -3,7 +3,7 @@
 // filter.ts selects the records to keep.
 //
 // A partition that cannot be compacted is logged and skipped. It is retried after a transient error
-// such as a full disk. A corrupt partition is skipped until the next restart.
+// such as a full disk. A partition with a damaged segment is skipped until it is repaired.
 //
 //   idle ──▶ plan all partitions ──▶ (compact one)* ──▶ idle
 import { must } from '../../base/assert.ts'
@@ -150,7 +150,7 @@ export class Compactor {
     this.#sampleTime(partitions)
     const nowMs = this.#deps.clock.monotonicMs()
     for (const [log, untilMs] of this.#uncleanable) {
-      if (log.closed || untilMs <= nowMs) this.#uncleanable.delete(log)
+      if (log.closed || (untilMs <= nowMs && !isDamaged(log))) this.#uncleanable.delete(log)
     }
   }
 
@@ -182,7 +182,7 @@ export class Compactor {
     const { log } = partition
     const settings = log.settings.compaction
     if (settings === null || log.closed || this.#uncleanable.has(log)) return null
-    if (log.isTruncating) return null
+    if (log.isTruncating || isDamaged(log)) return null
     const { active } = log
     const nowMs = this.#nowFor(settings)
     if (!this.#deps.isFull() && mustRoll(active.firstAppendMs, settings, nowMs)) log.roll()
@@ -245,10 +245,13 @@ export class Compactor {
     // The topic was deleted, or retention deleted a source segment.
     if (log.closed || kind === 'closed') return
     const nowMs = this.#deps.clock.monotonicMs()
-    this.#uncleanable.set(log, kind === 'full' || kind === 'retry' ? nowMs + RETRY_MS : Infinity)
+    const untilMs = kind === 'full' || kind === 'retry' ? nowMs + RETRY_MS : Infinity
+    this.#uncleanable.set(log, isDamaged(log) ? nowMs : untilMs)
     this.#metrics.failed(job, error)
   }
 }
+
+const isDamaged = ({ host, identity }: PartitionLog): boolean => host.damage.has(identity)
 
 /** Orders overdue partitions first, then by descending dirty ratio. */
 const byUrgency = (a: Candidate, b: Candidate): number =>

@@ -36,7 +36,7 @@ export async function replaceSegments(
       await disk.syncDirectory(first.bytes.directory)
     } finally {
       if (isReplaced) log.segments.splice(log.segments.indexOf(first), sources.length, replacement)
-      release()
+      release?.()
       if (isReplaced) for (const segment of sources) await segment.retire()
     }
     for (const segment of others) await segment.remove()

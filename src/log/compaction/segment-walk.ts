@@ -2,10 +2,13 @@
 // does. It reads into a private buffer, so compaction evicts nothing from the shared caches. A
 // damaged batch throws `corrupt`. Skipping it would make compaction delete its records.
 import { assert } from '../../base/assert.ts'
+import { crc32cRange } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { KiB, alignDown, alignUp, leaderEpoch } from '../../base/units.ts'
-import type { Crypto } from '../../ports/crypto.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../ports/disk.ts'
+import type { PartitionLog } from '../partition/partition-log.ts'
+import { fitsLineage } from '../segment/batch-prefix.ts'
+import type { SparseIndex } from '../segment/sparse-index.ts'
 import type { Segment } from '../segment/segment.ts'
 import { BATCH_BYTES_MAX, BatchFault, batchFaultName, checkBatch } from '../segment/batch-check.ts'
 import type { Continuity } from '../segment/batch-check.ts'
@@ -36,7 +39,7 @@ export class SegmentWalk {
   /** Bytes read from the file so far. */
   bytesRead = 0
   readonly #segment: Segment
-  readonly #crypto: Crypto
+  readonly #log: PartitionLog
   readonly #memory: WalkMemory
   readonly #expect: Continuity
   /** File positions of the next batch and of the window's first byte. */
@@ -44,12 +47,16 @@ export class SegmentWalk {
   #from = 0
   #filled = 0
   #size = WINDOW_BYTES
+  /** The index of a compacted segment, the current interval and the CRC of its prefixes so far. */
+  #sparse: SparseIndex | null = null
+  #entry = 0
+  #prefixCrc = 0
 
-  constructor(segment: Segment, crypto: Crypto, memory: WalkMemory) {
+  constructor(log: PartitionLog, segment: Segment, memory: WalkMemory) {
     const { sealed, base } = segment
     assert(sealed !== null, 'Only a sealed segment is walked')
     this.#segment = segment
-    this.#crypto = crypto
+    this.#log = log
     this.#memory = memory
     this.#expect = {
       nextOffset: base,
@@ -60,10 +67,16 @@ export class SegmentWalk {
   }
 
   /**
-   * Moves to the next batch. Returns false at the end. Throws `corrupt` if the batch is damaged.
+   * Moves to the next batch. Returns false at the end. Reports damage and throws `corrupt`. A
+   * damaged offset in a compacted segment may be noticed only at the end of its index interval.
    */
-  async next(): Promise<boolean> {
-    const { dataLength } = this.#segment
+  next(): Promise<boolean> {
+    return this.#log.reading(this.#segment, 'compaction', this.#advance())
+  }
+
+  async #advance(): Promise<boolean> {
+    const { dataLength, isCompacted } = this.#segment
+    if (isCompacted) this.#sparse ??= await this.#segment.loadIndex()
     if (this.#next >= dataLength) {
       if (this.#next !== dataLength) throw this.#corrupt(BatchFault.short)
       return false
@@ -79,8 +92,18 @@ export class SegmentWalk {
     expect.nextOffset = header.uncheckedNextOffset(this.bytes, at)
     expect.epoch = header.leaderEpoch(this.bytes, at)
     if (expect.nextOffset > expect.offsetLimit) throw this.#corrupt(BatchFault.offset)
+    if (!fitsLineage(this.bytes, at, this.#log.state.lineage)) throw this.#corrupt(BatchFault.epoch)
     this.#next += outcome
+    if (this.#sparse !== null) this.#checkPrefixes(this.#sparse)
     return true
+  }
+
+  #checkPrefixes(index: SparseIndex): void {
+    const { bytes, at } = this
+    this.#prefixCrc = crc32cRange(bytes, at, at + header.CRC_EXCLUDED_BYTES, this.#prefixCrc)
+    if (this.#next < index.endOf(this.#entry, this.#segment.dataLength)) return
+    if (this.#prefixCrc !== index.prefixCrcAt(this.#entry++)) throw this.#corrupt(BatchFault.offset)
+    this.#prefixCrc = 0
   }
 
   /** Exclusive end offset of the batches visited so far. */
@@ -92,7 +115,7 @@ export class SegmentWalk {
     const at = this.#next - this.#from
     if (at >= this.#filled) return BatchFault.short
     const bytes = this.#memory.take(0)
-    return checkBatch(this.#crypto, bytes, at, this.#filled, this.#expect, BATCH_BYTES_MAX)
+    return checkBatch(this.#log.host.crypto, bytes, at, this.#filled, this.#expect, BATCH_BYTES_MAX)
   }
 
   /** Refills the window at the next batch, growing it to fit. Returns the `checkBatch` result. */

@@ -8,7 +8,7 @@
 //                └─────────┘
 import { assert, must } from '../../base/assert.ts'
 import { crc32cRange } from '../../base/crc32c.ts'
-import { OperatingError, asError, isClosed } from '../../base/errors.ts'
+import { OperatingError, asError, isClosed, isDamage } from '../../base/errors.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'
@@ -78,6 +78,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   #changing: Promise<void> = Promise.resolve()
   /** The running compaction job, if any. It is aborted before the files are closed. */
   compacting: { abort(): Promise<void> } | null = null
+  /** The running repair, if any. It is aborted before the files are closed. */
+  repairing: { abort(): Promise<void> } | null = null
   #runBase = 0
   #runDigest = 0
   /** Whether this log is in the store's dirty list. The store maintains this flag. */
@@ -629,6 +631,18 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.host.damage.report({ ...this.identity, path, ...range, finder, reason })
   }
 
+  /** Awaits work that reads `segment`. If it finds damage, reports that and throws `corrupt`. */
+  async reading<T>(segment: Segment, finder: DamageFinder, work: Promise<T>): Promise<T> {
+    try {
+      return await work
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      this.reportDamage(segment, finder, error.message)
+      if (error instanceof OperatingError) throw error
+      throw new OperatingError('corrupt', `Cannot read ${segment.path}: ${error.message}`, error)
+    }
+  }
+
   /** Runs `change` with exclusive access to the list of sealed segments. */
   withSegmentLock(change: () => Promise<void>): Promise<void> {
     const run = this.#changing.then(change)
@@ -651,6 +665,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.#onHeld?.()
     const saved = this.#bounds.close()
     await this.compacting?.abort()
+    await this.repairing?.abort()
     for (const segment of [...this.segments]) await segment.close()
     await this.#persisting?.catch(() => undefined)
     // This also waits for segment deletions in flight.

@@ -1,9 +1,9 @@
 // Reads whole batches from one partition, starting with the batch that contains a given offset.
 // Bytes in the write cache are pinned until they are sent, or copied if the pin limit is reached.
 // Uncached bytes come from the DiskReader. A small table of position hints lets sequential readers
-// skip the index lookup.
+// skip the index lookup. A read that finds damage reports it, and returns what is still intact.
 import { must } from '../../base/assert.ts'
-import { OperatingError } from '../../base/errors.ts'
+import { OperatingError, isDamage } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 import type { Chunk } from '../cache/arena.ts'
@@ -11,6 +11,7 @@ import { type BatchCursor } from '../cache/batch-cursor.ts'
 import type { DiskRead, DiskReader } from '../cache/disk-reader.ts'
 import type { PartitionLog } from './partition-log.ts'
 import type { LogRead, ReadLimits } from '../cache/log-read.ts'
+import { limitBatches, salvage } from '../repair/salvage.ts'
 import type { Segment } from '../segment/segment.ts'
 
 /** Number of position hints per partition. */
@@ -181,10 +182,11 @@ export class PartitionReader {
     try {
       read = await this.#fromFile(segment, from, limits)
     } catch (error) {
-      // Retry if compaction or truncation replaced the segment.
-      const replaced = segment.removed && !this.#log.closed && from >= this.#log.localStart
-      if (!replaced || this.#segmentOf(from) === segment) throw error
-      return this.read(from, limits)
+      if (!isDamage(error) || segment.removed) return this.#retry(segment, from, limits, error)
+      this.#log.reportDamage(segment, 'read', error.message, from)
+      return this.#salvage(segment, from, limits).catch((cause: unknown) =>
+        this.#retry(segment, from, limits, cause),
+      )
     }
     const isEnd = read.bytes === 0 && read.endPosition >= segment.dataLength
     if (!isEnd || segment === this.#log.active) return read
@@ -192,15 +194,47 @@ export class PartitionReader {
     return this.read(segment.end, limits)
   }
 
+  /** Reads again if compaction, truncation or a repair replaced the segment, or else rethrows. */
+  #retry(
+    segment: Segment,
+    from: Offset,
+    limits: ReadLimits,
+    error: unknown,
+  ): LogRead | Promise<LogRead> {
+    const replaced = segment.removed && !this.#log.closed && from >= this.#log.localStart
+    if (!replaced || this.#segmentOf(from) === segment) throw error
+    return this.read(from, limits)
+  }
+
   async #fromFile(segment: Segment, from: Offset, limits: ReadLimits): Promise<DiskRead> {
+    const sparse = segment.isCompacted ? await segment.loadIndex() : null
     const hinted = this.#hintOffsets.indexOf(from)
-    const known = hinted >= 0 && this.#hintSegments[hinted] === segment
-    const position = known
-      ? (this.#hintPositions[hinted] as number)
-      : await segment.positionOf(from)
-    const read = await this.#disk.read(segment, position, from, limits)
+    const known = sparse === null && hinted >= 0 && this.#hintSegments[hinted] === segment
+    const place = known
+      ? { position: this.#hintPositions[hinted] as number, offset: from }
+      : await segment.intervalOf(from)
+    const start = { ...place, lineage: this.#log.state.lineage, sparse }
+    const read = await this.#disk.read(segment, start, from, limits)
     if (read.bytes > 0) this.#saveHint(read.nextOffset, segment, read.endPosition)
     return read
+  }
+
+  /** Reads from a damaged segment. Throws `corrupt` if the batch at `from` is lost. */
+  async #salvage(segment: Segment, from: Offset, limits: ReadLimits): Promise<LogRead> {
+    const piece = await salvage(this.#log, segment, from)
+    if (piece.batches === null) {
+      const reason = `offsets ${from} to ${piece.to} are damaged`
+      throw new OperatingError('corrupt', `Cannot read ${segment.path}: ${reason}`)
+    }
+    if (piece.batches.length === 0) return this.read(offset(piece.to), limits)
+    const { batches, nextOffset } = limitBatches(piece.batches, limits)
+    if (batches.length === 0) return emptyRead(from)
+    return {
+      parts: [batches],
+      bytes: batches.length,
+      nextOffset: offset(nextOffset),
+      release: noop,
+    }
   }
 
   #saveHint(at: Offset, segment: Segment, position: number): void {

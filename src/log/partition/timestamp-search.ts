@@ -68,7 +68,7 @@ async function searchTimestamp(
 ): Promise<FoundRecord | null> {
   for (const segment of [...log.segments]) {
     if (segment.end <= log.localStart || segment.maxTimestamp < timestampMs) continue
-    const index = await segment.loadIndex()
+    const index = await log.reading(segment, 'read', segment.loadIndex())
     const entry = index.firstReaching(timestampMs)
     if (entry < 0) continue
     const start = offset(Math.max(index.offsetAt(entry), log.localStart))
@@ -96,7 +96,7 @@ async function searchMaxTimestamp(
   const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_MAX }
   for (const segment of [...log.segments]) {
     if (segment.end <= log.localStart || segment.maxTimestamp < largest) continue
-    const index = await segment.loadIndex()
+    const index = await log.reading(segment, 'read', segment.loadIndex())
     const entry = index.firstReaching(largest)
     if (entry < 0) continue
     const start = offset(Math.max(index.offsetAt(entry), log.localStart))

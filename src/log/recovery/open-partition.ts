@@ -1,13 +1,14 @@
 // Recovers one partition's log from its directory. Sealed segments are opened by their footers.
 // Unsealed segments are scanned from their last checkpoint. Journal frames are replayed last.
 //
-// A torn tail is truncated. Damage below acknowledged data is never truncated: the open fails,
-// names the location and leaves the data unchanged. The partition's journal frames then go to a
+// A torn tail is truncated. A damaged segment before the last one opens as a placeholder, which is
+// repaired later. Other damage below acknowledged data is never truncated: the open fails, names
+// the location and leaves the data unchanged. The partition's journal frames then go to a
 // quarantine file, which the next open replays before the journal.
 //
 //   begin ──▶ (replay a frame)* ──▶ finish        (a step that throws releases all resources)
 import { must } from '../../base/assert.ts'
-import { OperatingError } from '../../base/errors.ts'
+import { OperatingError, isDamage } from '../../base/errors.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
 import type { Offset } from '../../base/units.ts'
 import * as header from '../../record/header.ts'
@@ -31,6 +32,8 @@ import { Producers } from '../state/producers.ts'
 import { seededProducers } from '../truncation/truncation.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
 import { contradictsHistory, recoveredLineage, validPayload } from './history.ts'
+import { SEGMENT_OFFSETS_MAX } from '../segment/sparse-index.ts'
+import { lostSegment } from './lost-segment.ts'
 import type { Hole } from './segment-opener.ts'
 import { SegmentOpener } from './segment-opener.ts'
 
@@ -187,13 +190,74 @@ export class PartitionOpening {
         // Seal before opening the next segment, so the trailer has the right producer state.
         await this.#finishSegment(previous)
       }
-      const { segment, hasExcess, hole } = await this.#opener.open(base, this.#pending)
+      const opened = await this.#opener.open(base, this.#pending).catch((error: unknown) => {
+        if (!isDamage(error) || !this.#canBridge(base, this.#pending[1])) throw error
+        return null
+      })
       this.#pending.shift()
+      if (opened === null) return
+      const { segment, hasExcess, hole } = opened
       this.#segments.push(segment)
       this.#hasExcess = hasExcess
       this.#hole = hole
       // Filling the hole would discard the batches after it, which may be acknowledged.
       if (this.#defersWrites) segment.bytes.restrict(0)
+    }
+  }
+
+  /** Whether the offsets `[from, to)` were durable, so that their absence is damage. */
+  #canBridge(from: Offset, to: Offset | undefined): to is Offset {
+    if (to === undefined || to <= this.#starts.local || to - from > SEGMENT_OFFSETS_MAX)
+      return false
+    return this.#settings.ackAfter === 'fsync' || to <= this.#entry.syncedEnd
+  }
+
+  /**
+   * Covers the gap before the segment at `to` with a placeholder, and opens the segments after it.
+   * Returns false if there is no gap, or if a crash may have caused it.
+   */
+  async #bridge(to: Offset | undefined): Promise<boolean> {
+    const last = this.#segments.at(-1)
+    const partial = last?.sealed === null ? last : null
+    const base = partial?.base ?? this.#end
+    if (!this.#canBridge(base, to) || to <= this.#end) return false
+    const reason = `Offsets ${this.#end} to ${to} are damaged or missing`
+    const next = this.#pending.includes(to) ? await this.#opener.footerOf(to) : null
+    const maxTimestamp = next?.recordCount ? next.maxTimestamp : this.#host.clock.wallMs()
+    if (partial !== null) {
+      // Replayed batches may be the only intact copy. An append-only file would lose its rest.
+      if (!this.#defersWrites) await partial.bytes.sync()
+      this.#segments.pop()
+    }
+    const dataLength = partial?.readableFromFile ?? 0
+    await partial?.close()
+    const segment = lostSegment(this.#host, this.identity, {
+      base,
+      end: to,
+      dataLength,
+      maxTimestamp,
+    })
+    this.#opener.damaged.set(segment, reason)
+    this.#segments.push(segment)
+    this.#hasExcess = false
+    this.#hole = null
+    await this.#openPending()
+    return true
+  }
+
+  /** Bridges the gaps that keep a frame from continuing the log. Earlier frames came first. */
+  async #bridgeBefore({ segmentBase, position }: Frame): Promise<void> {
+    for (;;) {
+      const last = this.#segments.at(-1)
+      const next = this.#pending[0]
+      const isInLast = segmentBase === last?.base && last.sealed === null
+      const continues = isInLast
+        ? position <= last.bytes.length
+        : segmentBase < this.#end || (segmentBase === this.#end && position === 0)
+      // `#segmentOf` opens a file that follows without a gap.
+      if (continues || next === this.#end) return
+      const startsSegment = position === 0 && segmentBase < (next ?? Infinity)
+      if (!(await this.#bridge(startsSegment ? offset(segmentBase) : next))) return
     }
   }
 
@@ -236,9 +300,10 @@ export class PartitionOpening {
     const end = payload.length > 0 ? endOfBatches(payload) : frame.baseOffset
     const isDeleted = end <= this.#starts.local
     if (isDeleted && this.#lacksSegmentStart(frame)) return false
+    if (!isDeleted) await this.#bridgeBefore(frame)
     let segment = this.#segments.at(-1)
-    // Compaction has since merged the frame's segment with earlier ones.
-    if (segment?.sealed?.footer.compacted === true && frame.segmentBase < segment.end) return false
+    // Compaction or a repair may since have merged the frame's segment with earlier ones.
+    if (segment?.sealed != null && frame.segmentBase < segment.end) return false
     if (segment === undefined || frame.segmentBase > segment.base) {
       segment = await this.#segmentOf(frame)
     }
@@ -372,6 +437,8 @@ export class PartitionOpening {
       if (this.#hasQuarantineFile)
         await removeQuarantineFile(this.#host.disk, partitionDirectory(this.identity))
       this.#host.stopFile.markOpened(this.identity)
+      for (const [segment, reason] of this.#opener.damaged)
+        log.reportDamage(segment, 'recovery', reason)
       return log
     })
   }
@@ -386,6 +453,7 @@ export class PartitionOpening {
   }
 
   async #toLog(): Promise<PartitionLog> {
+    while (await this.#bridge(this.#pending[0]));
     await this.#opener.loadProducers()
     const hole = this.#hole
     if (hole !== null && hole.end > this.#end && this.#wasDurable) {

@@ -5,7 +5,7 @@
 // loads the producers from the latest snapshot. Bytes after the last valid batch are reported but
 // not truncated, because only the caller knows whether records are missing.
 import { must } from '../../base/assert.ts'
-import { FormatError } from '../../base/errors.ts'
+import { FormatError, OperatingError, isDamage } from '../../base/errors.ts'
 import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import { DIRECT_ALIGNMENT } from '../../ports/disk.ts'
@@ -70,7 +70,9 @@ export class SegmentOpener {
   readonly lastOffsets: Map<number, Offset> = new Map()
   #first = true
   /** The last sealed segment, until its producer snapshot is loaded or superseded. */
-  #snapshot: SealedSegment | null = null
+  #snapshot: Segment | null = null
+  /** The segments that need a repair, with the reasons. */
+  readonly damaged: Map<Segment, string> = new Map()
 
   constructor(
     host: LogHost,
@@ -94,14 +96,25 @@ export class SegmentOpener {
     const { size, footer } = await this.#end(base)
     this.#ends.delete(base)
     if (footer === null) return this.#openUnsealed(base, size)
+    if (footer.baseOffset !== base) {
+      const path = segmentPath(this.#identity, base)
+      throw new OperatingError('corrupt', `Cannot open ${path}: it holds another segment`)
+    }
     return { segment: await this.#openSealed(base, size, footer), hasExcess: false, hole: null }
   }
 
   /** Exclusive end of the sealed segment that begins at `base`; null when it is not sealed. */
   async endOf(base: Offset): Promise<Offset | null> {
-    const { footer } = await this.#end(base)
+    return (await this.footerOf(base))?.endOffset ?? null
+  }
+
+  /** The footer of the segment that begins at `base`; null when it has none that is readable. */
+  async footerOf(base: Offset): Promise<SegmentFooter | null> {
+    const end = await this.#end(base).catch((error: unknown) => {
+      if (!isDamage(error)) throw error
+    })
     this.#ends.delete(base)
-    return footer?.endOffset ?? null
+    return end?.footer ?? null
   }
 
   #end(base: Offset): Promise<SegmentEnd> {
@@ -128,10 +141,22 @@ export class SegmentOpener {
 
   /** Loads the producers from the last sealed segment, unless a later snapshot superseded them. */
   async loadProducers(): Promise<void> {
-    const sealed = this.#snapshot
-    if (sealed === null) return
+    const segment = this.#snapshot
+    if (segment === null) return
     this.#snapshot = null
-    this.#state.producers = await sealed.producers(this.#limits())
+    const sealed = must(segment.sealed, 'A snapshot is in a sealed segment')
+    const producers = await this.#section(segment, sealed.producers(this.#limits()))
+    if (producers === null) segment.hidesProducers = true
+    else this.#state.producers = producers
+  }
+
+  /** Returns null if a section is damaged. A repair derives it from the batches again. */
+  #section<T>(segment: Segment, reading: Promise<T>): Promise<T | null> {
+    return reading.catch((error: unknown) => {
+      if (!isDamage(error)) throw error
+      this.damaged.set(segment, error.message)
+      return null
+    })
   }
 
   async #openSealed(base: Offset, size: number, footer: SegmentFooter): Promise<Segment> {
@@ -143,16 +168,20 @@ export class SegmentOpener {
       { length: footer.dataLength, synced: footer.dataLength, exists: true, stub: null },
     )
     const sealed = new SealedSegment(host.crypto, bytes.source(size), host.indexes, footer)
-    let aborted = new AbortedList()
+    const aborted = new AbortedList()
+    const segment = new Segment(host, { base, bytes, aborted, sealed, builder: null, tail: null })
     const list = sectionOf(footer, SectionKind.aborted)
-    if (list !== null && list.length > EMPTY_ABORTED_BYTES) aborted = (await sealed.load()).aborted
+    if (list !== null && list.length > EMPTY_ABORTED_BYTES) {
+      for (const span of (await sealed.load()).aborted.spans) aborted.push(span)
+    }
     if (this.#first || footer.maxEpoch > (this.#state.lineage.latestEpoch ?? -1)) {
-      this.#mergeLineage(await sealed.lineage())
+      // The ledger has the same epochs.
+      const lineage = await this.#section(segment, sealed.lineage())
+      if (lineage !== null) this.#mergeLineage(lineage)
     }
     this.#first = false
-    this.#snapshot = sealed
-    const growing = { builder: null, tail: null }
-    return new Segment(host, { base, bytes, aborted, sealed, ...growing })
+    this.#snapshot = segment
+    return segment
   }
 
   #mergeLineage(lineage: Lineage): void {

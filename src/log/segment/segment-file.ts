@@ -9,9 +9,9 @@
 // If that sync fails, the host is notified at once and the next write or sync throws.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
-import type { Disk, DiskFile } from '../../ports/disk.ts'
+import type { DamageHandler, DiskFile } from '../../ports/disk.ts'
 import type { OpenFiles, SuspendableFile } from '../cache/open-files.ts'
-import type { Directories } from '../store/directories.ts'
+import { openOrReplace, writeOrPad, type LostFileHost } from './lost-file.ts'
 
 /** The location of a segment file, relative to the data directory. */
 export interface SegmentFileLocation {
@@ -20,9 +20,7 @@ export interface SegmentFileLocation {
 }
 
 /** The services that all segment files share. */
-export interface SegmentFileHost {
-  readonly disk: Disk
-  readonly directories: Directories
+export interface SegmentFileHost extends LostFileHost {
   readonly openFiles: OpenFiles
 }
 
@@ -37,6 +35,8 @@ export class SegmentFile implements SuspendableFile {
   #exists: boolean
   /** Whether the directory entry is durable. If not, the next open syncs the directory. */
   #entrySynced: boolean
+  /** Whether this object writes the file. Only then does it replace a missing one. */
+  #isWritten = false
   #users = 0
   #recentlyUsed = false
   /** Whether the page cache may hold unsynced writes of this handle. */
@@ -77,17 +77,19 @@ export class SegmentFile implements SuspendableFile {
 
   /**
    * Reads into `into` from `at` and returns the byte count. Both must be aligned for direct I/O.
+   * Throws `corrupt` if the file is missing.
    */
-  read(at: number, into: Uint8Array): Promise<number> {
-    return this.#use((file) => file.read(at, into))
+  read(at: number, into: Uint8Array, onDamage?: DamageHandler): Promise<number> {
+    return this.#use((file) => file.read(at, into, onDamage))
   }
 
   /** Writes `bytes` at `at`. Both must be aligned, and `bytes` must not change during the write. */
   write(at: number, bytes: Uint8Array): Promise<void> {
+    this.#isWritten = true
     return this.#use(async (file) => {
       this.#throwIfFailed()
       try {
-        await file.writeBehind(at, bytes)
+        await writeOrPad(this.#host, file, at, bytes)
       } catch (error) {
         // Keep the error, so that a reopened handle also rejects writes.
         if (error instanceof OperatingError && error.kind === 'broken') this.#failure ??= error
@@ -100,6 +102,7 @@ export class SegmentFile implements SuspendableFile {
 
   /** Makes all completed writes durable. */
   sync(): Promise<void> {
+    this.#isWritten = true
     return this.#use((file) => {
       this.#throwIfFailed()
       return this.#sync(file)
@@ -218,7 +221,13 @@ export class SegmentFile implements SuspendableFile {
   async #openOrCreate(): Promise<DiskFile> {
     const { directory, path } = this.#location
     const { disk, directories } = this.#host
-    if (this.#entrySynced) return disk.open(path, { mode: 'write', direct: true })
+    if (this.#entrySynced && this.#isWritten) return openOrReplace(this.#host, this.#location, true)
+    if (this.#entrySynced) {
+      return disk.open(path, { mode: 'write', direct: true }).catch((error: unknown) => {
+        if (!(error instanceof OperatingError) || error.kind !== 'absent') throw error
+        throw new OperatingError('corrupt', `Cannot read ${path}: the file is missing`, error)
+      })
+    }
     await directories.make(directory)
     const mode = this.#exists ? 'write' : 'create'
     const file = await disk.open(path, { mode, direct: true })

@@ -13,6 +13,7 @@ import type { PartitionState } from '../state/partition-state.ts'
 import { SealedSegment, sealTrailer } from './sealed-segment.ts'
 import { SegmentBuilder } from './segment-builder.ts'
 import { SegmentBytes } from '../cache/segment-bytes.ts'
+import { openOrReplace, writeOrPad } from './lost-file.ts'
 import { FOOTER_BYTES, decodeFooter } from './segment-format.ts'
 import type { PreparedCheckpoint } from './segment-tail.ts'
 import { SegmentTail } from './segment-tail.ts'
@@ -43,6 +44,8 @@ export class Segment {
   #finalCheckpoint: Promise<void> | null = null
   /** Wall-clock time of the first append in ms, or -1 if empty. Used for time-based rolling. */
   firstAppendMs = -1
+  /** Set if recovery needed the producers in this segment's trailer and could not read them. */
+  hidesProducers = false
   #removed = false
 
   constructor(
@@ -83,6 +86,11 @@ export class Segment {
 
   get sealed(): SealedSegment | null {
     return this.#sealed
+  }
+
+  /** Whether compaction wrote the segment, so that its offsets may skip. */
+  get isCompacted(): boolean {
+    return this.#sealed?.footer.compacted === true
   }
 
   /** The index while it is in memory; null for sealed segments that are not cached. */
@@ -166,15 +174,15 @@ export class Segment {
   }
 
   async #sealOnce(trailer: Uint8Array): Promise<void> {
-    const { disk, crypto, openFiles } = this.#host
+    const { crypto, openFiles } = this.#host
     await this.bytes.flush()
     const size = this.bytes.length + trailer.length
     // The trailer is not block-aligned, so write it through a separate buffered handle.
-    const open = (): Promise<DiskFile> => disk.open(this.bytes.path, { mode: 'write' })
+    const open = (): Promise<DiskFile> => openOrReplace(this.#host, this.bytes, false)
     await openFiles.withFile(open, async (file) => {
       // Write the footer last, after a sync. A valid footer then implies a complete file.
       const footer = trailer.length - FOOTER_BYTES
-      await file.writeBehind(this.bytes.length, trailer.subarray(0, footer))
+      await writeOrPad(this.#host, file, this.bytes.length, trailer.subarray(0, footer))
       await file.truncate(size - FOOTER_BYTES)
       await file.sync()
       await file.writeBehind(size - FOOTER_BYTES, trailer.subarray(footer))
@@ -273,11 +281,12 @@ export class Segment {
     await this.#host.disk.remove(tailPath(this.bytes.path))
   }
 
-  /** Position of a batch at or before the one that contains `at`. */
-  async positionOf(at: Offset): Promise<number> {
+  /** Position and first offset of the index interval that contains `at`. */
+  async intervalOf(at: Offset): Promise<{ readonly position: number; readonly offset: Offset }> {
     const index = await this.loadIndex()
     const entry = index.floor(at)
-    return entry < 0 ? 0 : index.positionAt(entry)
+    if (entry < 0) return { position: 0, offset: this.base }
+    return { position: index.positionAt(entry), offset: index.offsetAt(entry) }
   }
 
   /** The index, read from the file if it is not in memory. */

@@ -251,6 +251,17 @@ export class Producers {
     this.#entries.set(entry.producerId, entry)
   }
 
+  /** Takes over the entries of `other` that have a later batch than this state knows. */
+  adoptNewer(other: Producers): void {
+    const endOf = (entry: ProducerEntry | undefined): number =>
+      entry === undefined || entry.count === 0 ? -1 : entry.endOffsetAt(entry.count - 1)
+    for (const [id, entry] of other.#entries) {
+      const known = this.#entries.get(id)
+      const hasRoom = known !== undefined || this.#entries.size < this.limits.producersMax
+      if (hasRoom && endOf(entry) > endOf(known)) this.#entries.set(id, entry)
+    }
+  }
+
   #checkUnknown(batch: ProducerBatch, epochBumps: boolean): number {
     if (epochBumps && batch.transactional && batch.baseSequence > 0) {
       return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER

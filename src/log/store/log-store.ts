@@ -9,6 +9,7 @@ import { OperatingError, asError, isClosed } from '../../base/errors.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
+import { parentDirectory } from '../../flow/whole-file.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -443,6 +444,12 @@ export class LogStore implements LogHost {
       return
     }
     this.#fail(`Cannot write segment ${segment.path}`, error)
+  }
+
+  onLostBytes(path: string): void {
+    const log = this.#logs.get(parentDirectory(path))
+    const segment = log?.segments.find((one) => one.path === path)
+    if (segment !== undefined) log?.reportDamage(segment, 'write', 'The file is missing or short')
   }
 
   onFlushed(): void {

@@ -1,4 +1,4 @@
-// Keeps damaged files for an operator to inspect, in `damaged/<time>-<path>`. The broker never
+// Keeps damaged files for an operator to inspect, in `damaged/<ms>-<path>`. The broker never
 // reads them again. The oldest are deleted when the folder exceeds its limits.
 //
 // A copy keeps its suffix, so an encrypted disk encrypts it. A moved file ends in `-moved`, which
@@ -81,7 +81,7 @@ export async function copyAside(deps: AsideDeps, path: string, range?: FileRange
 }
 
 function asidePath({ clock }: AsideDeps, path: string): string {
-  const time = new Date(clock.wallMs()).toISOString().replace(/[-:.]/g, '')
+  const time = String(Math.floor(clock.wallMs())).padStart(13, '0')
   return `${ASIDE_DIRECTORY}/${time}-${path.replaceAll('/', '-')}`
 }
 

@@ -7,6 +7,7 @@
 // common case. A new Segment replaces the truncated one, so reader hints, read caches and pinned
 // chunks never see a position reused.
 import { assert, must } from '../../base/assert.ts'
+import { isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
@@ -17,6 +18,7 @@ import type { PartitionState } from '../state/partition-state.ts'
 import { keepUnaffected, snapshotBelow } from '../state/producer-rollback.ts'
 import { decodeProducers } from '../state/producer-snapshot.ts'
 import { Producers } from '../state/producers.ts'
+import type { DamageFinder } from '../store/damage.ts'
 import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { finishFileChange } from './file-change.ts'
 import { segmentPrefix } from './segment-prefix.ts'
@@ -42,6 +44,8 @@ export interface TruncatedLog {
   readonly localStart: Offset
   readonly nextOffset: Offset
   readonly closed: boolean
+  /** Awaits work that reads `segment`, and reports the damage that it finds. */
+  reading<T>(segment: Segment, finder: DamageFinder, work: Promise<T>): Promise<T>
 }
 
 /** A prepared truncation or reset. */
@@ -114,11 +118,12 @@ export async function prepareTruncation(
   // An active segment cannot have gaps, so a compacted segment is removed entirely.
   const wanted = old.sealed?.footer.compacted === true ? old.base : end
   const initial = { limits: state.producers.limits, load: () => producersBefore(log, index) }
-  const { producers, ...prefix } = await segmentPrefix(host, old, wanted, initial)
+  const replay = segmentPrefix({ host, lineage: state.lineage }, old, wanted, initial)
+  const { producers, ...prefix } = await log.reading(old, 'truncation', replay)
   const { endOffset, dataLength: position } = prefix.builder
   if (endOffset < localStart) return emptyAt(endOffset)
   keepUnaffected(state.producers, producers, endOffset)
-  const bytes = await old.bytes.fork(position)
+  const bytes = await log.reading(old, 'truncation', old.bytes.fork(position))
   const segment = new Segment(host, { ...prefix, base: old.base, bytes, sealed: null })
   const isInFile = old.finished || old.bytes.issuedTo > position
   const change = isInFile ? ({ kind: 'truncate', segmentBase: old.base, position } as const) : null
@@ -126,11 +131,17 @@ export async function prepareTruncation(
   return { entry, producers, active: { segment, index }, starts: null }
 }
 
-async function producersBefore(log: TruncatedLog, index: number): Promise<Producers> {
+/** Reads the producer state before segment `index`. If that is damaged, the state is empty. */
+export async function producersBefore(log: TruncatedLog, index: number): Promise<Producers> {
   const { host, state, segments } = log
   const previous = segments[index - 1]
   if (previous !== undefined) {
-    return must(previous.sealed, 'The previous segment is sealed').producers(state.producers.limits)
+    const sealed = must(previous.sealed, 'The previous segment is sealed')
+    const { limits } = state.producers
+    return log.reading(previous, 'read', sealed.producers(limits)).catch((error: unknown) => {
+      if (!isDamage(error)) throw error
+      return new Producers(limits)
+    })
   }
   const { base } = must(segments[0], 'A log has a segment')
   return seededProducers(state, host.ledger.get(log.identity).seed, base)

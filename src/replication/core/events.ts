@@ -4,6 +4,7 @@
 // promise. Nothing is buffered for a later epoch. Instead, leader and follower both speak first
 // when they learn of an epoch, and the later of the two is heard.
 import { assert } from '../../base/assert.ts'
+import { comparePositions } from './history.ts'
 import type { Message, Promised } from './messages.ts'
 import { advance } from './quorum.ts'
 import { acknowledge, onBegin, onEntry, onReset, promiseOf, startFlowing } from './receiver.ts'
@@ -108,6 +109,30 @@ function onPromised(core: Core, from: number, message: Promised): void {
   const { state } = core
   if (state.lead?.stage === 'sealing') countPromise(core, state.lead, from, message)
   else if (hasStarted(state) && receivesLog(state.assignment, from)) beginStream(core, from)
+  else if (copiesFrom(core, from) && hasShrunk(core, message)) restart(core)
+}
+
+/** Whether the source of a copy has discarded records that it had offered. */
+const hasShrunk = ({ state: { lead } }: Core, promise: Promised): boolean =>
+  lead?.chosen != null && comparePositions(promise, lead.chosen) < 0
+
+/**
+ * A follower gives up its log from `end` on, or all of it if `end` is -1. This is a loss like any
+ * other: the replica becomes incomplete, and then makes a new promise.
+ */
+export function discard(core: Core, end: number): void {
+  const { state, log } = core
+  if (state.lead !== null || state.isBusy || end >= log.end) return
+  state.inbound = null
+  state.streams = []
+  state.highWatermark = Math.min(state.highWatermark, Math.max(end, 0))
+  state.isBusy = true
+  log.truncate({ lastEpoch: log.lastEpoch, end }, true)
+}
+
+/** The receiver has refused what its stream delivered. `connect` asks for a new one. */
+export function refuse({ state }: Core): void {
+  state.inbound = null
 }
 
 /** A link to replica `peer` has opened. */

@@ -15,6 +15,12 @@ export interface Position {
   readonly end: number
 }
 
+/** What a follower tells its leader besides the protocol. The core ignores it. */
+export interface Condition {
+  /** Whether the sender has a damaged segment, so that it should not lead. */
+  readonly isDamaged?: boolean
+}
+
 /** A new leader asks a member of the last settled copyset for its promise. */
 export interface Seal {
   readonly kind: 'seal'
@@ -22,7 +28,7 @@ export interface Seal {
 }
 
 /** The sender rejects older epochs and has no stream. It is also sent without a request. */
-export interface Promised extends Position {
+export interface Promised extends Position, Condition {
   readonly kind: 'promised'
   readonly epoch: number
   /** Whether the sender still has everything that it has ever acknowledged. */
@@ -96,6 +102,8 @@ export interface Records {
   /** The base offset of the sender's segment. The receiver rolls its log there. */
   readonly segmentBase: number
   readonly parts: readonly Uint8Array[]
+  /** Whether the sender's index has confirmed that compaction removed the missing offsets. */
+  readonly hasHoles?: boolean | undefined
 }
 
 /** The records that follow this position. Without records it only updates the offsets. */
@@ -108,7 +116,7 @@ export interface Append extends Position, Records {
 }
 
 /** The sender holds the log up to this position at the topic's `ack.after` level. */
-export interface Ack extends Position {
+export interface Ack extends Position, Condition {
   readonly kind: 'ack'
   readonly epoch: number
   readonly logStart: number

@@ -110,6 +110,7 @@ export function sendRecords(core: Core, stream: Stream, records: Records): void 
     to: records.to,
     segmentBase: records.segmentBase,
     parts: records.parts,
+    hasHoles: records.hasHoles,
     highWatermark: state.highWatermark,
     logStart: log.logStart,
     localStart: log.localStart,

@@ -122,7 +122,8 @@ export interface CoreLog extends Position {
   appendGap(): void
   /** Clears `isIncomplete`. The change may become durable later. */
   markWhole(): void
-  truncate(to: Position): void
+  /** With `isLoss`, durably sets `isIncomplete` first. The log may end before `to`. */
+  truncate(to: Position, isLoss?: boolean): void
   /** Durably sets `isIncomplete`, then replaces the log. */
   reset(to: Reset): void
   /** Raises the log start. After a loss, also moves on to the archive's end if that is later. */

@@ -37,6 +37,7 @@ const LINEAGE: Field = ['lineage', '[]struct', { fields: [EPOCH, ['start', 'int6
 const LOG_START: Field = ['logStart', 'int64']
 const LOCAL_START: Field = ['localStart', 'int64']
 const PURGED_TO: Field = ['purgedTo', 'int64', { tag: 0 }]
+const IS_DAMAGED: Field = ['isDamaged', 'bool', { tag: 0 }]
 
 const schema = (name: Entry['kind'], key: number, fields: readonly Field[]): Schema<object> => ({
   name,
@@ -61,6 +62,7 @@ const SCHEMAS: Readonly<Record<Entry['kind'], Schema<object>>> = {
     ...POSITION,
     ['isWhole', 'bool'],
     LOG_START,
+    IS_DAMAGED,
     ['isUnproven', 'bool', { tag: 5 }],
   ]),
   copy: schema('copy', 5, [EPOCH]),
@@ -90,8 +92,9 @@ const SCHEMAS: Readonly<Record<Entry['kind'], Schema<object>>> = {
     ['highWatermark', 'int64'],
     LOG_START,
     LOCAL_START,
+    ['hasHoles', 'bool', { tag: 0 }],
   ]),
-  ack: schema('ack', 12, [...POSITION, LOG_START]),
+  ack: schema('ack', 12, [...POSITION, LOG_START, IS_DAMAGED]),
   fenced: schema('fenced', 13, [EPOCH]),
   confirm: schema('confirm', 14, [EPOCH, ['round', 'int64']]),
   confirmed: schema('confirmed', 15, [EPOCH, ['round', 'int64']]),

@@ -7,7 +7,7 @@
 //   opened ──read from start to end──▶ complete ──▶ entry()
 import { assert, must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
-import { FormatError, OperatingError } from '../../base/errors.ts'
+import { FormatError, OperatingError, isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { alignUp, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import type { Pace } from '../../flow/pace.ts'
@@ -48,6 +48,8 @@ export interface SegmentObjectOptions {
   readonly memory?: PartMemory
   /** Makes hashing yield to producers. By default hashing is not paced. */
   readonly pace?: Pace | undefined
+  /** Called before a read throws `corrupt`. The store may pass that error on as another. */
+  readonly onDamage?: (reason: string) => void
 }
 
 /** A local segment as an object. It does not own the file. */
@@ -57,6 +59,7 @@ export class SegmentObject implements ObjectSource {
   readonly #file: SegmentSource
   readonly #memory: PartMemory
   readonly #pace: Pace | undefined
+  readonly #onDamage: SegmentObjectOptions['onDamage']
   readonly #footer: SegmentFooter
   readonly #sections: readonly Section[]
   readonly #hashes: Uint8Array[] = []
@@ -76,12 +79,13 @@ export class SegmentObject implements ObjectSource {
     file: SegmentSource,
     footer: SegmentFooter,
     sections: readonly Section[],
-    { memory, pace }: SegmentObjectOptions,
+    { memory, pace, onDamage }: SegmentObjectOptions,
   ) {
     this.#crypto = crypto
     this.#file = file
     this.#memory = memory ?? new PartMemory(0)
     this.#pace = pace
+    this.#onDamage = onDamage
     this.#footer = footer
     this.#sections = sections
     const hashBytes = (Math.ceil(footer.dataLength / BLOCK_BYTES) + 1) * HASH_BYTES
@@ -95,8 +99,12 @@ export class SegmentObject implements ObjectSource {
     this.#builder = new SegmentBuilder(footer.baseOffset, crypto, footer.indexInterval)
     this.#blocks = new BlockTableBuilder(footer.dataLength, footer.minTimestamp)
     this.#batches = new BatchStream(crypto, (headerView, length, position) => {
+      // The index confirms the offsets only at the end, and the builder relies on their order.
+      const base = header.uncheckedBaseOffset(headerView, 0)
+      if (base < this.#builder.endOffset || base >= footer.endOffset)
+        throw new FormatError(`The batch at byte ${position} has a wrong offset`)
       this.#builder.append(headerView, 0, length)
-      const delta = header.uncheckedBaseOffset(headerView, 0) - footer.baseOffset
+      const delta = base - footer.baseOffset
       this.#blocks.batch(position, delta, header.uncheckedMaxTimestamp(headerView, 0))
     })
   }
@@ -188,10 +196,10 @@ export class SegmentObject implements ObjectSource {
     const file = this.#file
     const read = file.direct ? alignUp(length, DIRECT_ALIGNMENT) : length
     const buffer = this.#memory.take(Math.max(read, size))
-    const filled = await file.read(at, buffer.subarray(0, read))
-    if (filled < length) {
-      throw new OperatingError('corrupt', `Cannot read ${file.path}: it ends at ${at + filled}`)
-    }
+    const filled = await file.read(at, buffer.subarray(0, read)).catch((error: unknown) => {
+      throw isDamage(error) ? this.#corrupt(error.message, error) : error
+    })
+    if (filled < length) throw this.#corrupt(`it ends at ${at + filled}`, undefined)
     return buffer
   }
 
@@ -313,6 +321,8 @@ export class SegmentObject implements ObjectSource {
   }
 
   #corrupt(reason: string, cause: unknown): OperatingError {
-    return new OperatingError('corrupt', `Cannot archive ${this.#file.path}: ${reason}`, cause)
+    const message = `Cannot archive ${this.#file.path}: ${reason}`
+    this.#onDamage?.(message)
+    return new OperatingError('corrupt', message, cause)
   }
 }

@@ -3,7 +3,7 @@
 // second does not cap throughput. A segment is archived only once the manifest references it. The
 // scrubber deletes uncommitted uploads as orphans.
 import { must } from '../../base/assert.ts'
-import { OperatingError, asError } from '../../base/errors.ts'
+import { OperatingError, asError, isDamage } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { type Offset, offset } from '../../base/units.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
@@ -151,9 +151,23 @@ export class Uploader {
 
   async #upload(segment: Segment, base: Offset): Promise<SegmentEntry> {
     const { crypto, disk, memory, pace } = this.#deps
-    const file = await disk.open(segment.path, { mode: 'read', direct: true })
+    const log = this.#log
+    const onDamage = (reason: string): void => log.reportDamage(segment, 'upload', reason)
+    const opening = disk.open(segment.path, { mode: 'read', direct: true })
+    const file = await opening.catch((error: unknown) => {
+      const isAbsent = error instanceof OperatingError && error.kind === 'absent'
+      if (isAbsent || isDamage(error)) onDamage(error.message)
+      throw error
+    })
     try {
-      const object = await SegmentObject.open(crypto, file, { memory, pace })
+      const reading = SegmentObject.open(crypto, file, { memory, pace, onDamage })
+      const object = await log.reading(segment, 'upload', reading)
+      const { baseOffset, endOffset } = object.footer
+      if (baseOffset !== segment.base || endOffset !== segment.end) {
+        const message = `Cannot archive ${segment.path}: it holds another segment`
+        onDamage(message)
+        throw new OperatingError('corrupt', message)
+      }
       return await this.#put(object, base, this.#uploading)
     } finally {
       await file.close()

@@ -5,6 +5,7 @@ import { GAUGE_SCENARIOS } from './gauges.ts'
 import { INTERNAL } from './internal-topics.ts'
 import { PLACEMENT_SCENARIOS } from './placement.ts'
 import { REPLACED } from './replaced.ts'
+import { SEGMENT_SCENARIOS } from './segments.ts'
 import { SPARES } from './spares.ts'
 import type { Scenarios } from './support.ts'
 import { TOMBSTONES } from './tombstones.ts'
@@ -15,6 +16,7 @@ export const DIRECTED: Scenarios = {
   ...FULL_FOLLOWERS,
   ...INTERNAL,
   ...REPLACED,
+  ...SEGMENT_SCENARIOS,
   ...SPARES,
   ...TOMBSTONES,
   ...ADMISSION_SCENARIOS,

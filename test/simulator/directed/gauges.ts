@@ -55,8 +55,8 @@ export const GAUGE_SCENARIOS: Scenarios = {
     await it.produce('a')
     const { damage } = must(cluster.machine(2).broker.store, 'The broker has a store')
     const partition = { topicId: it.topic.topicId, index: 0 }
-    // Without a listener, no repair removes the entry.
-    damage.onChange = null
+    // No repair starts while another one seems to run.
+    must(it.replica(2), 'The replica is open').log.repairing = { abort: () => Promise.resolve() }
     damage.report({ ...partition, path: 'a.seg', from: 0, to: 1, finder: 'scrub', reason: 'test' })
     deepStrictEqual(await scrape(cluster, 1, 'damaged'), [0, 0, 1])
     match(await whyNotStop(cluster, 3), /broker 2 has 1 damaged replica/)
