@@ -9,7 +9,8 @@ import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
 import { readFile, replaceFile } from '../../flow/whole-file.ts'
 import type { Disk } from '../../ports/disk.ts'
-import type { PartitionLog } from '../partition/partition-log.ts'
+import type { Segment } from '../segment/segment.ts'
+import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 
 const MAGIC = 0x534c5031 // "SLP1"
@@ -20,6 +21,16 @@ export const PURGE_OFFSET_FILE = 'purge-offset'
 
 /** The content of the file, or the reason why there is none. */
 export type StoredPurgeOffset = number | 'missing' | 'damaged'
+
+/** The log that a purge offset belongs to. */
+export interface PurgedLog {
+  readonly identity: PartitionIdentity
+  readonly host: LogHost
+  readonly segments: readonly Segment[]
+  readonly active: Segment
+  readonly closed: boolean
+  withSegmentLock(change: () => Promise<void>): Promise<void>
+}
 
 /** Decodes the file. Returns null if it is damaged. */
 export function decodePurgeOffset(bytes: Uint8Array): number | null {
@@ -40,7 +51,7 @@ export async function loadPurgeOffset(
 }
 
 /** The end of the records that compaction has processed, or 0 if it has processed none. */
-function compactedEnd({ segments }: PartitionLog): number {
+function compactedEnd({ segments }: PurgedLog): number {
   let end = 0
   for (const segment of segments) {
     const footer = segment.sealed?.footer
@@ -53,12 +64,12 @@ function compactedEnd({ segments }: PartitionLog): number {
 
 /** The purge offset of one open log. Its changes must not overlap. */
 export class PurgeOffset {
-  readonly #log: PartitionLog
+  readonly #log: PurgedLog
   #value: number
   #file: 'stored' | 'missing' | 'damaged'
 
   /** Without a file, the offset is the highest possible one. An earlier version wrote none. */
-  constructor(log: PartitionLog, stored: StoredPurgeOffset) {
+  constructor(log: PurgedLog, stored: StoredPurgeOffset) {
     this.#log = log
     this.#file = typeof stored === 'number' ? 'stored' : stored
     if (typeof stored === 'number') this.#value = stored
