@@ -39,7 +39,10 @@ export function authorizationOf({ user, password, apiKey }: BrokerCredentials): 
   if (user === undefined && password === undefined) {
     if (apiKey === undefined) return null
     if (/^[\w.~+/=-]+$/.test(apiKey)) return `Bearer ${apiKey}`
-    throw new UsageError("The gateway's API key is malformed: use one from stratalog gateway key")
+    throw new UsageError(
+      "The gateway's API key is malformed: " +
+        "use one from 'stratalog gateway key NAME --acls-only'",
+    )
   }
   if (user === undefined || password === undefined || apiKey !== undefined) {
     throw new UsageError('Give the gateway either a user and its password, or an API key')

@@ -18,7 +18,7 @@ export interface KeyList {
   readonly source: string
 }
 
-const ADVICE = 'create a key file with "stratalog key generate"'
+const ADVICE = 'create a key file with "stratalog key generate FILE"'
 
 /** Parses a list of at least one key. Throws UsageError. */
 export function parseKeyList({ text, source }: KeyList): KeyEntry[] {

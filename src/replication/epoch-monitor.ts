@@ -121,7 +121,11 @@ export class EpochMonitor {
         (id) => !lead.votes.some(({ from }) => from === id),
       )
       const remedy = silent.length > 0 ? `start broker ${silent.join(' or ')}` : 'restore a disk'
-      return `too few whole replicas respond; ${remedy}, or run "cluster elect --accept-loss"`
+      const { topic, index } = this.#leader
+      return (
+        `too few whole replicas respond; ${remedy}, ` +
+        `or run "stratalog cluster elect ${topic} --partition ${index} --accept-loss"`
+      )
     }
     if (lead.stage === 'copying')
       return `the log is being copied from broker ${String(lead.chosen?.from)}`

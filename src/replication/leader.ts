@@ -59,7 +59,7 @@ export interface Refusal {
 const NOT_LEADER: Refusal = { code: ErrorCode.NOT_LEADER_OR_FOLLOWER, message: null }
 const NOT_OPEN: Refusal = {
   code: ErrorCode.NOT_ENOUGH_REPLICAS,
-  message: 'The partition waits for its replicas; "cluster status" shows which',
+  message: 'The partition waits for its replicas; "stratalog cluster status" shows which',
 }
 
 /** The replica that leads. */

@@ -77,7 +77,7 @@ test('lets a running leader resume archiving after lost offsets', async () => {
       async () => (await runCli(['topic', 'describe', 'history', ...bootstrap])).out,
       (out) => out.includes('neither archived nor on this disk'),
     )
-    expect(refusal).toContain('tier skip --bootstrap')
+    expect(refusal).toContain('--bootstrap HOST:PORT --dry-run')
 
     const dry = await tier(...words, '--dry-run', '--json')
     expect(JSON.parse(dry.out)).toEqual([{ first: 20, last: local - 1, offsets: local - 20 }])

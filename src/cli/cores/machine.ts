@@ -6,7 +6,7 @@ import { OperatingError } from '../../base/errors.ts'
 import type { StartBrokerOptions } from '../../broker/start-options.ts'
 import { resolveSettings } from '../../broker/start-options.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
-import { CORES_MAX } from './plan.ts'
+import { coreId, CORES_MAX } from './plan.ts'
 
 /** Whether a broker has run in this directory. */
 export const hasData = (dataDir: string): boolean => existsSync(join(dataDir, 'meta.json'))
@@ -20,10 +20,12 @@ export async function loadMachine(
   for (let core = CORES_MAX - 1; core >= cores; core--) {
     const directory = join(machine.dataDir, `core-${core}`)
     if (!hasData(directory)) continue
+    const broker = coreId(machine.nodeId, core)
     throw new OperatingError(
       'refused',
       `The data directory holds ${core + 1} brokers: start with --cores ${core + 1}. To use ` +
-        `fewer, drain and remove the last broker with "stratalog cluster" and delete ${directory}`,
+        `fewer, run "stratalog cluster drain ${broker} --wait", stop, delete ${directory}, start, ` +
+        `and run "stratalog cluster remove ${broker}"`,
     )
   }
   return machine

@@ -14,6 +14,9 @@ export const CORES_MAX = 64
 /** Core k has the machine's node id plus k times this number. */
 const ID_STEP = 1000
 
+/** The node id of a core. */
+export const coreId = (machineId: number, core: number): number => machineId + core * ID_STEP
+
 /** One broker of the machine. */
 export interface CorePlan {
   readonly nodeId: number
@@ -47,7 +50,7 @@ export function planCores(machine: BrokerSettings, count: number, free: FreePort
   }
   const store = pathToFileURL(resolve(machine.dataDir, 'store')).href
   return Array.from({ length: count }, (_, core) => {
-    const nodeId = machine.nodeId + core * ID_STEP
+    const nodeId = coreId(machine.nodeId, core)
     const dataDir = core === 0 ? machine.dataDir : join(machine.dataDir, `core-${core}`)
     const settings = {
       'node.id': String(nodeId),

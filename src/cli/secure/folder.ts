@@ -244,7 +244,9 @@ export async function addClient(
 ): Promise<{ readonly folder: string; readonly bootstrap: string[]; readonly expires: string }> {
   const folder = clientFolder(dir, name)
   if (existsSync(folder)) {
-    throw new UsageError(`${folder} exists; renew it with: stratalog secure renew --client ${name}`)
+    throw new UsageError(
+      `${folder} exists; renew it with: stratalog secure renew --client ${name} --dir ${dir}`,
+    )
   }
   const { brokers, brokerCa, clientCa } = await readAuthority(dir)
   const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
@@ -276,7 +278,9 @@ export async function renewClient({ dir, days }: FolderOptions, name: string): P
   const path = clientFolder(dir, name)
   const { brokerCa, clientCa } = await readAuthority(dir)
   if (!existsSync(path)) {
-    throw new UsageError(`There is no ${path}; create it with: stratalog secure client ${name}`)
+    throw new UsageError(
+      `There is no ${path}; create it with: stratalog secure client ${name} --dir ${dir}`,
+    )
   }
   const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
   await replaceFile(join(path, 'client.pem'), pem(issued))

@@ -16,7 +16,8 @@ const advice = (book: AddressBook): string =>
   book.isClustered
     ? 'restore the data directory from a backup. If another broker has the metadata, follow its ' +
       '"no controller" log line, and then start this broker with an empty directory and --join'
-    : 'restore the data directory from a backup, or rebuild it with "stratalog tier restore"'
+    : 'restore the data directory from a backup, or rebuild it with ' +
+      '"stratalog tier restore --store URL --data-dir DIR"'
 
 /** Resolves once another broker is the controller. Throws `corrupt` if none can be. */
 export async function awaitOtherController(

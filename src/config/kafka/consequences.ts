@@ -106,8 +106,8 @@ export function consequenceOf(
   }
   if (name.endsWith('sasl.server.callback.handler.class')) {
     return (
-      'its checks do not run; passwords are those of "stratalog user", and tokens follow ' +
-      'sasl.oauthbearer.*'
+      'its checks do not run; passwords are those of "stratalog user list", and tokens ' +
+      'follow sasl.oauthbearer.*'
     )
   }
   if (name === 'remote.log.storage.manager.class.name' && values.storeUrl === null) {

@@ -16,7 +16,8 @@ export const KUBERNETES: RegExp =
 /** Variables of the JVM and the start scripts. */
 const JVM = /^KAFKA_(\w*OPTS|VERSION|HOME|\w*LOG4J_\w+|JMX_\w+)$/
 
-const USERS = 'list the users in listener.name.NAME.plain.sasl.jaas.config, or use "stratalog user"'
+const USERS =
+  'list the users in listener.name.NAME.plain.sasl.jaas.config, or use "stratalog user create NAME"'
 
 const ALIASES: Readonly<Record<string, string>> = {
   CLUSTER_ID: 'cluster.id',

@@ -26,7 +26,8 @@ export const ENCRYPTION_TABLE: SettingTable = {
   conflict: (read) => {
     const enabled = SWITCHES.find((name) => read.boolean(name))
     return enabled !== undefined && configuredKeys(read) === null
-      ? `${enabled} needs a master key: run "stratalog key generate" and set encryption.key.file`
+      ? `${enabled} needs a master key: run "stratalog key generate FILE" and set ` +
+          'encryption.key.file'
       : null
   },
   settings: [

@@ -72,7 +72,7 @@ export function* jaasWarnings(read: SettingReader, name: string): Generator<stri
   } else if (users.length === 0) {
     yield (
       `Setting ${name} has no effect here: only user_NAME options are read; create SCRAM users ` +
-      'with "stratalog user", and check tokens with sasl.oauthbearer.*'
+      'with "stratalog user create NAME", and check tokens with sasl.oauthbearer.*'
     )
   } else if (!isServed) {
     yield (

@@ -3,7 +3,8 @@
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Identity } from '../identity.ts'
-import { Operation, ResourceType, WILDCARD, WILDCARD_PRINCIPAL } from './acl.ts'
+import type { Acl } from './acl.ts'
+import { Operation, PatternType, ResourceType, WILDCARD, WILDCARD_PRINCIPAL } from './acl.ts'
 import type { Authorizer } from './authorizer.ts'
 import { aclText, nameOf, resourceText } from './names.ts'
 
@@ -46,10 +47,25 @@ function argument(text: string, placeholder: string): string {
 
 /** Returns the command that allows an operation. */
 export function grantCommand(principal: string, attempt: Attempt): string {
-  const flag = RESOURCE_FLAGS.get(attempt.resourceType)
-  const resource = flag === undefined ? '--cluster' : `${flag} ${argument(attempt.name, 'NAME')}`
-  const operation = `--operation ${nameOf(Operation, attempt.operation)}`
-  return `stratalog acl grant ${argument(principal, 'PRINCIPAL')} ${operation} ${resource}`
+  return `stratalog acl grant ${argument(principal, 'PRINCIPAL')} ${attemptFlags(attempt)}`
+}
+
+/** Returns the command that deletes a denial. A wildcard stays, since it selects only that ACL. */
+export function deleteCommand(deny: Acl): string {
+  const exact = (text: string, placeholder: string): string =>
+    text === WILDCARD || text === WILDCARD_PRINCIPAL ? `'${text}'` : argument(text, placeholder)
+  const principal = exact(deny.principal, 'PRINCIPAL')
+  const pattern = nameOf(PatternType, deny.patternType)
+  const selection =
+    `${attemptFlags({ ...deny, name: deny.resourceName }, exact)} ` +
+    `--resource-pattern-type ${pattern} --host ${exact(deny.host, 'HOST')}`
+  return `stratalog acl delete --deny-principal ${principal} ${selection}`
+}
+
+function attemptFlags({ operation, resourceType, name }: Attempt, quote = argument): string {
+  const flag = RESOURCE_FLAGS.get(resourceType)
+  const resource = flag === undefined ? '--cluster' : `${flag} ${quote(name, 'NAME')}`
+  return `--operation ${nameOf(Operation, operation)} ${resource}`
 }
 
 /** Dependencies of DenialLog. */
@@ -82,7 +98,8 @@ export class DenialLog {
     const fix =
       deny === null
         ? grantCommand(principal, attempt)
-        : `a grant cannot override the ACL "${aclText(deny)}"; remove it with stratalog acl delete`
+        : `a grant cannot override the ACL "${aclText(deny)}"; ` +
+          `remove it with ${deleteCommand(deny)}`
     telemetry.log('warn', 'access denied', { principal, host, action, operation, resource, fix })
   }
 

@@ -21,7 +21,9 @@ export interface InitialCredential {
 }
 
 const LINE = /^([^$]+)\$(\d+):([^$]+)\$([^:]+):(\S+) (.*)$/s
-const MALFORMED = 'The line is not a salted credential. Use "stratalog secure credential".'
+const MALFORMED =
+  'The line is not a salted credential. ' +
+  'Use "stratalog secure credential USER --password-file FILE".'
 
 /** Returns one line for each SCRAM mechanism. Throws UsageError for an invalid user name. */
 export async function initialCredentialLines(

@@ -168,7 +168,8 @@ export function checkOwner(url: string, owner: BucketOwner, local: LocalIncarnat
     throw new OperatingError(
       'refused',
       `Cannot use ${url}: it belongs to cluster ${owner.clusterId}, not to ${local.clusterId}; ` +
-        'give --store another bucket or prefix, or bring that cluster back with tier restore',
+        'give --store another bucket or prefix, or bring that cluster back with ' +
+        `"stratalog tier restore --store ${url} --data-dir DIR"`,
     )
   }
   if (local.life !== null && owner.life !== local.life) {

@@ -115,7 +115,7 @@ export class ManifestRecovery {
     const replaced = new OperatingError(
       'retry',
       `Cannot recover ${owner.topicName}-${owner.partition}: its manifest was replaced while ` +
-        'segments were read; nothing was changed; run tier recover again',
+        'segments were read; nothing was changed; run the command again',
     )
     // Compare the bytes too. A head corrupted at rest keeps the content-derived token of the intact
     // one.

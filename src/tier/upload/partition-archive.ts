@@ -307,7 +307,8 @@ export class PartitionArchive {
       throw new OperatingError(
         'corrupt',
         `Cannot archive ${this.owner.topicName}-${this.owner.partition}: its manifest ${key} has ` +
-          'vanished from the store; restore it, or rebuild it with tier recover; local ' +
+          'vanished from the store; restore it, or rebuild it with ' +
+          `"stratalog tier recover ${this.owner.topicName} --store URL"; local ` +
           'records are kept until then',
       )
     }
@@ -321,7 +322,7 @@ export class PartitionArchive {
         'corrupt',
         `Cannot archive ${this.owner.topicName}-${this.owner.partition}: its manifest ${key} is ` +
           'older than the one that was read before; restore the newer one, or rebuild it ' +
-          'with tier recover',
+          `with "stratalog tier recover ${this.owner.topicName} --store URL"`,
       )
     }
     // One of our own writes completed during this read, so the result is stale.

@@ -144,8 +144,9 @@ export class Uploader {
     return new OperatingError(
       'corrupt',
       `Cannot archive ${topicName}-${partition}: offsets ${from} to ${to} are neither archived ` +
-        'nor on this disk; restore their objects, or skip them with ' +
-        'tier skip --bootstrap',
+        'nor on this disk; restore their objects, or skip them: ' +
+        `"stratalog tier skip ${topicName} --partition ${partition} --store URL ` +
+        '--bootstrap HOST:PORT --dry-run" lists the range to give to --offsets',
     )
   }
 

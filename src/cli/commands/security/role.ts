@@ -15,7 +15,7 @@ import { principal } from './principal.ts'
 /** The `role` command with its subcommands. */
 export function roleCommand(io: Io): Command {
   return new Command('role')
-    .description("assign users to roles; give a role rights with 'acl grant Role:NAME'")
+    .description('assign users to roles; an ACL for the principal Role:NAME gives a role rights')
     .addCommand(changeCommand(io, 'assign').description('add users to a role'))
     .addCommand(changeCommand(io, 'unassign').description('remove users from a role'))
     .addCommand(listCommand(io))

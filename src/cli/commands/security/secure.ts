@@ -89,7 +89,8 @@ function initCommand(io: Io): Command {
       const expires = await createFolder({ ...flags, brokers })
       await printLines(io, [
         `Created ${dir}. Keep it private: it holds every key of the cluster.`,
-        `The certificates expire on ${expires}; 'stratalog secure renew' replaces them.`,
+        `The certificates expire on ${expires}; ` +
+          `'stratalog secure renew --dir ${dir}' replaces them.`,
         ...(flags.encrypt ? ['Back up encryption.key. The data is unreadable without it.'] : []),
         ...(brokers.length > 1 && flags.store === undefined
           ? ['Tiered topics need the same store.url in the settings of all brokers.']

@@ -36,7 +36,7 @@ export async function generateKey(uri: string | null): Promise<FileKey> {
 
 /** Creates a key file that only its owner can read. Throws UsageError if it exists. */
 export function createKeyFile(path: string, key: FileKey): void {
-  const file = createExclusively(path, 'add a key to it with "stratalog key rotate"')
+  const file = createExclusively(path, `add a key to it with "stratalog key rotate ${path}"`)
   try {
     writeKeys(file, [key])
   } finally {
@@ -55,7 +55,7 @@ export async function editKeyFile(
   const path = fs.realpathSync(name)
   // The temporary file also locks out concurrent edits, which would drop each other's keys.
   const temporary = `${path}.new`
-  const file = createExclusively(temporary, 'remove it if no other "stratalog key" is running')
+  const file = createExclusively(temporary, 'remove it if no other key command is running')
   let keys: FileKey[]
   try {
     keys = await edit(await readKeys(path))
