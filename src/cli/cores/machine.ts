@@ -24,8 +24,8 @@ export async function loadMachine(
     throw new OperatingError(
       'refused',
       `The data directory holds ${core + 1} brokers: start with --cores ${core + 1}. To use ` +
-        `fewer, run "stratalog cluster drain ${broker} --wait", stop, delete ${directory}, start, ` +
-        `and run "stratalog cluster remove ${broker}"`,
+        `fewer, run "stratalog cluster drain ${broker} --wait", stop, delete ${directory}, ` +
+        `start, and run "stratalog cluster remove ${broker}"`,
     )
   }
   return machine

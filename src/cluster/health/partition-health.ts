@@ -92,6 +92,46 @@ function awaitedOf(health: Observed): readonly number[] {
 /** The damaged replicas by `replicaKey`. */
 type DamageIndex = ReadonlyMap<string, readonly { id: number; isUnrepairable: boolean }[]>
 
+/**
+ * Judges a partition at rest whose replicas are all sound, or returns null. A broker judges every
+ * partition on its event loop, so this common case allocates little.
+ */
+function soundHealthOf(
+  survey: Survey,
+  key: string,
+  topic: TopicImage,
+  partition: PartitionImage,
+): PartitionHealth | null {
+  const { replicas, copyset, leader, previousReplicas, quorum } = partition
+  if (previousReplicas !== null || holdersOf(partition) !== replicas) return null
+  let report: ReplicaCondition | undefined
+  for (const id of copyset) {
+    const broker = survey.reports.get(id)
+    const replica = broker?.replica(key)
+    if (broker?.disk.isFull !== false || replica?.isWhole !== true) return null
+    if (id === leader) report = replica
+  }
+  const writersMin = writersMinOf(survey, topic, partition)
+  if (report?.stage !== 'open' || report.lagging.length > 0) return null
+  if (copyset.length < Math.max(writersMin, quorum.write)) return null
+  return {
+    topic,
+    partition,
+    copies: replicas,
+    inSync: replicas,
+    down: NONE,
+    notWhole: NONE,
+    lagging: NONE,
+    damaged: NONE,
+    unrepairable: NONE,
+    full: NONE,
+    writersMin,
+    report,
+    state: 'healthy',
+    awaited: NONE,
+  }
+}
+
 function healthOf(
   survey: Survey,
   damageIndex: DamageIndex,
@@ -99,6 +139,9 @@ function healthOf(
   partition: PartitionImage,
 ): PartitionHealth {
   const key = replicaKey(topic.id, partition.index)
+  const isDamaged = damageIndex.size > 0 && damageIndex.has(key)
+  const sound = isDamaged ? null : soundHealthOf(survey, key, topic, partition)
+  if (sound !== null) return sound
   const { leader, copyset } = partition
   const holders = holdersOf(partition)
   const reportOf = (id: number): ReplicaCondition | undefined =>
@@ -109,8 +152,7 @@ function healthOf(
   // Only a leader that streams to its followers knows their lag.
   const isStreaming = report?.stage === 'open' || report?.stage === 'starting'
   const behind = up.filter((id) => id !== leader && (!isStreaming || report.lagging.includes(id)))
-  const damage =
-    damageIndex.size === 0 ? undefined : damageIndex.get(key)?.filter(({ id }) => up.includes(id))
+  const damage = damageIndex.get(key)?.filter(({ id }) => up.includes(id))
   const damaged = damage?.map(({ id }) => id) ?? NONE
   const full = up.filter((id) => survey.reports.get(id)?.disk.isFull)
   const copies = up.filter(
