@@ -135,7 +135,7 @@ const CONTROLLER = {
   'unsynced-metadata-log': bug('power', 'cluster/raft/raft-storage', 'await this.#active.sync()'),
   'never-promote-voters': bug(
     'amnesia',
-    'cluster/member/voter-plan',
+    'cluster/decide/voter-plan',
     'if (missing !== undefined)',
     'if (false)',
   ),

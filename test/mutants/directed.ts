@@ -168,19 +168,19 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'three-voters': bug(
     'Five new brokers survive the loss of any two',
-    'cluster/member/voter-plan',
+    'cluster/decide/voter-plan',
     '? votersMax : VOTERS',
     '? VOTERS : VOTERS',
   ),
   'five-voters-before-level': bug(
     'Five brokers keep three voters until the feature level is finalized',
-    'cluster/member/voter-plan',
+    'cluster/decide/voter-plan',
     'hasLevel(image, HEALING_LEVEL)',
     'true',
   ),
   'voter-majority-on-one-host': bug(
     'Five brokers, three of them on one machine, survive its loss',
-    'cluster/member/voter-plan',
+    'cluster/decide/voter-plan',
     'DOMAINS.some(isWeaker)',
     'false',
   ),

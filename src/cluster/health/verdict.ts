@@ -3,7 +3,7 @@
 // functions are pure. Each problem is a plain sentence with the action to take.
 import { hasLevel, HEALING_LEVEL } from '../decide/features.ts'
 import type { ClusterImage } from '../image.ts'
-import { VOTERS, VOTERS_MAX } from '../member/voter-plan.ts'
+import { VOTERS, VOTERS_MAX } from '../decide/voter-plan.ts'
 import { spreadCheck } from '../placement/placer.ts'
 import type { PartitionHealth } from './partition-health.ts'
 import { partitionHealth, partitionRisk } from './partition-health.ts'

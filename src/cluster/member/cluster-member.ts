@@ -41,7 +41,7 @@ import { Quorum, voterIds } from './quorum.ts'
 import type { BrokerProfile } from './registration.ts'
 import { Registration, replacedError } from './registration.ts'
 import { Steward } from './steward.ts'
-import { VOTERS, votersExpected } from './voter-plan.ts'
+import { VOTERS, votersExpected } from '../decide/voter-plan.ts'
 
 /** The longest wait for each step of leaving. */
 const LEAVE_STEP_MS = 1000

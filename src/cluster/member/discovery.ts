@@ -17,7 +17,7 @@ import { addressText, outdatedDirectory } from './member-state.ts'
 import type { Hello, Welcome } from './methods.ts'
 import { HELLO } from './methods.ts'
 import { isMiss, reachesItself } from './reach.ts'
-import { VOTERS } from './voter-plan.ts'
+import { VOTERS } from '../decide/voter-plan.ts'
 
 const RETRY_FIRST_MS = 10
 const RETRY_MS_MAX = 250

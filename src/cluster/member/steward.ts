@@ -17,8 +17,8 @@ import type { MemberContext } from './context.ts'
 import type { Hello, QuorumStatus } from './methods.ts'
 import type { Quorum } from './quorum.ts'
 import { voterIds } from './quorum.ts'
-import type { Seat } from './voter-plan.ts'
-import { nextVoterStep, votersAllowed } from './voter-plan.ts'
+import type { Seat } from '../decide/voter-plan.ts'
+import { nextVoterStep, votersAllowed } from '../decide/voter-plan.ts'
 
 const REVIEW_TICKS = 8
 /** A member without a registration is dropped after this much silence. */

@@ -1,8 +1,8 @@
 // The choice of voters, as examples and as properties of random clusters.
 import { expect, test } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
-import type { Seat } from '../../../src/cluster/member/voter-plan.ts'
-import { nextVoterStep } from '../../../src/cluster/member/voter-plan.ts'
+import type { Seat } from '../../../src/cluster/decide/voter-plan.ts'
+import { nextVoterStep } from '../../../src/cluster/decide/voter-plan.ts'
 
 const seatsOf = (seats: readonly Partial<Seat>[]): Seat[] =>
   seats.map((seat, at) => ({

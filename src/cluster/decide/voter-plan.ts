@@ -4,7 +4,7 @@
 // majority on one host or rack and three would not. The functions are pure. They plan single steps,
 // since Raft changes one voter at a time.
 import type { ClusterRules } from '../decision.ts'
-import { hasLevel, HEALING_LEVEL } from '../decide/features.ts'
+import { hasLevel, HEALING_LEVEL } from './features.ts'
 import type { ClusterImage } from '../image.ts'
 
 /** The number of voters that survives one failure. */
