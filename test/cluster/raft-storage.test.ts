@@ -177,10 +177,17 @@ describe('RaftStorage', () => {
   })
 
   test('RaftStorage.open() rejects a newer format with a clear message', async () => {
-    for (const name of ['state', 'log-0000000000000001.wal']) {
+    for (const [name, crcAt] of [
+      ['state', 20],
+      ['log-0000000000000001.wal', 48],
+    ] as const) {
       const { disk } = await threeBatches()
       const bytes = disk.bytes(`raft/${name}`)
       bytes[5] = 9
+      // Only its checksum tells a newer file from one whose version number is damaged.
+      expect(await outcomeOf(disk)).toBe('corrupt')
+      const view = new DataView(bytes.buffer, bytes.byteOffset)
+      view.setUint32(crcAt, testCrypto(1).crc32c(bytes.subarray(0, crcAt)))
       await expect(open(disk)).rejects.toThrow(
         /^Cannot read raft\/\S+: its format 9 is newer than 1, start the version that wrote it$/,
       )

@@ -37,7 +37,7 @@ export async function openLog(
     if (isSole && !broker.broker.acceptsRecoveryLoss) throw log
   } else if (log.nextOffset >= syncedEnd && !log.hasLostFiles) return log
   await incomplete.add([identity], isSole ? 'short' : 'lost')
-  telemetry.log('error', 'a replica has lost records', {
+  telemetry.log('error', 'a replica is incomplete', {
     topicId: identity.topicId,
     partition: identity.index,
     reason:

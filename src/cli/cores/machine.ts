@@ -3,13 +3,15 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OperatingError } from '../../base/errors.ts'
+import { twinOf } from '../../flow/twin-file.ts'
 import type { StartBrokerOptions } from '../../broker/start-options.ts'
 import { resolveSettings } from '../../broker/start-options.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 import { coreId, CORES_MAX } from './plan.ts'
 
 /** Whether a broker has run in this directory. */
-export const hasData = (dataDir: string): boolean => existsSync(join(dataDir, 'meta.json'))
+export const hasData = (dataDir: string): boolean =>
+  ['meta.json', twinOf('meta.json')].some((name) => existsSync(join(dataDir, name)))
 
 /** Loads the settings. Throws `refused` if `cores` would leave a core's partitions offline. */
 export async function loadMachine(

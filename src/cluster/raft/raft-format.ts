@@ -96,15 +96,18 @@ function openHeader(
   const input = new Reader(bytes, 0, expected.length)
   if (input.uint32() !== expected.magic) throw corrupt(path, 'its magic number is wrong')
   const version = input.uint16()
-  if (version > RAFT_FORMAT) {
+  const checksum = input.view.getUint32(expected.length - 4)
+  const asKnown = new Uint8Array(bytes.subarray(0, expected.length - 4))
+  new DataView(asKnown.buffer).setUint16(4, RAFT_FORMAT)
+  const isIntactOtherwise = crc(asKnown) === checksum
+  if (version > RAFT_FORMAT && !isIntactOtherwise) {
     throw new OperatingError(
       'refused',
       `Cannot read ${path}: its format ${version} is newer than ${RAFT_FORMAT}, ` +
         'start the version that wrote it',
     )
   }
-  const checksum = input.view.getUint32(expected.length - 4)
-  if (crc(bytes.subarray(0, expected.length - 4)) !== checksum || version === 0) {
+  if (!isIntactOtherwise || version !== RAFT_FORMAT) {
     throw corrupt(path, 'the checksum of its header does not match')
   }
   return input
