@@ -76,8 +76,10 @@ export class StoreThread {
   ): Promise<ObjectStore> {
     this.#thread ??= this.#start()
     this.#stores++
-    const { call, answer: reply } = this.#request({ kind: 'open', url, environment })
     try {
+      // Deno cannot clone `process.env` itself.
+      const message = { kind: 'open', url, environment: { ...environment } } as const
+      const { call, answer: reply } = this.#request(message)
       const opened = (await reply) as OpenReply
       return this.#createProxy(call, opened)
     } catch (error) {
