@@ -39,6 +39,7 @@ const EXPOSED_HEADERS = [
   'stratalog-start-offset',
   'stratalog-end-offset',
   'stratalog-ranges',
+  'stratalog-search-ends',
   'stratalog-cut',
 ]
 

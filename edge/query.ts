@@ -4,9 +4,16 @@ import type { Context } from 'hono'
 import { badRequest } from './problems.ts'
 
 const DIGITS = /^\d{1,16}$/
-const ISO =
-  /^(\d{4})-(\d\d)-(\d\d)(?:T(\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?(?:Z|([+-]\d\d):(\d\d)))?$/
+const DATE = /(\d{4})-(\d\d)-(\d\d)/
+const TIME = /(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?/
+/** A space counts as a plus sign, because that is how a URL's unescaped `+` arrives. */
+const ZONE = / ?(?:Z|UTC|GMT|([-+ ]\d\d)(?::?(\d\d))?)/
+const ISO = new RegExp(`^${DATE.source}(?:[T ]${TIME.source}${ZONE.source})?$`, 'i')
 const DAYS_TO_1970 = 719_468
+
+/** The forms that `parseTime` accepts, for error messages. */
+export const TIME_FORMS =
+  'a Unix time in ms, a date, or a time with a zone like 2026-01-01T00:00:00Z'
 
 /** Parses a non-negative integer. Returns null if the text is malformed or at least 2^53. */
 export function parseUnsigned(text: string): number | null {
@@ -16,8 +23,8 @@ export function parseUnsigned(text: string): number | null {
 }
 
 /**
- * Parses a Unix time in ms, an ISO 8601 date, or an ISO 8601 time with a zone. Returns Unix time in
- * ms, or null if the text is malformed.
+ * Parses a Unix time in ms, an ISO 8601 date, or an ISO 8601 time with a zone. A space may replace
+ * the `T` and precede the zone. Returns Unix time in ms, or null if the text is malformed.
  */
 export function parseTime(text: string): number | null {
   const match = ISO.exec(text)
@@ -29,7 +36,7 @@ export function parseTime(text: string): number | null {
   if (!isDate || hour > 23 || minute > 59 || second > 59 || part(9) > 59) return null
   const zone = part(8) * 60 + (match[8]?.startsWith('-') === true ? -part(9) : part(9))
   const minutes = (daysSinceEpoch(year, month, day) * 24 + hour) * 60 + minute - zone
-  const ms = Math.floor(Number(`0.${match[7] ?? '0'}`) * 1000)
+  const ms = Number((match[7] ?? '').padEnd(3, '0').substring(0, 3))
   return (minutes * 60 + second) * 1000 + ms
 }
 

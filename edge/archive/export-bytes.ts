@@ -1,6 +1,10 @@
 // Generates the body of an export on demand. It encodes one read while the next is in flight. Read
 // buffers are copied and released at once, so a slow client cannot pin them. The generator yields
 // to the event loop after every chunk. It returns only after the last record, and throws otherwise.
+//
+// Timestamps need not ascend, and no index has the smallest of a batch. An export by time therefore
+// checks every record in its offsets.
+import { concatBytes } from '../../src/base/bytes.ts'
 import { FormatError, OperatingError, asError } from '../../src/base/errors.ts'
 import { MiB } from '../../src/base/units.ts'
 import { withRetries } from '../../src/flow/backoff.ts'
@@ -8,7 +12,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { withDefaultDeadline, type Place } from '../../src/ports/upstream.ts'
 import { baseOffset, batchLength, isControl } from '../../src/record/header.ts'
-import { readBatch } from '../../src/record/reader.ts'
+import { readBatch, type BatchRecord } from '../../src/record/reader.ts'
 import { isUnavailable } from '../bucket/tiered-upstream.ts'
 import { unreadable, type ReaderDeps } from '../read/records.ts'
 import type { Range } from './range.ts'
@@ -26,6 +30,10 @@ const READ_BYTES = MiB
 const CHUNK_CHARS = 64 * 1024
 /** How long a running export retries an unavailable upstream before it fails. */
 const RETRY_MS_MAX = 60_000
+/** An export by time holds back this many bytes, and sends one after each silence of this length. */
+const HELD_BYTES = 4096
+const SILENCE_MS_MAX = 10_000
+const NOTHING = new Uint8Array(0)
 const RETRIES = { firstMs: 200, waitMsMax: 5_000, attemptsMax: 100 }
 
 /** The abort signal and deadline of an export. */
@@ -36,19 +44,57 @@ export interface ExportCall {
   readonly deadlineMs: number
 }
 
+/** The records of an export. */
+export interface Selection {
+  readonly topic: string
+  readonly ranges: readonly Range[]
+  /** The timestamps `[from, to)` in ms, or null for all. */
+  readonly times: { readonly from: number; readonly to: number } | null
+}
+
 interface Read {
   readonly parts: readonly Uint8Array[]
   readonly next: number
 }
 
 /**
- * Yields all records in `ranges` as encoded chunks, without the format's preamble. Throws
- * ProblemError for an unreadable batch, and propagates upstream errors.
+ * Yields the selected records as encoded chunks, without the format's preamble. A chunk may be
+ * empty. Throws ProblemError for an unreadable batch, and propagates upstream errors.
  */
-export async function* exportBytes(
+export function exportBytes(
   deps: ExportDeps,
-  topic: string,
-  ranges: readonly Range[],
+  selection: Selection,
+  format: ExportFormat,
+  call: ExportCall,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const chunks = scan(deps, selection, format, call)
+  return selection.times === null ? chunks : withHeartbeat(chunks, deps.clock)
+}
+
+/**
+ * Keeps a connection busy during a long search for late records, because proxies close idle ones.
+ * The formats have no filler, so the last bytes are held back and sent one at a time.
+ */
+async function* withHeartbeat(
+  chunks: AsyncIterable<Uint8Array>,
+  clock: Clock,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  let held: Uint8Array = NOTHING
+  let sentMs = clock.monotonicMs()
+  for await (const chunk of chunks) {
+    if (chunk.length > 0) held = concatBytes([held, chunk])
+    const isDue = clock.monotonicMs() - sentMs >= SILENCE_MS_MAX
+    const length = Math.max(held.length - HELD_BYTES, isDue ? 1 : 0)
+    yield held.subarray(0, length)
+    held = held.subarray(length)
+    if (length > 0) sentMs = clock.monotonicMs()
+  }
+  yield held
+}
+
+async function* scan(
+  deps: ExportDeps,
+  { topic, ranges, times }: Selection,
   format: ExportFormat,
   { signal, deadlineMs }: ExportCall,
 ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -68,7 +114,7 @@ export async function* exportBytes(
       // Avoid an unhandled rejection. The next iteration awaits the promise and throws.
       pending?.catch(() => undefined)
       for (const part of parts) {
-        for (const chunk of chunksOf(deps, part, range, format)) {
+        for (const chunk of chunksOf(deps, part, { ...range, times }, format)) {
           yield typeof chunk === 'string' ? encoder.encode(chunk) : chunk
           await new Promise<void>((resolve) => deps.clock.turn(resolve))
         }
@@ -105,33 +151,49 @@ function read(
   })
 }
 
-/** Yields the records of `part` that are in the range, as text or as whole batches. */
+/**
+ * Yields the selected records of `part`, as text or as the whole batches that hold them. In an
+ * export by time it yields at least once, so that a search without results stays responsive.
+ */
 function* chunksOf(
   source: ReaderDeps,
   part: Uint8Array,
-  { partition, from, to }: Range,
+  { partition, from, to, times }: Range & Pick<Selection, 'times'>,
   { row }: ExportFormat,
 ): Generator<string | Uint8Array, void, undefined> {
+  const isSelected = ({ offset, timestampMs }: BatchRecord): boolean =>
+    offset >= from &&
+    offset < to &&
+    (times === null || (timestampMs >= times.from && timestampMs < times.to))
+  const holdsSelected = (batch: Uint8Array): boolean => {
+    for (const record of readBatch(batch, 0, source)) if (isSelected(record)) return true
+    return false
+  }
   let text = ''
   let at = 0
+  /** The start of the run of selected batches that ends at `at`. */
+  let runFrom = 0
   while (at < part.length && baseOffset(part, at) < to) {
     const end = at + batchLength(part, at)
-    if (row !== null && !isControl(part, at)) {
-      const batch = part.subarray(at, end)
-      try {
+    const batch = part.subarray(at, end)
+    try {
+      if (row !== null && !isControl(part, at)) {
         for (const record of readBatch(batch, 0, source)) {
-          if (record.offset < from || record.offset >= to) continue
+          if (!isSelected(record)) continue
           text += row(partition, record)
           if (text.length < CHUNK_CHARS) continue
           yield text
           text = ''
         }
-      } catch (error) {
-        throw error instanceof FormatError ? unreadable(batch, error) : error
+      } else if (row === null && times !== null && !holdsSelected(batch)) {
+        if (at > runFrom) yield part.subarray(runFrom, at)
+        runFrom = end
       }
+    } catch (error) {
+      throw error instanceof FormatError ? unreadable(batch, error) : error
     }
     at = end
   }
-  if (row === null && at > 0) yield part.subarray(0, at)
-  if (text !== '') yield text
+  if (row === null && at > runFrom) yield part.subarray(runFrom, at)
+  else if (text !== '' || times !== null) yield text
 }

@@ -12,7 +12,7 @@ import { callOf } from '../deadline.ts'
 import { badRequest, problemOf } from '../problems.ts'
 import { enumParameter } from '../query.ts'
 import type { TopicCache } from '../topic-cache.ts'
-import { exportBytes, type ExportCall } from './export-bytes.ts'
+import { exportBytes, type ExportCall, type Selection } from './export-bytes.ts'
 import { parseRange, resolveRange, type Range } from './range.ts'
 import { EXPORT_FORMATS, type ExportFormat } from './rows.ts'
 
@@ -67,7 +67,11 @@ export class Exports {
     })
     const headers = headersOf(name, ranges, EXPORT_FORMATS[format])
     if (req.method === 'HEAD') return context.body(null, 200, headers)
-    const stream = await this.#stream(name, ranges, EXPORT_FORMATS[format], {
+    const { from, to } = requested
+    const times = (from ?? to) === null ? null : { from: from ?? -Infinity, to: to ?? Infinity }
+    const searched = ranges.map((range) => ({ ...range, to: range.searchEnd }))
+    const selection = { topic: name, ranges: searched, times }
+    const stream = await this.#stream(selection, EXPORT_FORMATS[format], {
       deadlineMs: call.deadlineMs,
       caller: callerOf(context),
     })
@@ -75,13 +79,12 @@ export class Exports {
   }
 
   async #stream(
-    topic: string,
-    ranges: readonly Range[],
+    selection: Selection,
     format: ExportFormat,
     request: Omit<MeteredCall, 'signal'>,
   ): Promise<ReadableStream<Uint8Array>> {
     const disconnect = new AbortController()
-    const chunks = this.#runInSlot(topic, ranges, format, { ...request, signal: disconnect.signal })
+    const chunks = this.#runInSlot(selection, format, { ...request, signal: disconnect.signal })
     let first: IteratorResult<Uint8Array, void> | null = await chunks.next()
     return new ReadableStream<Uint8Array>(
       {
@@ -90,10 +93,12 @@ export class Exports {
         },
         pull: async (controller) => {
           try {
-            const { done, value } = first ?? (await chunks.next())
+            let next = first ?? (await chunks.next())
             first = null
-            if (done === true) controller.close()
-            else controller.enqueue(value)
+            while (next.done !== true && next.value.length === 0) next = await chunks.next()
+            if (disconnect.signal.aborted) return
+            if (next.done === true) controller.close()
+            else controller.enqueue(next.value)
           } catch (error) {
             if (problemOf(error) === null) this.#deps.failed(error, 'GET', 'export')
             throw error
@@ -110,8 +115,7 @@ export class Exports {
 
   /** Runs `exportBytes` while holding one of the `EXPORTS_MAX` slots. */
   async *#runInSlot(
-    topic: string,
-    ranges: readonly Range[],
+    selection: Selection,
     format: ExportFormat,
     { caller, ...call }: MeteredCall,
   ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -125,7 +129,7 @@ export class Exports {
     const { limits, ...ports } = this.#deps
     const deps = { ...ports, decompressedMax: limits.decompressedBytesMax }
     try {
-      for await (const chunk of exportBytes(deps, topic, ranges, format, call)) {
+      for await (const chunk of exportBytes(deps, selection, format, call)) {
         await caller?.pace(chunk.length, call.signal)
         yield chunk
       }
@@ -141,6 +145,7 @@ function headersOf(
   { type, extension }: ExportFormat,
 ): Record<string, string> {
   const cut = ranges.filter(({ isCut }) => isCut).map(({ partition }) => partition)
+  const late = ranges.filter(({ to, searchEnd }) => searchEnd > to)
   return {
     'content-type': type,
     // Topic names need no escaping. Truncate them because file names are limited to 255 bytes.
@@ -148,6 +153,9 @@ function headersOf(
     'stratalog-ranges': ranges
       .map(({ partition, from, to }) => `${partition}:${from}-${to}`)
       .join(),
+    ...(late.length > 0 && {
+      'stratalog-search-ends': late.map((range) => `${range.partition}:${range.searchEnd}`).join(),
+    }),
     ...(cut.length > 0 && { 'stratalog-cut': cut.join() }),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',

@@ -70,6 +70,9 @@ export async function handlePlan(
     throw badRequest("'partition' must be a non-negative integer: a plan covers one partition.")
   }
   const requested = parseRange((member) => members.get(member))
+  if (['from', 'to'].some((end) => members.has(end) && members.has(`${end}Offset`))) {
+    throw badRequest('Specify each end of the range as a time or as an offset, not both.')
+  }
   if (archive?.canSign !== true) throw cannotSign(archive !== undefined)
   const topic = await topics.requirePartition(partition, await topics.find(name))
   const identity = { topicId: topic.info.id, partition }

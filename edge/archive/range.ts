@@ -5,7 +5,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Call, Place, Upstream } from '../../src/ports/upstream.ts'
 import { badRequest } from '../problems.ts'
-import { parseTime, parseUnsigned } from '../query.ts'
+import { TIME_FORMS, parseTime, parseUnsigned } from '../query.ts'
 
 /** A requested range. `from` and `to` are Unix times in ms. Omitted bounds are null. */
 export interface RequestedRange {
@@ -20,6 +20,8 @@ export interface Range {
   readonly partition: number
   readonly from: number
   readonly to: number
+  /** The exclusive end of the offsets that may hold late records of the range. At least `to`. */
+  readonly searchEnd: number
   /** Whether the range was cut at the end of the archive because no broker supplied the rest. */
   readonly isCut: boolean
 }
@@ -33,24 +35,23 @@ export function parseRange(textOf: (name: string) => string | undefined): Reques
     if (value === null) throw badRequest(`'${name}' must be ${expected}.`)
     return value
   }
-  const time = 'a Unix time in ms or a date like 2026-01-01T00:00:00Z'
   const requested = {
-    from: read('from', parseTime, time),
-    to: read('to', parseTime, time),
+    from: read('from', parseTime, TIME_FORMS),
+    to: read('to', parseTime, TIME_FORMS),
     fromOffset: read('fromOffset', parseUnsigned, 'an offset'),
     toOffset: read('toOffset', parseUnsigned, 'an offset'),
   }
   const { from, to, fromOffset, toOffset } = requested
-  if ((from !== null && fromOffset !== null) || (to !== null && toOffset !== null)) {
-    throw badRequest('Specify each end of the range as a time or as an offset, not both.')
-  }
   if ((from ?? 0) > (to ?? Infinity) || (fromOffset ?? 0) > (toOffset ?? Infinity)) {
     throw badRequest('The range ends before it begins.')
   }
   return requested
 }
 
-/** Resolves a range to offsets. Throws OFFSET_OUT_OF_RANGE, and propagates errors of `source`. */
+/**
+ * Resolves a range to offsets. A time stands for the first record that reaches it. Throws
+ * OFFSET_OUT_OF_RANGE, and propagates errors of `source`.
+ */
 export async function resolveRange(
   source: Pick<Upstream, 'bounds' | 'offsetAt'>,
   place: Place,
@@ -59,7 +60,7 @@ export async function resolveRange(
 ): Promise<Range> {
   const before = await source.bounds(place, call)
   const first = from === null ? 0 : await source.offsetAt(place, from, call)
-  const last = to === null ? toOffset : await source.offsetAt(place, to, call)
+  const last = to === null ? toOffset : Math.min(await source.offsetAt(place, to, call), toOffset ?? Infinity)
   // Fetch the bounds again. During a leader change the search may have seen only the archive.
   const after = to === null ? before : await source.bounds(place, call)
   const { start } = after
@@ -71,13 +72,14 @@ export async function resolveRange(
       `Partition ${place.partition} has offsets from ${start} up to ${end}: start in that range.`,
     )
   }
-  const begin = fromOffset ?? Math.min(Math.max(first, start), end)
+  const begin = Math.max(fromOffset ?? 0, Math.min(Math.max(first, start), end))
   // A time search without a match returns the end offset, and a match may still follow it.
   const isPastEnd = last === null || last > end || (to !== null && last === end)
   return {
     partition: place.partition,
     from: begin,
     to: Math.max(begin, Math.min(last ?? end, end)),
+    searchEnd: Math.max(begin, Math.min(toOffset ?? end, end)),
     isCut: isArchiveOnly && isPastEnd,
   }
 }

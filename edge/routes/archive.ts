@@ -15,19 +15,19 @@ const PARAMETERS: readonly Parameter[] = [
   {
     name: 'from',
     in: 'query',
-    description: 'Start at the first record at or after this time (Unix ms or ISO 8601)',
+    description: 'Only records with a timestamp at or after this time (Unix ms or ISO 8601)',
   },
-  { name: 'to', in: 'query', description: 'Stop before the first record at or after this time' },
+  { name: 'to', in: 'query', description: 'Only records with a timestamp before this time' },
   {
     name: 'fromOffset',
     in: 'query',
-    description: "First offset, instead of 'from'. Requires a single partition",
+    description: "First offset. Requires a single partition",
     schema: OFFSET,
   },
   {
     name: 'toOffset',
     in: 'query',
-    description: "Exclusive end offset, instead of 'to'. Requires a single partition",
+    description: "Exclusive end offset. Requires a single partition",
     schema: OFFSET,
   },
   { name: 'partitions', in: 'query', description: "'all' (default), or a list like 0,1" },
@@ -61,7 +61,8 @@ export function archiveRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
         200: {
           description:
             'The records, partition by partition. Stratalog-Ranges lists the exported offsets, ' +
-            'like 0:17-4711. An aborted transfer is incomplete. Stratalog-Cut lists the ' +
+            'like 0:17-4711. Late records of a time range follow, up to Stratalog-Search-Ends. ' +
+            'An aborted transfer is incomplete. Stratalog-Cut lists the ' +
             'partitions that stop at the end of the archive because no broker is available.',
           content: {
             [LINES_TYPE]: {

@@ -7,8 +7,10 @@ import { afterEach, describe, expect, test } from 'vitest'
 import { createGateway } from '../../../edge/gateway.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
+import { createClock } from '../../../src/platform/clock.ts'
 import { serve, type HttpServer } from '../../../src/platform/http-server.ts'
 import type { NewRecord } from '../../../src/record/builder.ts'
+import { batchLength } from '../../../src/record/header.ts'
 import { anyRecords, build, NOW, plainRecords, readAll, utf8 } from '../../record/support.ts'
 import { jsonOf, openGateway, type RecordJson, type TestGateway } from '../support.ts'
 
@@ -86,6 +88,53 @@ describe('GET /v1/archive/{topic}', () => {
     expect(await offsets('fromOffset=3&toOffset=6')).toEqual([3, 4, 5])
     expect(await offsets('fromOffset=8&toOffset=900')).toEqual([8, 9])
     expect(await offsets(`from=${NOW + 1}`)).toEqual([])
+  })
+
+  /** Timestamps by batch. Records arrive late within a batch, and long after their time. */
+  const LATE = [[5], [20, 8], [29], [31, 21], [40], [50, 60], [20], [30, 9]]
+
+  test.each([
+    ['from=20&to=30', [1, 3, 5, 9]],
+    ['from=30', [4, 6, 7, 8, 10]],
+    ['to=10', [0, 2, 11]],
+    ['from=20&to=20', []],
+    ['from=22&to=29', []],
+    ['from=20&to=30&fromOffset=4', [5, 9]],
+    ['from=20&to=30&toOffset=9', [1, 3, 5]],
+  ])('%s holds exactly the records of that time', async (query, offsets) => {
+    const gateway = await openGateway()
+    for (const times of LATE) {
+      await append(gateway, times.map((timestampMs) => ({ timestampMs, key: null, value: null })))
+    }
+    const get = (format: string) => gateway.get(`${EXPORT}?${query}&format=${format}`)
+    expect((await linesOf(await get('ndjson'))).map(({ offset }) => offset)).toEqual(offsets)
+    const [, ...rows] = parseCsv(await (await get('csv')).text())
+    expect(rows.map(([, offset]) => Number(offset))).toEqual(offsets)
+    const bytes = new Uint8Array(await (await get('kafka')).arrayBuffer())
+    let count = 0
+    for (let at = 0; at < bytes.length; at += batchLength(bytes, at)) {
+      const found = readAll(bytes.subarray(at)).filter(({ offset }) => offsets.some((o) => o === offset))
+      expect(found).not.toEqual([])
+      count += found.length
+    }
+    expect(count).toBe(offsets.length)
+  })
+
+  test('keeps the connection busy while it searches for late records', async () => {
+    const gateway = await openGateway()
+    const value = utf8('x'.repeat(600_000))
+    await append(gateway, [{ timestampMs: 1, key: null, value: null }])
+    for (let i = 0; i < 8; i++) await append(gateway, [{ timestampMs: 9, key: null, value }])
+    const { deps, upstream } = gateway
+    // Every read takes 15 seconds.
+    const clock = Object.assign(createClock(), { monotonicMs: () => upstream.reads * 15_000 })
+    const { body, headers } = await createGateway({ ...deps, clock }).request(`${EXPORT}?to=2`)
+    expect(headers.get('stratalog-ranges')).toBe('0:0-1')
+    expect(headers.get('stratalog-search-ends')).toBe('0:9')
+    const chunks: Uint8Array[] = []
+    await body?.pipeTo(new WritableStream({ write: (chunk: Uint8Array) => void chunks.push(chunk) }))
+    expect(chunks.filter(({ length }) => length === 1).length).toBeGreaterThan(4)
+    expect(JSON.parse(Buffer.concat(chunks).toString())).toMatchObject({ offset: 0 })
   })
 
   test('labels CSV cells as text, base64 or null', async () => {
@@ -195,7 +244,6 @@ describe('GET /v1/archive/{topic}', () => {
     ['from=yesterday', 400],
     ['to=-1', 400],
     ['from=2&to=1', 400],
-    ['fromOffset=1&from=1', 400],
     ['fromOffset=0x1', 400],
     ['fromOffset=9007199254740992', 400],
     ['fromOffset=5&toOffset=4', 400],
