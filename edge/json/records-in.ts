@@ -8,9 +8,9 @@
 // JSON string, send its text inside a string.
 import type { NewRecord } from '../../src/record/builder.ts'
 import type { RecordHeader } from '../../src/record/cursor.ts'
-import { bomLength } from '../../src/base/text.ts'
-import { PARTITION_MAX, parseTime } from '../query.ts'
+import { PARTITION_MAX, TIME_FORMS, parseTime } from '../query.ts'
 import { fromBase64 } from '../../src/base/base64.ts'
+import { LineCursor, jsonLines } from './json-lines.ts'
 import { JsonReader } from './json-reader.ts'
 import { jsonText } from './json-text.ts'
 
@@ -18,8 +18,6 @@ import { jsonText } from './json-text.ts'
 export interface IncomingRecord extends NewRecord {
   readonly partition: number | null
 }
-
-const JSON_BLANKS: ReadonlySet<number> = new Set([0x20, 0x09, 0x0a, 0x0d])
 
 /** Maximum headers per record. */
 const HEADERS_MAX = 1_000
@@ -49,25 +47,15 @@ export function recordsOfJson(body: Uint8Array, defaults: IncomingDefaults): Inc
   return records
 }
 
-function isBlank(bytes: Uint8Array, from: number, end: number): boolean {
-  while (from < end && JSON_BLANKS.has(bytes[from] as number)) from++
-  return from === end
-}
-
 /** Like `recordsOfJson`, but parses one record from each non-blank line. */
-export function recordsOfLines(text: Uint8Array, defaults: IncomingDefaults): IncomingRecord[] {
-  const body = jsonText(text)
+export function recordsOfLines(body: Uint8Array, defaults: IncomingDefaults): IncomingRecord[] {
+  const { text } = jsonLines(body)
   const records: IncomingRecord[] = []
-  for (let from = bomLength(body); from < body.length;) {
-    const newline = body.indexOf(10, from)
-    const end = newline < 0 ? body.length : newline
-    if (!isBlank(body, from, end)) {
-      const reader = new JsonReader(body, from, end)
-      if (records.length >= defaults.recordsMax) throw tooMany(reader, defaults)
-      records.push(readRecord(reader, defaults))
-      reader.finish()
-    }
-    from = end + 1
+  for (const line = new LineCursor(text); line.next(); ) {
+    const reader = new JsonReader(text, line.from, line.end)
+    if (records.length >= defaults.recordsMax) throw tooMany(reader, defaults)
+    records.push(readRecord(reader, defaults))
+    reader.finish()
   }
   return records
 }
@@ -168,5 +156,5 @@ function readTime(reader: JsonReader): number {
   const text = reader.kind() === 'string' ? reader.string() : String(reader.number())
   const timeMs = parseTime(text)
   if (timeMs !== null) return timeMs
-  throw reader.problem('A timestamp must be Unix ms or a date like 2026-01-01T00:00:00Z', at)
+  throw reader.problem(`A timestamp must be ${TIME_FORMS}`, at)
 }

@@ -12,7 +12,7 @@ import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
 import { BATCH_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
-import { jsonText } from '../json/json-text.ts'
+import { jsonLines } from '../json/json-lines.ts'
 import { recordsOfJson, recordsOfLines } from '../json/records-in.ts'
 import type { IncomingRecord } from '../json/records-in.ts'
 import { ProblemError, badRequest, forbidden } from '../problems.ts'
@@ -168,7 +168,7 @@ export class ProduceHandler {
       if (context.req.query('envelope') === 'true') {
         return partsOfRecords(options, recordsOfLines(body, defaults), body.length)
       }
-      const lines = new Lines(jsonText(body), key, timestampMs)
+      const lines = new Lines(jsonLines(body), key, timestampMs)
       if (lines.count > recordsMax) {
         throw badRequest(`A request can hold at most ${recordsMax} lines: split it into several.`)
       }

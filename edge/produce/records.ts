@@ -1,10 +1,10 @@
 // The records of one request for one partition. They are either a list of records or the lines of a
 // body, which need no object per line. Both can be read from any cursor, so a request can span
 // several batches, share a batch, or be retried after its batch is rejected.
-import { bomLength } from '../../src/base/text.ts'
 import { RECORD_OVERHEAD_BYTES } from '../../src/record/batch-writer.ts'
 import type { BatchWriter, RecordParts } from '../../src/record/batch-writer.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
+import { LineCursor, type JsonLines } from '../json/json-lines.ts'
 
 /** Maximum records per batch. Bounds the memory that a reader needs for one batch. */
 const BATCH_RECORDS_MAX = 100_000
@@ -70,70 +70,36 @@ function sizeOf({ key, value, headers }: NewRecord): number {
   return size
 }
 
-const NEWLINE = 10
-const RETURN = 13
-
-/**
- * The lines of a UTF-8 body. Each non-empty line, without its LF or CR LF, is one value. The cursor
- * is a byte position.
- */
+/** The lines of a body. Each line is one value. The cursor is a byte position. */
 export class Lines implements Records {
   readonly count: number
   readonly end: number
+  readonly bytes: number
   readonly bytesMax: number
-  readonly #body: Uint8Array
-  /** The position after the byte order mark, if any. */
-  readonly #start: number
+  readonly #text: Uint8Array
   readonly #parts: RecordParts
 
-  /** All lines have the same key and time. The body must not change until they are appended. */
-  constructor(body: Uint8Array, key: Uint8Array | null, timestampMs: number) {
-    this.#body = body
-    this.#parts = { timestampMs, key, bytes: body, from: 0, end: 0, headers: [] }
-    let count = 0
-    let largest = 0
-    this.#start = bomLength(body)
-    for (let from = this.#start; from < body.length;) {
-      const newline = newlineAt(body, from)
-      const size = lineEnd(body, from, newline) - from
-      if (size > 0) count++
-      if (size > largest) largest = size
-      from = newline + 1
-    }
-    this.count = count
-    this.end = body.length
-    this.bytesMax = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + largest
-  }
-
-  get bytes(): number {
-    return this.#body.length
+  /** All lines have the same key and time. The text must not change until they are appended. */
+  constructor(lines: JsonLines, key: Uint8Array | null, timestampMs: number) {
+    const { text } = lines
+    this.#text = text
+    this.#parts = { timestampMs, key, bytes: text, from: 0, end: 0, headers: [] }
+    this.count = lines.count
+    this.end = text.length
+    this.bytes = text.length
+    this.bytesMax = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + lines.lineBytesMax
   }
 
   fill(batch: BatchWriter, at: number, batchBytesMax: number): number {
-    const body = this.#body
     const parts = this.#parts
     const overhead = RECORD_OVERHEAD_BYTES + (parts.key?.length ?? 0)
-    for (let from = Math.max(at, this.#start); from < body.length;) {
-      const newline = newlineAt(body, from)
-      const end = lineEnd(body, from, newline)
-      if (end > from) {
-        if (!hasRoom(batch, overhead + end - from, batchBytesMax)) return from
-        parts.from = from
-        parts.end = end
-        batch.put(parts)
-      }
-      from = newline + 1
+    for (const line = new LineCursor(this.#text, at); line.next(); ) {
+      const { from, end } = line
+      if (!hasRoom(batch, overhead + end - from, batchBytesMax)) return from
+      parts.from = from
+      parts.end = end
+      batch.put(parts)
     }
     return this.end
   }
-}
-
-function newlineAt(body: Uint8Array, from: number): number {
-  const at = body.indexOf(NEWLINE, from)
-  return at < 0 ? body.length : at
-}
-
-/** Returns the end of the line `[from, newline)`, excluding a trailing carriage return. */
-function lineEnd(body: Uint8Array, from: number, newline: number): number {
-  return newline > from && body[newline - 1] === RETURN ? newline - 1 : newline
 }

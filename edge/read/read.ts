@@ -12,7 +12,7 @@ import { ResponseMemory } from '../response-memory.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf, setReadHint } from '../deadline.ts'
 import { ProblemError, badRequest } from '../problems.ts'
-import { parseTime, partitionOf, integerParameter, enumParameter } from '../query.ts'
+import { TIME_FORMS, parseTime, partitionOf, integerParameter, enumParameter } from '../query.ts'
 import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import { FORMATS, acceptedFormat, openFormat } from './formats.ts'
 import type { FormatName } from './formats.ts'
@@ -199,5 +199,5 @@ function headersOf(progress: ReadProgress, tag: string | null): Record<string, s
 
 const invalidTime = (name: string): ProblemError => {
   const expected = name === 'from' ? 'start, end, or a time' : 'a time'
-  return badRequest(`'${name}' must be ${expected}: Unix ms or a date like 2026-01-01T00:00:00Z.`)
+  return badRequest(`'${name}' must be ${expected}: ${TIME_FORMS}.`)
 }

@@ -65,7 +65,7 @@ export function produceRoutes(produce: ProduceHandler): Route[] {
       parameters: PARAMETERS,
       body: {
         [JSON_TYPE]: { oneOf: [NEW_RECORD, { type: 'array', items: NEW_RECORD }] },
-        [LINES_TYPE]: { type: 'string', description: 'One value per line, stored unchanged.' },
+        [LINES_TYPE]: { type: 'string', description: 'One value per non-blank line, stored unchanged.' },
         [BATCH_TYPE]: { type: 'string', description: 'One Kafka record batch, magic 2.' },
         '*/*': {
           type: 'string',

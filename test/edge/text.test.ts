@@ -83,3 +83,80 @@ test.each([
   const answer = await app.request(path, { method, body: latin1(body), headers: JSON_BODY })
   expect((await jsonOf(answer, 400)).detail).toMatch('FC')
 })
+
+describe('NDJSON', () => {
+  test.each([
+    ['blank lines', '\n1\n  \n\t\r\n2\n ', ['1', '2']],
+    ['CR line ends', '{"a":1}\r{"a":2}\r', ['{"a":1}', '{"a":2}']],
+    ['CR line ends and blank lines', '\ufeffa\r\r \rb', ['a', 'b']],
+    ['mixed line ends', '1\r2\n3\r\n{}\r[]\r\r\n', ['1', '2', '3', '{}', '[]']],
+    ['a CR within text', '10%\r20%\ndone\n', ['10%\r20%', 'done']],
+    ['a CR within a value', '{"a":\r1}\n2\n', ['{"a":\r1}', '2']],
+    ['spaces around a value', ' 1 \n\t{} \n', [' 1 ', '\t{} ']],
+    ['lines that are not JSON', '[INFO] up\n{oops\nplain\n', ['[INFO] up', '{oops', 'plain']],
+    ['an array on each line', '[1,2]\n[3]\n', ['[1,2]', '[3]']],
+    ['a value with text after it', '[1] a\n{} b\n', ['[1] a', '{} b']],
+  ])('with %s is stored line by line', async (_, body, values) => {
+    const gateway = await openGateway()
+    await jsonOf(await gateway.post(RECORDS, body, LINES_BODY))
+    expect(await valuesOf(gateway)).toEqual(values)
+  })
+
+  test('with records accepts the same line ends', async () => {
+    const gateway = await openGateway()
+    await jsonOf(await gateway.post(ENVELOPED, '{"value":"a"}\r \r{"value":"b"}\r', LINES_BODY))
+    expect(await valuesOf(gateway)).toEqual(['a', 'b'])
+  })
+
+  const indented = JSON.stringify({ value: { page: '/' } }, null, 2)
+  test.each([
+    ['an indented object', indented, 0],
+    ['an indented array', JSON.stringify([{ value: 1 }, { value: 2 }], null, '\t'), 0],
+    ['an array with an element on each line', '[{"value":1},\n{"value":2}]\n', 0],
+    ['a closing bracket on its own line', '{"value":{}\n}', 0],
+    ['a sequence of indented objects', `${indented}\n${indented}\n`, 0],
+    ['an indented object after a line', `{}\n${indented}`, 3],
+    ['indentation with CR LF and a mark', `\ufeff${indented.replaceAll('\n', '\r\n')}`, 3],
+    ['indentation with CR', indented.replaceAll('\n', '\r'), 0],
+  ])('rejects %s and names application/json', async (_, body, position) => {
+    const gateway = await openGateway()
+    for (const path of [RECORDS, ENVELOPED]) {
+      const problem = await jsonOf(await gateway.post(path, body, LINES_BODY), 400)
+      expect(problem).toMatchObject({ position })
+      expect(problem.detail).toMatch('application/json')
+    }
+    expect(await valuesOf(gateway)).toEqual([])
+  })
+})
+
+describe('a time', () => {
+  const timed = (timestamp: string): string => JSON.stringify({ timestamp })
+
+  test.each([
+    ['2026-01-06 12:30:00Z', 0],
+    ['2026-01-06t12:30z', 0],
+    ['2026-01-06T13:30:00+0100', 0],
+    ['2026-01-06 13:30:00+01', 0],
+    ['2026-01-06 13:30:00 +0100', 0],
+    ['2026-01-06 12:00:00-0030', 0],
+    ['2026-01-06 18:00:00.123456+05:30', 123],
+    ['2026-01-06 12:30:00,5 UTC', 500],
+  ])('%s is read in records and in URLs', async (text, ms) => {
+    const gateway = await openGateway()
+    const timestamp = Date.UTC(2026, 0, 6, 12, 30, 0, ms)
+    await jsonOf(await gateway.post(RECORDS, timed(text), JSON_BODY))
+    for (const from of [encodeURIComponent(text), text]) {
+      const response = await gateway.get(`/v1/archive/t?from=${from}&to=${timestamp + 1}`)
+      expect(await jsonOf(response)).toMatchObject({ timestamp })
+    }
+  })
+
+  test.each(['2026-01-06 12:30:00', '2026-01-06 12:30+010', '2026-01-06 12:30 CET', '06/01/2026'])(
+    '%s is rejected as ambiguous',
+    async (text) => {
+      const gateway = await openGateway()
+      const problem = await jsonOf(await gateway.post(RECORDS, timed(text), JSON_BODY), 400)
+      expect(problem.detail).toMatch('with a zone')
+    },
+  )
+})
