@@ -14,6 +14,7 @@ import {
   type Batches,
   type Bounds,
   type Call,
+  type CallWithDeadline,
   type GroupOffset,
   type GroupPosition,
   type NewTopicInfo,
@@ -47,6 +48,9 @@ const DEFAULT_LIMITS: TieredLimits = {
   storeBackoffMs: 5_000,
   hedgeDelayMs: 1_000,
 }
+
+/** The share of a lookup's time that is reserved for the fallback to the store. */
+const STORE_TIME_SHARE = 0.25
 
 interface CachedLookup {
   readonly readMs: number
@@ -170,14 +174,14 @@ export class TieredUpstream implements Upstream {
 
   bounds(place: Place, options: Call = {}): Promise<Bounds> {
     const call = withDefaultDeadline(options, this.#clock.monotonicMs())
-    return this.#withFallback(this.#brokers.bounds(place, call), call, () =>
+    return this.#withFallback(this.#brokers.bounds(place, this.#brokersShare(call)), call, () =>
       this.#archived.bounds(place, call),
     )
   }
 
   offsetAt(place: Place, timestampMs: number, options: Call = {}): Promise<number> {
     const call = withDefaultDeadline(options, this.#clock.monotonicMs())
-    return this.#withFallback(this.#brokers.offsetAt(place, timestampMs, call), call, () =>
+    return this.#withFallback(this.#brokers.offsetAt(place, timestampMs, this.#brokersShare(call)), call, () =>
       this.#archived.offsetAt(place, timestampMs, call),
     )
   }
@@ -192,6 +196,12 @@ export class TieredUpstream implements Upstream {
 
   commitOffsets(group: string, offsets: readonly GroupOffset[], call?: Call): Promise<void> {
     return this.#brokers.commitOffsets(group, offsets, call)
+  }
+
+  /** Shortens a call, so that the store still has time if the brokers use all of theirs. */
+  #brokersShare(call: CallWithDeadline): Call {
+    const leftMs = Math.max(call.deadlineMs - this.#clock.monotonicMs(), 0)
+    return { ...call, deadlineMs: call.deadlineMs - leftMs * STORE_TIME_SHARE }
   }
 
   /**

@@ -2,11 +2,14 @@
 // broker that last succeeded, and tries the next if that one cannot serve the request. A write
 // fails over only if it is idempotent or was certainly not applied. Health checks detect a hung
 // broker long before the deadline, and the client then backs off from it.
+//
+// A gateway with a store remembers that the cluster cannot serve a partition. Its requests then fail
+// at once, so that they reach the bucket, and one at a time finds out whether a leader is back.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
 import type { Clock } from '../../src/ports/clock.ts'
-import { withDefaultDeadline, type Call, type Place } from '../../src/ports/upstream.ts'
+import { QUERY_TIMEOUT_MS, withDefaultDeadline, type Call, type Place } from '../../src/ports/upstream.ts'
 import { TIME_LEFT } from '../deadline.ts'
 import { errorOf, responseOfError } from './responses.ts'
 import type { BrokerResponse } from './responses.ts'
@@ -28,6 +31,19 @@ const WRITE_EXTRA_MISSES = 2
  */
 const TIME_SHARE = 0.9
 const BAD_GATEWAY = 502
+/** How long requests for a partition without a leader fail without asking a broker. */
+const OUTAGE_MS = 1_000
+/** Maximum number of remembered outages. A full table is cleared. */
+const OUTAGES_MAX = 10_000
+/** A Worker checks a broker before a write if it has not heard from it for this long. */
+const SILENCE_MS_MAX = 2_000
+
+/** The cluster's report that it cannot serve a partition. */
+interface Outage {
+  readonly error: unknown
+  /** Monotonic time from which a request may ask the brokers again. */
+  readonly untilMs: number
+}
 
 /** A request that any broker can serve. */
 export interface BrokerRequest {
@@ -74,13 +90,20 @@ export class Brokers {
   readonly topology: Topology
   readonly #fetch: Fetch
   readonly #clock: Clock
-  /** Peers whose last response was a proxy's 502. */
-  readonly #badGateways = new WeakSet<Peer>()
+  readonly #hasFallback: boolean
+  readonly #isIsolated: boolean
+  /** Outages by route, separately for reads and writes. */
+  readonly #outages = new Map<string, Outage>()
+  /** When each peer last responded. A proxy's 502 or a failed connection sets it to -Infinity. */
+  readonly #respondedMs = new WeakMap<Peer, number>()
 
-  constructor(options: TopologyOptions) {
+  /** `isolated` marks a Worker, which cannot tell a refused connection from a lost response. */
+  constructor(options: TopologyOptions & { readonly isolated?: boolean }) {
     this.topology = new Topology(options)
     this.#fetch = options.fetch
     this.#clock = options.clock
+    this.#hasFallback = options.hasFallback === true
+    this.#isIsolated = options.isolated === true
   }
 
   /**
@@ -88,6 +111,30 @@ export class Brokers {
    * all brokers fail, throws the first error. An unknown outcome takes precedence in both cases.
    */
   async send(request: BrokerRequest): Promise<BrokerResponse> {
+    if (!this.#hasFallback || request.place === undefined) return this.#sendToAny(request)
+    const key = `${request.method} ${routeOf(request)}`
+    const outage = this.#outages.get(key)
+    if (outage !== undefined) {
+      if (this.#clock.monotonicMs() < outage.untilMs) throw outage.error
+      this.#remember(key, outage.error)
+    }
+    try {
+      const response = await this.#sendToAny(request)
+      this.#outages.delete(key)
+      return response
+    } catch (error) {
+      if (isLeaderless(error)) this.#remember(key, error)
+      else this.#outages.delete(key)
+      throw error
+    }
+  }
+
+  #remember(key: string, error: unknown): void {
+    if (this.#outages.size >= OUTAGES_MAX) this.#outages.clear()
+    this.#outages.set(key, { error, untilMs: this.#clock.monotonicMs() + OUTAGE_MS })
+  }
+
+  async #sendToAny(request: BrokerRequest): Promise<BrokerResponse> {
     const { method, call, waitMs, isIdempotent = false } = request
     const route = routeOf(request)
     const startMs = this.#clock.monotonicMs()
@@ -98,11 +145,8 @@ export class Brokers {
     let reports = 0
     for (const peer of this.topology.candidates(route)) {
       try {
-        if (method !== 'GET' && this.#badGateways.has(peer))
-          await this.#check(peer, call, deadlineMs)
+        if (method !== 'GET' && this.#mayBeDown(peer, isIdempotent)) await this.#check(peer, call)
         const response = await this.#sendTo(peer, attempt, deadlineMs)
-        if (response.status === BAD_GATEWAY) this.#badGateways.add(peer)
-        else this.#badGateways.delete(peer)
         if (response.status >= 400) throw errorOf(response, method !== 'GET')
         this.topology.served(peer, route, response.headers)
         return response
@@ -128,24 +172,27 @@ export class Brokers {
     throw unknownOutcome ?? failure
   }
 
+  #mayBeDown(peer: Peer, isIdempotent: boolean): boolean {
+    const respondedMs = this.#respondedMs.get(peer)
+    if (respondedMs === -Infinity) return true
+    if (!this.#isIsolated || isIdempotent) return false
+    return this.#clock.monotonicMs() - (respondedMs ?? -Infinity) > SILENCE_MS_MAX
+  }
+
   /**
-   * Throws `retry` unless the broker answers. A tunnel reports a stopped broker with 502, which
-   * would leave the outcome of every write unknown and keep it from the intake.
+   * Throws `retry` unless the broker answers. A tunnel reports a stopped broker with 502, and a
+   * Worker sees a lost connection. Either would leave the outcome of every write unknown and keep it
+   * from the intake.
    */
-  async #check(peer: Peer, call: Call, deadlineMs: number): Promise<void> {
-    const { status } = await this.#sendTo(
-      peer,
-      { method: 'GET', path: '/healthz', call },
-      deadlineMs,
-    )
+  async #check(peer: Peer, call: Call): Promise<void> {
+    const deadlineMs = this.#clock.monotonicMs() + QUERY_TIMEOUT_MS
+    const request = { method: 'GET', path: '/healthz', call } as const
+    const { status } = await this.#sendTo(peer, request, deadlineMs)
     if (status === BAD_GATEWAY) throw unavailable(peer.url, 'is unreachable')
   }
 
-  async #sendTo(
-    { url, health, clusterId }: Peer,
-    request: BrokerRequest,
-    deadlineMs: number,
-  ): Promise<BrokerResponse> {
+  async #sendTo(peer: Peer, request: BrokerRequest, deadlineMs: number): Promise<BrokerResponse> {
+    const { url, health, clusterId } = peer
     const { method, path, type, body, waitMs = 0, call } = request
     const isWrite = method !== 'GET'
     if (health.isUnresponsive && !(await health.hasRecovered()))
@@ -181,12 +228,14 @@ export class Brokers {
       })
       health.recordResponse()
       const { status, headers } = response
+      this.#respondedMs.set(peer, status === BAD_GATEWAY ? -Infinity : this.#clock.monotonicMs())
       if (request.isStreaming === true && response.ok) {
         const stream = response.body && withIdleTimeout(response.body, this.#clock)
         return { status, headers, body: new Uint8Array(0), stream }
       }
       return { status, headers, body: new Uint8Array(await response.arrayBuffer()) }
     } catch (error) {
+      if (call.signal?.aborted !== true) this.#respondedMs.set(peer, -Infinity)
       if (mentions(error, BAD_CERTIFICATE)) throw unavailable(url, UNTRUSTED, error)
       if (isWrite && !mentions(error, NEVER_SENT)) {
         const text = `The broker at ${hostOf(url)} did not answer, but may have applied the request`
@@ -226,6 +275,13 @@ const canFailOver = (error: unknown): boolean =>
   error instanceof KafkaError
     ? WRONG_BROKER.includes(error.code)
     : error instanceof OperatingError && error.kind === 'retry'
+
+/** Whether a cluster has reported that it has no leader, or that it has lost its controller. */
+function isLeaderless(error: unknown): boolean {
+  const headers = responseOfError(error)?.headers
+  if (headers?.has(ROUTING.cluster) !== true || !canFailOver(error)) return false
+  return error instanceof KafkaError || headers.has(ROUTING.isolated)
+}
 
 /** Whether a `fetch` error or one of its causes contains one of `words`. */
 function mentions(error: unknown, words: readonly string[]): boolean {

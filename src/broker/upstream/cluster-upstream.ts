@@ -45,6 +45,7 @@ export interface ClusterUpstreamDeps extends BrokerUpstreamDeps {
   readonly member: BrokerUpstreamDeps['member'] &
     ImageSource & {
       readonly peers: Pick<Peers, 'selfId' | 'call' | 'handle'>
+      isCutOffFor(ms: number): boolean
       subscribe(listener: () => void): Cancel
     }
   /** Counts the calls to other brokers. */
@@ -67,7 +68,10 @@ export class ClusterUpstream implements Upstream {
     this.#deps = deps
     this.local = new BrokerUpstream(deps)
     this.#waits = new Waits(clock)
-    this.#router = new Router({ selfId: member.peers.selfId, clock, waits: this.#waits, image })
+    this.#router = new Router({
+      ...{ selfId: member.peers.selfId, clock, waits: this.#waits, image },
+      isCutOffFor: (ms) => member.isCutOffFor(ms),
+    })
     this.#fresh = new FreshImage(member, clock)
     this.#call = (method, to, request, options) => {
       forwarded.value++

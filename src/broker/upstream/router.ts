@@ -4,6 +4,9 @@
 //
 // A write whose outcome is unknown is repeated only if it is idempotent. From then on it ends in
 // success or in `fenced`, because a later rejection says nothing about the earlier attempt.
+//
+// Operations wait for a failover, but not through a longer outage. They then get one attempt, so
+// that a gateway can turn to the bucket at once.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -14,6 +17,10 @@ import type { Waits } from './waits.ts'
 
 /** How long an operation waits for a new leader. */
 const FAILOVER_MS = 5_000
+/** How long after its last failure a partition counts as having no leader. */
+const OUTAGE_MS = 30_000
+/** Maximum number of remembered outages. A full table is cleared. */
+const OUTAGES_MAX = 10_000
 /** Bounds of the exponential backoff. A change of the leader ends it early. */
 const BACKOFF_MS_MIN = 5
 const BACKOFF_MS_MAX = 200
@@ -53,6 +60,8 @@ export interface RouterDeps {
   readonly clock: Clock
   readonly waits: Waits
   image(): ClusterImage
+  /** Whether this broker has been without a quorum for `ms`. It then learns of no new leader. */
+  isCutOffFor(ms: number): boolean
 }
 
 /** Whether the cluster has only one broker. */
@@ -64,6 +73,8 @@ export class Router {
   /** One check for each operation that is forwarded or backing off. */
   readonly #watchers = new Set<() => void>()
   readonly #calls = new Set<Promise<unknown>>()
+  /** The outages that have outlasted a failover, and when each is forgotten. */
+  readonly #outages = new Map<string, number>()
 
   constructor(deps: RouterDeps) {
     this.#deps = deps
@@ -90,9 +101,11 @@ export class Router {
       const leader = this.#leaderOf(target)
       try {
         waits.check(signal)
-        if (leader === selfId) return await operation.local()
         if (leader < 0) throw this.#leaderless(target)
-        return await this.#forward(target, leader, operation)
+        const isLocal = leader === selfId
+        const result = await (isLocal ? operation.local() : this.#forward(target, leader, operation))
+        if (this.#outages.size > 0) this.#outages.delete(this.#outageKey(target, kind))
+        return result
       } catch (error) {
         const isUnknown = error instanceof OperatingError && error.kind === 'fenced'
         if (isUnknown) unknownOutcome ??= error
@@ -102,12 +115,35 @@ export class Router {
         const nowMs = clock.monotonicMs()
         // A long poll can outlast several failovers, and each gets the full time.
         if (kind === 'query' && nowMs > giveUpMs + FAILOVER_MS / 2) giveUpMs = Infinity
-        giveUpMs = Math.min(giveUpMs, nowMs + FAILOVER_MS, deadlineMs)
-        if (!mayRepeat || nowMs >= giveUpMs || isAlone(image())) throw unknownOutcome ?? error
-        const untilMs = Math.min(nowMs + backoffMs, giveUpMs)
+        giveUpMs = Math.min(giveUpMs, nowMs + FAILOVER_MS)
+        if (!mayRepeat || isAlone(image())) throw unknownOutcome ?? error
+        const isOutage = this.#isOutage(this.#outageKey(target, kind), nowMs >= giveUpMs)
+        if (isOutage || nowMs >= deadlineMs) throw unknownOutcome ?? error
+        const untilMs = Math.min(nowMs + backoffMs, giveUpMs, deadlineMs)
         await waits.until(untilMs, signal, (wake) => this.#onReplaced(target, leader, wake))
       }
     }
+  }
+
+  /** Records a failed attempt, and returns whether waiting for a failover is pointless. */
+  #isOutage(key: string, hasWaited: boolean): boolean {
+    const nowMs = this.#deps.clock.monotonicMs()
+    const isKnown = nowMs < (this.#outages.get(key) ?? -Infinity)
+    if (!hasWaited && !isKnown) return this.#deps.isCutOffFor(FAILOVER_MS)
+    if (!isKnown && this.#outages.size >= OUTAGES_MAX) this.#outages.clear()
+    this.#outages.set(key, nowMs + OUTAGE_MS)
+    return true
+  }
+
+  /**
+   * Identifies an outage. It ends with a new leader epoch or a returning replica. A leader may serve
+   * queries and still reject writes, so each has its own.
+   */
+  #outageKey({ topicId, partition }: Target, kind: Operation<unknown>['kind']): string {
+    const image = this.#deps.image()
+    const state = image.partition(topicId, partition)
+    const live = state?.copyset.filter((id) => image.isLive(id))
+    return [topicId, partition, state?.leaderEpoch, live, kind === 'query'].join('/')
   }
 
   /** Makes one call. It ends early if the leader is replaced, because that leader may be hung. */

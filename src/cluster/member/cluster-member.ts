@@ -170,6 +170,11 @@ export class ClusterMember {
     return !this.isClustered || (!this.isFenced && this.#running.quorum.isInContact)
   }
 
+  /** Whether this broker has been out of contact with the quorum for `ms`. */
+  isCutOffFor(ms: number): boolean {
+    return !this.hasLease && this.#running.quorum.isCutOffFor(ms)
+  }
+
   /** The committed metadata that this broker has applied. */
   image(): ClusterImage {
     return this.#parts?.quorum.node.image() ?? NO_IMAGE

@@ -99,6 +99,13 @@ export class Quorum {
     return isVoter(this.driver.members, raftIdOf(this.#context.options.nodeId), this.#book.disk)
   }
 
+  /** Whether no leader, and on a former leader no majority, has been heard for `ms`. */
+  isCutOffFor(ms: number): boolean {
+    const sinceMs = this.#context.clock.monotonicMs() - ms
+    if (this.#leaderHeardMs > sinceMs) return false
+    return !this.isMajority((id) => (this.#heardMs.get(id) ?? -Infinity) > sinceMs)
+  }
+
   /** Whether a leader, or on a leader a majority, has been heard within a session of real time. */
   get isInContact(): boolean {
     const sinceMs = this.#context.clock.monotonicMs() - this.#context.options.sessionMs

@@ -9,8 +9,11 @@ import type { Broker } from '../../../src/broker/broker.ts'
 import { createHttpApp, type HttpApp } from '../../../src/broker/http/app.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
+import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import type { Machine } from '../../simulator/machine.ts'
+
+const CRYPTO = createCrypto()
 
 /** Sends a request to one gateway. */
 export type Http = (path: string, init?: RequestInit) => Promise<Response>
@@ -51,7 +54,8 @@ export class Stage {
   readonly #failures: unknown[] = []
   readonly #apps = new Map<Broker, HttpApp>()
   readonly #ports = {
-    crypto: createCrypto(),
+    // Virtual time would race ahead of a hash on the thread pool.
+    crypto: { ...CRYPTO, digest: (bytes: Uint8Array) => Promise.resolve(CRYPTO.sha256(bytes)) },
     compression: createCompression(),
     limits: GATEWAY_LIMITS,
     failed: (error: unknown): void => void this.#failures.push(error),
@@ -61,8 +65,8 @@ export class Stage {
     this.cluster = cluster
   }
 
-  /** Runs a scenario in virtual time. */
-  static run(scenario: (stage: Stage, cluster: SimCluster) => Promise<void>): Promise<void> {
+  /** Runs a scenario in virtual time. `configs` are the settings of `orders`. */
+  static run(scenario: (stage: Stage, cluster: SimCluster) => Promise<void>, configs: Readonly<Record<string, string>> = {}): Promise<void> {
     const seed = Number(process.env['SEED'] ?? 1)
     return SimCluster.run({ start: false, seed }, async (cluster) => {
       for (const machine of cluster.machines) {
@@ -70,11 +74,16 @@ export class Stage {
       }
       await cluster.startAll()
       const replicas = [0, 1, 2].map((first) => [0, 1, 2].map((at) => ((first + at) % 3) + 1))
-      await cluster.client.createTopic('orders', { replicas })
+      await cluster.client.createTopic('orders', { replicas, configs })
       const stage = new Stage(cluster)
       await scenario(stage, cluster)
       expect(stage.#failures).toEqual([])
     })
+  }
+
+  /** Opens the cluster's bucket. */
+  store(): ObjectStore {
+    return this.cluster.bucket.connect()
   }
 
   /** The gateway inside a broker. */
