@@ -16,6 +16,8 @@ export interface CertificateRequest {
   readonly commonName: string
   /** The DNS names and IP addresses of a server. Without any, only a client can use it. */
   readonly hosts: readonly string[]
+  /** Keeps a server from using the certificate as a client. */
+  readonly isServerOnly?: boolean
   readonly notBeforeMs: number
   readonly notAfterMs: number
 }
@@ -54,7 +56,7 @@ export async function issueCertificate(
   certificate.issuer = parent.subject
   const parentId = new pki.AuthorityKeyIdentifier({ keyIdentifier: await keyId(parent) })
   certificate.extensions = [
-    ...(issuer === null ? authorityExtensions() : leafExtensions(request.hosts)),
+    ...(issuer === null ? authorityExtensions() : leafExtensions(request)),
     extension(pki.id_SubjectKeyIdentifier, await keyId(certificate)),
     extension(pki.id_AuthorityKeyIdentifier, parentId.toSchema()),
   ]
@@ -73,9 +75,12 @@ function authorityExtensions(): pki.Extension[] {
   ]
 }
 
-function leafExtensions(hosts: readonly string[]): pki.Extension[] {
+function leafExtensions({ hosts, isServerOnly = false }: CertificateRequest): pki.Extension[] {
   // Brokers dial each other, so a server is also a client.
-  const keyPurposes = hosts.length > 0 ? [SERVER_AUTH, CLIENT_AUTH] : [CLIENT_AUTH]
+  const keyPurposes = [
+    ...(hosts.length > 0 ? [SERVER_AUTH] : []),
+    ...(isServerOnly ? [] : [CLIENT_AUTH]),
+  ]
   const names = new pki.GeneralNames({ names: hosts.map(alternativeName) })
   return [
     extension(pki.id_BasicConstraints, new pki.BasicConstraints().toSchema(), true),

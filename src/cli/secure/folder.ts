@@ -288,6 +288,23 @@ export async function renewClient({ dir, days }: FolderOptions, name: string): P
   return { path, expires: expiryOf(issued) }
 }
 
+/**
+ * Creates or replaces the certificate of a gateway's HTTPS port. Clients already trust the brokers'
+ * CA. The certificate is only for a server, or its holder could dial the brokers as one of them.
+ */
+export async function issueForGateway(
+  { dir, days }: FolderOptions,
+  names: readonly string[],
+): Promise<{ readonly folder: string; readonly brokers: string[]; readonly expires: string }> {
+  const hosts = [...new Set(names.map(parseCertifiedName))]
+  const { brokers, brokerCa } = await readAuthority(dir)
+  const folder = join(dir, 'gateways', must(hosts[0], 'There is a host').replace(/[*:]/g, '_'))
+  const issued = await issue({ commonName: 'gateway', hosts, isServerOnly: true }, brokerCa, days)
+  await replaceFile(join(folder, 'ca.crt'), brokerCa.cert)
+  await replaceFile(join(folder, 'gateway.pem'), pem(issued))
+  return { folder, brokers: bootstrapOf(brokers, 'https'), expires: expiryOf(issued) }
+}
+
 async function readAuthority(dir: string): Promise<Authority> {
   const folder = join(dir, 'authority')
   if (!existsSync(folder)) {
@@ -333,7 +350,7 @@ const issueForBroker = (
 
 /** A certificate expires no later than its CA. */
 function issue(
-  subject: Pick<CertificateRequest, 'commonName' | 'hosts'>,
+  subject: Pick<CertificateRequest, 'commonName' | 'hosts' | 'isServerOnly'>,
   ca: KeyedCertificate | null,
   days: number,
 ): Promise<KeyedCertificate> {

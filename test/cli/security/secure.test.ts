@@ -246,3 +246,16 @@ test('secure credential resets a lost password', async () => {
   await stage.start()
   await stage.ok('user list')
 })
+
+test("secure gateway issues and renews a server's certificate that cannot pass for a broker", async () => {
+  await stage.init()
+  const line = 'secure gateway log.example.com 192.0.2.7 --dir ~/secure'
+  expect(await stage.ok(`${line} --days 1`)).toContain(`https://127.0.0.1:${stage.port + 300}`)
+  await stage.ok(line)
+  const issued = certificate('gateways/log.example.com/gateway.pem')
+  expect(issued.verify(certificate('ca.crt').publicKey)).toBe(true)
+  expect(issued.subjectAltName).toBe('DNS:log.example.com, IP Address:192.0.2.7')
+  expect(issued.keyUsage).toEqual(['1.3.6.1.5.5.7.3.1'])
+  expect(Date.parse(issued.validTo) - Date.now()).toBeGreaterThan(364 * 86_400_000)
+  expect(await stage.fails('secure gateway ../x --dir ~/secure')).toContain('that clients dial')
+})

@@ -50,6 +50,7 @@ export function secureCommand(io: Io): Command {
     .addCommand(moveBrokerCommand(io))
     .addCommand(removeBrokerCommand(io))
     .addCommand(clientCommand(io))
+    .addCommand(gatewayCommand(io))
     .addCommand(renewCommand(io))
     .addCommand(credentialCommand(io))
 }
@@ -168,6 +169,28 @@ function clientCommand(io: Io): Command {
       await printLines(io, [`Created ${folder} for User:${name}. It expires on ${expires}.`])
       const files = { ca: join(folder, 'ca.crt'), pem: join(folder, 'client.pem') }
       await printClients(io, folder, { bootstrap, ...files })
+    })
+}
+
+function gatewayCommand(io: Io): Command {
+  return folderCommand('gateway')
+    .description("issue or renew the certificate of a gateway's HTTPS port")
+    .argument('<host...>', 'the names and addresses at which clients reach it')
+    .action(async (hosts: string[], flags: FolderFlags) => {
+      const { issueForGateway } = await import('../../secure/folder.ts')
+      const { folder, brokers, expires } = await issueForGateway(flags, hosts)
+      const start = commandLine(
+        ...['stratalog', 'gateway', '--http', '0.0.0.0:8443'],
+        ...['--https-cert', join(folder, 'gateway.pem'), '--tls-ca', join(folder, 'ca.crt')],
+        ...['--brokers', brokers.map((address) => `https://${address}`).join(',')],
+        ...['--user', 'gateway', '--password-file', join(folder, 'password')],
+      )
+      await printLines(io, [
+        `Wrote ${join(folder, 'gateway.pem')}. It expires on ${expires}; this command renews it.`,
+        `Create the user gateway with a password in ${join(folder, 'password')}, and set`,
+        'http.trusted.gateways=User:gateway on every broker. Then start the gateway:',
+        `  ${start}`,
+      ])
     })
 }
 
