@@ -18,7 +18,7 @@ install_it() { cd "$app" && npm install --silent --no-audit --no-fund "$WORK"/st
 
 check_contents() {
   tar -tzf "$WORK"/stratalog-*.tgz | sed 's,^package/,,' >"$WORK/list"
-  ! grep -vE '^(bin/stratalog|dist/.+\.(js|d\.ts)|deno\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md)$' "$WORK/list"
+  ! grep -vE '^(bin/stratalog|dist/.+\.(js|d\.ts)|(src|edge|adapters)/.+\.ts|(docs|adapters)/.+\.md|edge/entry/wrangler\.toml|deno\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md)$' "$WORK/list"
 }
 
 embed() {
@@ -47,6 +47,16 @@ for await (const record of log.consume('orders', { from: 'start' })) {
 await broker.close()
 JS
   cd "$app" && node client.mjs
+}
+
+# The README's links lead somewhere, and its wrangler.toml names a Worker that bundles.
+documents_and_worker() {
+  cd "$app/node_modules/stratalog"
+  grep -oE '\]\([^:)#]+' README.md | cut -c3- | xargs ls
+  local main
+  main=$(sed -n 's/^main = "\(.*\)"/\1/p' edge/entry/wrangler.toml)
+  "$root/node_modules/.bin/rolldown" "edge/entry/$main" --platform browser \
+    --external cloudflare:workers --dir "$WORK/worker"
 }
 
 # Its types resolve for a strict TypeScript project.
@@ -87,12 +97,13 @@ serve() {
 }
 
 export root WORK app
-export -f pack install_it check_contents embed use_client typed serve
+export -f pack install_it check_contents embed use_client documents_and_worker typed serve
 check 'npm pack builds' bash -euc pack
 check 'the package contains only the expected files' bash -euc check_contents
 check 'npm install' bash -euc install_it
 check "import { startBroker } from 'stratalog'" bash -euc embed
 check "import { connect } from 'stratalog/client'" bash -euc use_client
+check 'its manuals and its Worker' bash -euc documents_and_worker
 check 'its types' bash -euc typed
 check 'stratalog start, produce, consume, SIGTERM' bash -euc serve
 lane_end
