@@ -5,41 +5,25 @@
 //   for await (const record of log.consume('orders', { from: 'start' })) record.json<Order>()
 //
 // `produce` retries idempotently. `consume` reconnects and resumes at the next record.
+// `Producer` batches and pipelines single records. A bundler drops it if it is not used.
 import { consume } from './consume.ts'
 import type { ConsumeOptions } from './consume.ts'
-import { StratalogError } from './error.ts'
-import { Transport, backOff } from './transport.ts'
+import { IntakeOrder } from './intake-order.ts'
+import { producedOf, receiptOf } from './receipts.ts'
+import type { Produced, ProducedJson, Receipt } from './receipts.ts'
+import { Transport, pathOf, query } from './transport.ts'
 import type { ConnectOptions } from './transport.ts'
 import { LogRecord, bodyOf } from './records.ts'
 import type { NewRecord, RecordJson } from './records.ts'
 
 export { StratalogError } from './error.ts'
+export { Producer } from './producer/producer.ts'
+export type { ProducerOptions, Sent } from './producer/producer.ts'
+export type { Partitioner } from './producer/partitioner.ts'
+export type { Produced, Range, Receipt } from './receipts.ts'
 export type { ConnectOptions } from './transport.ts'
 export type { ConsumeOptions, Gap } from './consume.ts'
 export type { Data, LogRecord, NewRecord } from './records.ts'
-
-/** The offsets `[baseOffset, endOffset)` of one partition. */
-export interface Range {
-  readonly partition: number
-  readonly baseOffset: number
-  readonly endOffset: number
-}
-
-/** The result of a produce. The records are stored on a broker or in the intake. */
-export interface Produced {
-  /** The assigned offsets. Empty if the records went to the intake. */
-  readonly ranges: readonly Range[]
-  /** The intake receipt, or null if a broker appended the records. */
-  readonly receipt: string | null
-  /** Waits until a broker has appended the records. Throws StratalogError if it rejects them. */
-  committed(signal?: AbortSignal): Promise<readonly Range[]>
-}
-
-/** The outcome of records in the intake. */
-export type Receipt =
-  | { readonly state: 'pending' }
-  | { readonly state: 'committed'; readonly partitions: readonly Range[] }
-  | { readonly state: 'rejected'; readonly why: string; readonly kafkaError: string }
 
 /** How to send records. */
 export interface ProduceOptions {
@@ -89,16 +73,18 @@ export type NewTopic = Partial<Pick<Topic, 'partitions' | 'replicas' | 'settings
 /** A client of one gateway. Failed requests throw StratalogError. */
 export class Log {
   readonly #transport: Transport
+  readonly #order: IntakeOrder | null
 
   /** See `connect`. */
   constructor(options: ConnectOptions) {
     this.#transport = new Transport(options)
+    this.#order = options.ordered === false ? null : new IntakeOrder(this.#transport)
   }
 
   /**
    * Appends records, or one raw value, exactly once despite retries. The records of one partition
    * must fit in one batch, 1 MiB by default. Specify the partition if the topic may grow, because a
-   * retry could otherwise go to another partition.
+   * retry could otherwise go to another partition. Awaited calls for a topic keep their order.
    */
   async produce(
     topic: string,
@@ -108,27 +94,20 @@ export class Log {
     const { key, partition, signal, idempotencyKey = randomKey() } = options
     const isValue = records instanceof Uint8Array
     const type = isValue ? {} : { 'content-type': 'application/json' }
-    const result = await this.#transport.json<Range | Placed | { receipt: string }>(
-      `${pathOf(topic)}/records${query({ key, partition })}`,
-      {
-        method: 'POST',
-        headers: { ...type, 'idempotency-key': idempotencyKey },
-        // Copy the bytes, so that retries are unaffected if the caller changes them.
-        body: isValue ? new Uint8Array(records) : bodyOf(records),
-        signal,
-      },
-    )
-    if ('receipt' in result) {
-      const { receipt } = result
-      return { ranges: [], receipt, committed: (until) => this.#committed(receipt, until) }
-    }
-    const ranges = 'partitions' in result ? result.partitions : [result]
-    return { ranges, receipt: null, committed: () => Promise.resolve(ranges) }
+    const headers = { ...type, 'idempotency-key': idempotencyKey }
+    // Copy the bytes, so that retries are unaffected if the caller changes them.
+    const body = isValue ? new Uint8Array(records) : bodyOf(records)
+    const route = await this.#order?.next(topic, signal)
+    const path = `${pathOf(topic)}/records${query({ key, partition, ...route })}`
+    const request = { method: 'POST', headers, body, signal }
+    const json = await this.#transport.json<ProducedJson>(path, request)
+    if ('receipt' in json) this.#order?.add(topic, json.receipt)
+    return producedOf(this.#transport, json)
   }
 
   /** Looks up the outcome of records in the intake. */
   receipt(receipt: string, signal?: AbortSignal): Promise<Receipt> {
-    return this.#transport.json(`/v1/receipts/${encodeURIComponent(receipt)}`, { signal })
+    return receiptOf(this.#transport, receipt, signal)
   }
 
   /** Yields each record once, in partition order, until the signal aborts. */
@@ -158,38 +137,12 @@ export class Log {
       body: JSON.stringify(topic),
     })
   }
-
-  async #committed(name: string, signal?: AbortSignal): Promise<readonly Range[]> {
-    for (let polls = 0; ; polls++) {
-      const receipt = await this.receipt(name, signal)
-      if (receipt.state === 'committed') return receipt.partitions
-      if (receipt.state === 'rejected') {
-        const { why: detail, kafkaError } = receipt
-        throw new StratalogError(200, { type: REJECTED, detail, kafkaError })
-      }
-      await backOff(polls, signal)
-      signal?.throwIfAborted()
-    }
-  }
 }
 
 type PageJson = Omit<Page, 'records'> & { readonly records: readonly RecordJson[] }
 
-interface Placed {
-  readonly partitions: readonly Range[]
-}
-
-const REJECTED = 'urn:stratalog:problem:rejected'
-
 /** Creates a client without sending a request. Throws TypeError for an invalid URL. */
 export const connect = (options: ConnectOptions): Log => new Log(options)
-
-const pathOf = (topic: string): string => `/v1/topics/${encodeURIComponent(topic)}`
-
-function query(values: Readonly<Record<string, string | number | undefined>>): string {
-  const defined = Object.entries(values).filter(([, value]) => value !== undefined)
-  return `?${new URLSearchParams(defined.map(([name, value]) => [name, String(value)]))}`
-}
 
 // Pages without TLS have no randomUUID.
 const randomKey = (): string => crypto.getRandomValues(new Uint32Array(4)).join('-')

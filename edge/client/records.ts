@@ -72,6 +72,14 @@ export const bodyOf = (records: readonly NewRecord[]): string =>
     }),
   )
 
+/** Returns the bytes that `data` is stored as. They may be a view of it. */
+export function bytesOfData(data: Data | undefined): Uint8Array | null {
+  if (data === undefined || data === null) return null
+  if (data instanceof ArrayBuffer) return new Uint8Array(data)
+  if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength)
+  return new TextEncoder().encode(typeof data === 'string' ? data : JSON.stringify(data))
+}
+
 function toJson(data: Data | undefined): BytesJson | undefined {
   if (data === undefined || data === null || typeof data === 'string') return data
   if (data instanceof ArrayBuffer) return toJson(new Uint8Array(data))

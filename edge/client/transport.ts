@@ -14,6 +14,8 @@ export interface ConnectOptions {
   readonly login?: { readonly user: string; readonly password: string }
   /** Replaces the global `fetch`. It must honour `init.signal`. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>
+  /** False lets records overtake earlier ones that are still in the intake. Defaults to true. */
+  readonly ordered?: boolean
 }
 
 /** A request. */
@@ -22,6 +24,13 @@ export interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string | Uint8Array<ArrayBuffer>
   readonly signal?: AbortSignal | undefined
+}
+
+/** A request that is retried. */
+export interface RetriedRequest extends RequestOptions {
+  /** Defaults to `RETRIES_MAX`. */
+  readonly retriesMax?: number
+  readonly onRetry?: (() => void) | undefined
 }
 
 /** Maximum retries of a request. They take about half a minute. */
@@ -53,13 +62,15 @@ export class Transport {
   }
 
   /** Sends a request with retries. Returns its JSON body, or null for status 204. */
-  async json<T>(path: string, request: RequestOptions = {}): Promise<T> {
+  async json<T>(path: string, options: RetriedRequest = {}): Promise<T> {
+    const { retriesMax = RETRIES_MAX, onRetry, ...request } = options
     for (let retries = 0; ; retries++) {
       try {
         const { response, receive } = await this.open(path, request)
         return (response.status === 204 ? null : await receive(response.json())) as T
       } catch (error) {
-        if (!isRetriable(error) || retries >= RETRIES_MAX) throw error
+        if (!isRetriable(error) || retries >= retriesMax) throw error
+        onRetry?.()
         await backOff(retries, request.signal, error)
         request.signal?.throwIfAborted()
       }
@@ -122,4 +133,13 @@ export function backOff(retries: number, signal?: AbortSignal, error?: unknown):
     signal?.addEventListener('abort', done)
     if (signal?.aborted === true) done()
   })
+}
+
+/** The path of a topic. */
+export const pathOf = (topic: string): string => `/v1/topics/${encodeURIComponent(topic)}`
+
+/** Builds a query string from the defined values. */
+export function query(values: Readonly<Record<string, string | number | undefined>>): string {
+  const defined = Object.entries(values).filter(([, value]) => value !== undefined)
+  return `?${new URLSearchParams(defined.map(([name, value]) => [name, String(value)]))}`
 }

@@ -11,7 +11,8 @@ import { BatchWriter } from '../../src/record/batch-writer.ts'
 import { putChecksum } from '../../src/record/builder.ts'
 import * as header from '../../src/record/header.ts'
 import type { SectionSource } from '../../src/record/section.ts'
-import type { Inbox } from '../../src/tier/intake/inbox.ts'
+import type { IntakeStore } from '../../src/tier/intake/inbox.ts'
+import type { IntakeName } from '../../src/tier/intake/intake-keys.ts'
 import type { IntakeBatch } from '../../src/tier/intake/intake-object.ts'
 import type { CachedTopic } from '../topic-cache.ts'
 import { appendOnce, producerIdFrom, type Idempotency } from './exactly-once.ts'
@@ -27,17 +28,37 @@ const NO_QUORUM: readonly number[] = [
 /** The ports that the intake uses. */
 export interface IntakeDeps extends SectionSource {
   readonly crypto: Pick<Crypto, 'crc32c' | 'sha256' | 'randomBytes'>
-  readonly inbox: Pick<Inbox, 'put' | 'isWaiting'>
+  readonly inbox: IntakeStore
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>
 }
 
 /** How long a request waits for brokers to drain its producer's earlier requests. */
 const DRAIN_WAIT_MS = 2_000
 const PAUSE_MS_MAX = 200
+/** The last pause of a request that has overtaken its predecessor. */
+const TURN_PAUSE_MS_MAX = 64
 
 /** Whether a broker rejected records because of a sequence gap. */
 const isGap = (error: unknown): boolean =>
   error instanceof KafkaError && error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+
+/**
+ * Runs `append`, and briefly retries a sequence gap. A producer's pipelined requests use separate
+ * connections, so the one with the missing records may be just behind.
+ */
+export async function appendInTurn<T>(
+  clock: Pick<Clock, 'after'>,
+  append: () => Promise<T>,
+): Promise<T> {
+  for (let pauseMs = 2; ; pauseMs *= 2) {
+    try {
+      return await append()
+    } catch (error) {
+      if (!isGap(error) || pauseMs > TURN_PAUSE_MS_MAX) throw error
+    }
+    await new Promise<void>((resolve) => clock.after(pauseMs, resolve))
+  }
+}
 
 /** Writes produce requests to the bucket. */
 export class Intake {
@@ -51,10 +72,10 @@ export class Intake {
    * Whether a failed append may fall back to the intake. If its outcome is unknown, only an
    * idempotent request may.
    */
-  canAccept(failure: unknown, idempotency: Idempotency | null): boolean {
+  canAccept(failure: unknown, isIdempotent: boolean): boolean {
     if (failure instanceof KafkaError) return NO_QUORUM.includes(failure.code)
     if (!(failure instanceof OperatingError)) return false
-    return failure.kind === 'retry' || (failure.kind === 'fenced' && idempotency !== null)
+    return failure.kind === 'retry' || (failure.kind === 'fenced' && isIdempotent)
   }
 
   /**
@@ -85,17 +106,23 @@ export class Intake {
     topic: CachedTopic,
     idempotency: Idempotency | null,
     parts: readonly { readonly partition: number; readonly records: Records }[],
+    after?: IntakeName,
   ): Promise<string> {
     const batches: IntakeBatch[] = []
     for (const { partition, records } of parts) {
       if (idempotency === null) batches.push(...this.#plainBatches(topic, partition, records))
       else batches.push(...(await this.#idempotentBatches(topic, idempotency, partition, records)))
     }
-    return this.#deps.inbox.put(topic.info.id, batches)
+    return this.#deps.inbox.put(topic.info.id, batches, after)
   }
 
   /** Validates and stores a client-built batch, and returns the receipt. */
-  acceptBatch(topic: CachedTopic, partition: number, batch: Uint8Array): Promise<string> {
+  acceptBatch(
+    topic: CachedTopic,
+    partition: number,
+    batch: Uint8Array,
+    after?: IntakeName,
+  ): Promise<string> {
     const { crypto, inbox } = this.#deps
     const isValid =
       batch.length >= header.HEADER_BYTES &&
@@ -118,7 +145,7 @@ export class Intake {
       view.setInt32(header.Field.baseSequence, 0)
       putChecksum(bytes, crypto)
     }
-    return inbox.put(topic.info.id, [{ partition, bytes }])
+    return inbox.put(topic.info.id, [{ partition, bytes }], after)
   }
 
   #plainBatches(

@@ -5,8 +5,10 @@ import type { Context } from 'hono'
 import { forEachConcurrent } from '../../src/flow/for-each.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
 import type { RecordHeader } from '../../src/record/cursor.ts'
+import { HEADER_BYTES, isIdempotent } from '../../src/record/header.ts'
 import { murmur2 } from '../../src/record/partitioner.ts'
 import { AUDIT_TOPIC } from '../../src/security/audit/audit-event.ts'
+import { parseReceipt, type IntakeName } from '../../src/tier/intake/intake-keys.ts'
 import { callerOf, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
@@ -16,7 +18,7 @@ import { jsonLines } from '../json/json-lines.ts'
 import { recordsOfJson, recordsOfLines } from '../json/records-in.ts'
 import type { IncomingRecord } from '../json/records-in.ts'
 import { ProblemError, badRequest, forbidden } from '../problems.ts'
-import { PARTITION_MAX, integerParameter } from '../query.ts'
+import { PARTITION_MAX, enumParameter, integerParameter } from '../query.ts'
 import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import type { Relay, RelayRule } from '../upstream/relay.ts'
 import { isUnknownTopic, partialFailure, resultJson, worstOf } from './result.ts'
@@ -25,7 +27,7 @@ import { Batcher } from './batcher.ts'
 import type { Outcome } from './batcher.ts'
 import { appendOnce, checkFitsOneBatch, parseIdempotency } from './exactly-once.ts'
 import type { Idempotency } from './exactly-once.ts'
-import { Intake } from './intake.ts'
+import { Intake, appendInTurn } from './intake.ts'
 import { Lines, RecordList } from './records.ts'
 import type { Records } from './records.ts'
 
@@ -46,6 +48,9 @@ const RELAY_RULE: RelayRule = {
  * checks, or a slow broker would look dead.
  */
 const WORKER_APPENDS_MAX = 5
+
+/** Where records may go: to a broker or else the intake, only to the intake, or only to a broker. */
+type Mode = 'append' | 'intake' | 'direct'
 
 /** Records of a request for one partition. */
 interface Part {
@@ -95,12 +100,14 @@ export class ProduceHandler {
     const bodyOptions = { bodyBytesMax: limits.bodyBytesMax, compression }
     const body = await readBody(context, bodyOptions)
     const mode = modeOf(context)
+    const after = afterOf(context, mode)
     if (isBatch) {
       const target = batchPartition(options)
       await this.#topics.requirePartition(target, topic)
       return this.#appendOrStore(context, options, mode, {
         append: () => this.#appendBatch(options, target, body),
-        take: (intake) => intake.acceptBatch(topic, target, body),
+        take: (intake) => intake.acceptBatch(topic, target, body, after),
+        isIdempotent: body.length >= HEADER_BYTES && isIdempotent(body),
       })
     }
     const parts = this.#partsOf(context, options, body, type)
@@ -112,7 +119,8 @@ export class ProduceHandler {
         relay !== undefined && parts.length > 1 && hasAsciiHeaders(context)
           ? this.#relay(relay, context, body)
           : this.#appendParts(options, parts),
-      take: (intake) => intake.accept(topic, options.idempotency, parts),
+      take: (intake) => intake.accept(topic, options.idempotency, parts, after),
+      isIdempotent: options.idempotency !== null,
     })
   }
 
@@ -130,23 +138,25 @@ export class ProduceHandler {
   /** Appends through the brokers, or uses the intake if they are unavailable or `mode` says so. */
   async #appendOrStore(
     context: Context,
-    { idempotency, topic }: ProduceOptions,
-    mode: 'append' | 'intake',
+    { topic }: ProduceOptions,
+    mode: Mode,
     actions: {
       readonly append: () => Promise<AppendedRange[] | Response>
       readonly take: (intake: Intake) => Promise<string>
+      readonly isIdempotent: boolean
     },
   ): Promise<Response> {
-    const intake = this.#intake
-    if (mode === 'append') {
-      const { append } = actions
+    const intake = mode === 'direct' ? null : this.#intake
+    if (mode !== 'intake') {
+      const append =
+        mode === 'direct' ? () => appendInTurn(this.#deps.clock, actions.append) : actions.append
       try {
         const ranges = await (intake?.appendAfterDrain(topic.info.id, append) ?? append())
         return ranges instanceof Response
           ? ranges
           : context.body(resultJson(ranges), 200, JSON_HEADERS)
       } catch (error) {
-        if (intake?.canAccept(error, idempotency) !== true) throw error
+        if (intake?.canAccept(error, actions.isIdempotent) !== true) throw error
       }
     }
     if (intake === null) throw badRequest("This gateway has no intake: omit '?mode=intake'.")
@@ -263,10 +273,20 @@ export class ProduceHandler {
   }
 }
 
-function modeOf(context: Context): 'append' | 'intake' {
+function modeOf(context: Context): Mode {
   const mode = context.req.query('mode') ?? 'append'
-  if (mode === 'append' || mode === 'intake') return mode
-  throw badRequest("'mode' must be append or intake.")
+  if (mode !== 'append' && mode !== 'intake') throw badRequest("'mode' must be append or intake.")
+  if (enumParameter(context, 'intake', ['true', 'false'], 'true') === 'true') return mode
+  if (mode === 'append') return 'direct'
+  throw badRequest('Send mode=intake or intake=false, not both.')
+}
+
+function afterOf(context: Context, mode: Mode): IntakeName | undefined {
+  const receipt = context.req.query('after')
+  if (receipt === undefined) return undefined
+  const name = parseReceipt(receipt)?.name
+  if (name !== undefined && mode === 'intake') return name
+  throw badRequest("'after' must be a receipt, and requires mode=intake.")
 }
 
 function batchPartition({ partition, idempotency }: ProduceOptions): number {

@@ -93,7 +93,7 @@ export class Lines implements Records {
   fill(batch: BatchWriter, at: number, batchBytesMax: number): number {
     const parts = this.#parts
     const overhead = RECORD_OVERHEAD_BYTES + (parts.key?.length ?? 0)
-    for (const line = new LineCursor(this.#text, at); line.next(); ) {
+    for (const line = new LineCursor(this.#text, at); line.next();) {
       const { from, end } = line
       if (!hasRoom(batch, overhead + end - from, batchBytesMax)) return from
       parts.from = from

@@ -21,13 +21,13 @@ const PARAMETERS: readonly Parameter[] = [
   {
     name: 'fromOffset',
     in: 'query',
-    description: "First offset. Requires a single partition",
+    description: 'First offset. Requires a single partition',
     schema: OFFSET,
   },
   {
     name: 'toOffset',
     in: 'query',
-    description: "Exclusive end offset. Requires a single partition",
+    description: 'Exclusive end offset. Requires a single partition',
     schema: OFFSET,
   },
   { name: 'partitions', in: 'query', description: "'all' (default), or a list like 0,1" },

@@ -39,6 +39,17 @@ const PARAMETERS: readonly Parameter[] = [
       'broker to append them',
     schema: { enum: ['append', 'intake'] },
   },
+  {
+    name: 'after',
+    in: 'query',
+    description: 'With mode=intake, the receipt of earlier records that these must follow',
+  },
+  {
+    name: 'intake',
+    in: 'query',
+    description: "'false' fails the request instead of using the intake",
+    schema: { type: 'boolean' },
+  },
   { name: 'Producer-Id', in: 'header', description: 'ID of a producer that numbers its requests' },
   {
     name: 'Producer-Epoch',
@@ -65,7 +76,10 @@ export function produceRoutes(produce: ProduceHandler): Route[] {
       parameters: PARAMETERS,
       body: {
         [JSON_TYPE]: { oneOf: [NEW_RECORD, { type: 'array', items: NEW_RECORD }] },
-        [LINES_TYPE]: { type: 'string', description: 'One value per non-blank line, stored unchanged.' },
+        [LINES_TYPE]: {
+          type: 'string',
+          description: 'One value per non-blank line, stored unchanged.',
+        },
         [BATCH_TYPE]: { type: 'string', description: 'One Kafka record batch, magic 2.' },
         '*/*': {
           type: 'string',

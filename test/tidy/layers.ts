@@ -95,7 +95,7 @@ const OUTSIDE = ['src/platform', 'src/cli', 'src/main.ts', 'adapters', 'edge/ent
 
 /** Portable globals allowed in folders that have no injected ports. */
 const OWN_GLOBALS: Readonly<Record<string, readonly string[]>> = {
-  'edge/client': ['clearTimeout', 'crypto', 'fetch', 'performance', 'setTimeout'],
+  'edge/client': ['Date', 'clearTimeout', 'crypto', 'fetch', 'performance', 'setTimeout'],
 }
 
 const GLOBALS: ReadonlySet<string> = new Set([

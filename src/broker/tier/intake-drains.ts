@@ -36,6 +36,8 @@ export interface IntakeDrainsOptions {
 const FIRST_POLL_MS = 500
 /** The poll interval in a cluster while the intake is not empty. */
 const WATCH_MS = 2_000
+/** Clients that keep their order leave the intake only once it is empty. It is polled often until then. */
+const HANDOVER_MS = 5_000
 /** This long after an outage, the intake writes that it caused have finished and been polled. */
 const SETTLED_MS = 20_000
 
@@ -113,6 +115,7 @@ export class IntakeDrains {
     const drain = new Drain({ store, clock, crypto, isOurs, drains, append })
     const { everyMs, receiptsMs } = this.#options
     let prunedMs = clock.wallMs()
+    let progressMs = -Infinity
     return async () => {
       if (!bucket.claimed) return Math.min(everyMs, FIRST_POLL_MS)
       let madeProgress = false
@@ -134,6 +137,9 @@ export class IntakeDrains {
         if (!(error instanceof OperatingError)) throw error
         if (error.kind !== 'closed') failureLog.report(drain, error, { intake: bucket.name })
       }
+      if (madeProgress) progressMs = clock.monotonicMs()
+      else if (clock.monotonicMs() - progressMs < HANDOVER_MS)
+        return Math.min(everyMs, FIRST_POLL_MS)
       // Notice soon that another broker has finished, or that a leader is back.
       const isWatching = hasPeers(member) && this.#waiting.has(bucket.name)
       return madeProgress || (isWatching && Math.min(everyMs, WATCH_MS))

@@ -47,6 +47,8 @@ export class IntakeRouter {
   readonly #deps: IntakeRouterDeps
   /** The last append in flight, by partition and producer. The drain's waves bound its size. */
   readonly #last = new Map<string, Promise<Appended>>()
+  /** The first append in flight, by partition. */
+  readonly #first = new Map<string, Promise<Appended>>()
 
   constructor(deps: IntakeRouterDeps) {
     this.#deps = deps
@@ -63,30 +65,39 @@ export class IntakeRouter {
   }
 
   /**
-   * Appends a batch. In a cluster it waits for the producer's previous batch. A leader that is
-   * taking over could reject that one, accept this one, and then find the first out of order.
+   * Appends a batch. In a cluster it waits for the partition's first batch, and for the producer's
+   * previous one. A leader that is taking over could reject those and accept this one.
    */
   async append(topicId: string, batch: IntakeBatch): Promise<Appended> {
     if (!hasPeers(this.#deps.member)) return this.#appendHere(topicId, batch)
-    const key = `${topicId}/${batch.partition}/${producerId(batch.bytes, 0)}`
-    const appended = this.#appendAfter(this.#last.get(key), topicId, batch)
+    const place = `${topicId}/${batch.partition}`
+    const key = `${place}/${producerId(batch.bytes, 0)}`
+    const appended = this.#appendAfter(
+      [this.#first.get(place), this.#last.get(key)],
+      topicId,
+      batch,
+    )
+    if (!this.#first.has(place)) this.#first.set(place, appended)
     this.#last.set(key, appended)
     try {
       return await appended
     } finally {
+      if (this.#first.get(place) === appended) this.#first.delete(place)
       if (this.#last.get(key) === appended) this.#last.delete(key)
     }
   }
 
   async #appendAfter(
-    previous: Promise<Appended> | undefined,
+    earlier: readonly (Promise<Appended> | undefined)[],
     topicId: string,
     batch: IntakeBatch,
   ): Promise<Appended> {
     const { member, clock } = this.#deps
-    await previous?.catch((error: unknown) => {
-      if (isTransient(error)) throw error
-    })
+    for (const previous of earlier) {
+      await previous?.catch((error: unknown) => {
+        if (isTransient(error)) throw error
+      })
+    }
     const { selfId } = member.peers
     const leader = member.image().partition(topicId, batch.partition)?.leader ?? selfId
     if (leader < 0 || !drainsTopic(member, topicId)) throw moved()

@@ -28,7 +28,12 @@ export interface InboxDeps {
   readonly beforeWrite?: () => Promise<void>
 }
 
+/** The intake as a gateway uses it. */
+export type IntakeStore = Pick<Inbox, 'put' | 'isWaiting' | 'status'>
+
 const NONCE_BYTES = 16
+/** The largest difference between the clocks of gateways that `after` compensates. */
+const SKEW_MS_MAX = 300_000
 
 /** Stores records until a broker drains them. */
 export class Inbox {
@@ -48,9 +53,13 @@ export class Inbox {
   /**
    * Durably stores a request's batches in order and returns the receipt id. Every batch needs a
    * producer id for deduplication. Throws `fenced` if the outcome is unknown, `refused` if the
-   * store rejects the write, and `retry` if too many bytes are in flight.
+   * store rejects the write, and `retry` if too many bytes are in flight. The drain takes the
+   * request after the object `after`, even if that one's gateway has a faster clock.
    */
-  async put(topicId: string, request: IntakeRequest): Promise<string> {
+  async put(topicId: string, request: IntakeRequest, after?: IntakeName): Promise<string> {
+    if (after !== undefined && after.madeMs < this.#deps.clock.wallMs() + SKEW_MS_MAX) {
+      this.#lastMs = Math.max(this.#lastMs, after.madeMs + 1)
+    }
     if (this.#deps.isolated !== true) return receiptOf(await this.#batcher.add(topicId, request))
     return receiptOf({ name: await this.#put(topicId, [request]), index: 0 })
   }
@@ -59,6 +68,11 @@ export class Inbox {
   async isWaiting(topicId: string): Promise<boolean> {
     const prefix = `${INTAKE_PREFIX}${topicId}/`
     return (await this.#deps.store.list({ prefix, limit: 1 })).objects.length > 0
+  }
+
+  /** Whether the object is still undrained. Store errors propagate. */
+  async has(name: IntakeName): Promise<boolean> {
+    return (await this.#deps.store.head(intakeKey(name))) !== null
   }
 
   /** Looks up a receipt. Returns null if it is unknown or has expired. */
@@ -75,7 +89,7 @@ export class Inbox {
     // between the two reads, so read the receipt again.
     const stored = await readReceipt()
     if (stored !== null) return stored
-    if ((await store.head(intakeKey(name))) !== null) return { state: 'pending' }
+    if (await this.has(name)) return { state: 'pending' }
     return readReceipt()
   }
 

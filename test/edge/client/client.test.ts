@@ -1,11 +1,20 @@
-import { expect, it } from 'vitest'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../edge/client/client.ts'
 import { bundle } from '../../../infra/release/bundle.ts'
 import { openStage } from './stage.ts'
 
-it('weighs less than 5 KB in the bundle of a page', async () => {
-  const { gzipBytes, code } = await bundle('edge/client/client.ts')
-  expect(gzipBytes).toBeLessThan(5_000)
+it.each([
+  ['connect', 5_000],
+  ['Producer', 5_000],
+])('%s weighs less than %i bytes in the bundle of a page', async (name, bytesMax) => {
+  const folder = mkdtempSync(join(tmpdir(), 'stratalog-page-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  writeFileSync(join(folder, 'page.js'), `export { ${name} } from 'stratalog/client'`)
+  const { gzipBytes, code } = await bundle(join(folder, 'page.js'))
+  expect(gzipBytes).toBeLessThan(bytesMax)
   expect(code).not.toMatch(/\bimport\b/)
 })
 
