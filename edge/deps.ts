@@ -6,7 +6,7 @@ import type { Compression } from '../src/ports/compression.ts'
 import type { Crypto } from '../src/ports/crypto.ts'
 import type { Upstream } from '../src/ports/upstream.ts'
 import type { Relay } from './upstream/relay.ts'
-import type { Inbox } from '../src/tier/intake/inbox.ts'
+import type { IntakeStore } from '../src/tier/intake/inbox.ts'
 import type { Route } from './route.ts'
 
 /** Limits on the resources that clients can use. */
@@ -50,8 +50,10 @@ export interface GatewayDeps {
   readonly origins?: readonly string[]
   /** Whether the gateway is unauthenticated and meant only for clients on its own machine. */
   readonly isLocal?: boolean
+  /** Whether to serve `/healthz` and `/readyz`. A broker has its own. */
+  readonly servesProbes?: boolean
   /** Stores records while no broker is available. If absent, such records are rejected. */
-  readonly inbox?: Inbox
+  readonly inbox?: IntakeStore
   /** The archive from which read plans are built. If absent, read plans are unavailable. */
   readonly archive?: Archive
   /**

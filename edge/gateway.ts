@@ -43,6 +43,11 @@ const EXPOSED_HEADERS = [
   'stratalog-cut',
 ]
 
+const PROBES = [
+  ['/healthz', 'ok'],
+  ['/readyz', 'ready'],
+] as const
+
 /** Creates the app. Serve it directly or mount it in another Hono app. */
 export function createGateway(deps: GatewayDeps): Hono {
   const app = new Hono()
@@ -65,6 +70,10 @@ export function createGateway(deps: GatewayDeps): Hono {
       detail: 'No route matches this method and path.',
     }),
   )
+  // A gateway stays useful without brokers, so its probes depend on nothing.
+  for (const [path, status] of deps.servesProbes === true ? PROBES : []) {
+    app.get(path, (context) => context.json({ status }, 200, { 'cache-control': 'no-store' }))
+  }
   const { origins = [] } = deps
   if (deps.isLocal === true) app.use(onlyOwnHosts(origins))
   app.use(async (context, next) => {

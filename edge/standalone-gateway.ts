@@ -1,5 +1,6 @@
 // Wires a gateway that runs outside a broker. Its upstream is the bucket, the brokers' HTTP ports,
 // or both. The entry points share this code and supply only the runtime's adapters.
+import { must } from '../src/base/assert.ts'
 import { OperatingError } from '../src/base/errors.ts'
 import { MiB } from '../src/base/units.ts'
 import type { Keyring } from '../src/encryption/keyring.ts'
@@ -8,11 +9,16 @@ import type { SharedBlocks, SharedQuotas } from '../src/ports/shared-cache.ts'
 import type { Telemetry } from '../src/ports/telemetry.ts'
 import { QUERY_TIMEOUT_MS, type Upstream } from '../src/ports/upstream.ts'
 import { encryptedStore } from '../src/tier/encryption/encrypted-store.ts'
-import { Inbox } from '../src/tier/intake/inbox.ts'
+import { Inbox, type IntakeStore } from '../src/tier/intake/inbox.ts'
 import { ReadMemory } from '../src/tier/read/read-memory.ts'
 import { withDeadlines } from '../src/tier/store/deadlines.ts'
+import type { Replica } from '../src/tier/store/failover.ts'
+import type { NamedStore } from '../src/tier/tier-store.ts'
 import { ARCHIVE_UPSTREAM_LIMITS, ArchiveUpstream } from './bucket/archive-upstream.ts'
 import { blockMemory } from './bucket/block-memory.ts'
+import { TopicDirectory } from './bucket/directory.ts'
+import type { BucketPorts } from './bucket/head-cache.ts'
+import { MirroredInbox } from './bucket/mirrored-inbox.ts'
 import { TieredUpstream } from './bucket/tiered-upstream.ts'
 import { withSharedCache } from './bucket/shared-blocks.ts'
 import { NO_AUTH, guardOf, type AuthSettings } from './auth/settings.ts'
@@ -32,6 +38,8 @@ export interface StandaloneOptions extends Omit<
 > {
   /** The bucket that brokers archive to, or null to use only the brokers. */
   readonly store: ObjectStore | null
+  /** The brokers' further stores. They serve reads and the intake too, and require `store`. */
+  readonly mirrors?: readonly NamedStore[]
   /** The master keys of an encrypted bucket. */
   readonly keyring?: Keyring | null
   /** URLs of the brokers' HTTP ports. If empty, the gateway reads only the archive. */
@@ -94,6 +102,7 @@ export function standaloneDeps(options: StandaloneOptions): StandaloneDeps {
     ...((auth ?? cluster) && { guard: guardOf(auth, { ...options, cluster }), origins }),
     ...(isolated && client && { relay: new Relay(client, archived) }),
     upstream: upstream ?? throwNoUpstream(),
+    servesProbes: true,
     topology: client?.topology ?? null,
     close: async () => cluster?.close(),
   }
@@ -121,27 +130,41 @@ function bucketOf(
   options: StandaloneOptions,
   raw: ObjectStore,
   refusesSecured: boolean,
-): { readonly archived: ArchiveUpstream; readonly inbox: Inbox } {
+): { readonly archived: ArchiveUpstream; readonly inbox: IntakeStore } {
   const { clock, crypto, compression, keyring = null, sharedBlocks, isolated = false } = options
   const store = encryptedStore(raw, keyring)
   const memory = blockMemory(options.cacheBytes)
   const shared = sharedBlocks && keyring ? encryptedBlocks(sharedBlocks, keyring) : sharedBlocks
   const cache = shared ? withSharedCache(memory, shared, store.traits.url) : memory
-  const ports = { store, clock, crypto, compression, cache }
+  const mirrors = (options.mirrors ?? []).map(({ name, store }) => ({
+    name,
+    store: encryptedStore(store, keyring),
+  }))
+  const ports = { store, mirrors, clock, crypto, compression, cache }
   const archived = isolated
     ? new ArchiveUpstream(ports, { ...ARCHIVE_UPSTREAM_LIMITS, refusesSecured })
     : new ArchiveUpstream(
         { ...ports, memory: new ReadMemory(READ_POOL_BYTES_MAX) },
         { ...SERVER_LIMITS, refusesSecured },
       )
-  const storeWithDeadline = withDeadlines(
-    store,
+  return { archived, inbox: inboxOf(archived.archive.bucket, isolated) }
+}
+
+function inboxOf(bucket: BucketPorts, isolated: boolean): IntakeStore {
+  const { replicas, clock, crypto } = bucket
+  const open = ({ store: untimed }: Replica): Inbox => {
+    const store = withDeadlines(untimed, clock, () => clock.monotonicMs() + QUERY_TIMEOUT_MS)
+    return new Inbox({ store, beforeWrite: bucketKeyCheck(store, clock), clock, crypto, isolated })
+  }
+  if (replicas.length === 1) return open(must(replicas[0], 'There is a main store'))
+  const directoryOf = (replica: Replica): TopicDirectory =>
+    new TopicDirectory({ ...bucket, replicas: [replica] }, ARCHIVE_UPSTREAM_LIMITS)
+  const directories = new Map(replicas.map((replica) => [replica, directoryOf(replica)]))
+  return new MirroredInbox({
     clock,
-    () => clock.monotonicMs() + QUERY_TIMEOUT_MS,
-  )
-  const beforeWrite = bucketKeyCheck(storeWithDeadline, clock)
-  const inbox = new Inbox({ store: storeWithDeadline, beforeWrite, clock, crypto, isolated })
-  return { archived, inbox }
+    inboxes: new Map(replicas.map((replica) => [replica, open(replica)])),
+    hasTopic: (replica, id) => must(directories.get(replica), 'A store has topics').hasId(id),
+  })
 }
 
 function throwNoUpstream(): Upstream {

@@ -204,11 +204,7 @@ async function assemble(
     },
   )
   cleanups.push(() => broker.close())
-  app = servingApp(
-    broker,
-    { ports, store: stores[0]?.store, deps, guard: guardFor?.(broker) },
-    cleanups,
-  )
+  app = servingApp(broker, { ports, stores, deps, guard: guardFor?.(broker) }, cleanups)
   http ??= await listen()
   // `failed` reports the bug, and a later `close` returns the same promise.
   broker.supervisor.onHalt(() => void close().catch(() => undefined))
@@ -286,18 +282,19 @@ function servingApp(
   broker: Broker,
   parts: {
     readonly ports: Pick<BrokerPorts, 'clock' | 'crypto' | 'compression'>
-    readonly store: ObjectStore | undefined
+    readonly stores: readonly NamedStore[]
     readonly deps: EarlyHttpDeps
     readonly guard: BrokerGuard | undefined
   },
   cleanups: Cleanup[],
 ): HttpApp {
-  const { store, deps, guard } = parts
+  const { stores, deps, guard } = parts
   const { supervisor } = broker
   const ports = { ...parts.ports, clock: haltingClock(parts.ports.clock, supervisor) }
   const { failed } = deps
   const limits = GATEWAY_LIMITS
-  const archive = store && new Archive({ ...ports, store, cache: null })
+  const [main, ...mirrors] = stores
+  const archive = main && new Archive({ ...ports, store: main.store, mirrors, cache: null })
   const { upstream } = broker
   const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
   const gateway = createGateway({ ...gatewayDeps, ...guard?.gateway })

@@ -76,6 +76,7 @@ export async function handlePlan(
   if (archive?.canSign !== true) throw cannotSign(archive !== undefined)
   const topic = await topics.requirePartition(partition, await topics.find(name))
   const identity = { topicId: topic.info.id, partition }
+  await archive.checkHeld(topic.info, partition)
   const range = await resolveRange(
     sourceOf(archive, identity),
     { topic: name, partition },
@@ -84,7 +85,11 @@ export async function handlePlan(
   const { parts, next } = await partsOf(archive, identity, range)
   const requestedExpiryMs = clock.wallMs() + ttlSeconds * 1000
   const urls = await Promise.all(
-    parts.map(({ entry }) => archive.urlOf(identity, entry, ttlSeconds * 1000)),
+    parts.map(async ({ entry }) => {
+      const url = await archive.urlOf(identity, entry, ttlSeconds * 1000)
+      if (url === null) throw cannotSign(true)
+      return url
+    }),
   )
   const keys = await Promise.all(parts.map(({ entry }) => archive.dataKeyOf(identity, entry)))
   const { from: fromOffset, to: toOffset, isCut } = range

@@ -60,7 +60,8 @@ export async function resolveRange(
 ): Promise<Range> {
   const before = await source.bounds(place, call)
   const first = from === null ? 0 : await source.offsetAt(place, from, call)
-  const last = to === null ? toOffset : Math.min(await source.offsetAt(place, to, call), toOffset ?? Infinity)
+  const last =
+    to === null ? toOffset : Math.min(await source.offsetAt(place, to, call), toOffset ?? Infinity)
   // Fetch the bounds again. During a leader change the search may have seen only the archive.
   const after = to === null ? before : await source.bounds(place, call)
   const { start } = after

@@ -36,6 +36,7 @@ export const ARCHIVE_UPSTREAM_LIMITS: ArchiveLimits & DirectoryLimits = {
 export class ArchiveUpstream implements Upstream {
   readonly #clock: ArchivePorts['clock']
   readonly #store: ObjectStore
+  readonly #crypto: ArchivePorts['crypto']
   /** The prefetching store of each request, keyed by the request's read hint. */
   readonly #prefetchStores = new WeakMap<ReadAhead, ObjectStore>()
   readonly #headAgeMsMax: number
@@ -48,9 +49,10 @@ export class ArchiveUpstream implements Upstream {
   ) {
     this.#clock = ports.clock
     this.#store = ports.store
+    this.#crypto = ports.crypto
     this.#headAgeMsMax = limits.headAgeMsMax
     this.archive = new Archive(ports, limits)
-    this.directory = new TopicDirectory(ports, limits)
+    this.directory = new TopicDirectory(this.archive.bucket, limits)
   }
 
   topics(call: Call = {}): Promise<readonly TopicInfo[]> {
@@ -125,9 +127,10 @@ export class ArchiveUpstream implements Upstream {
     const { next, deadlineMs } = call
     if (next === undefined) return call
     let prefetchStore = this.#prefetchStores.get(next)
-    if (prefetchStore === undefined && this.directory.isEmpty) {
+    if (prefetchStore === undefined && this.directory.isCold) {
       prefetchStore = prefetchingStore(
         withDeadlines(this.#store, this.#clock, () => deadlineMs),
+        this.#crypto,
         next,
       )
       this.#prefetchStores.set(next, prefetchStore)
@@ -137,7 +140,10 @@ export class ArchiveUpstream implements Upstream {
 
   async #identityOf({ topic, partition }: Place, call: ArchiveCall): Promise<ArchiveIdentity> {
     const found = await this.directory.find(topic, partition + 1, call)
-    if (found !== null && partition < found.partitions) return { topicId: found.id, partition }
+    if (found !== null && partition < found.partitions) {
+      await this.archive.checkHeld(found, partition, call)
+      return { topicId: found.id, partition }
+    }
     throw new KafkaError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       'The topic or partition is not in the archive, and no broker answers',

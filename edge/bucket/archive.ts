@@ -1,7 +1,7 @@
 // Reads any partition's archive from the bucket, without a broker. The manifest head locates the
 // data, and one range request fetches whole blocks. Every block is verified against its SHA-256 in
 // the manifest. A read takes one request if the head is cached, two if it is not, and three if it
-// also needs a manifest page.
+// also needs a manifest page. Mirrors have the same keys, so each request can fail over to them.
 //
 // Calls share cached values, but never promises or locks. A Worker cancels I/O when the request
 // that started it ends, so another request that awaited it would hang.
@@ -19,6 +19,7 @@ import {
   type Batches,
   type Bounds,
   type CallWithDeadline,
+  type TopicInfo,
 } from '../../src/ports/upstream.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { entryKey, type SegmentEntry } from '../../src/tier/manifest/entry.ts'
@@ -29,14 +30,19 @@ import { locateOffset } from '../../src/tier/read/locate.ts'
 import { PageCache } from '../../src/tier/read/page-cache.ts'
 import { UNPOOLED_MEMORY } from '../../src/tier/read/read-memory.ts'
 import { findArchivedTime } from '../../src/tier/read/time-search.ts'
-import { withDeadlines } from '../../src/tier/store/deadlines.ts'
+import { FailoverStore } from '../../src/tier/store/failover.ts'
+import type { NamedStore } from '../../src/tier/tier-store.ts'
 import { boundedReads } from './bounded-reads.ts'
-import { HeadCache, type ArchiveCall } from './head-cache.ts'
+import { HeadCache, storeFor, type ArchiveCall, type BucketPorts } from './head-cache.ts'
+import { checkNotElsewhere } from './other-stores.ts'
+import { replicasOf } from './stores.ts'
 import { wholeBatches } from '../../src/record/whole-batches.ts'
 
 /** The ports that an archive reader uses. */
 export interface ArchivePorts {
   readonly store: ObjectStore
+  /** Further stores, by their names on the brokers. */
+  readonly mirrors?: readonly NamedStore[]
   readonly clock: Clock
   readonly crypto: Crypto
   readonly compression: Compression
@@ -75,19 +81,26 @@ export const ARCHIVE_LIMITS: ArchiveLimits = {
   decompressedBytesMax: 16 * MiB,
 }
 
+/** Maximum number of remembered empty partitions. A full table is cleared. */
+const EMPTY_MAX = 10_000
+
 /** Reads any partition's archive. */
 export class Archive {
   readonly #ports: ArchivePorts
   readonly #limits: ArchiveLimits
-  readonly #store: ObjectStore
+  /** The stores and their health, for other readers of the same buckets. */
+  readonly bucket: BucketPorts
+  /** When each partition without a manifest was last confirmed to be empty. */
+  readonly #emptyMs = new Map<string, number>()
   readonly #heads: HeadCache
   readonly #pages: PageCache
 
   constructor(ports: ArchivePorts, limits: ArchiveLimits = ARCHIVE_LIMITS) {
     this.#ports = ports
     this.#limits = limits
-    this.#store = boundedReads(ports.store, limits.rangeBytesMax)
-    this.#heads = new HeadCache(ports, limits.headsBytesMax)
+    const { store, mirrors, clock, crypto } = ports
+    this.bucket = { replicas: replicasOf(store, mirrors), clock, crypto }
+    this.#heads = new HeadCache(this.bucket, limits.headsBytesMax)
     this.#pages = new PageCache(ports.crypto, limits.pagesBytesMax, { joins: false })
   }
 
@@ -98,6 +111,26 @@ export class Archive {
     ageMsMax: number = this.#limits.headAgeMsMax,
   ): Promise<Bounds> {
     return boundsOf(await this.#heads.get(identity, ageMsMax, call))
+  }
+
+  /** Throws `retry` if the partition is archived in none of these stores, but in another. */
+  async checkHeld(topic: TopicInfo, partition: number, options: ArchiveCall = {}): Promise<void> {
+    const { headAgeMsMax } = this.#limits
+    const { replicas, clock, crypto } = this.bucket
+    const call = this.#withDeadline(options)
+    if ((await this.#heads.get({ topicId: topic.id, partition }, headAgeMsMax, call)) !== null)
+      return
+    const key = `${topic.id}/${partition}`
+    const nowMs = clock.monotonicMs()
+    if (nowMs - (this.#emptyMs.get(key) ?? -Infinity) < headAgeMsMax) return
+    const store = storeFor(this.bucket, must(replicas[0], 'There is a main store'), call)
+    await checkNotElsewhere(
+      { store, crypto, names: replicas.map(({ name }) => name) },
+      topic,
+      partition,
+    )
+    if (this.#emptyMs.size >= EMPTY_MAX) this.#emptyMs.clear()
+    this.#emptyMs.set(key, nowMs)
   }
 
   /**
@@ -159,47 +192,52 @@ export class Archive {
     const call = this.#withDeadline(options)
     const manifest = await this.#heads.get(identity, this.#limits.headAgeMsMax, call)
     if (manifest === null) return null
-    const store = this.#storeFor(call)
+    const store = this.#storeFor(manifest, call)
     return locateOffset(manifest, offset(at), (ref) => this.#pages.load(store, identity, ref))
   }
 
-  /** Whether the store can sign URLs. */
+  /** Whether any store can sign URLs. */
   get canSign(): boolean {
-    return this.#ports.store.sign !== undefined
+    return this.bucket.replicas.some(({ store }) => store.sign !== undefined)
   }
 
-  /** Returns a signed URL for a segment's object, valid for `ttlMs`. Requires `canSign`. */
+  /** Returns a signed URL for a segment's object, valid for `ttlMs`, or null if its store has none. */
   async urlOf(
     identity: ArchiveIdentity,
     entry: SegmentEntry,
     ttlMs: number,
     options: ArchiveCall = {},
-  ): Promise<string> {
-    const { store, clock } = this.#ports
-    const { deadlineMs } = this.#withDeadline(options)
-    const signing = withDeadlines(store, clock, () => deadlineMs)
-    return must(await signing.sign?.(entryKey(identity, entry), ttlMs), 'The store can sign URLs')
+  ): Promise<string | null> {
+    const store = await this.#holderOf(identity, options)
+    return (await store.sign?.(entryKey(identity, entry), ttlMs)) ?? null
   }
 
   /** Returns the data key of a segment's object, or null if it is not encrypted. */
   async dataKeyOf(identity: ArchiveIdentity, entry: SegmentEntry): Promise<Uint8Array | null> {
     if (entry.isEncrypted !== true) return null
-    const { store, clock } = this.#ports
-    const { deadlineMs } = this.#withDeadline({})
-    const timed = withDeadlines(store, clock, () => deadlineMs)
-    return must(await timed.dataKey?.(entryKey(identity, entry)), 'The store decrypts')
+    const store = await this.#holderOf(identity, {})
+    return must(await store.dataKey?.(entryKey(identity, entry)), 'The store decrypts')
+  }
+
+  /** Returns the store of the head that was last read, whatever its age. Each has its own data keys. */
+  async #holderOf(identity: ArchiveIdentity, call: ArchiveCall): Promise<ObjectStore> {
+    const [holder] = this.#heads.replicasFor(await this.#heads.get(identity, Infinity, call))
+    return storeFor(this.bucket, must(holder, 'There is a store'), call)
   }
 
   #withDeadline(call: ArchiveCall): ArchiveCall & CallWithDeadline {
     return withDefaultDeadline(call, this.#ports.clock.monotonicMs())
   }
 
-  /** Returns the store with the call's deadline applied to every request. */
-  #storeFor({ prefetchStore, deadlineMs }: ArchiveCall & CallWithDeadline): ObjectStore {
-    const { rangeBytesMax } = this.#limits
-    const store =
-      prefetchStore === undefined ? this.#store : boundedReads(prefetchStore, rangeBytesMax)
-    return withDeadlines(store, this.#ports.clock, () => deadlineMs)
+  /** Returns the store for the objects of `manifest`, with the call's deadline on every request. */
+  #storeFor(manifest: Manifest, call: ArchiveCall & CallWithDeadline): ObjectStore {
+    const replicas = this.#heads.replicasFor(manifest).map((replica) => ({
+      ...replica,
+      store: boundedReads(storeFor(this.bucket, replica, call), this.#limits.rangeBytesMax),
+    }))
+    // Brokers repair damage. A gateway only reads around it.
+    const damaged = (): void => undefined
+    return new FailoverStore({ clock: this.#ports.clock, replicas: () => replicas, damaged })
   }
 
   async #readFrom(
@@ -251,7 +289,7 @@ export class Archive {
     const getManifest = (): Promise<Manifest> => Promise.resolve(manifest)
     return new ColdReader(
       {
-        ...{ store: this.#storeFor(call), blocks, pages: this.#pages, readsAhead: false },
+        ...{ store: this.#storeFor(manifest, call), blocks, pages: this.#pages, readsAhead: false },
         ...{ manifest: getManifest, refresh: getManifest },
       },
       manifest,

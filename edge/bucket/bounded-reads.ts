@@ -13,10 +13,12 @@ export function boundedReads(store: ObjectStore, bytesMax: number): ObjectStore 
     get: (key, options) => {
       const { from, to } = options?.range ?? { from: 0, to: 0 }
       if (to - from <= bytesMax) return store.get(key, options)
-      throw new OperatingError(
-        'refused',
-        `Cannot read ${Math.ceil((to - from) / MiB)} MiB of ${key} at once: a batch exceeds ` +
-          `this gateway's limit of ${Math.floor(bytesMax / MiB)} MiB; read it from a broker`,
+      return Promise.reject(
+        new OperatingError(
+          'refused',
+          `Cannot read ${Math.ceil((to - from) / MiB)} MiB of ${key} at once: a batch exceeds ` +
+            `this gateway's limit of ${Math.floor(bytesMax / MiB)} MiB; read it from a broker`,
+        ),
       )
     },
     head: (key, call) => store.head(key, call),

@@ -1,15 +1,16 @@
 // Lists topics without a broker, from the newest cluster metadata snapshot in the bucket. The list
 // is cached. It is reloaded when it expires or a lookup misses, but at most every few seconds.
 // Concurrent callers do not share a load, because a Worker cancels I/O when the request that
-// started it ends.
+// started it ends. Brokers write snapshots to every store, so a mirror can supply the list too.
+import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeSnapshot } from '../../src/cluster/snapshot.ts'
 import { INTERNAL_TOPICS } from '../../src/cluster/topic-name.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { withDefaultDeadline, type TopicInfo } from '../../src/ports/upstream.ts'
 import { listSnapshots, newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
-import { withDeadlines } from '../../src/tier/store/deadlines.ts'
-import type { ArchiveCall, BucketPorts } from './head-cache.ts'
+import { storeFor, type ArchiveCall, type BucketPorts } from './head-cache.ts'
+import { search } from './stores.ts'
 
 /** Limits on the age of the cached topic list. */
 export interface DirectoryLimits {
@@ -38,6 +39,7 @@ interface Listing {
   readonly damaged: readonly string[]
   /** Sorted by name. */
   readonly topics: ReadonlyMap<string, TopicInfo>
+  readonly ids: ReadonlySet<string>
 }
 
 /** The topics recorded in a bucket. */
@@ -51,9 +53,10 @@ export class TopicDirectory {
     this.#limits = limits
   }
 
-  /** Whether no list has been loaded yet. */
-  get isEmpty(): boolean {
-    return this.#listing === null
+  /** Whether no list has been loaded yet, or the gateway has been idle since the list expired. */
+  get isCold(): boolean {
+    const ageMs = this.#ports.clock.monotonicMs() - (this.#listing?.readMs ?? -Infinity)
+    return ageMs > 2 * this.#limits.topicsAgeMsMax
   }
 
   /** Returns all non-internal topics, sorted by name. Throws `retry` if no snapshot exists yet. */
@@ -66,6 +69,13 @@ export class TopicDirectory {
     const cached = (await this.#freshListing(this.#limits.topicsAgeMsMax, call)).topics.get(name)
     if (cached !== undefined && cached.partitions >= partitionsMin) return cached
     return (await this.#freshListing(this.#limits.topicsAgeMsMin, call)).topics.get(name) ?? null
+  }
+
+  /** Whether the newest snapshot has a topic with this id. */
+  async hasId(topicId: string): Promise<boolean> {
+    const { topicsAgeMsMax, topicsAgeMsMin } = this.#limits
+    if ((await this.#freshListing(topicsAgeMsMax, {})).ids.has(topicId)) return true
+    return (await this.#freshListing(topicsAgeMsMin, {})).ids.has(topicId)
   }
 
   /** Returns the newest access rules. An older snapshot cannot replace a damaged one here. */
@@ -83,13 +93,24 @@ export class TopicDirectory {
     const readMs = this.#ports.clock.monotonicMs()
     const cached = this.#listing
     if (cached !== null && readMs - cached.readMs < ageMsMax) return cached
-    const { deadlineMs } = withDefaultDeadline(call, readMs)
-    const { clock } = this.#ports
-    const store = withDeadlines(call.prefetchStore ?? this.#ports.store, clock, () => deadlineMs)
-    // A policy is polled often, so an unchanged snapshot is not downloaded again.
-    const key = cached?.policy.bytes ? (await listSnapshots(store)).at(-1) : undefined
-    const isSame = key !== undefined && key === cached?.key && cached.damaged.length === 0
-    const listing = { ...(isSame ? cached : await this.#read(store)), readMs, key }
+    const timed = withDefaultDeadline(call, readMs)
+    const [found] = await search(this.#ports.clock, this.#ports.replicas, {
+      ask: async (replica) => {
+        const store = storeFor(this.#ports, replica, timed)
+        // A policy is polled often, so an unchanged snapshot is not downloaded again.
+        const key = cached?.policy.bytes ? (await listSnapshots(store)).at(-1) : undefined
+        const isSame = key !== undefined && key === cached?.key && cached.damaged.length === 0
+        return { ...(isSame ? cached : await this.#read(store)), readMs, key }
+      },
+    })
+    const listing = must(found, 'A store returns a list or fails')
+    if (listing.policy.bytes !== null && this.#limits.refusesSecured === true) {
+      throw new OperatingError(
+        'refused',
+        "The bucket's cluster is secured: give this gateway credentials for the brokers, or auth " +
+          'settings and no brokers',
+      )
+    }
     this.#listing = listing
     return listing
   }
@@ -109,13 +130,6 @@ export class TopicDirectory {
       )
     }
     const { policy: bytes = null, madeMs } = snapshot
-    if (bytes !== null && this.#limits.refusesSecured === true) {
-      throw new OperatingError(
-        'refused',
-        "The bucket's cluster is secured: give this gateway credentials for the brokers, or auth " +
-          'settings and no brokers',
-      )
-    }
     const image = decodeSnapshot(snapshot.metadata)
     const topics = new Map<string, TopicInfo>()
     for (const name of image.topicNames()) {
@@ -124,6 +138,7 @@ export class TopicDirectory {
       const settings = Object.fromEntries(topic.configs)
       topics.set(name, { id: topic.id, name, partitions: topic.partitions.size, settings })
     }
-    return { topics, damaged, policy: { bytes, madeMs } }
+    const ids = new Set(Array.from(topics.values(), ({ id }) => id))
+    return { topics, ids, damaged, policy: { bytes, madeMs } }
   }
 }

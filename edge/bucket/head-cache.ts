@@ -1,6 +1,8 @@
 // An LRU cache of manifest heads, bounded by bytes. Heads are loaded on demand, and each caller
 // states the age that it accepts. The cache holds values and never promises, because a Worker
 // cancels I/O when the request that started it ends.
+//
+// With mirrors it prefers the primary's head, and otherwise takes the most complete copy.
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
@@ -8,8 +10,10 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { withDefaultDeadline, type Call } from '../../src/ports/upstream.ts'
 import { headKey, type ArchiveIdentity } from '../../src/tier/keys.ts'
 import { decodeHead } from '../../src/tier/manifest/head.ts'
-import type { Manifest } from '../../src/tier/manifest/manifest.ts'
+import { archiveEnd, type Manifest } from '../../src/tier/manifest/manifest.ts'
 import { withDeadlines } from '../../src/tier/store/deadlines.ts'
+import type { Replica } from '../../src/tier/store/failover.ts'
+import { search } from './stores.ts'
 
 /** Approximate overhead of a cache entry. */
 const ENTRY_BYTES = 1024
@@ -28,9 +32,21 @@ export interface ArchiveCall extends Call {
 
 /** The ports needed to read metadata from a bucket. */
 export interface BucketPorts {
-  readonly store: ObjectStore
+  /** The main store, and then its mirrors. */
+  readonly replicas: readonly Replica[]
   readonly crypto: Crypto
   readonly clock: Clock
+}
+
+/** Returns a replica's store for one call, with its deadline. Only the main store prefetches. */
+export function storeFor(
+  { replicas, clock }: BucketPorts,
+  replica: Replica,
+  call: ArchiveCall,
+): ObjectStore {
+  const { deadlineMs } = withDefaultDeadline(call, clock.monotonicMs())
+  const prefetching = replica === replicas[0] ? call.prefetchStore : undefined
+  return withDeadlines(prefetching ?? replica.store, clock, () => deadlineMs)
 }
 
 /** Caches the manifest head of each partition. */
@@ -38,6 +54,7 @@ export class HeadCache {
   readonly #ports: BucketPorts
   readonly #bytesMax: number
   readonly #entries = new Map<string, Entry>()
+  readonly #holders = new WeakMap<Manifest, Replica>()
   #bytes = 0
 
   /** Caches at most `bytesMax` bytes, but always keeps the head loaded last. */
@@ -56,8 +73,7 @@ export class HeadCache {
     call: ArchiveCall = {},
   ): Promise<Manifest | null> {
     const key = headKey(identity)
-    const { clock } = this.#ports
-    const { prefetchStore: store = this.#ports.store } = call
+    const { clock, replicas } = this.#ports
     const nowMs = clock.monotonicMs()
     const cached = this.#entries.get(key)
     if (cached !== undefined && nowMs - cached.readMs < ageMsMax) {
@@ -65,18 +81,32 @@ export class HeadCache {
       this.#entries.set(key, cached)
       return cached.manifest
     }
-    const { deadlineMs } = withDefaultDeadline(call, nowMs)
-    const found = await withDeadlines(store, clock, () => deadlineMs).get(
-      key,
-      call.signal && { signal: call.signal },
-    )
-    const manifest = found === null ? null : this.#decode(key, found.bytes)
-    this.#insert(key, {
-      readMs: nowMs,
-      bytes: ENTRY_BYTES + (found?.bytes.length ?? 0),
-      manifest,
+    const timed = withDefaultDeadline(call, nowMs)
+    const heads = await search(clock, replicas, {
+      ask: async (replica) => {
+        const store = storeFor(this.#ports, replica, timed)
+        const found = await store.get(key, call.signal && { signal: call.signal })
+        if (found === null) return null
+        const manifest = this.#decode(key, found.bytes)
+        this.#holders.set(manifest, replica)
+        return { manifest, bytes: found.bytes.length }
+      },
+      isFinal: ({ manifest }) => !manifest.isCopy,
     })
+    const { manifest = null, bytes = 0 } =
+      heads.sort(
+        ({ manifest: a }, { manifest: b }) =>
+          b.generation - a.generation || archiveEnd(b) - archiveEnd(a),
+      )[0] ?? {}
+    this.#insert(key, { readMs: nowMs, bytes: ENTRY_BYTES + bytes, manifest })
     return manifest
+  }
+
+  /** Returns all stores, starting with the one that `manifest` came from. */
+  replicasFor(manifest: Manifest | null): readonly Replica[] {
+    const { replicas } = this.#ports
+    const holder = manifest && this.#holders.get(manifest)
+    return holder ? [holder, ...replicas.filter((replica) => replica !== holder)] : replicas
   }
 
   #insert(key: string, head: Entry): void {

@@ -181,8 +181,10 @@ export class TieredUpstream implements Upstream {
 
   offsetAt(place: Place, timestampMs: number, options: Call = {}): Promise<number> {
     const call = withDefaultDeadline(options, this.#clock.monotonicMs())
-    return this.#withFallback(this.#brokers.offsetAt(place, timestampMs, this.#brokersShare(call)), call, () =>
-      this.#archived.offsetAt(place, timestampMs, call),
+    return this.#withFallback(
+      this.#brokers.offsetAt(place, timestampMs, this.#brokersShare(call)),
+      call,
+      () => this.#archived.offsetAt(place, timestampMs, call),
     )
   }
 

@@ -29,6 +29,8 @@ export interface GatewayOptions {
   readonly http: { readonly host: string; readonly port: number }
   /** URL of the bucket. Null disables direct archive reads and the intake. */
   readonly store: string | null
+  /** URLs of the brokers' further stores, by name. */
+  readonly mirrors?: Readonly<Record<string, string>>
   /** The master keys of an encrypted bucket. */
   readonly keyring?: Keyring | null
   /** URLs of the brokers' HTTP ports. May be empty. */
@@ -52,6 +54,8 @@ export interface GatewayOptions {
 export interface Environment extends StoreSecrets {
   readonly BUCKET?: R2Binding
   readonly STORE?: string
+  /** Further stores as `NAME=URL`, separated by commas. */
+  readonly MIRRORS?: string
   readonly BROKERS?: string
   /** The credentials for secured brokers: a user with its password, or an API key. */
   readonly BROKER_USER?: string

@@ -6,6 +6,7 @@ import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { serve, type HttpServer } from '../../src/platform/http-server.ts'
+import type { NamedStore } from '../../src/tier/tier-store.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
@@ -23,6 +24,10 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
   const { http, store: url, brokers, auth, open, cache, environment, failed, log } = options
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const store = url === null ? null : await openObjectStore(url, environment)
+  const mirrors: NamedStore[] = []
+  for (const [name, at] of Object.entries(options.mirrors ?? {})) {
+    mirrors.push({ name, store: await openObjectStore(at, environment) })
+  }
   const security = await openSecurity(options, ports.clock)
   const isOpen = auth === null && security.toBrokers.authorization === null
   // Load the Redis client lazily, because most gateways do not use it.
@@ -32,7 +37,7 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
   const background = (work: Promise<void>): void =>
     void work.catch((error: unknown) => failed(error, 'GET', '/brokers'))
   const deps = standaloneDeps({
-    ...{ ...ports, store, brokers, fetch, auth, limits: GATEWAY_LIMITS, failed },
+    ...{ ...ports, store, mirrors, brokers, fetch, auth, limits: GATEWAY_LIMITS, failed },
     ...{ cacheBytes: 64 * MiB, isLocal: isOpen && open !== true },
     ...{ ...security.toBrokers, allowsAnonymous: auth === null && open === true, log, background },
     ...(options.discovery !== false && { discovery: { probesMax: 16, background } }),
@@ -47,7 +52,7 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
     await deps.close()
     security.close()
     shared?.close()
-    await store?.close()
+    await Promise.all([store?.close(), ...mirrors.map((mirror) => mirror.store.close())])
   }
   const app = createGateway(deps)
   const served = { ...http, limits, release, tls: security.tls }

@@ -14,6 +14,7 @@ import type { Keyring } from '../../src/encryption/keyring.ts'
 import { createWebClock } from '../../src/platform/web-clock.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { parseAuthVariable } from '../auth/settings.ts'
+import { parseMirrors } from '../bucket/stores.ts'
 import { GATEWAY_LIMITS, createGateway, type GatewayDeps } from '../gateway.ts'
 import { authorizationOf } from '../policy/remote-security.ts'
 import { withServiceToken } from './service-token.ts'
@@ -23,13 +24,15 @@ import { openWebKeyring } from './web-keyring.ts'
 const LIMITS = { ...GATEWAY_LIMITS, readBytesMax: 4 * MiB, decompressedBytesMax: 16 * MiB }
 
 function createDeps(environment: Environment, url: string, keyring: Keyring | null): GatewayDeps {
-  const { BUCKET, STORE, BROKERS = '', DISCOVERY, AUTH } = environment
+  const { BUCKET, STORE, MIRRORS = '', BROKERS = '', DISCOVERY, AUTH } = environment
   const { BROKER_USER: user, BROKER_PASSWORD: password, BROKER_API_KEY: apiKey } = environment
   const bucket = STORE === undefined ? null : openWebStore(STORE, environment)
+  const mirrors = parseMirrors(MIRRORS.split(','), (BUCKET ?? STORE) !== undefined)
   return standaloneDeps({
     ...{ clock: createWebClock(), crypto: createWebCrypto(), fetch: fetch.bind(globalThis) },
     ...{ compression: createScriptCompression(), limits: LIMITS, cacheBytes: 16 * MiB },
     store: BUCKET === undefined ? bucket : openR2Store(BUCKET, 'BUCKET'),
+    mirrors: mirrors.map(([name, at]) => ({ name, store: openWebStore(at, environment) })),
     keyring,
     brokerFetch: withServiceToken(fetch.bind(globalThis), environment),
     sharedBlocks: openDataCentreBlocks(url, waitUntil),

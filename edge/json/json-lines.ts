@@ -94,7 +94,7 @@ function withoutLoneReturns(text: Uint8Array): Uint8Array {
   if (!text.includes(LF)) return text.map((byte) => (byte === CR ? LF : byte))
   const copy = new Uint8Array(text)
   let failures = 0
-  for (const line = new LineCursor(text); failures < SPLIT_FAILURES_MAX && line.next(); ) {
+  for (const line = new LineCursor(text); failures < SPLIT_FAILURES_MAX && line.next();) {
     const view = text.subarray(line.from, line.end)
     if (!view.includes(CR)) continue
     const split = view.map((byte) => (byte === CR ? LF : byte))
@@ -112,7 +112,7 @@ function hasLoneReturn(text: Uint8Array): boolean {
 }
 
 function isEachJson(text: Uint8Array): boolean {
-  for (const line = new LineCursor(text); line.next(); ) {
+  for (const line = new LineCursor(text); line.next();) {
     const end = valueEnd(text, line.from, line.end)
     if (end < 0 || skipBlanks(text, end, line.end) < line.end) return false
   }

@@ -51,7 +51,7 @@ export function recordsOfJson(body: Uint8Array, defaults: IncomingDefaults): Inc
 export function recordsOfLines(body: Uint8Array, defaults: IncomingDefaults): IncomingRecord[] {
   const { text } = jsonLines(body)
   const records: IncomingRecord[] = []
-  for (const line = new LineCursor(text); line.next(); ) {
+  for (const line = new LineCursor(text); line.next();) {
     const reader = new JsonReader(text, line.from, line.end)
     if (records.length >= defaults.recordsMax) throw tooMany(reader, defaults)
     records.push(readRecord(reader, defaults))

@@ -12,7 +12,14 @@ import { ResponseMemory } from '../response-memory.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf, setReadHint } from '../deadline.ts'
 import { ProblemError, badRequest } from '../problems.ts'
-import { TIME_FORMS, parseTime, partitionOf, integerParameter, enumParameter } from '../query.ts'
+import {
+  TIME_FORMS,
+  parseTime,
+  parseUnsigned,
+  partitionOf,
+  integerParameter,
+  enumParameter,
+} from '../query.ts'
 import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import { FORMATS, acceptedFormat, openFormat } from './formats.ts'
 import type { FormatName } from './formats.ts'
@@ -61,7 +68,9 @@ export class ReadHandler {
   /** Announces the position that `records` will read. */
   hint(context: Context): void {
     const from = integerParameter(context, 'offset', OFFSETS) ?? 0
-    setReadHint(context, { partition: partitionOf(context), from })
+    const place = { topic: context.req.param('topic') ?? '', partition: partitionOf(context) }
+    const bytesMax = parseUnsigned(context.req.query('maxBytes') ?? '') ?? BYTES_DEFAULT
+    setReadHint(context, { ...place, from, bytesMax })
   }
 
   /** Responds with records, or with 304 if the client has them cached. */

@@ -9,7 +9,12 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
 import type { Clock } from '../../src/ports/clock.ts'
-import { QUERY_TIMEOUT_MS, withDefaultDeadline, type Call, type Place } from '../../src/ports/upstream.ts'
+import {
+  QUERY_TIMEOUT_MS,
+  withDefaultDeadline,
+  type Call,
+  type Place,
+} from '../../src/ports/upstream.ts'
 import { TIME_LEFT } from '../deadline.ts'
 import { errorOf, responseOfError } from './responses.ts'
 import type { BrokerResponse } from './responses.ts'

@@ -98,6 +98,8 @@ export interface GatewayStart {
   readonly http: HostPort
   readonly metrics?: HostPort
   readonly store: string | null
+  /** Each is `NAME=URL`. */
+  readonly mirrors?: readonly string[]
   readonly brokers: readonly string[]
   readonly discovery?: boolean
   readonly keyFile?: string

@@ -35,14 +35,18 @@ export const services: Services = {
     const { createTelemetry } = await import('../platform/telemetry.ts')
     const { parseAuthSettings } = await import('../../edge/auth/settings.ts')
     const { openKeyring } = await import('./master-keys.ts')
+    const { parseMirrors } = await import('../../edge/bucket/stores.ts')
     const { parseGrant } = await import('../../edge/auth/permissions.ts')
     return {
       startGateway: async ({ authFile, keyFile, metrics, ...rest }) => {
+        const mirrors = parseMirrors(rest.mirrors ?? [], rest.store !== null)
         if (rest.store !== null) await checkStoreExists(rest.store)
+        for (const [, url] of mirrors) await checkStoreExists(url)
         const file = authFile === null ? null : await readSettings(authFile, 'access')
         const telemetry = createTelemetry({ level: 'info', processMetrics: metrics !== undefined })
         return startGateway({
           ...rest,
+          mirrors: Object.fromEntries(mirrors),
           ...(metrics && { metrics: { address: metrics, telemetry } }),
           keyring: await openKeyring(keyFile),
           environment: process.env,

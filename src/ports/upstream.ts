@@ -29,9 +29,9 @@ export interface Call {
 }
 
 /** A read position in a topic whose id may still be unknown. Use a new object per request. */
-export interface ReadAhead {
-  readonly partition: number
+export interface ReadAhead extends Place {
   readonly from: number
+  readonly bytesMax: number
 }
 
 /** The default timeout of a query. */

@@ -6,6 +6,7 @@
 //   meta/<sequence>-<nonce>.snap                      metadata snapshots; the newest wins
 //   brokers/<id>-<incarnation>                        presence marker of a broker in a cluster
 //   gone/<topicId>                                    deletion marker of a topic
+//   hints/<hash of the topic name>/<partition>        see read-hint.ts
 //   intake/ receipts/ rejected/                       see intake/intake-keys.ts
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
@@ -24,6 +25,9 @@ export const META_PREFIX = 'meta/'
 
 /** Key prefix of presence markers. */
 export const BROKERS_PREFIX = 'brokers/'
+
+/** Key prefix of read hints. */
+export const HINTS_PREFIX = 'hints/'
 
 /** Key prefix of topic deletion markers. */
 export const GONE_PREFIX = 'gone/'

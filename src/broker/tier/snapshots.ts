@@ -107,14 +107,16 @@ export class Snapshots {
   }
 
   /**
-   * Stops. With `writeFinal`, first waits up to FINAL_WAIT_MS for a final snapshot. Call this
-   * before closing the group coordinator, or that snapshot will have no offsets.
+   * Stops. With `writeFinal`, first waits up to FINAL_WAIT_MS for a final snapshot and for
+   * `alongside`. Call this before closing the group coordinator, or that snapshot will have no
+   * offsets.
    */
-  async close(writeFinal: boolean): Promise<void> {
+  async close(writeFinal: boolean, alongside?: () => Promise<unknown>): Promise<void> {
     if (this.#closed) return
     this.#closed = true
     this.#cancel()
-    const last = this.#finish(writeFinal)
+    const others = writeFinal && this.#failures === 0 ? alongside?.() : null
+    const last = Promise.all([this.#finish(writeFinal), others]).then(() => undefined)
     this.#deps.background('last snapshot of the cluster', last)
     const timeUp = new AbortController()
     const timeout = sleep(this.#deps.clock, FINAL_WAIT_MS, timeUp.signal).catch(() => undefined)

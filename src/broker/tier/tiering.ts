@@ -18,6 +18,7 @@ import { BucketClaims } from './bucket-claims.ts'
 import { registerCosts } from './costs.ts'
 import { IntakeDrains, type IntakeDrainsDeps } from './intake-drains.ts'
 import { hasPeers, type TierMember } from './membership.ts'
+import { ReadHints } from './read-hints.ts'
 import { Snapshots, type SnapshotSources } from './snapshots.ts'
 import { StoreSharing } from './store-sharing.ts'
 import { pathMetrics } from '../telemetry/path-metrics.ts'
@@ -48,6 +49,7 @@ export class Tiering {
   #scrubber: Scrubber | null = null
   readonly #snapshots: Snapshots
   #intake: IntakeDrains | null = null
+  #hints: readonly ReadHints[] = []
   #sharing: readonly StoreSharing[] = []
   /** Stores whose cleanup of deleted topics has started. */
   readonly #removing = new Set<string>()
@@ -165,6 +167,11 @@ export class Tiering {
       { everyMs: values.intakeCheckMs, receiptsMs: values.intakeReceiptsMs },
     )
     this.#intake.start()
+    const tiers = (): Iterable<TieredPartition> => tieredPartitions(partitions)
+    this.#hints = this.tier.stores.map(
+      (bucket) => new ReadHints({ bucket, clock, crypto, tiers, background }),
+    )
+    for (const hints of this.#hints) hints.start()
   }
 
   #startSharing(partitions: Partitions): void {
@@ -208,15 +215,19 @@ export class Tiering {
   applied(delta: ImageDelta): void {
     this.#snapshots.applied(delta)
     this.#intake?.applied(delta)
+    for (const { name } of this.#ports.member.isController ? delta.removedTopics : []) {
+      for (const hints of this.#hints) hints.remove(name)
+    }
     if (delta.brokers.length > 0) for (const sharing of this.#sharing) sharing.update()
   }
 
   /**
-   * Stops snapshots, after a final one if `writeFinal`. Call this before `close` and before closing
-   * the group coordinator.
+   * Stops snapshots, after a final one and final read hints if `writeFinal`. Call this before
+   * `close` and before closing the group coordinator.
    */
   closeSnapshots(writeFinal: boolean): Promise<void> {
-    return this.#snapshots.close(writeFinal)
+    const hints = (): Promise<unknown> => Promise.all(this.#hints.map((each) => each.flush()))
+    return this.#snapshots.close(writeFinal, hints)
   }
 
   /** In a cluster, writes the final snapshot early, while this broker is still the controller. */
@@ -234,7 +245,12 @@ export class Tiering {
     for (const sharing of this.#sharing) sharing.close()
     const scrubber = this.#scrubber?.close()
     const removals = Array.from(this.#removed.values(), (removed) => removed.close())
-    const parts = [...removals, this.#intake?.close(), scrubber]
+    const parts = [
+      ...removals,
+      ...this.#hints.map((hints) => hints.close()),
+      this.#intake?.close(),
+      scrubber,
+    ]
     await Promise.all([this.tier.close(), ...parts])
   }
 

@@ -103,7 +103,9 @@ export class Router {
         waits.check(signal)
         if (leader < 0) throw this.#leaderless(target)
         const isLocal = leader === selfId
-        const result = await (isLocal ? operation.local() : this.#forward(target, leader, operation))
+        const result = await (isLocal
+          ? operation.local()
+          : this.#forward(target, leader, operation))
         if (this.#outages.size > 0) this.#outages.delete(this.#outageKey(target, kind))
         return result
       } catch (error) {

@@ -14,6 +14,7 @@ interface Flags extends GatewaySecurity {
   readonly http: string
   readonly metrics?: string
   readonly store?: string
+  readonly mirror: readonly string[]
   readonly brokers?: string
   readonly auth?: string
   readonly keyFile?: string
@@ -29,6 +30,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
     .option('--http <host:port>', 'HTTP listen address', '127.0.0.1:8080')
     .option('--metrics <host:port>', 'serve /metrics and /healthz there, without authentication')
     .option('--store <url>', 'object store for archive reads and for writes without a broker')
+    .option('--mirror <name=url>', 'extra store, as given to the brokers; repeatable', collect, [])
     .option('--brokers <urls>', 'HTTP addresses of brokers, such as http://broker-1:8080,…')
     .option('--no-discovery', 'use only --brokers, not the addresses that the brokers advertise')
     .option('--auth <file>', 'authentication and permissions file (YAML)')
@@ -67,6 +69,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         http,
         ...(flags.metrics !== undefined && { metrics: hostPort(flags.metrics, '--metrics') }),
         store: flags.store ?? null,
+        ...(flags.mirror.length > 0 && { mirrors: flags.mirror }),
         brokers,
         ...(!flags.discovery && { discovery: false }),
         authFile: flags.auth ?? null,

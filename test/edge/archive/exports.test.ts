@@ -104,7 +104,10 @@ describe('GET /v1/archive/{topic}', () => {
   ])('%s holds exactly the records of that time', async (query, offsets) => {
     const gateway = await openGateway()
     for (const times of LATE) {
-      await append(gateway, times.map((timestampMs) => ({ timestampMs, key: null, value: null })))
+      await append(
+        gateway,
+        times.map((timestampMs) => ({ timestampMs, key: null, value: null })),
+      )
     }
     const get = (format: string) => gateway.get(`${EXPORT}?${query}&format=${format}`)
     expect((await linesOf(await get('ndjson'))).map(({ offset }) => offset)).toEqual(offsets)
@@ -113,7 +116,9 @@ describe('GET /v1/archive/{topic}', () => {
     const bytes = new Uint8Array(await (await get('kafka')).arrayBuffer())
     let count = 0
     for (let at = 0; at < bytes.length; at += batchLength(bytes, at)) {
-      const found = readAll(bytes.subarray(at)).filter(({ offset }) => offsets.some((o) => o === offset))
+      const found = readAll(bytes.subarray(at)).filter(({ offset }) =>
+        offsets.some((o) => o === offset),
+      )
       expect(found).not.toEqual([])
       count += found.length
     }
@@ -132,7 +137,9 @@ describe('GET /v1/archive/{topic}', () => {
     expect(headers.get('stratalog-ranges')).toBe('0:0-1')
     expect(headers.get('stratalog-search-ends')).toBe('0:9')
     const chunks: Uint8Array[] = []
-    await body?.pipeTo(new WritableStream({ write: (chunk: Uint8Array) => void chunks.push(chunk) }))
+    await body?.pipeTo(
+      new WritableStream({ write: (chunk: Uint8Array) => void chunks.push(chunk) }),
+    )
     expect(chunks.filter(({ length }) => length === 1).length).toBeGreaterThan(4)
     expect(JSON.parse(Buffer.concat(chunks).toString())).toMatchObject({ offset: 0 })
   })

@@ -12,6 +12,7 @@ import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import * as header from '../../../src/record/header.ts'
+import { encodeHint } from '../../../src/tier/read-hint.ts'
 import { archiveTopic, PER_BATCH, replay, STEP_MS, withPage, type Archived } from './stage.ts'
 import { watched } from './watched.ts'
 
@@ -164,7 +165,7 @@ describe('ArchiveUpstream', () => {
 
 describe('a cold gateway', () => {
   /** A store that completes pending requests in rounds and counts the rounds. */
-  const inRounds = (): { store: ObjectStore; rounds(): number } => {
+  const inRounds = (store: ObjectStore): { store: ObjectStore; rounds(): number } => {
     let rounds = 0
     let waiting: (() => void)[] = []
     const turn = async (): Promise<void> => {
@@ -187,22 +188,46 @@ describe('a cold gateway', () => {
     return { store: late, rounds: () => rounds }
   }
 
-  test.each([0, 1, 100, 200, 333])(
+  /** Reads through a new gateway. Returns the number of rounds. */
+  async function readCold(from: ObjectStore, query: string, offset: number): Promise<number> {
+    const { store: late, rounds } = inRounds(from)
+    const ports = { clock, crypto: createCrypto(), compression: createCompression() }
+    const app = createGateway(
+      standaloneDeps({
+        ...{ log: () => undefined, background: () => undefined },
+        ...{ ...ports, store: late, brokers: [], fetch, auth: null, cacheBytes: 1 << 20 },
+        ...{ limits: GATEWAY_LIMITS, failed: () => undefined },
+      }),
+    )
+    const answer = await app.request(`/v1/topics/orders/partitions/0/records?${query}&limit=1`)
+    expect(await answer.json()).toMatchObject({ records: [{ offset }] })
+    return rounds()
+  }
+
+  test.each([0, 1, 100, 200, 333, 449])(
     'reads offset %i after two rounds of requests to the store',
     async (offset) => {
-      const { store: late, rounds } = inRounds()
-      const ports = { clock, crypto: createCrypto(), compression: createCompression() }
-      const app = createGateway(
-        standaloneDeps({
-          ...{ log: () => undefined, background: () => undefined },
-          ...{ ...ports, store: late, brokers: [], fetch, auth: null, cacheBytes: 1 << 20 },
-          ...{ limits: GATEWAY_LIMITS, failed: () => undefined },
-        }),
-      )
-      const records = '/v1/topics/orders/partitions/0/records'
-      const answer = await app.request(`${records}?offset=${offset}&limit=1&maxBytes=1000`)
-      expect(await answer.json()).toMatchObject({ records: [{ offset }] })
-      expect(rounds()).toBe(2)
+      expect(await readCold(store, `offset=${offset}&maxBytes=1000`, offset)).toBe(2)
+      expect(await readCold(store, `offset=${offset}`, offset)).toBe(2)
     },
   )
+
+  test('lists only the snapshots, so the size of the bucket does not matter', async () => {
+    const seen = watched(store)
+    expect(await readCold(seen, 'from=start', 0)).toBe(2)
+    expect(seen.requests.filter((request) => request.startsWith('list'))).toEqual(['list meta/'])
+    expect(seen.requests).toHaveLength(5)
+  })
+
+  const otherTopic = { topicId: '00000000-0000-4000-8000-000000000000', elsewhere: null, parts: [] }
+  test.each([
+    ['missing', null],
+    ['damaged', new Uint8Array(40)],
+    ['of a deleted topic', encodeHint(createCrypto(), otherTopic)],
+  ])('takes four rounds if the hint is %s', async (_, bytes) => {
+    const altered = watched(store, (key, found) =>
+      key.startsWith('hints/') ? bytes && { bytes, token: '' } : found,
+    )
+    expect(await readCold(altered, 'offset=100', 100)).toBe(4)
+  })
 })

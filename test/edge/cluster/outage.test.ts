@@ -16,7 +16,12 @@ const vague =
 const GATEWAYS = {
   'a gateway': (stage: Stage) => stage.standalone({ store: stage.store(), brokers: BROKERS }),
   'a Worker': (stage: Stage) =>
-    stage.standalone({ store: stage.store(), brokers: BROKERS, isolated: true, fetch: vague(stage) }),
+    stage.standalone({
+      store: stage.store(),
+      brokers: BROKERS,
+      isolated: true,
+      fetch: vague(stage),
+    }),
 }
 
 /** Returns a response's status and body, and the virtual time that it took. */

@@ -66,7 +66,10 @@ export class Stage {
   }
 
   /** Runs a scenario in virtual time. `configs` are the settings of `orders`. */
-  static run(scenario: (stage: Stage, cluster: SimCluster) => Promise<void>, configs: Readonly<Record<string, string>> = {}): Promise<void> {
+  static run(
+    scenario: (stage: Stage, cluster: SimCluster) => Promise<void>,
+    configs: Readonly<Record<string, string>> = {},
+  ): Promise<void> {
     const seed = Number(process.env['SEED'] ?? 1)
     return SimCluster.run({ start: false, seed }, async (cluster) => {
       for (const machine of cluster.machines) {

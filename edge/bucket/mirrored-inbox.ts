@@ -1,0 +1,72 @@
+// The intake of a gateway with mirrors. Brokers drain every store, so records go to the first that
+// accepts them. A slow store may end up with a copy too, which the log deduplicates.
+//
+// Stores are drained independently. A request that must follow an undrained one therefore goes to
+// that one's store, and fails if the store is down.
+import { must } from '../../src/base/assert.ts'
+import { OperatingError } from '../../src/base/errors.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import type { Inbox, IntakeStore } from '../../src/tier/intake/inbox.ts'
+import type { IntakeName } from '../../src/tier/intake/intake-keys.ts'
+import type { IntakeRequest } from '../../src/tier/intake/intake-object.ts'
+import type { Receipt } from '../../src/tier/intake/receipt.ts'
+import type { Replica } from '../../src/tier/store/failover.ts'
+import { search } from './stores.ts'
+
+/** Dependencies of MirroredInbox. */
+export interface MirroredInboxDeps {
+  readonly clock: Clock
+  /** The inbox of each store, the main store first. */
+  readonly inboxes: ReadonlyMap<Replica, Inbox>
+  /** Whether the store's snapshot has the topic, which shows that the topic's brokers drain it. */
+  hasTopic(replica: Replica, topicId: string): Promise<boolean>
+}
+
+/** Stores records in whichever store is available. */
+export class MirroredInbox implements IntakeStore {
+  readonly #deps: MirroredInboxDeps
+  readonly #replicas: readonly Replica[]
+
+  constructor(deps: MirroredInboxDeps) {
+    this.#deps = deps
+    this.#replicas = [...deps.inboxes.keys()]
+  }
+
+  async put(topicId: string, request: IntakeRequest, after?: IntakeName): Promise<string> {
+    const holder =
+      after && (await this.#find(async (inbox) => ((await inbox.has(after)) ? inbox : null)))
+    if (holder) return holder.put(topicId, request, after)
+    let unknownOutcome: OperatingError | null = null
+    const put = async (inbox: Inbox, replica: Replica): Promise<string> => {
+      if (replica !== this.#replicas[0] && !(await this.#deps.hasTopic(replica, topicId))) {
+        const text = `The mirror ${replica.name} lacks the topic: give the brokers the same --mirror`
+        throw new OperatingError('retry', text)
+      }
+      return inbox.put(topicId, request, after).catch((error: unknown) => {
+        if (error instanceof OperatingError && error.kind === 'fenced') unknownOutcome ??= error
+        throw error
+      })
+    }
+    try {
+      return must(await this.#find(put), 'A store returns a receipt or fails')
+    } catch (error) {
+      throw (unknownOutcome as OperatingError | null) ?? error
+    }
+  }
+
+  async isWaiting(topicId: string): Promise<boolean> {
+    return (await this.#find(async (inbox) => (await inbox.isWaiting(topicId)) || null)) ?? false
+  }
+
+  status(receipt: string): Promise<Receipt | null> {
+    return this.#find((inbox) => inbox.status(receipt))
+  }
+
+  async #find<T>(ask: (inbox: Inbox, replica: Replica) => Promise<T | null>): Promise<T | null> {
+    const { clock, inboxes } = this.#deps
+    const [found = null] = await search(clock, this.#replicas, {
+      ask: (replica) => ask(must(inboxes.get(replica), 'Every store has an inbox'), replica),
+    })
+    return found
+  }
+}
