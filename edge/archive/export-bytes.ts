@@ -30,7 +30,7 @@ const READ_BYTES = MiB
 const CHUNK_CHARS = 64 * 1024
 /** How long a running export retries an unavailable upstream before it fails. */
 const RETRY_MS_MAX = 60_000
-/** An export by time holds back this many bytes, and sends one after each silence of this length. */
+/** An export by time holds back this many bytes, and sends one after each such silence. */
 const HELD_BYTES = 4096
 const SILENCE_MS_MAX = 10_000
 const NOTHING = new Uint8Array(0)

@@ -201,7 +201,7 @@ export class Archive {
     return this.bucket.replicas.some(({ store }) => store.sign !== undefined)
   }
 
-  /** Returns a signed URL for a segment's object, valid for `ttlMs`, or null if its store has none. */
+  /** Returns a signed URL of a segment, valid for `ttlMs`, or null if its store cannot sign. */
   async urlOf(
     identity: ArchiveIdentity,
     entry: SegmentEntry,
@@ -219,7 +219,7 @@ export class Archive {
     return must(await store.dataKey?.(entryKey(identity, entry)), 'The store decrypts')
   }
 
-  /** Returns the store of the head that was last read, whatever its age. Each has its own data keys. */
+  /** Returns the store of the cached head, whatever its age. Each store has its own data keys. */
   async #holderOf(identity: ArchiveIdentity, call: ArchiveCall): Promise<ObjectStore> {
     const [holder] = this.#heads.replicasFor(await this.#heads.get(identity, Infinity, call))
     return storeFor(this.bucket, must(holder, 'There is a store'), call)

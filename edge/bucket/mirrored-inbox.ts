@@ -39,7 +39,7 @@ export class MirroredInbox implements IntakeStore {
     let unknownOutcome: OperatingError | null = null
     const put = async (inbox: Inbox, replica: Replica): Promise<string> => {
       if (replica !== this.#replicas[0] && !(await this.#deps.hasTopic(replica, topicId))) {
-        const text = `The mirror ${replica.name} lacks the topic: give the brokers the same --mirror`
+        const text = `The mirror ${replica.name} lacks the topic: check the brokers' --mirror`
         throw new OperatingError('retry', text)
       }
       return inbox.put(topicId, request, after).catch((error: unknown) => {

@@ -6,7 +6,7 @@ import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { serve, type HttpServer } from '../../src/platform/http-server.ts'
-import type { NamedStore } from '../../src/tier/tier-store.ts'
+import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
@@ -24,7 +24,7 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
   const { http, store: url, brokers, auth, open, cache, environment, failed, log } = options
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const store = url === null ? null : await openObjectStore(url, environment)
-  const mirrors: NamedStore[] = []
+  const mirrors: { name: string; store: ObjectStore }[] = []
   for (const [name, at] of Object.entries(options.mirrors ?? {})) {
     mirrors.push({ name, store: await openObjectStore(at, environment) })
   }

@@ -49,7 +49,7 @@ const RELAY_RULE: RelayRule = {
  */
 const WORKER_APPENDS_MAX = 5
 
-/** Where records may go: to a broker or else the intake, only to the intake, or only to a broker. */
+/** Where records may go: to a broker or else the intake, to the intake, or only to a broker. */
 type Mode = 'append' | 'intake' | 'direct'
 
 /** Records of a request for one partition. */

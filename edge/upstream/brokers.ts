@@ -3,8 +3,8 @@
 // fails over only if it is idempotent or was certainly not applied. Health checks detect a hung
 // broker long before the deadline, and the client then backs off from it.
 //
-// A gateway with a store remembers that the cluster cannot serve a partition. Its requests then fail
-// at once, so that they reach the bucket, and one at a time finds out whether a leader is back.
+// A gateway with a store remembers that the cluster cannot serve a partition. Its requests then
+// fail at once and reach the bucket. One request a second finds out whether a leader is back.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
@@ -186,8 +186,8 @@ export class Brokers {
 
   /**
    * Throws `retry` unless the broker answers. A tunnel reports a stopped broker with 502, and a
-   * Worker sees a lost connection. Either would leave the outcome of every write unknown and keep it
-   * from the intake.
+   * Worker sees a lost connection. Either would leave the outcome of every write unknown and keep
+   * it from the intake.
    */
   async #check(peer: Peer, call: Call): Promise<void> {
     const deadlineMs = this.#clock.monotonicMs() + QUERY_TIMEOUT_MS

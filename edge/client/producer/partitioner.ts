@@ -1,4 +1,4 @@
-// Kafka's partitioners. A key selects the same partition as in Kafka's Java client and at a gateway.
+// Kafka's partitioners. A key selects the same partition as in the Java client and at a gateway.
 // The sticky partitioner moves on after a batch's worth of bytes (KIP-794).
 import type { NewRecord } from '../records.ts'
 

@@ -36,7 +36,7 @@ export interface IntakeDrainsOptions {
 const FIRST_POLL_MS = 500
 /** The poll interval in a cluster while the intake is not empty. */
 const WATCH_MS = 2_000
-/** Clients that keep their order leave the intake only once it is empty. It is polled often until then. */
+/** Polls stay frequent this long after progress. Clients wait for their last records to drain. */
 const HANDOVER_MS = 5_000
 /** This long after an outage, the intake writes that it caused have finished and been polled. */
 const SETTLED_MS = 20_000

@@ -138,8 +138,8 @@ export class Router {
   }
 
   /**
-   * Identifies an outage. It ends with a new leader epoch or a returning replica. A leader may serve
-   * queries and still reject writes, so each has its own.
+   * Identifies an outage. It ends with a new leader epoch or a returning replica. A leader may
+   * serve queries and still reject writes, so each has its own.
    */
   #outageKey({ topicId, partition }: Target, kind: Operation<unknown>['kind']): string {
     const image = this.#deps.image()
