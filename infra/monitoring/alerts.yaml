@@ -216,7 +216,7 @@ groups:
           summary: Group {{ $labels.group }} makes no progress on {{ $labels.topic }}.
           runbook: docs/deploy/runbook.md#stratalogconsumerstalled
       - alert: StratalogResponsesQueued
-        expr: stratalog_answers_queued_bytes > 5e7
+        expr: stratalog_answers_queued_bytes > 3e7
         for: 5m
         labels: { severity: warning }
         annotations:
