@@ -7,6 +7,8 @@ const PROCESSES =
   /from '(node:(child_process|net|http|tls|worker_threads)|miniflare|.*src\/main.ts)'/
 /** Changes state that other files in the same process would see. */
 const GLOBAL_MOCKS = /\bvi\.(mock|stub|useFake|spyOn)|process\.env\[.*\] = /
+/** Measures time or memory, which the garbage of other files would distort. */
+const MEASURES = /performance\.now|cpuUsage|memoryUsage/
 const SIMULATION = /\b(SimCluster|loadMutant)\b/
 /** Files that explore many seeds or states without a whole cluster. */
 const SEARCH = /\b(simulation|crash|model|chaos|fuzz|million|scale|agreement)\b/
@@ -41,7 +43,7 @@ export function projectFiles(): Record<'simulation' | 'system' | 'unit', string[
     const sources = sourcesOf(file)
     const uses = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text))
     if (uses(SIMULATION)) files.simulation.push(file)
-    else if (uses(PROCESSES) || uses(GLOBAL_MOCKS)) files.system.push(file)
+    else if ([PROCESSES, GLOBAL_MOCKS, MEASURES].some(uses)) files.system.push(file)
     else files[SEARCH.test(file) || SLOW.test(file) ? 'simulation' : 'unit'].push(file)
   }
   return files
