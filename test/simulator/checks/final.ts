@@ -53,7 +53,7 @@ function* backgroundWork({ cluster, image, lost, partitions, topics }: Run): Gen
     }
   }
   for (const { id, disk } of cluster.machines.filter((one) => !lost.has(one))) {
-    const paths = disk.paths()
+    const paths = disk.paths().filter((path) => !path.startsWith('damaged/'))
     for (const { topicId, name } of topics.filter((topic) => topic.topicId !== '')) {
       const holders = [...(image.topicById(topicId)?.partitions.values() ?? [])].flatMap(holdersOf)
       const left = holders.includes(id) ? undefined : paths.find((path) => path.includes(topicId))
