@@ -58,6 +58,7 @@ import { describeReplicasApi } from './handlers/1000-describe-replicas.ts'
 import { alterClusterApi } from './handlers/1001-alter-cluster.ts'
 import { describeRolesApi } from './handlers/1002-describe-roles.ts'
 import { alterRolesApi } from './handlers/1003-alter-roles.ts'
+import { verifyReplicasApi } from './handlers/1004-verify-replicas.ts'
 import { produceApi } from './kafka/produce-path.ts'
 import { fetchApi } from './kafka/fetch/fetch-path.ts'
 import type { DeclaredApi } from './handlers/shared/access-rule.ts'
@@ -125,6 +126,7 @@ const OWN_APIS: readonly Api[] = [
   alterClusterApi,
   describeRolesApi,
   alterRolesApi,
+  verifyReplicasApi,
 ]
 
 /** Binds the APIs to a broker. Omits Produce and Fetch, which connections call directly. */

@@ -13,6 +13,7 @@ import { ClusterMember } from '../cluster/member/cluster-member.ts'
 import { newClusterId } from '../cluster/member/discovery.ts'
 import type { Supervisor } from '../flow/supervisor.ts'
 import { GroupCoordinator } from '../group/coordinator.ts'
+import { scrubJournal } from '../log/scrub/journal-check.ts'
 import { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
@@ -43,6 +44,7 @@ import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-m
 import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
+import { Scrubber } from './scrub/scrubber.ts'
 import { createSecurity, type Security } from './security/security.ts'
 import { createSupervisor, supervisedPorts } from './supervision.ts'
 import { Tiering } from './tier/tiering.ts'
@@ -73,6 +75,7 @@ export class Broker {
   #partitions: Partitions | null = null
   #probes: HealthProbes | null = null
   #maintenance: Maintenance | null = null
+  #scrubber: Scrubber | null = null
   #tiering: Tiering | null = null
   #audit: BrokerAudit | null = null
   #address = { host: '', port: 0 }
@@ -343,6 +346,7 @@ export class Broker {
           authentication,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
           creator,
+          scrubber: this.#newScrubber(member, partitions),
           failovers: watchFailovers(clock, member),
           leaders: leaderLookup(partitions),
           directory: dataDirectory,
@@ -391,8 +395,22 @@ export class Broker {
     this.#audit?.startShipping(controller, this.#upstream)
     this.#probes = new HealthProbes({ member, partitions, clock, settings })
     this.#probes.start(telemetry)
+    this.#scrubber?.start()
     listener.serve()
     this.#ready = true
+  }
+
+  #newScrubber(member: ClusterMember, partitions: Partitions): Scrubber {
+    return (this.#scrubber = new Scrubber({
+      partitions,
+      peers: member.peers,
+      telemetry: this.#ports.telemetry,
+      settings: this.#options.settings,
+      supervisor: this.supervisor,
+      fileChecks: [(pace) => scrubJournal(partitions.store, pace), 
+        // A rewrite on a full disk would stall the metadata log.
+        async (pace) => (partitions.store.full ? [] : member.scrub(pace))],
+    }))
   }
 
   #serveDiagnostics(member: ClusterMember, partitions: Partitions): () => Promise<Diagnostics> {
@@ -451,6 +469,7 @@ export class Broker {
       }
       failure ??= this.supervisor.bug
     }
+    await attempt(() => this.#scrubber?.close())
     if (failure === null) await attempt(() => this.#audit?.stopShipping())
     await attempt(() => this.#tiering?.prepareToLeave(failure === null))
     if (failure === null) await attempt(() => this.#partitions?.handOver())

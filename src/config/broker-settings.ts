@@ -254,6 +254,15 @@ const tier: readonly Setting[] = [
   long('tier.delete.grace.ms', 300_000, 'Delay before an unreferenced object is deleted.', {
     min: 0,
   }),
+  long('log.scrub.interval.ms', 86_400_000, 'Pause between two scrubs of the local files.', {
+    min: 10,
+  }),
+  long(
+    'log.scrub.bytes.per.second',
+    8 * MiB,
+    'Rate at which the scrubber reads local files; 0 disables background scrubs.',
+    { min: 0 },
+  ),
   long(
     'tier.scrub.interval.ms',
     86_400_000,

@@ -96,6 +96,8 @@ export interface BrokerSettings {
   readonly archivedFetchMaxWaitMs: number
   readonly tierCheckMs: number
   readonly tierGraceMs: number
+  readonly logScrubMs: number
+  readonly logScrubBytesPerSecond: number
   readonly tierScrubMs: number
   readonly tierScrubBytesPerSecond: number
   readonly tierSnapshotMs: number
@@ -260,6 +262,8 @@ export const brokerValues = (
     archivedFetchMaxWaitMs: number('remote.fetch.max.wait.ms'),
     tierCheckMs: number('tier.check.interval.ms'),
     tierGraceMs: number('tier.delete.grace.ms'),
+    logScrubMs: number('log.scrub.interval.ms'),
+    logScrubBytesPerSecond: number('log.scrub.bytes.per.second'),
     tierScrubMs: number('tier.scrub.interval.ms'),
     tierScrubBytesPerSecond: number('tier.scrub.bytes.per.second'),
     tierSnapshotMs: number('tier.snapshot.interval.ms'),

@@ -9,6 +9,7 @@ import {
   describeRolesResponse,
 } from './roles.ts'
 import type { Field, Schema } from './schema.ts'
+import { verifyReplicasRequest, verifyReplicasResponse } from './verify.ts'
 
 /** A broker serves these APIs if ApiVersions lists this among its supported features. */
 export const STRATALOG_FEATURE = 'stratalog.version'
@@ -219,4 +220,5 @@ export const ownMessages: readonly (readonly [string, Schema<unknown>, Schema<un
   ['AlterCluster', alterClusterRequest, alterClusterResponse],
   ['DescribeRoles', describeRolesRequest, describeRolesResponse],
   ['AlterRoles', alterRolesRequest, alterRolesResponse],
+  ['VerifyReplicas', verifyReplicasRequest, verifyReplicasResponse],
 ]

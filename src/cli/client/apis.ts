@@ -7,6 +7,7 @@ import {
   describeReplicasRequest,
   describeReplicasResponse,
 } from '../../wire/cluster-admin.ts'
+import { verifyReplicasRequest, verifyReplicasResponse } from '../../wire/verify.ts'
 import { produceRequest, produceResponse } from '../../wire/messages/00-produce.ts'
 import { fetchRequest, fetchResponse } from '../../wire/messages/01-fetch.ts'
 import { listOffsetsRequest, listOffsetsResponse } from '../../wire/messages/02-list-offsets.ts'
@@ -175,3 +176,6 @@ export const describeReplicas: OperationOf<
 /** AlterCluster, which only Stratalog serves. */
 export const alterCluster: OperationOf<typeof alterClusterRequest, typeof alterClusterResponse> =
   operation(alterClusterRequest, alterClusterResponse)
+/** VerifyReplicas, which only Stratalog serves. */
+export const verifyReplicas: OperationOf<typeof verifyReplicasRequest, typeof verifyReplicasResponse> =
+  operation(verifyReplicasRequest, verifyReplicasResponse)

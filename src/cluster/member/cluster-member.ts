@@ -9,6 +9,7 @@ import { KafkaError, OperatingError, asError, isDamage } from '../../base/errors
 import { sleep } from '../../flow/backoff.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { moveAside } from '../../log/store/set-aside.ts'
+import type { FileDamage, ScrubPace } from '../../flow/inspection.ts'
 import { listenInternal } from '../../peer/listen.ts'
 import { PeerNetwork } from '../../peer/peer-network.ts'
 import type { Peers } from '../../peer/peers.ts'
@@ -249,6 +250,11 @@ export class ClusterMember {
           : this.peers.call(QUORUM_STATUS, id, {}, limits),
       deadlineMs,
     )
+  }
+
+  /** Verifies the files of the metadata log, and rewrites damaged ones. */
+  scrub(pace: ScrubPace): Promise<FileDamage[]> {
+    return this.#running.quorum.driver.scrub(pace)
   }
 
   /** Moves this broker's partitions and the controller role elsewhere, within two seconds. */

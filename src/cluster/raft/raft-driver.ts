@@ -8,6 +8,7 @@
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Term } from '../../base/units.ts'
+import type { FileDamage, ScrubPace } from '../../flow/inspection.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Membership, NodeId } from '../../raft/membership.ts'
 import type { Entry, HardState, Message, Snapshot } from '../../raft/messages.ts'
@@ -16,11 +17,15 @@ import type { ProposeOutcome } from '../../raft/raft.ts'
 import { Raft } from '../../raft/raft.ts'
 import type { Ready } from '../../raft/ready.ts'
 import type { RaftOptions } from '../../raft/state.ts'
+import { checkRaftFiles } from './raft-check.ts'
 import type { RaftStorage, Recovered } from './raft-storage.ts'
 import { RaftWaiters } from './raft-waiters.ts'
 
 /** Election timeouts that one write may take before the node goes silent. */
 const STALL_ELECTIONS = 4
+/** Attempts to rewrite damaged files, and the pause between them. */
+const REWRITES_MAX = 100
+const REWRITE_PAUSE_MS = 100
 
 /** This node's view of the current leadership. */
 export interface Leadership {
@@ -74,6 +79,8 @@ export class RaftDriver {
   #leadingTerm: Term | null = null
   #cancelTick: Cancel | null = null
   #scheduled = false
+  /** Work that needs the storage for itself. It runs between two Readies. */
+  readonly #chores: Chore[] = []
   #busy = false
   #running: Promise<void> = Promise.resolve()
   #closing: Promise<void> | null = null
@@ -221,6 +228,48 @@ export class RaftDriver {
     return started
   }
 
+  /**
+   * Verifies the node's files, and rewrites them from memory if one is damaged. That succeeds only
+   * while all entries are applied, so it is attempted several times.
+   */
+  async scrub(pace: ScrubPace): Promise<FileDamage[]> {
+    const { storage } = this.#options
+    if ((await checkRaftFiles(storage.files, pace)).length === 0) return []
+    const found = await this.#exclusively(() => checkRaftFiles(storage.files, UNPACED))
+    for (let attempts = 0; attempts < REWRITES_MAX && found.length > 0; attempts++) {
+      if (await this.#exclusively(() => this.#rewrite())) {
+        return found.map((file) => ({ ...file, isRepaired: true }))
+      }
+      await pace.pause(REWRITE_PAUSE_MS)
+    }
+    return found
+  }
+
+  async #rewrite(): Promise<boolean> {
+    const { storage, takeSnapshot, keepEntries } = this.#options
+    const raft = this.#raft
+    if (raft.lastIndex !== this.#applied || raft.termAt(this.#applied) === null) return false
+    const snapshot = raft.snapshotAt(this.#applied, takeSnapshot())
+    try {
+      if (!(await storage.rewrite(snapshot))) return false
+    } catch (error) {
+      this.#fail(error)
+      throw error
+    }
+    this.#bytesSinceSnapshot = 0
+    // A snapshot from the leader may have replaced the log meanwhile.
+    if (raft.termAt(snapshot.index) !== null) raft.compact(snapshot, keepEntries)
+    return true
+  }
+
+  #exclusively<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#stopped) return Promise.reject(closedError())
+    return new Promise((resolve, reject) => {
+      this.#chores.push({ run: () => work().then(resolve, reject), reject })
+      this.#options.clock.turn(() => this.#startLoop())
+    })
+  }
+
   /** Stops ticking, finishes the write in flight, rejects all waiters and closes the storage. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
@@ -235,6 +284,7 @@ export class RaftDriver {
     this.#cancelTick?.()
     await this.#running
     this.#waiters.rejectAll(closedError())
+    for (const { reject } of this.#chores.splice(0)) reject(closedError())
     // The core may be ahead of the disk. Save only the state that is known to be persisted.
     const { term, vote } = this.#persisted
     await this.#options.storage.close({ term, vote, commit: this.#applied })
@@ -291,9 +341,10 @@ export class RaftDriver {
       while (!this.#stopped) {
         this.#busyTicks = 0
         this.#sendImmediate()
+        if (this.#chores.length > 0) await this.#chores.shift()?.run()
         const ready = this.#raft.ready()
-        if (ready === null) break
-        await this.#carryOut(ready)
+        if (ready !== null) await this.#carryOut(ready)
+        else if (this.#chores.length === 0) break
       }
     } catch (error) {
       this.#fail(error)
@@ -388,9 +439,18 @@ export class RaftDriver {
     this.#failed = true
     this.#cancelTick?.()
     this.#waiters.rejectAll(failedError(error))
+    for (const { reject } of this.#chores.splice(0)) reject(failedError(error))
     this.#options.onFailure(error)
   }
 }
+
+interface Chore {
+  /** Never rejects. */
+  readonly run: () => Promise<void>
+  readonly reject: (error: Error) => void
+}
+
+const UNPACED: ScrubPace = { spend: () => Promise.resolve(), pause: () => Promise.resolve() }
 
 const closedError = (): OperatingError =>
   new OperatingError('closed', 'Cannot use the metadata quorum: this node is closing')

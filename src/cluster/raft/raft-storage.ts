@@ -20,6 +20,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import type { Membership } from '../../raft/membership.ts'
 import type { Entry, HardState, Snapshot } from '../../raft/messages.ts'
+import type { RaftFiles } from './raft-check.ts'
 import type { RaftIdentity, Slot } from './raft-format.ts'
 import { HINT_AT, LOG_HEADER_BYTES, STATE_BLOCK } from './raft-format.ts'
 import { encodeBatch, encodeLogHeader, encodeSlot, encodeSnapshot } from './raft-format.ts'
@@ -60,7 +61,7 @@ export interface RaftWrite {
 /** An open Raft directory. Calls must not overlap. */
 export class RaftStorage {
   readonly #options: RaftStorageOptions
-  readonly #state: DiskFile
+  #state: DiskFile
   readonly #identity: RaftIdentity
   #slot: Slot
   /** Closed log files and the active one, oldest first. */
@@ -71,6 +72,7 @@ export class RaftStorage {
   #lastTerm: Term
   #batch: number
   #snapshotIndex: number
+  #snapshotName: string
   #busy = false
   #closed = false
   #failure: unknown = null
@@ -87,6 +89,7 @@ export class RaftStorage {
     this.#lastTerm = recovery.lastTerm
     this.#batch = recovery.batch
     this.#snapshotIndex = recovery.snapshot.index
+    this.#snapshotName = snapshotName(recovery.snapshot)
   }
 
   /**
@@ -120,12 +123,8 @@ export class RaftStorage {
       diskId: first.diskId,
     })
     await writeWhole(options, logName(1), [header])
-    const state = new Uint8Array(3 * STATE_BLOCK)
     const slot = { sequence: 0, term: term(0), vote: 0, commit: 0, batch: 0 }
-    state.set(encodeStateHeader(crypto.crc32c, first))
-    state.set(encodeSlot(crypto.crc32c, slot), STATE_BLOCK)
-    state.set(encodeSlot(crypto.crc32c, slot), 2 * STATE_BLOCK)
-    await writeWhole(options, 'state', [state])
+    await writeState(options, first, slot)
     await disk.syncDirectory(parentDirectory(directory))
   }
 
@@ -184,6 +183,35 @@ export class RaftStorage {
         await this.#removeOldest()
       }
     })
+  }
+
+  /** Describes the files as they should be now. */
+  get files(): RaftFiles {
+    const logs = this.#files.map((file) => ({ ...file }))
+    const state = { diskId: this.#identity.diskId, slotSequence: this.#slot.sequence }
+    return { ...this.#options, ...state, snapshot: this.#snapshotName, logs }
+  }
+
+  /**
+   * Replaces all files, to repair damaged ones. Returns false and changes nothing if the log has
+   * entries after `snapshot`. A crash leaves the directory no worse than it was.
+   */
+  async rewrite(snapshot: Snapshot): Promise<boolean> {
+    if (snapshot.index !== this.#lastIndex || snapshot.term !== this.#lastTerm) return false
+    const options = this.#options
+    const { disk, directory } = options
+    await this.#guard(async () => {
+      await withSpace(options, () => disk.makeDirectory(directory, 'private'))
+      await disk.syncDirectory(parentDirectory(directory))
+      await this.#writeSnapshot(snapshot)
+      await this.#resetLog(snapshot)
+      this.#slot = { ...this.#slot, batch: this.#batch }
+      await withSpace(options, () => writeState(options, this.#identity, this.#slot))
+      const replaced = this.#state
+      this.#state = await disk.open(`${directory}/state`, { mode: 'write' })
+      await replaced.close()
+    })
+    return true
   }
 
   /** Records the durable log position and closes the files. Idempotent. */
@@ -293,6 +321,7 @@ export class RaftStorage {
     const parts = encodeSnapshot(crypto.crc32c, snapshot)
     await withSpace(this.#options, () => writeWhole(this.#options, name, parts))
     this.#snapshotIndex = snapshot.index
+    this.#snapshotName = name
     for (const other of await disk.list(directory)) {
       if (other.endsWith('.snap') && other !== name) await disk.remove(`${directory}/${other}`)
     }
@@ -351,6 +380,15 @@ function randomNonce(options: RaftStorageOptions): number {
   const bytes = options.crypto.randomBytes(4)
   assert(bytes.length === 4, 'Expected 4 random bytes')
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(0)
+}
+
+function writeState(options: RaftStorageOptions, identity: RaftIdentity, slot: Slot): Promise<void> {
+  const { crc32c } = options.crypto
+  const state = new Uint8Array(3 * STATE_BLOCK)
+  state.set(encodeStateHeader(crc32c, identity))
+  state.set(encodeSlot(crc32c, slot), STATE_BLOCK)
+  state.set(encodeSlot(crc32c, slot), 2 * STATE_BLOCK)
+  return writeWhole(options, 'state', [state])
 }
 
 /** Atomically and durably writes a file. Recovery deletes leftover `.tmp` files. */

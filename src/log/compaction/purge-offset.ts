@@ -95,16 +95,27 @@ export class PurgeOffset {
     if (to !== this.#value || this.#file === 'damaged') await this.#save(to)
   }
 
-  #save(value: number): Promise<void> {
+  /** Whether the directory should have a valid file. */
+  get isStored(): boolean {
+    return this.#file === 'stored'
+  }
+
+  /** Replaces a damaged file. It may overlap with other changes. */
+  rewrite(): Promise<void> {
+    return this.#save(null)
+  }
+
+  #save(wanted: number | null): Promise<void> {
     const log = this.#log
     const directory = partitionDirectory(log.identity)
-    const to = new Writer(SIZE)
-    to.uint32(MAGIC)
-    to.int64(value)
-    to.uint32(crc32c(to.bytes()))
     // A log that closes waits for this lock, so no file appears in a deleted directory.
     return log.withSegmentLock(async () => {
       if (log.closed) return
+      const value = wanted ?? this.#value
+      const to = new Writer(SIZE)
+      to.uint32(MAGIC)
+      to.int64(value)
+      to.uint32(crc32c(to.bytes()))
       const { directories, disk } = log.host
       await directories.make(directory)
       await replaceFile(disk, `${directory}/${PURGE_OFFSET_FILE}`, to.bytes(), { durable: true })

@@ -85,7 +85,7 @@ export class Checkpointer {
 /** Whether the oldest file should be checkpointed now. */
 function isDue(journal: Journal, oldest: JournalFile, options: JournalOptions): boolean {
   const waiting = journal.full.length
-  if (journal.needsFreeFile) return true
+  if (journal.needsFreeFile || journal.full.some(({ isDamaged }) => isDamaged)) return true
   // The first file of a new journal is completed early, with too little data for a checkpoint.
   const isFilled = journal.full.some(({ at }) => at * 2 >= options.fileBytes)
   if (

@@ -54,6 +54,10 @@ export class JournalFile {
   headerSynced = false
   /** Journal position of the file's byte 0. */
   basePosition = 0
+  /** Whether a checkpoint has begun to free the file. */
+  isReleasing = false
+  /** A damaged file is checkpointed at once, and then deleted. */
+  isDamaged = false
   /** File position of the next frame. */
   at = FILE_HEADER_BYTES
   /** Maps each log with appends in the file to the offset up to which it must persist. */
@@ -351,6 +355,7 @@ export class Journal {
   async release(file: JournalFile): Promise<void> {
     assert(this.#full[0] === file, 'Journal files are released oldest first')
     for (const [owner, end] of file.owners) assert(owner.persistedEnd >= end, 'Released too early')
+    file.isReleasing = true
     // An in-flight write of the live header must not overwrite the free header.
     await this.#headerSync
     try {
@@ -367,7 +372,7 @@ export class Journal {
     this.#full.shift()
     file.owners.clear()
     this.#preallocationFailed = false
-    const surplus = !file.preallocated || this.#spare.length >= this.#options.filesTarget
+    const surplus = file.isDamaged || !file.preallocated || this.#spare.length >= this.#options.filesTarget
     if (surplus) {
       await file.file.close()
       await this.#disk.remove(journalPath(file.slot))
@@ -390,6 +395,38 @@ export class Journal {
     return this.#current
   }
 
+  /** The files that wait for reuse. */
+  get spare(): readonly JournalFile[] {
+    return this.#spare
+  }
+
+  /** Deletes a damaged spare file. Returns false if the file is no longer a spare. */
+  async discardSpare(file: JournalFile): Promise<boolean> {
+    if (!this.#spare.includes(file)) return false
+    this.#spare.splice(this.#spare.indexOf(file), 1)
+    this.#prepareSpare()
+    await file.file.close()
+    await this.#disk.remove(journalPath(file.slot))
+    return true
+  }
+
+  /** Marks a file in use as damaged. The current file is replaced once a spare is ready. */
+  async retire(file: JournalFile): Promise<void> {
+    file.isDamaged = true
+    if (file !== this.#current) return
+    this.#prepareSpare()
+    this.seal()
+    const [next] = this.#spare
+    if (file !== this.#current || file.at > FILE_HEADER_BYTES) return
+    if (next === undefined || this.#staged.bytes > 0) return
+    // Recovery has never seen the empty file's header, so the spare takes its sequence number.
+    this.#spare[0] = file
+    this.#current = next
+    this.#nextSequence--
+    this.#activate(next, file.basePosition)
+    await this.discardSpare(file)
+  }
+
   /** Waits for in-flight I/O and closes the files. Do not stage frames afterwards. */
   async close(): Promise<void> {
     if (this.#closed) return
@@ -408,6 +445,7 @@ export class Journal {
     file.at = FILE_HEADER_BYTES
     file.owners.clear()
     file.headerSynced = false
+    file.isReleasing = false
     this.#needsHeader = true
   }
 

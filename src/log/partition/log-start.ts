@@ -26,6 +26,9 @@ export interface LogStarts {
   readonly local: Offset
 }
 
+/** Path of the file in a partition's `directory`. */
+export const logStartPath = (directory: string): string => `${directory}/${NAME}`
+
 /** Durably writes `starts` to the partition's `directory`, which must exist. */
 export async function saveLogStart(
   disk: Disk,
@@ -113,6 +116,19 @@ export class LogBounds {
         await this.#write(next)
         this.#written = next
       })
+    return this.#saving
+  }
+
+  /** The offsets that were last persisted. Each change makes a new object. */
+  get saved(): LogStarts {
+    return this.#written
+  }
+
+  /** Persists the saved offsets again, to replace a damaged file. */
+  rewrite(): Promise<void> {
+    this.#saving = this.#saving
+      .catch(() => undefined)
+      .then(() => (this.#closed ? undefined : this.#write(this.#written)))
     return this.#saving
   }
 

@@ -623,6 +623,10 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     })
   }
 
+  get bounds(): Pick<LogBounds, 'saved' | 'rewrite'> {
+    return this.#bounds
+  }
+
   /** Reports that a segment is damaged, at or after offset `from`. Ignores a replaced segment. */
   reportDamage(segment: Segment, finder: DamageFinder, reason: string, from = 0): void {
     if (segment.removed || this.#closed) return

@@ -126,6 +126,11 @@ export class SegmentTail {
     }
   }
 
+  /** Bytes of the file that hold checkpoints. */
+  get fileEnd(): number {
+    return this.#marks.at(-1)?.fileEnd ?? 0
+  }
+
   /** Bytes of data that the newest checkpoint describes; 0 when there is none. */
   get dataLength(): number {
     return this.#marks.at(-1)?.dataLength ?? 0

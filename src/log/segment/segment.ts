@@ -26,6 +26,16 @@ const TAIL_EVERY_BYTES = 256 * KiB
 /** Counts the segments of this process, to distinguish segments with the same path. */
 let segmentCount = 0
 
+/** What the files of an unsealed segment hold once its bytes are flushed. */
+export interface OpenContent {
+  readonly base: Offset
+  readonly dataLength: number
+  readonly indexInterval: number
+  /** A copy of the index entries. */
+  readonly index: Uint8Array
+  readonly sidecarBytes: number
+}
+
 /** A segment's data and metadata. */
 export class Segment {
   readonly base: Offset
@@ -135,6 +145,15 @@ export class Segment {
   /** Whether the trailer has been computed. A finished segment accepts no more batches. */
   get finished(): boolean {
     return this.#trailer !== null || this.#sealed !== null
+  }
+
+  /** Describes a segment that is not sealed, for the scrubber. */
+  openContent(): OpenContent {
+    const builder = must(this.#builder, 'An unsealed segment has its builder')
+    builder.settle()
+    const { baseOffset: base, dataLength, indexInterval } = builder
+    const index = new Uint8Array(builder.index.entryBytes())
+    return { base, dataLength, indexInterval, index, sidecarBytes: this.#tail?.fileEnd ?? 0 }
   }
 
   /** Indexes a batch that was just appended to `bytes`. */

@@ -4,6 +4,7 @@
 //   found ──▶ repairing ──▶ (repaired, or deleted with its segment)
 //                ▲└──▶ unrepairable
 //                └─────────┘ the repair is retried without end
+import type { FileDamage } from '../../flow/inspection.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 
 /** The work that found the damage. With `digest`, valid batches differ from other replicas. */
@@ -48,20 +49,22 @@ export class DamageRegistry {
   readonly #partitions = new Map<string, Map<string, Damage>>()
   /** The files that have been counted as unrepairable. */
   readonly #givenUp = new Set<string>()
+  /** The files other than segments that could not be rewritten. */
+  readonly #unrepaired = new Set<string>()
   readonly #found: Counter
   readonly #repaired: Counter
   readonly #unrepairable: Counter
 
   constructor(telemetry: Telemetry) {
     this.#telemetry = telemetry
-    this.#found = telemetry.counter('stratalog_damage_found_total', 'Damaged segment files found.')
+    this.#found = telemetry.counter('stratalog_damage_found_total', 'Damaged files found.')
     this.#repaired = telemetry.counter(
       'stratalog_damage_repaired_total',
-      'Damaged segment files that were repaired.',
+      'Damaged files that were repaired.',
     )
     this.#unrepairable = telemetry.counter(
       'stratalog_damage_unrepairable_total',
-      'Damaged segment files for which a repair found no source.',
+      'Damaged files whose repair failed.',
     )
     telemetry.gauge(
       'stratalog_damage_files',
@@ -87,6 +90,17 @@ export class DamageRegistry {
     this.#found.value++
     this.#telemetry.log('error', 'a segment is damaged', fieldsOf(report))
     this.onChange?.(report)
+  }
+
+  /** Counts damage to a file that is not a segment. Its finder has tried to rewrite it. */
+  reportFile({ path, reason, isRepaired }: FileDamage): void {
+    const isNew = !this.#unrepaired.delete(path)
+    if (isNew) this.#found.value++
+    if (isRepaired) this.#repaired.value++
+    else this.#unrepaired.add(path)
+    if (isNew && !isRepaired) this.#unrepairable.value++
+    if (isRepaired) this.#telemetry.log('warn', 'a damaged file was rewritten', { path, reason })
+    else this.#telemetry.log('error', 'a damaged file cannot be rewritten yet', { path, reason })
   }
 
   /** Whether the partition has a damaged file. */

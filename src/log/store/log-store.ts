@@ -22,7 +22,7 @@ import { Checkpointer } from '../journal/checkpointer.ts'
 import { DamageRegistry } from './damage.ts'
 import { Directories } from './directories.ts'
 import { GroupCommit } from './group-commit.ts'
-import { Journal, type JournalOptions } from '../journal/journal.ts'
+import { Journal, type JournalFile, type JournalOptions } from '../journal/journal.ts'
 import { JournalTip } from '../journal/journal-tip.ts'
 import type { StopFile, StopFrame } from '../journal/stop-file.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from './log-host.ts'
@@ -450,6 +450,14 @@ export class LogStore implements LogHost {
     const log = this.#logs.get(parentDirectory(path))
     const segment = log?.segments.find((one) => one.path === path)
     if (segment !== undefined) log?.reportDamage(segment, 'write', 'The file is missing or short')
+  }
+
+  /** Works towards the checkpoint of a damaged journal file. Repeat it until the file is gone. */
+  async retireJournalFile(file: JournalFile): Promise<void> {
+    if (this.stopped) return
+    if (this.#commits.isScheduled) this.#commits.commit()
+    await this.journal.retire(file)
+    this.#onRotate()
   }
 
   onFlushed(): void {

@@ -3,6 +3,7 @@ import { pbkdf2Sync } from 'node:crypto'
 import type { Acl } from '../../../src/security/acl/acl.ts'
 import * as own from '../../../src/wire/cluster-admin.ts'
 import * as roles from '../../../src/wire/roles.ts'
+import { verifyReplicasRequest, verifyReplicasResponse } from '../../../src/wire/verify.ts'
 import type { SimClient } from '../../simulator/client.ts'
 import { succeeded } from '../../simulator/client.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
@@ -16,6 +17,7 @@ export const Api = {
     response: own.describeReplicasResponse,
   },
   alterCluster: { request: own.alterClusterRequest, response: own.alterClusterResponse },
+  verifyReplicas: { request: verifyReplicasRequest, response: verifyReplicasResponse },
   describeRoles: { request: roles.describeRolesRequest, response: roles.describeRolesResponse },
   alterRoles: { request: roles.alterRolesRequest, response: roles.alterRolesResponse },
 }

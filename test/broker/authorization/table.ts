@@ -262,6 +262,7 @@ const CLUSTER: readonly Row[] = [
   row(Api.unregisterBroker, 'Cluster.Alter=31', () => ({ brokerId: 1 })),
   row(Api.describeReplicas, 'Cluster.Describe=31', () => ({ includeMetadata: true })),
   row(Api.alterCluster, 'Cluster.Alter=31', () => ({ action: 4 })),
+  row(Api.verifyReplicas, 'Cluster.Alter=31', () => ({ scrubId: 1 })),
 ]
 
 const SECURITY: readonly Row[] = [

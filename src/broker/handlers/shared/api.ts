@@ -20,6 +20,7 @@ import type { LeaderLookup } from '../../partitions/leader-lookup.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { ApiRange, ServedApi } from '../../kafka/dispatch.ts'
 import { serve } from '../../kafka/dispatch.ts'
+import type { Scrubber } from '../../scrub/scrubber.ts'
 import type { Authentication } from '../../security/authentication.ts'
 import type { AccessRule, DeclaredApi } from './access-rule.ts'
 import type { Handler } from './handler.ts'
@@ -42,6 +43,7 @@ export interface ApiDeps {
   readonly producerIds: ProducerIds
   readonly failovers: Failovers
   readonly creator: TopicCreator
+  readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
   /** Absolute path of the data directory. */
   readonly directory: string
   readonly image: () => ClusterImage

@@ -19,6 +19,7 @@ import { lockCommand, unlockCommand } from './lock.ts'
 import { durabilityCommand, maintenanceCheckCommand, statusCommand } from './reports.ts'
 import type { PartitionFilter, WaitFlags } from './shared.ts'
 import { awaitMoves, brokerId, countPartitions, printJson, printTable, withWait } from './shared.ts'
+import { verifyCommand } from './verify.ts'
 
 /** Maximum topics named in one message. */
 const NAMES_MAX = 5
@@ -32,6 +33,7 @@ export function clusterCommand(io: Io): Command {
     .addCommand(statusCommand(io))
     .addCommand(durabilityCommand(io))
     .addCommand(maintenanceCheckCommand(io))
+    .addCommand(verifyCommand(io))
     .addCommand(lockCommand(io))
     .addCommand(unlockCommand(io))
     .addCommand(drainCommand(io))
