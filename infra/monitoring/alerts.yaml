@@ -101,6 +101,19 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} cannot read some records.
           runbook: docs/deploy/runbook.md#stratalogreaderrors
+      - alert: StratalogDamageFound
+        expr: increase(stratalog_damage_found_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Broker {{ $labels.instance }} found damaged files on its disk.
+          runbook: docs/deploy/runbook.md#stratalogdamagefound
+      - alert: StratalogDamageUnrepairable
+        expr: stratalog_damage_unrepairable_files > 0 or stratalog_scrub_undecided_partitions > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Broker {{ $labels.instance }} has damage that it cannot repair.
+          runbook: docs/deploy/runbook.md#stratalogdamageunrepairable
       - alert: StratalogCacheCorrupt
         expr: increase(stratalog_block_cache_torn_total[1h]) > 0
         labels: { severity: warning }
