@@ -321,6 +321,7 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     'tier.delete.grace.ms': 20_000,
     'tier.snapshot.interval.ms': 20_000,
     'tier.scrub.interval.ms': 40_000,
+    'log.scrub.interval.ms': 15_000,
     'offsets.topic.num.partitions': 1,
     'auto.create.topics.enable': false,
     ...fixed.settings,

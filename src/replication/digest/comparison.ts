@@ -113,7 +113,8 @@ class Comparison {
       ...{ isUrgent: this.#options.isUrgent, outvoted: [], ...fields },
     })
     this.#options.signal.throwIfAborted()
-    if (digest.to < 0) this.#absent.add(id)
+    // A range that retention has deleted meanwhile needs no comparison.
+    if (digest.to < 0 && digest.start <= (fields.from ?? 0)) this.#absent.add(id)
     return { ...digest, id }
   }
 

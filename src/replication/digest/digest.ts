@@ -99,19 +99,20 @@ export async function digestOf(
   const bounds = { start: log.localStart, end: view.offsets.highWatermark }
   const paths = reportOutvoted(replica, request.outvoted)
   if (from >= request.to) return { ...NO_DIGEST, ...bounds, to: from, paths }
+  const declined = (): Digest => ({ ...NO_DIGEST, start: log.localStart })
   const sum = new Sum(replica, from, Math.min(request.to, bounds.end), request.isDetailed)
   try {
     await sum.read(Math.min(request.bytesMax, DIGEST_BYTES_MAX), pace)
   } catch (error) {
     // The reader has reported any damage.
-    if (error instanceof OperatingError || error instanceof FormatError) return NO_DIGEST
+    if (error instanceof OperatingError || error instanceof FormatError) return declined()
     throw error
   }
   const { to, crc, offsets, fingerprints } = sum
   // Known damage reads as missing records.
   const isDamaged = log.host.damage.list(log.identity).some((one) => one.from < to && one.to > from)
   const isValid = isCurrent(replica, request.epoch) && from >= log.localStart && to > from
-  if (isDamaged || !isValid) return NO_DIGEST
+  if (isDamaged || !isValid) return declined()
   const mayBeCompacted =
     log.settings.compaction !== null ||
     log.segments.some(({ sealed }) => sealed?.footer.compacted === true)
