@@ -13,7 +13,6 @@ import { ClusterMember } from '../cluster/member/cluster-member.ts'
 import { newClusterId } from '../cluster/member/discovery.ts'
 import type { Supervisor } from '../flow/supervisor.ts'
 import { GroupCoordinator } from '../group/coordinator.ts'
-import { scrubJournal } from '../log/scrub/journal-check.ts'
 import { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
@@ -45,6 +44,7 @@ import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { Scrubber } from './scrub/scrubber.ts'
+import { sharedFileChecks } from './scrub/shared-files.ts'
 import { createSecurity, type Security } from './security/security.ts'
 import { createSupervisor, supervisedPorts } from './supervision.ts'
 import { Tiering } from './tier/tiering.ts'
@@ -249,6 +249,9 @@ export class Broker {
     this.#onMetadata(imageDelta(image, member.image()), partitions)
     member.subscribe((delta) => this.#onMetadata(delta, partitions))
     warnInvalidSettings(member.image(), settings, telemetry)
+    const fileChecks = sharedFileChecks({ store, member, directory, incomplete })
+    const { peers } = member
+    this.#scrubber = new Scrubber({ ...startup, partitions, peers, supervisor, fileChecks })
     await this.#serve(member, partitions)
   }
 
@@ -346,7 +349,7 @@ export class Broker {
           authentication,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
           creator,
-          scrubber: this.#newScrubber(member, partitions),
+          scrubber: must(this.#scrubber, 'A broker that serves has a scrubber'),
           failovers: watchFailovers(clock, member),
           leaders: leaderLookup(partitions),
           directory: dataDirectory,
@@ -398,19 +401,6 @@ export class Broker {
     this.#scrubber?.start()
     listener.serve()
     this.#ready = true
-  }
-
-  #newScrubber(member: ClusterMember, partitions: Partitions): Scrubber {
-    return (this.#scrubber = new Scrubber({
-      partitions,
-      peers: member.peers,
-      telemetry: this.#ports.telemetry,
-      settings: this.#options.settings,
-      supervisor: this.supervisor,
-      fileChecks: [(pace) => scrubJournal(partitions.store, pace), 
-        // A rewrite on a full disk would stall the metadata log.
-        async (pace) => (partitions.store.full ? [] : member.scrub(pace))],
-    }))
   }
 
   #serveDiagnostics(member: ClusterMember, partitions: Partitions): () => Promise<Diagnostics> {

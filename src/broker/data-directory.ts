@@ -176,6 +176,11 @@ export class DataDirectory implements MemberStore {
     return this.#writeMeta(false)
   }
 
+  /** Repairs a damaged copy of the keys. Returns its name, or null. */
+  async repairKeys(): Promise<string | null> {
+    return this.#decrypted === null ? null : repairDirectoryKeys(this.#disk)
+  }
+
   /** Unlocks the directory. Pass `clean` if all data was flushed, possibly to a stop file. */
   async close(clean: boolean, hasStopFile = false): Promise<void> {
     if (clean) {

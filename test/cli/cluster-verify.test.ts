@@ -22,7 +22,9 @@ async function start(): Promise<void> {
   }
   const dataDir = path.join(root, String(nodeId))
   const join = brokers.map(({ internal }) => internal)
-  brokers.push(await startBroker({ nodeId, dataDir, join, settings, logLevel: 'silent', ...addresses }))
+  brokers.push(
+    await startBroker({ nodeId, dataDir, join, settings, logLevel: 'silent', ...addresses }),
+  )
 }
 
 const cli = (line: string, input: string[] = []) =>

@@ -91,7 +91,8 @@ export class Scrubber {
     this.#cancelNext = this.#clock.after(delayMs, () => {
       const { scrub, ended } = this.#begin(null, false)
       void ended.then(() => {
-        const isLeft = ({ topic, state }: ScrubFinding): boolean => topic === '' && state !== 'repaired'
+        const isLeft = ({ topic, state }: ScrubFinding): boolean =>
+          topic === '' && state !== 'repaired'
         const limitMs = scrub.progress.findings.some(isLeft) ? RETRY_MS : Infinity
         this.#schedule(Math.min(settings.broker.logScrubMs, limitMs))
       })

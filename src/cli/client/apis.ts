@@ -177,5 +177,7 @@ export const describeReplicas: OperationOf<
 export const alterCluster: OperationOf<typeof alterClusterRequest, typeof alterClusterResponse> =
   operation(alterClusterRequest, alterClusterResponse)
 /** VerifyReplicas, which only Stratalog serves. */
-export const verifyReplicas: OperationOf<typeof verifyReplicasRequest, typeof verifyReplicasResponse> =
-  operation(verifyReplicasRequest, verifyReplicasResponse)
+export const verifyReplicas: OperationOf<
+  typeof verifyReplicasRequest,
+  typeof verifyReplicasResponse
+> = operation(verifyReplicasRequest, verifyReplicasResponse)

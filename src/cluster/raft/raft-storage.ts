@@ -382,7 +382,11 @@ function randomNonce(options: RaftStorageOptions): number {
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(0)
 }
 
-function writeState(options: RaftStorageOptions, identity: RaftIdentity, slot: Slot): Promise<void> {
+function writeState(
+  options: RaftStorageOptions,
+  identity: RaftIdentity,
+  slot: Slot,
+): Promise<void> {
   const { crc32c } = options.crypto
   const state = new Uint8Array(3 * STATE_BLOCK)
   state.set(encodeStateHeader(crc32c, identity))

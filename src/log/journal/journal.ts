@@ -372,7 +372,8 @@ export class Journal {
     this.#full.shift()
     file.owners.clear()
     this.#preallocationFailed = false
-    const surplus = file.isDamaged || !file.preallocated || this.#spare.length >= this.#options.filesTarget
+    const surplus =
+      file.isDamaged || !file.preallocated || this.#spare.length >= this.#options.filesTarget
     if (surplus) {
       await file.file.close()
       await this.#disk.remove(journalPath(file.slot))

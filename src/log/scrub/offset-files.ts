@@ -7,7 +7,10 @@ import type { PartitionLog } from '../partition/partition-log.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 
 /** Checks the files of the log's start offsets and purge offset. */
-export const scrubOffsetFiles = async (log: PartitionLog, pace: ScrubPace): Promise<FileDamage[]> => [
+export const scrubOffsetFiles = async (
+  log: PartitionLog,
+  pace: ScrubPace,
+): Promise<FileDamage[]> => [
   ...(await scrubLogStart(log, pace)),
   ...(await scrubPurgeOffset(log, pace)),
 ]

@@ -29,7 +29,9 @@ function forge(ids: readonly number[], partsOf: (batch: Uint8Array) => Uint8Arra
 }
 
 const outvoted = (cluster: SimCluster): string[] =>
-  cluster.logged('a segment is damaged').map(({ host, fields }) => `${host} ${String(fields['from'])}`)
+  cluster
+    .logged('a segment is damaged')
+    .map(({ host, fields }) => `${host} ${String(fields['from'])}`)
 
 test.each([
   ['a follower with another record', [3], 3, changed, {}],

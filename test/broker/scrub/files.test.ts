@@ -58,6 +58,8 @@ describe.each(['plain', 'encrypted'])('On a %s disk', (kind) => {
       expect(await scrubAll(cluster)).toEqual(CLEAN)
       const { slot = 0 } = machine.broker.store?.journal.current ?? {}
       const patterns = [`0${slot}.wal`, 'log-start', 'purge-offset', '.snap', '/log-0', /state$/]
+      patterns.push('journal/ledger', 'replicas.json', /^meta\.json$/)
+      if (kind === 'encrypted') patterns.push('keys.json')
       for (const pattern of patterns) {
         const [path = ''] = files.list(pattern)
         harm(files, path)
@@ -103,7 +105,10 @@ test('A scrub reads the disk although the write cache has the records', () =>
     await scrub(cluster, 1)
     const path = files.last(topic.topicId, '.seg')
     // The leader epoch of the last batch, which no CRC covers.
-    files.flip(path, files.positionOf(path, valueAt(2).slice(0, 64)) - files.positionOf(path, 'value-0') + 13)
+    files.flip(
+      path,
+      files.positionOf(path, valueAt(2).slice(0, 64)) - files.positionOf(path, 'value-0') + 13,
+    )
     expect(await cluster.client.readAll(topic)).toHaveLength(3)
     expect((await scrub(cluster, 1, 'other')).findings).toEqual([])
     expect((await scrub(cluster, 1, 'orders')).findings).toMatchObject([{ topic: 'orders', path }])

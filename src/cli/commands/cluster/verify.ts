@@ -109,9 +109,10 @@ async function report(io: Io, flags: ListingFlags, scrubs: readonly BrokerScrub[
     ...{ file: path === '' ? null : path, state, reason },
   }))
   const skipped = scrubs.flatMap(({ broker, error, response }) =>
-    (error === null ? (response?.omissions ?? []) : [{ topic: '', partition: -1, reason: error }]).map(
-      ({ reason, ...place }) => ({ broker, ...placeOf(place), reason }),
-    ),
+    (error === null
+      ? (response?.omissions ?? [])
+      : [{ topic: '', partition: -1, reason: error }]
+    ).map(({ reason, ...place }) => ({ broker, ...placeOf(place), reason })),
   )
   const brokers = scrubs.filter(({ error }) => error === null).length
   if (flags.json === true) await printJson(io, { brokers, replicas, bytesRead, damage, skipped })
@@ -129,6 +130,9 @@ async function report(io: Io, flags: ListingFlags, scrubs: readonly BrokerScrub[
     throw new CheckFailedError(`Found damage in ${damage.length} place(s); ${advice}`)
   }
   if (skipped.length > 0) {
-    throw new OperatingError('refused', 'The verification is incomplete; see: stratalog cluster status')
+    throw new OperatingError(
+      'refused',
+      'The verification is incomplete; see: stratalog cluster status',
+    )
   }
 }
