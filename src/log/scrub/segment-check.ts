@@ -34,7 +34,7 @@ export async function scrubSegment(
     : inspectFile({ disk, pace }, segment.path, (file) => checkSealed(crypto, file, footer)))
   if (reason === null) return
   // A replacement has its file in place a moment before the log learns of it.
-  const isChanging = (): boolean => log.isTruncating || log.compacting !== null
+  const isChanging = (): boolean => log.isTruncating || (log.compacting ?? log.repairing) !== null
   await waitWhile(() => isChanging() && !isGone(), pace)
   if (!isGone() && !log.isTruncating) log.reportDamage(segment, 'scrub', reason)
 }
