@@ -3,9 +3,10 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { PeerNetwork } from '../../../src/peer/peer-network.ts'
+import { leaderEpoch } from '../../../src/record/header.ts'
 import { judge } from '../../../src/replication/digest/verdict.ts'
 import { Replica } from '../../../src/replication/replica.ts'
-import { altered } from '../../record/support.ts'
+import { altered, build } from '../../record/support.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import { Api } from '../requests.ts'
@@ -15,6 +16,10 @@ afterEach(() => vi.restoreAllMocks())
 
 const changed = (batch: Uint8Array): Uint8Array[] => [
   altered(batch, (_, bytes) => bytes.fill(0x79, bytes.length - 5, bytes.length - 3)),
+]
+
+const emptied = (batch: Uint8Array): Uint8Array[] => [
+  build([], { baseOffset: 12, leaderEpoch: leaderEpoch(batch, 0), lastOffsetDelta: 0 }),
 ]
 
 /** Makes the brokers `ids` store something else at offset 12. Every local checksum is valid. */
@@ -36,7 +41,7 @@ const outvoted = (cluster: SimCluster): string[] =>
 test.each([
   ['a follower with another record', [3], 3, changed, {}],
   ['a leader with another record', [2, 3], 1, changed, {}],
-  ['a follower with a hole', [2], 2, () => [], {}],
+  ['a follower with a hole', [2], 2, emptied, {}],
   ['another record of a compacted topic', [3], 3, changed, { 'cleanup.policy': 'compact' }],
 ])('The majority outvotes %s', (_, ids, broker, partsOf, configs) =>
   SimCluster.run({ settings: MANUAL }, async (cluster) => {

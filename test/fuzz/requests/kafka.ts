@@ -40,7 +40,10 @@ const settingsOf = (id: number, isSecured: boolean): Record<string, string> => (
   'log.retention.check.interval.ms': '1000',
   'log.cleaner.backoff.ms': '1000',
   ...(isSecured && {
-    listeners: `PLAINTEXT://${hostOf(id)}:${KAFKA_PORT},SASL_PLAINTEXT://${hostOf(id)}:${SASL_PORT}`,
+    listeners: [
+      `PLAINTEXT://${hostOf(id)}:${KAFKA_PORT}`,
+      `SASL_PLAINTEXT://${hostOf(id)}:${SASL_PORT}`,
+    ].join(),
     'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512',
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS;User:root',
