@@ -168,11 +168,19 @@ const PROFILES = {
     topic: { ackAfter: 'fsync' },
   },
   disaster: { faults: [...FAILOVER, 'wipe', 'blackout'], exceedsAtlas: true },
-  damage: { brokers: 3, faults: ['damage'], tasks: [], topics: REPLICATED },
+  damage: { brokers: 3, faults: ['damage'], tasks: [], pace: 2, topics: REPLICATED },
   'damage-storm': {
     faults: ['damage', 'damage', 'damage', 'damage', ...CRASHES, 'isolate', 'resetLinks'],
     tasks: ['elect', 'reassign', 'deleteRecords'],
     topics: REPLICATED,
+  },
+  'damage-tombstones': {
+    brokers: 3,
+    faults: ['damage'],
+    tasks: ['elect'],
+    hasGateway: false,
+    pace: 2,
+    topic: { ...DURABLE, ...TOMBSTONES, replicas: 3 },
   },
   tombstones: {
     faults: [...OUTAGES, ...AMNESIA],
@@ -253,9 +261,7 @@ export type Profile = keyof typeof PROFILES
 /** All profiles. */
 export const PROFILE_NAMES = Object.keys(PROFILES) as Profile[]
 
-/** Profiles that run only if a caller names them. */
-const ON_REQUEST: readonly Profile[] = ['damage', 'damage-storm']
-const ROTATION = PROFILE_NAMES.filter((name) => !ON_REQUEST.includes(name) && name !== 'wide')
+const ROTATION = PROFILE_NAMES.filter((name) => name !== 'wide')
 /** A wide seed costs as much as five others. */
 const SEEDS_PER_WIDE = 100
 

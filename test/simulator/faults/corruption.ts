@@ -45,9 +45,9 @@ export function drawCorruption(prng: Prng, now: Snapshot, earlier: Snapshot): Co
     .map(([path, content]) => ({ path, content, kind: kindOf(path), used: changedEnd(content) }))
     .filter(({ path, used }) => used > 0 && !path.startsWith(SET_ASIDE))
   if (files.length === 0) return null
-  // The records are in these files, so they count three times.
+  // The records are in these files, so they count five times.
   const kinds = [...new Set(files.map(({ kind }) => kind))].flatMap((kind) =>
-    /\.seg$|^journal.*\.wal$/.test(kind) ? [kind, kind, kind] : [kind],
+    /\.seg$|^journal.*\.wal$/.test(kind) ? Array<string>(5).fill(kind) : [kind],
   )
   const kind = pick(prng, kinds.sort())
   const all = files
