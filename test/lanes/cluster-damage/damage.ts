@@ -111,14 +111,18 @@ async function strike(victim: number, load: Load): Promise<void> {
   }
 }
 
-/** Restarts the victim if it exits. Returns the time until every replica was whole. */
+/** Restarts the victim if it exits. Returns the time until all replicas and files were whole. */
 async function heal(victim: number): Promise<number> {
   const startMs = performance.now()
   let exits = 0
   await until(
     'the cluster to heal',
-    () => {
-      if (brokers.isRunning(victim)) return brokers.problems()
+    async () => {
+      if (brokers.isRunning(victim)) {
+        const problems = await brokers.problems()
+        if (problems.length > 0) return problems
+        return brokers.verify(victim).catch((error: unknown) => [String(error)])
+      }
       if (++exits > EXITS_MAX) throw new Error(`Broker ${victim} does not start by itself`)
       count('exit')
       brokers.start([victim])
@@ -144,6 +148,7 @@ await brokers.run(async () => {
   brokers.settings.push(
     'journal.file.bytes=1048576',
     'offsets.topic.num.partitions=1',
+    'log.scrub.interval.ms=10000',
     'log.retention.check.interval.ms=1000',
     'metadata.log.max.record.bytes.between.snapshots=16384',
   )
@@ -166,6 +171,7 @@ await brokers.run(async () => {
     await load.progress()
   }
   await load.delivery()
+  await brokers.cli(['cluster', 'verify'])
   brokers.expectNoDeclaredLoss()
   const operations = await load.finish()
   return { lane: 'cluster-damage', ...values, rounds: round, healMsMax, counts, operations }

@@ -18,6 +18,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { verifyReplicas } from '../../../src/cli/client/apis.ts'
 import { Client } from '../../../src/cli/client/client.ts'
 import { surveyCluster } from '../../../src/cli/client/cluster.ts'
 import { partitionHealth } from '../../../src/cluster/health/partition-health.ts'
@@ -188,6 +189,24 @@ export class Brokers {
     const address = { host: addressOf(1), port: KAFKA_PORT }
     const client = await Client.connect(address, new AbortController().signal)
     return surveyCluster(client).finally(() => client.close())
+  }
+
+  /** Scrubs one broker as `cluster verify` does. Describes what it has found or left out. */
+  async verify(id: number): Promise<string[]> {
+    const address = { host: addressOf(id), port: KAFKA_PORT }
+    const client = await Client.connect(address, new AbortController().signal)
+    try {
+      const node = await client.node(id)
+      for (let scrubId = -1; ; await pause(20)) {
+        const result = await node.call(verifyReplicas, { scrubId, topic: null })
+        if (result.errorCode !== 0) return [`broker ${id}: ${result.errorMessage}`]
+        const problems = [...result.findings, ...result.omissions]
+        if (result.isDone) return problems.map((one) => JSON.stringify(one))
+        scrubId = result.scrubId
+      }
+    } finally {
+      await client.close()
+    }
   }
 
   /** Runs a command against broker 1 and returns its output. */

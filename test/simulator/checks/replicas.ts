@@ -4,6 +4,8 @@ import { concatBytes } from '../../../src/base/bytes.ts'
 import { asError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import { PartitionReader } from '../../../src/log/partition/partition-reader.ts'
+import { verifyReplicasRequest, verifyReplicasResponse } from '../../../src/wire/verify.ts'
+import { succeeded } from '../client.ts'
 import type { Machine } from '../machine.ts'
 import { decodeBatches } from '../records.ts'
 import type { FetchedRecord } from '../records.ts'
@@ -12,6 +14,7 @@ import type { Partition, Run } from '../run.ts'
 
 /** A disk call of a process that dies never completes. */
 const READ_MS_MAX = 5000
+const SCRUB_POLL_MS = 50
 
 /** The members of a partition's copyset that have not failed for good. */
 export function membersOf(run: Run, { topic, index }: Partition): Machine[] {
@@ -61,6 +64,21 @@ export async function unreadableLogs(run: Run): Promise<string[]> {
     }
   }
   return problems
+}
+
+/** Scrubs a broker as `cluster verify` does, and describes what it has found or left out. */
+export async function scrubFindings({ cluster }: Run, { id }: Machine): Promise<string[]> {
+  const api = { request: verifyReplicasRequest, response: verifyReplicasResponse }
+  try {
+    for (let scrubId = -1; ; await cluster.sleep(SCRUB_POLL_MS)) {
+      const result = succeeded(await cluster.client.call(id, api, 0, { scrubId, topic: null }))
+      const problems = [...result.findings, ...result.omissions]
+      if (result.isDone) return problems.map((one) => `broker ${id} reports ${JSON.stringify(one)}`)
+      scrubId = result.scrubId
+    }
+  } catch (error) {
+    return [`broker ${id} cannot be verified: ${asError(error).message}`]
+  }
 }
 
 /** Throws a Violation unless the replica on `machine` has the `expected` records. */

@@ -1,8 +1,9 @@
 // Damages one file of one broker while another broker is down or lagging, and restarts them in
 // random order. The atlas does not hear of it, so no check excuses a loss and no operator acts.
 // The cluster must heal before the next file is damaged.
+import { must } from '../../../src/base/assert.ts'
 import { divergences, eventually } from '../checks/liveness.ts'
-import { unreadableLogs } from '../checks/replicas.ts'
+import { scrubFindings, unreadableLogs } from '../checks/replicas.ts'
 import type { Machine } from '../machine.ts'
 import { pick, sample } from '../plan.ts'
 import type { Run } from '../run.ts'
@@ -20,8 +21,7 @@ const snapshotOf = ({ files }: Machine): Snapshot =>
 export class FileDamage {
   readonly #run: Run
   #stage: 'idle' | 'striking' | 'healing' = 'idle'
-  /** A broker that has not restarted since its damage, which may therefore be undiscovered. */
-  #suspect: Machine | null = null
+  #victim: Machine | null = null
   readonly #snapshots = new Map<Machine, Snapshot>()
 
   constructor(run: Run) {
@@ -33,13 +33,12 @@ export class FileDamage {
     return this.#stage === 'healing'
   }
 
-  /** Damages a file of `target`, or of the broker whose last damage may be undiscovered. */
-  async strike(target: Machine): Promise<void> {
+  /** Damages a file of `victim`, unless the last damage has yet to heal. */
+  async strike(victim: Machine): Promise<void> {
     if (this.#stage !== 'idle') return
     this.#stage = 'striking'
     const run = this.#run
     const { prng, cluster, plan } = run
-    const victim = this.#suspect ?? target
     const others = sample(prng, cluster.machines, Infinity).filter((one) => one !== victim)
     if (!this.#snapshots.has(victim) || prng.chance(0.7))
       this.#snapshots.set(victim, snapshotOf(victim))
@@ -56,7 +55,6 @@ export class FileDamage {
       await run.burst()
       if (prng.chance(0.6)) victim.kill()
     }
-    this.#suspect = victim.state === 'down' ? null : victim
     // Without the last good copy, the damaged and the lagging broker must wait.
     const witnesses = prng.chance(0.5) ? others.slice(1, 2) : []
     for (const witness of witnesses) witness.kill()
@@ -66,15 +64,18 @@ export class FileDamage {
       comeBack()
       await run.burst()
     }
+    this.#victim = victim
     this.#stage = 'healing'
   }
 
-  /** Waits until every replica is whole and readable. No other fault may be active. */
+  /** Waits until every replica is whole and a scrub is clean. No other fault may be active. */
   async heal(): Promise<void> {
     const run = this.#run
     const obstacles = async (): Promise<Iterable<string>> => {
       const [first] = divergences(run)
-      return first === undefined ? unreadableLogs(run) : [first]
+      if (first !== undefined) return [first]
+      const findings = await scrubFindings(run, must(this.#victim, 'A broker was damaged'))
+      return findings.length > 0 ? findings : unreadableLogs(run)
     }
     await eventually(run, obstacles, HEAL_MS)
     run.note('healed')
