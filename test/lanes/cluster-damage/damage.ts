@@ -17,7 +17,6 @@ import { Brokers, until } from '../cluster/brokers.ts'
 import { Load, QUICK_TIMEOUTS } from '../cluster/load.ts'
 import { separate } from '../cluster/network.ts'
 
-const HEAL_MS_MAX = 30_000
 /** A broker may stop when it finds damage. If it keeps doing so, it needs an operator. */
 const EXITS_MAX = 2
 
@@ -26,10 +25,12 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '100' },
     seed: { type: 'string', default: '1' },
     seconds: { type: 'string', default: 'Infinity' },
+    'heal-seconds': { type: 'string', default: '30' },
     rate: { type: 'string', default: '20' },
   },
 })
 const prng = new Prng(Number(values.seed))
+const healLimitMs = Number(values['heal-seconds']) * 1000
 const brokers = new Brokers(3)
 const counts: Record<string, number> = {}
 const count = (name: string): void => void (counts[name] = (counts[name] ?? 0) + 1)
@@ -128,10 +129,13 @@ async function heal(victim: number): Promise<number> {
       brokers.start([victim])
       return [`broker ${victim} has exited`]
     },
-    HEAL_MS_MAX,
+    healLimitMs,
   )
   brokers.tolerateExits(null)
-  return performance.now() - startMs
+  const healMs = Math.round(performance.now() - startMs)
+  if (healMs > healLimitMs) throw new Error(`The cluster took ${healMs} ms to heal`)
+  brokers.note(`healed in ${healMs} ms`)
+  return healMs
 }
 
 async function createTopics(): Promise<string[]> {
@@ -167,7 +171,7 @@ await brokers.run(async () => {
     const victim = pick(prng, brokers.ids)
     brokers.note(`round ${round}`)
     await strike(victim, load)
-    healMsMax = Math.max(healMsMax, Math.round(await heal(victim)))
+    healMsMax = Math.max(healMsMax, await heal(victim))
     await load.progress()
   }
   await load.delivery()
