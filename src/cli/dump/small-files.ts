@@ -56,7 +56,7 @@ export const logStartDecoder: FileDecoder = {
 /** Decodes the purge offset of a partition. */
 export const purgeOffsetDecoder: FileDecoder = {
   name: 'purge offset',
-  matches: (name) => name === PURGE_OFFSET_FILE,
+  matches: (name) => name.startsWith(PURGE_OFFSET_FILE),
   dump: (path) =>
     dumpWhole(path, LOG_START_BYTES_MAX, (bytes) => {
       const offset = decodePurgeOffset(bytes)

@@ -4,10 +4,12 @@
 // src/replication/core/purge.ts applies that rule.
 //
 // The offset is a small file next to the segments. It is durable before the first record goes.
+// It is stored twice, because a guess is either too low or may exceed the committed records.
 import { crc32c } from '../../base/crc32c.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
-import { readFile, replaceFile } from '../../flow/whole-file.ts'
+import { readIfPresent, twinOf } from '../../flow/twin-file.ts'
+import { replaceFile } from '../../flow/whole-file.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Segment } from '../segment/segment.ts'
 import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
@@ -18,6 +20,7 @@ const SIZE = 16
 
 /** The name of the file in a partition's directory. */
 export const PURGE_OFFSET_FILE = 'purge-offset'
+const PURGE_OFFSET_FILES = [PURGE_OFFSET_FILE, twinOf(PURGE_OFFSET_FILE)]
 
 /** The content of the file, or the reason why there is none. */
 export type StoredPurgeOffset = number | 'missing' | 'damaged'
@@ -46,8 +49,15 @@ export async function loadPurgeOffset(
   directory: string,
   names: readonly string[],
 ): Promise<StoredPurgeOffset> {
-  if (!names.includes(PURGE_OFFSET_FILE)) return 'missing'
-  return decodePurgeOffset(await readFile(disk, `${directory}/${PURGE_OFFSET_FILE}`)) ?? 'damaged'
+  const values: number[] = []
+  const found = PURGE_OFFSET_FILES.filter((name) => names.includes(name))
+  for (const name of found) {
+    const bytes = await readIfPresent(disk, `${directory}/${name}`)
+    const value = bytes && decodePurgeOffset(bytes)
+    if (value !== null) values.push(value)
+  }
+  if (values.length > 0) return Math.max(...values)
+  return found.length === 0 ? 'missing' : 'damaged'
 }
 
 /** The end of the records that compaction has processed, or 0 if it has processed none. */
@@ -118,7 +128,8 @@ export class PurgeOffset {
       to.uint32(crc32c(to.bytes()))
       const { directories, disk } = log.host
       await directories.make(directory)
-      await replaceFile(disk, `${directory}/${PURGE_OFFSET_FILE}`, to.bytes(), { durable: true })
+      for (const name of PURGE_OFFSET_FILES)
+        await replaceFile(disk, `${directory}/${name}`, to.bytes(), { durable: true })
       this.#value = value
       this.#file = 'stored'
     })

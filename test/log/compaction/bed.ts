@@ -198,7 +198,7 @@ export class CompactedBed {
   async files(): Promise<readonly string[]> {
     const { topicId, index } = partition(0)
     const names = await this.harness.run(this.harness.disk.list(`topics/${topicId}/${index}`))
-    return names.filter((name) => name !== PURGE_OFFSET_FILE)
+    return names.filter((name) => !name.startsWith(PURGE_OFFSET_FILE))
   }
 
   /**

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { must } from '../../../src/base/assert.ts'
 import { OFFSETS_TOPIC } from '../../../src/cluster/topic-name.ts'
+import { crc32c } from '../../../src/base/crc32c.ts'
 import { PURGE_OFFSET_FILE } from '../../../src/log/compaction/purge-offset.ts'
 import { Api } from '../../broker/requests.ts'
 import { Scenario, scenario } from '../../replication/scenario.ts'
@@ -79,7 +80,7 @@ const restartOthers =
     for (const id of [1, 2]) {
       const machine = it.cluster.machine(id)
       await machine.stop()
-      change(it, id, machine.files.last(it.topic.topicId, PURGE_OFFSET_FILE))
+      for (const path of machine.files.list(it.topic.topicId, PURGE_OFFSET_FILE)) change(it, id, path)
     }
     await Promise.all([1, 2].map((id) => it.cluster.machine(id).start()))
   }
@@ -93,6 +94,13 @@ export const TOMBSTONES: Scenarios = {
   ),
   'A log with a damaged purge offset assumes a purge': staysDeleted(
     restartOthers((it, id, path) => it.cluster.machine(id).files.flip(path, 11)),
+  ),
+  'An outdated purge offset yields to its copy': staysDeleted(
+    restartOthers((it, id, path) => {
+      const zero = Buffer.from('SLP1'.padEnd(16, '\0'))
+      zero.writeUInt32BE(crc32c(zero.subarray(0, 12)), 12)
+      if (path.endsWith(PURGE_OFFSET_FILE)) it.cluster.machine(id).files.write(path, zero)
+    }),
   ),
   'A purge counts after the topic has stopped compacting': staysDeleted(({ cluster, topic }) =>
     alter(cluster, topic.name, { 'cleanup.policy': 'delete' }),
