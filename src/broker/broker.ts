@@ -187,8 +187,6 @@ export class Broker {
       encryption: this.#ports.diskEncryption,
     })
     this.#directory = directory
-    for (const path of directory.repaired)
-      telemetry.log('warn', 'a file was repaired from its copy', { path })
     const { disk } = directory
     this.#ports = { ...this.#ports, disk }
     const { member, fresh } = await this.#openMember(directory)
@@ -233,7 +231,8 @@ export class Broker {
     this.#tiering = await Tiering.open(ports, settings, directory.clusterId, supervisor)
     const startup = { store, settings, telemetry, image }
     await removeOrphans(startup)
-    await marks.save()
+    await marks.save(store.damage)
+    for (const path of directory.repaired) store.damage.restored(path)
     const { incomplete } = marks
     const tier = this.#tiering?.tier ?? null
     const partitions = new Partitions({

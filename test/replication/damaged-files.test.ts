@@ -237,6 +237,8 @@ describe('a lone broker', () => {
   const skipsOffsets = async (it: Scenario): Promise<void> => {
     await it.cluster.startAll()
     expect(await it.produce('next')).toBeGreaterThanOrEqual(1_000_000_000)
+    const { telemetry } = it.cluster.machine(1)
+    expect(telemetry.counter('stratalog_damage_unrepairable_total', '').value).toBeGreaterThan(0)
     expect(it.cluster.logged('acknowledged records may be lost')).toHaveLength(1)
     await it.cluster.machine(1).stop()
     await it.cluster.startAll()

@@ -37,6 +37,7 @@ export async function openLog(
     if (isSole && !broker.broker.acceptsRecoveryLoss) throw log
   } else if (log.nextOffset >= syncedEnd && !log.hasLostFiles) return log
   await incomplete.add([identity], isSole ? 'short' : 'lost')
+  store.damage.dropped({ hasSource: !isSole })
   telemetry.log('error', 'a replica is incomplete', {
     topicId: identity.topicId,
     partition: identity.index,

@@ -4,6 +4,7 @@ import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/ima
 import { holdersOf } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { StoreLoss } from '../../log/recovery/store-loss.ts'
+import type { DamageRegistry } from '../../log/store/damage.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -50,6 +51,8 @@ export class RestartMarks {
   readonly #deps: MarkDeps
   #damage: Damage = 'none'
   #isLogRebuilt = false
+  /** The shared files that this start has given up. */
+  readonly #dropped: { readonly hasSource: boolean }[] = []
 
   constructor(disk: Disk, deps: MarkDeps) {
     this.incomplete = new IncompleteReplicas(disk)
@@ -58,14 +61,13 @@ export class RestartMarks {
 
   /** Assesses the restart. Call it before log recovery. */
   async load(restart: Omit<Restart, 'registered'>): Promise<void> {
-    const { image, settings, telemetry } = this.#deps
+    const { image, settings } = this.#deps
     const known = image.broker(settings.broker.nodeId)?.incarnation ?? null
     // A lone broker has its metadata on the same disk, so the two cannot disagree.
     const registered = isAlone(this.#deps) ? null : known
     this.#damage = await this.incomplete.load({ ...restart, registered })
     this.#isLogRebuilt = restart.isLogRebuilt
-    const path = this.incomplete.file.damaged
-    if (path !== null) telemetry.log('warn', 'a file was repaired from its copy', { path })
+    if (restart.isLogRebuilt) this.#dropped.push({ hasSource: true })
   }
 
   /** Whether the page cache has survived since the last process. */
@@ -93,13 +95,14 @@ export class RestartMarks {
     }
     const needsConsent = loss.isLedger === true || (loss.discardsFrames && sole.length > 0)
     if (needsConsent && !acceptsRecoveryLoss) return false
+    if (loss.isCertain) this.#dropped.push({ hasSource: sole.length === 0 })
     if (loss.isCertain && sole.length > 0) await this.incomplete.add(sole, 'short')
     if (shared.length > 0) await this.incomplete.add(shared, loss.isCertain ? 'lost' : 'unproven')
     return true
   }
 
   /** Durably records the marks together with this start. Call it after log recovery. */
-  async save(): Promise<void> {
+  async save(registry: DamageRegistry): Promise<void> {
     const { settings, telemetry } = this.#deps
     const { incomplete } = this
     const damage = this.#damage
@@ -117,6 +120,8 @@ export class RestartMarks {
       if (mark !== undefined) marks.push([identity, mark])
     }
     await incomplete.recordStart(marks)
+    if (incomplete.file.damaged !== null) registry.restored(incomplete.file.damaged)
+    for (const file of this.#dropped) registry.dropped(file)
     if (marks.length > 0) {
       telemetry.log('warn', 'replicas may be incomplete until they catch up', {
         lost: damage,

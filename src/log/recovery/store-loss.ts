@@ -93,22 +93,21 @@ export async function openStopFile(deps: Deps, run: PreviousRun): Promise<StopFi
   }
 }
 
-/** Loads the ledger from its better copy. A tip proves that the ledger has existed. */
+/** Loads the ledger and returns the path of a damaged copy. A tip proves that a ledger existed. */
 export async function loadLedger(
   deps: Deps,
   run: PreviousRun,
   ledger: Ledger,
   { tip }: JournalWitness,
-): Promise<void> {
+): Promise<string | null> {
   const start = { clean: run.clean, hasCopy: run.hasProofs !== false }
   try {
-    const path = await ledger.load({ ...start, mustExist: tip !== null && tip !== 'unknown' })
-    if (path !== null) deps.telemetry.log('warn', 'a file was repaired from its copy', { path })
+    return await ledger.load({ ...start, mustExist: tip !== null && tip !== 'unknown' })
   } catch (error) {
     if (!isDamage(error)) throw error
     const loss = lossOf(`${LEDGER_PATH} is damaged and has no valid copy`, LEDGER_PATHS)
     await report(deps, run, { ...loss, isLedger: true })
     await moveAside(deps, LEDGER_PATHS)
-    await ledger.load({ ...start, mustExist: false })
+    return ledger.load({ ...start, mustExist: false })
   }
 }

@@ -1,5 +1,6 @@
 // Verifies the small files in a partition's directory, and rewrites a damaged one from memory.
 import { inspectFile, readSpan, type FileDamage, type ScrubPace } from '../../flow/inspection.ts'
+import { twinOf } from '../../flow/twin-file.ts'
 import { DIRECT_ALIGNMENT } from '../../ports/disk.ts'
 import { PURGE_OFFSET_FILE, decodePurgeOffset } from '../compaction/purge-offset.ts'
 import { decodeLogStart, logStartPath } from '../partition/log-start.ts'
@@ -12,14 +13,19 @@ export const scrubOffsetFiles = async (
   pace: ScrubPace,
 ): Promise<FileDamage[]> => [
   ...(await scrubLogStart(log, pace)),
-  ...(await scrubPurgeOffset(log, pace)),
+  ...(await scrubPurgeOffset(log, pace, PURGE_OFFSET_FILE)),
+  ...(await scrubPurgeOffset(log, pace, twinOf(PURGE_OFFSET_FILE))),
 ]
 
-async function scrubPurgeOffset(log: PartitionLog, pace: ScrubPace): Promise<FileDamage[]> {
+async function scrubPurgeOffset(
+  log: PartitionLog,
+  pace: ScrubPace,
+  name: string,
+): Promise<FileDamage[]> {
   const { purgeOffset, host } = log
   const { value, isStored } = purgeOffset
   if (!isStored) return []
-  const path = `${partitionDirectory(log.identity)}/${PURGE_OFFSET_FILE}`
+  const path = `${partitionDirectory(log.identity)}/${name}`
   const reason = await inspectFile({ disk: host.disk, pace }, path, async (file) =>
     decodePurgeOffset(await readSpan(file, 0, DIRECT_ALIGNMENT)) === value
       ? null

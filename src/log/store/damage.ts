@@ -103,6 +103,18 @@ export class DamageRegistry {
     else this.#telemetry.log('error', 'a damaged file cannot be rewritten yet', { path, reason })
   }
 
+  /** Reports a file that a start has restored from its second copy. */
+  restored(path: string): void {
+    this.reportFile({ path, reason: 'It differed from its valid copy', isRepaired: true })
+  }
+
+  /** Counts a file that a start has given up. With a source, replication supplies its content. */
+  dropped({ hasSource }: { readonly hasSource: boolean }): void {
+    this.#found.value++
+    if (hasSource) this.#repaired.value++
+    else this.#unrepairable.value++
+  }
+
   /** Whether the partition has a damaged file. */
   has(partition: Owner): boolean {
     return this.#partitions.size > 0 && this.#partitions.has(keyOf(partition))

@@ -193,7 +193,8 @@ export class LogStore implements LogHost {
     const shared = { ...deps, directories: store.directories }
     const witness = await readWitness(shared, recovery)
     store.#stopFile = await openStopFile(shared, recovery)
-    await loadLedger(shared, recovery, store.ledger, witness)
+    const restored = await loadLedger(shared, recovery, store.ledger, witness)
+    if (restored !== null) store.damage.restored(restored)
     await finishFileChanges(store)
     const journal = { ...witness, fileBytes: options.journal.fileBytes }
     const start = await recoverLogs(store, journal, recovery, deps.telemetry, (key, log) => {

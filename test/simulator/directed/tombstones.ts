@@ -80,7 +80,8 @@ const restartOthers =
     for (const id of [1, 2]) {
       const machine = it.cluster.machine(id)
       await machine.stop()
-      for (const path of machine.files.list(it.topic.topicId, PURGE_OFFSET_FILE)) change(it, id, path)
+      for (const path of machine.files.list(it.topic.topicId, PURGE_OFFSET_FILE))
+        change(it, id, path)
     }
     await Promise.all([1, 2].map((id) => it.cluster.machine(id).start()))
   }
