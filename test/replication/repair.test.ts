@@ -5,6 +5,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset } from '../../src/base/units.ts'
 import { Api } from '../broker/requests.ts'
 import { succeeded } from '../simulator/client.ts'
+import { encodeBatch } from '../simulator/records.ts'
 import { scenario, type Scenario, type ScenarioOptions } from './scenario.ts'
 import { BATCH_BYTES, damageOf, elect, fill, flip, healed, logOf } from './segment-damage.ts'
 import { offsetsOn, pathOf, range, restart, settings, valueOf } from './segment-damage.ts'
@@ -271,6 +272,32 @@ describe('In a compacted topic', () => {
   )
 
   test(
+    'a deleted key stays deleted although the sources have purged the damaged tombstone',
+    scenario(
+      {
+        configs: { ...configs, 'delete.retention.ms': '1000' },
+        settings: (id) => ({ ...options.settings, 'log.cleaner.enable': String(id !== 2) }),
+      },
+      async (it, cluster) => {
+        await fill(it, 10)
+        const tombstone = { key: valueOf(0).slice(0, 64), value: valueOf(0), isTombstone: true }
+        await cluster.client.produce(it.topic, encodeBatch([tombstone], cluster.clock.wallMs()))
+        let count = 11
+        await cluster.until(async () => {
+          await fill(it, (count += 10), count - 10)
+          await cluster.sleep(3000)
+          return [1, 3].every((id) => logOf(it, id).purgeOffset.value > 10)
+        })
+        await restart(it, [2], () => flip(it, 2, 10))
+        const offsets = await healed(it, 2)
+        await it.caughtUp(2)
+        expect(offsets).not.toContain(0)
+        expect(await offsetsOn(it, 2)).toEqual(await offsetsOn(it, 1))
+      },
+    ),
+  )
+
+  test(
     'a segment without its footer is restored',
     scenario(options, async (it, cluster) => {
       await fillTwice(it)
@@ -294,3 +321,22 @@ describe('In a compacted topic', () => {
     }),
   )
 })
+
+test(
+  'A retried batch is recognized although the segment with its producer was lost',
+  scenario({ settings }, async (it, cluster) => {
+    const own = { producerId: 7, producerEpoch: 0, baseSequence: 0 }
+    const batch = encodeBatch([{ key: 'k', value: 'once' }], cluster.clock.wallMs(), own)
+    await cluster.client.produce(it.topic, batch)
+    await fill(it, 15)
+    await restart(it, [1], () => {
+      const { files } = cluster.machine(1)
+      files.remove(pathOf(it, 1, 0))
+      files.remove(files.last(it.topic.topicId, '.tail'))
+    })
+    await healed(it, 1)
+    await elect(it)
+    await cluster.until(() => it.metadata.leader === 1)
+    expect(await cluster.client.produce(it.topic, batch)).toBe(0)
+  }),
+)

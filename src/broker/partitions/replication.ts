@@ -191,12 +191,11 @@ export class Replication implements ReplicaHost {
   }
 
   async close(): Promise<void> {
-    const repairs = this.repairer.close(this.replicas)
+    this.repairer.close(this.replicas)
     this.links.close()
     for (const replica of this.replicas) replica.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.replicas.clear()
     this.pacing.close()
-    await repairs
     await this.incomplete.close()
   }
 }

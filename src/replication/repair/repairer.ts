@@ -3,11 +3,13 @@
 // as long as the segment exists.
 //
 // Records that no other member has ever held were never committed. If they are lost, the replica
-// discards its log from there on. Otherwise every new leader would wait for them forever. A follower
-// whose compaction is too different from its leader's to mix their batches copies the whole log.
+// discards its log from there on. Otherwise every new leader would wait for them forever.
+//
+// A follower that may not mix its compacted batches with the leader's copies the whole log.
 import { must } from '../../base/assert.ts'
-import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
+import { KafkaError, OperatingError, isClosed, isDamage } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
+import { sleep } from '../../flow/backoff.ts'
 import type { Copy, Wanted } from '../../log/repair/rebuild.ts'
 import { isValidCopy, rebuildSegment } from '../../log/repair/rebuild.ts'
 import { salvage } from '../../log/repair/salvage.ts'
@@ -26,6 +28,7 @@ const RETRY_MS = 250
 const RETRY_MS_MAX = 8000
 /** Compaction gets this many attempts' time to even out, before a whole log is copied. */
 const MIX_ATTEMPTS_MAX = 6
+const SEAL_CHECK_MS = 10
 const CALL_MS = 10_000
 
 /** A replica, or the bucket as that replica reads it. */
@@ -84,7 +87,7 @@ export class Repairer {
     const stopping = new AbortController()
     const work = this.#repair(replica, damage, stopping.signal)
       .catch((error: unknown) => {
-        if (!(error instanceof OperatingError)) throw error
+        if (!(error instanceof OperatingError) && !isDamage(error)) throw error
         this.#postpone(damage, null)
         if (!isClosed(error))
           store.damage.unrepairable(damage, { ...damage, reason: error.message })
@@ -103,10 +106,10 @@ export class Repairer {
     store.background('repair a segment', work)
   }
 
-  /** Stops the repairs of these replicas. A repair that has all its batches may still finish. */
-  async close(replicas: Iterable<Replica>): Promise<void> {
+  /** Stops the repairs of these replicas. The log store waits for them when it closes. */
+  close(replicas: Iterable<Replica>): void {
     this.#host.store.damage.onChange = null
-    await Promise.all([...replicas].flatMap(({ log }) => log.repairing?.abort() ?? []))
+    for (const { log } of replicas) void log.repairing?.abort()
   }
 
   async #repair(replica: Replica, damage: Damage, signal: AbortSignal): Promise<void> {
@@ -119,7 +122,9 @@ export class Repairer {
     }
     store.damage.repairing(damage)
     if (segment === log.active) log.roll()
-    if (segment.sealed === null) await log.persist()
+    // The roll seals the segment in the background. A full disk can delay that for long.
+    while (segment.finished && segment.sealed === null && !segment.removed)
+      await sleep(store.clock, SEAL_CHECK_MS, signal)
     await log.compacting?.abort()
     if (segment.removed || segment.sealed === null) return
     const sources = new Sources(replica, must(this.#peers, 'A repairer has started'), signal)
