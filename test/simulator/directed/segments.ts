@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { must } from '../../../src/base/assert.ts'
 import * as header from '../../../src/record/header.ts'
 import { scenario } from '../../replication/scenario.ts'
-import { elect, fill, flip, healed, logOf, offsetsOn } from '../../replication/segment-damage.ts'
-import { pathOf, range, restart, settings, valueOf } from '../../replication/segment-damage.ts'
+import { damageOf, elect, fill, flip, healed, logOf } from '../../replication/segment-damage.ts'
+import { offsetsOn, pathOf, range, restart, settings, valueOf } from '../../replication/segment-damage.ts'
 import type { Scenarios } from './support.ts'
 
 /** The scenarios. */
@@ -21,6 +21,7 @@ export const SEGMENT_SCENARIOS: Scenarios = {
       await Promise.all([cluster.machine(1).start(), cluster.machine(3).start()])
       await cluster.sleep(30_000)
       assert.deepEqual([logOf(it, 1).nextOffset, logOf(it, 3).nextOffset], [35, 14])
+      assert.equal(damageOf(it, 1)[0]?.state, 'unrepairable')
       await cluster.machine(2).start()
       await it.caughtUp(3)
       for (const id of [1, 3]) assert.deepEqual(await healed(it, id), range(35))
