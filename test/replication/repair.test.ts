@@ -113,9 +113,9 @@ test(
     await fill(it)
     await restart(it, [1], () => flip(it, 1, 14))
     await it.caughtUp(1)
-    const calls = vi.spyOn(cluster.machine(1).broker.member.peers, 'call')
     const { peers } = cluster.machine(1).broker.member
-    const call = Object.getPrototypeOf(peers).call.bind(peers) as typeof peers.call
+    const call = peers.call.bind(peers)
+    const calls = vi.spyOn(peers, 'call')
     // Brokers of the previous release do not serve the method either.
     calls.mockImplementation((method, ...rest) =>
       call(method.key === 45 ? { ...method, key: 99 } : method, ...rest),

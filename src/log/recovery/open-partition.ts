@@ -303,7 +303,8 @@ export class PartitionOpening {
     if (!isDeleted) await this.#bridgeBefore(frame)
     let segment = this.#segments.at(-1)
     // Compaction or a repair may since have merged the frame's segment with earlier ones.
-    if (segment?.sealed != null && frame.segmentBase < segment.end) return false
+    if (segment !== undefined && segment.sealed !== null && frame.segmentBase < segment.end)
+      return false
     if (segment === undefined || frame.segmentBase > segment.base) {
       segment = await this.#segmentOf(frame)
     }

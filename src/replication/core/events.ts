@@ -114,7 +114,7 @@ function onPromised(core: Core, from: number, message: Promised): void {
 
 /** Whether the source of a copy has discarded records that it had offered. */
 const hasShrunk = ({ state: { lead } }: Core, promise: Promised): boolean =>
-  lead?.chosen != null && comparePositions(promise, lead.chosen) < 0
+  comparePositions(promise, lead?.chosen ?? promise) < 0
 
 /**
  * A follower gives up its log from `end` on, or all of it if `end` is -1. This is a loss like any

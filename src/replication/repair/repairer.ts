@@ -118,7 +118,8 @@ export class Repairer {
     const segment = log.segments.find(({ path }) => path === damage.path)
     if (segment === undefined || segment.end === segment.base) {
       this.#setbacks.delete(damage.path)
-      return store.damage.forget(damage, damage.path)
+      store.damage.forget(damage, damage.path)
+      return
     }
     store.damage.repairing(damage)
     if (segment === log.active) log.roll()
@@ -135,7 +136,8 @@ export class Repairer {
       (await rebuildSegment(log, segment, { tools, distrustsAll, fetch, signal }))
     if (missing === null) {
       this.#setbacks.delete(damage.path)
-      return store.damage.repaired(damage)
+      store.damage.repaired(damage)
+      return
     }
     this.#postpone(damage, missing)
     const { from, to } = missing

@@ -4,7 +4,14 @@ import { must } from '../../../src/base/assert.ts'
 import * as header from '../../../src/record/header.ts'
 import { scenario } from '../../replication/scenario.ts'
 import { damageOf, elect, fill, flip, healed, logOf } from '../../replication/segment-damage.ts'
-import { offsetsOn, pathOf, range, restart, settings, valueOf } from '../../replication/segment-damage.ts'
+import {
+  offsetsOn,
+  pathOf,
+  range,
+  restart,
+  settings,
+  valueOf,
+} from '../../replication/segment-damage.ts'
 import type { Scenarios } from './support.ts'
 
 /** The scenarios. */
