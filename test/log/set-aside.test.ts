@@ -5,7 +5,7 @@ import { copyAside, moveAside } from '../../src/log/store/set-aside.ts'
 import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 
 function bed() {
-  const disk = createMemoryDisk()
+  const disk = createMemoryDisk(1 << 20)
   let nowMs = 0
   const write = (path: string, bytes: number[]): Promise<void> =>
     replaceFile(disk, path, new Uint8Array(bytes), { durable: true })
