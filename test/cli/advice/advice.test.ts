@@ -1,6 +1,7 @@
 // Runs every command that a message recommends, against real brokers on loopback. Only placeholders
 // are replaced. The environment names the brokers, as it does for an operator.
-import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
@@ -86,7 +87,7 @@ async function stop(ids: readonly number[]): Promise<void> {
 
 /** The states in which some commands are recommended. These commands run last, in this order. */
 const SITUATIONS: readonly (readonly [RegExp, () => Promise<void>])[] = [
-  [/^secure init/, () => Promise.resolve(process.chdir(mkdtempSync(secured.path('empty'))))],
+  [/^secure init/, () => mkdtemp(secured.path('empty')).then((folder) => process.chdir(folder))],
   [
     /^acl delete/,
     () => succeeds('acl create --deny-principal app --operation Read --topic orders'),
