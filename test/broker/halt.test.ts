@@ -114,7 +114,10 @@ test('An assertion during the start fails it', async () => {
 
 test('An assertion during the shutdown prevents the clean mark', async () => {
   const lab = await Lab.disk({}, 'silent')
-  vi.spyOn(Partitions.prototype, 'handOver').mockImplementation(() => Promise.resolve(swallowed()))
+  vi.spyOn(Partitions.prototype, 'handOver').mockImplementation(() => {
+    swallowed()
+    return Promise.resolve()
+  })
   await expect(lab.broker.close()).rejects.toThrow('Planted')
   const meta = fs.readFileSync(path.join(lab.directory ?? '', 'meta.json'), 'utf8')
   fs.rmSync(lab.directory ?? '', { recursive: true })

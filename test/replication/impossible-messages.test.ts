@@ -22,7 +22,7 @@ test.each<Forgery>([
   SimCluster.run({}, async (cluster) => {
     const topic = await cluster.client.createTopic('orders', { replicas: [[1, 2, 3]] })
     await cluster.client.produce(topic, ['a'])
-    const send = Reflect.get(Link.prototype, 'send') as Link['send']
+    const send = Reflect.get(Link.prototype, 'send')
     let forged = 0
     const spy = vi.spyOn(Link.prototype, 'send').mockImplementation(function (
       this: Link,

@@ -147,7 +147,8 @@ export class Scrub {
     if (placement.copyset.length < 2) return
     if (placement.leader !== peers.selfId) {
       if (!placement.live.includes(placement.leader)) this.#omit(place, 'No leader compares it')
-      return this.#plan.compared(identity, false)
+      this.#plan.compared(identity, false)
+      return
     }
     const { outvoted, undecidedAt, absent } = await compareReplicas(replica, {
       ...this.#plan,

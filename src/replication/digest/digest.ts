@@ -159,7 +159,10 @@ class Sum {
     for (let at = this.#from; at < this.to;) {
       const limits = { end: offset(this.to), maxBytes: READ_BYTES, atLeastOne: true }
       const read = await this.#replica.reader.read(offset(at), limits)
-      if (read.bytes === 0) return read.release()
+      if (read.bytes === 0) {
+        read.release()
+        return
+      }
       const batches = concatBytes(read.parts)
       try {
         this.#addBatches(batches)

@@ -24,7 +24,7 @@ const emptied = (batch: Uint8Array): Uint8Array[] => [
 
 /** Makes the brokers `ids` store something else at offset 12. Every local checksum is valid. */
 function forge(ids: readonly number[], partsOf: (batch: Uint8Array) => Uint8Array[]): void {
-  const receive = Reflect.get(Replica.prototype, 'receive') as Replica['receive']
+  const receive = Reflect.get(Replica.prototype, 'receive')
   const spy = vi.spyOn(Replica.prototype, 'receive')
   spy.mockImplementation(function (this: Replica, from, message) {
     const isHit = message.kind === 'append' && message.end === 12 && message.to === 13
@@ -51,6 +51,9 @@ test.each([
     const { findings } = await scrubAll(cluster)
     expect(findings[0]).toMatchObject({ broker, topic: 'orders', partition: 0 })
     expect(outvoted(cluster)).toEqual([`b${broker} 12`])
+    await cluster.sleep(5000)
+    expect(cluster.machine(broker).telemetry.metric('stratalog_damage_repaired_total')).toBe(1)
+    expect(await scrubAll(cluster)).toEqual(CLEAN)
   }),
 )
 
@@ -112,7 +115,7 @@ test('Replicas agree whatever their segments, starts and compaction progress', (
 })
 
 test('A broker of an earlier release is left out, and the others still compare', () => {
-  const handle = Reflect.get(PeerNetwork.prototype, 'handle') as PeerNetwork['handle']
+  const handle = Reflect.get(PeerNetwork.prototype, 'handle')
   const spy = vi.spyOn(PeerNetwork.prototype, 'handle')
   spy.mockImplementation(function (this: PeerNetwork, method, handler) {
     if (this.selfId !== 3 || method.key !== 71) handle.call(this, method, handler)

@@ -14,11 +14,12 @@ export async function scrub(
   id: number,
   topic: string | null = null,
 ): Promise<VerifyReplicasResponse> {
-  for (let scrubId = -1; ; await cluster.sleep(10)) {
+  for (let scrubId = -1; ;) {
     const request = { scrubId, topic }
     const response = succeeded(await cluster.client.call(id, Api.verifyReplicas, 0, request))
     if (response.isDone) return response
     scrubId = response.scrubId
+    await cluster.sleep(10)
   }
 }
 
