@@ -33,7 +33,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'false',
   ),
   'offset-read-unchecked': bug(
-    'A lagging follower waits',
+    'A flipped offset fails',
     'log/cache/disk-reader',
     '!== walk.nextOffset',
     '< 0',

@@ -16,6 +16,13 @@ import type { Scenarios } from './support.ts'
 
 /** The scenarios. */
 export const SEGMENT_SCENARIOS: Scenarios = {
+  'A flipped offset fails its read': scenario({ settings }, async (it) => {
+    await fill(it)
+    await restart(it, [1], () => flip(it, 1, 14, 7))
+    assert.equal(await offsetsOn(it, 1), null)
+    assert.deepEqual(await healed(it, 1), range(35))
+  }),
+
   'A lagging follower waits for a damaged batch until its source returns': scenario(
     { settings },
     async (it, cluster) => {
@@ -24,7 +31,7 @@ export const SEGMENT_SCENARIOS: Scenarios = {
       const values = await fill(it, 35, 5)
       await cluster.machine(2).stop()
       await cluster.machine(1).stop()
-      flip(it, 1, 14, 5)
+      flip(it, 1, 14, 7)
       await Promise.all([cluster.machine(1).start(), cluster.machine(3).start()])
       await cluster.sleep(30_000)
       assert.deepEqual([logOf(it, 1).nextOffset, logOf(it, 3).nextOffset], [35, 14])
