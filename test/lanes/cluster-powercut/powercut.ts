@@ -78,6 +78,7 @@ await brokers.run(async () => {
     // Some cuts hit the recovery from the previous one.
     if (prng.chance(0.2)) await pause(prng.below(1500))
     else {
+      await brokers.ready()
       await until('whole replicas without an operator', () => brokers.problems(), HEAL_MS_MAX)
       await load.progress()
     }
