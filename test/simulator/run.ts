@@ -84,7 +84,7 @@ export class Run {
   readonly lost = new Map<Machine, Loss>()
   /** The hosts on which a file was damaged, and a description of the last damage. */
   readonly damagedHosts = new Set<string>()
-  lastDamage: string | null = null
+  lastDamage: string | undefined
   /** The newest metadata that any broker has applied. */
   image: ClusterImage
   /** Clients do their last operation in `ending`. */

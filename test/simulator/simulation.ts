@@ -67,7 +67,7 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
     })
   } catch (error) {
     const cause = error instanceof Violation ? error.message : String(asError(error).stack)
-    const damage = run?.lastDamage == null ? '' : `\nLast damage: ${run.lastDamage}`
+    const damage = run?.lastDamage === undefined ? '' : `\nLast damage: ${run.lastDamage}`
     const replay = `SIM_LOG=1 node test/simulator/replay.ts ${seed} ${profile}`
     violation = `${cause}${damage}\nReplay: ${replay}`
   }

@@ -197,15 +197,16 @@ export class Brokers {
     const client = await Client.connect(address, new AbortController().signal)
     try {
       const node = await client.node(id)
-      for (let scrubId = -1; ; await pause(20)) {
+      for (let scrubId = -1; ;) {
         const result = await node.call(verifyReplicas, { scrubId, topic: null })
         if (result.errorCode !== 0) return [`broker ${id}: ${result.errorMessage}`]
         const problems = [...result.findings, ...result.omissions]
         if (result.isDone) return problems.map((one) => JSON.stringify(one))
         scrubId = result.scrubId
+        await pause(20)
       }
     } finally {
-      await client.close()
+      client.close()
     }
   }
 

@@ -70,11 +70,12 @@ export async function unreadableLogs(run: Run): Promise<string[]> {
 export async function scrubFindings({ cluster }: Run, { id }: Machine): Promise<string[]> {
   const api = { request: verifyReplicasRequest, response: verifyReplicasResponse }
   try {
-    for (let scrubId = -1; ; await cluster.sleep(SCRUB_POLL_MS)) {
+    for (let scrubId = -1; ;) {
       const result = succeeded(await cluster.client.call(id, api, 0, { scrubId, topic: null }))
       const problems = [...result.findings, ...result.omissions]
       if (result.isDone) return problems.map((one) => `broker ${id} reports ${JSON.stringify(one)}`)
       scrubId = result.scrubId
+      await cluster.sleep(SCRUB_POLL_MS)
     }
   } catch (error) {
     return [`broker ${id} cannot be verified: ${asError(error).message}`]
