@@ -20,7 +20,8 @@ const LOCAL = ['--http', '127.0.0.1:0']
 const TIERED = {
   'remote.storage.enable': 'true',
   'tier.upload.max.lag.ms': '1000',
-  'local.retention.ms': '1',
+  'segment.bytes': String(1 << 20),
+  'local.retention.bytes': '1',
 }
 const EAGER = ['tier.check.interval.ms=200', 'log.retention.check.interval.ms=200'].flatMap(
   (setting) => ['--set', setting],
@@ -91,14 +92,15 @@ async function expectRecords(
   assert(values.join() === expected.join(), `${topic} has other records: ${values.length}`)
 }
 
-/** Waits until the brokers' disks no longer hold the topic's records. */
+/** Waits until a broker has its first records only in the bucket, or a gateway has all there. */
 const untilArchived = (
   { url, fetch: send = fetch }: ConnectOptions,
   topic: string,
 ): Promise<void> =>
   until(`the archive of ${topic}`, async () => {
     const response = await send(`${url}/v1/topics/${topic}/partitions/0`, {})
-    return ((await response.json()) as { localStart?: number }).localStart === VALUES.length
+    const bounds = (await response.json()) as { end: number; localStart?: number; isArchiveEnd?: true }
+    return bounds.isArchiveEnd ? bounds.end === VALUES.length : bounds.localStart !== undefined
   })
 
 /** Each runtime has another cloud as its main store, and the other two as mirrors. */
@@ -134,6 +136,7 @@ async function clouds(runtime: string, turn: number): Promise<void> {
   }
   for (const name of names) {
     await untilArchived(direct, name)
+    await untilArchived(cold, name)
     await expectRecords(direct, name)
   }
   await kill(broker.child)
