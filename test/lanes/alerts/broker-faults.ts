@@ -147,6 +147,18 @@ export async function clientFaults(broker: LoneBroker, alerts: Alerts): Promise<
   await alerts.after(['ConnectionLimit'], () => Array.from({ length: 500 }, () => dial(broker)))
 }
 
+/** Damages a segment that has no other copy. */
+export async function damageFaults(broker: LoneBroker, alerts: Alerts): Promise<void> {
+  await broker.cli(`topic create only ${SMALL_SEGMENTS}`)
+  await broker.fill('only', 16)
+  await alerts.after(['DamageFound', 'DamageUnrepairable'], async () => {
+    const [first = ''] = broker.files('data/topics/*/0/*.seg')
+    damage(first, 50_000)
+    // The command fails when it finds the damage.
+    await broker.cli('cluster verify only').catch(() => undefined)
+  })
+}
+
 /** Damages the cache and the archive, and then breaks the store `cold`. */
 export async function tierFaults(
   broker: LoneBroker,

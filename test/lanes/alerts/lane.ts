@@ -1,4 +1,4 @@
-// One Prometheus scrapes a secured cluster, its gateway and four single brokers. The lane checks
+// One Prometheus scrapes a secured cluster, its gateway and five single brokers. The lane checks
 // the healthy state and the dashboards, and then runs all scenarios of faults at the same time.
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { parse, stringify } from 'yaml'
 import { ALERTS, DASHBOARD_QUERIES, read } from '../../monitoring/files.ts'
 import { startFakeS3Server } from '../../stores/fake-s3.ts'
 import { Middlebox } from '../tier-clouds/middlebox.ts'
-import { clientFaults, diskFaults, syncFaults, tierFaults } from './broker-faults.ts'
+import { clientFaults, damageFaults, diskFaults, syncFaults, tierFaults } from './broker-faults.ts'
 import { MainCluster } from './cluster-faults.ts'
 import {
   Alerts,
@@ -43,6 +43,7 @@ const TIER = {
 }
 const scenarios = [
   { name: 'disk', run: diskFaults, flags: flagsOf(SMALL) },
+  { name: 'damage', run: damageFaults, flags: flagsOf(SMALL) },
   { name: 'syncs', run: syncFaults, flags: flagsOf(SMALL) },
   {
     name: 'clients',
