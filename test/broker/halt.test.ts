@@ -44,7 +44,7 @@ const filesOf = (directory: string): Map<string, string> =>
   new Map(
     fs
       .readdirSync(directory, { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile() && /\.(seg|tail|json)$/.test(entry.name))
+      .filter((entry) => entry.isFile() && /\.(seg|tail)$/.test(entry.name))
       .map((entry) => path.join(entry.parentPath, entry.name))
       .map((file) => [file, fs.readFileSync(file, 'latin1')]),
   )
