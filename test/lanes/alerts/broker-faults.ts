@@ -150,7 +150,8 @@ export async function clientFaults(broker: LoneBroker, alerts: Alerts): Promise<
 /** Damages a segment that has no other copy. */
 export async function damageFaults(broker: LoneBroker, alerts: Alerts): Promise<void> {
   await broker.cli(`topic create only ${SMALL_SEGMENTS}`)
-  await broker.fill('only', 16)
+  // The first segment must have left the write cache, from which it would be repaired.
+  await broker.fill('only', 32)
   await alerts.after(['DamageFound', 'DamageUnrepairable'], async () => {
     const [first = ''] = broker.files('data/topics/*/0/*.seg')
     damage(first, 50_000)

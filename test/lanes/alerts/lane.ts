@@ -43,7 +43,7 @@ const TIER = {
 }
 const scenarios = [
   { name: 'disk', run: diskFaults, flags: flagsOf(SMALL) },
-  { name: 'damage', run: damageFaults, flags: flagsOf(SMALL) },
+  { name: 'damage', run: damageFaults, flags: flagsOf({ ...SMALL, 'cache.bytes': 16_777_216 }) },
   { name: 'syncs', run: syncFaults, flags: flagsOf(SMALL) },
   {
     name: 'clients',
