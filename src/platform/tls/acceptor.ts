@@ -46,7 +46,9 @@ const ignore = (): void => undefined
 
 /** Node's server does not pass `allowPartialTrustChain` on to its context. */
 function trustPartialChains(server: object): void {
-  type Shared = { readonly context?: { setAllowPartialTrustChain?(): void } }
+  interface Shared {
+    readonly context?: { setAllowPartialTrustChain?(): void }
+  }
   const { _sharedCreds: shared } = server as { readonly _sharedCreds?: Shared }
   shared?.context?.setAllowPartialTrustChain?.()
 }

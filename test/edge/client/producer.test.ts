@@ -150,7 +150,10 @@ describe('Producer', () => {
       void producer.send('t', { value }).then(({ receipt }) => receipts.push(receipt))
     let isDone = false
     const flushed = producer.flush().finally(() => (isDone = true))
-    for (; !isDone; await pause(30)) if (!outage.isDown) await outage.drain()
+    while (!isDone) {
+      if (!outage.isDown) await outage.drain()
+      await pause(30)
+    }
     await flushed
     for (let round = 0; round < 5; round++) await outage.drain()
     expect(await outage.stored()).toEqual(numbers(200))

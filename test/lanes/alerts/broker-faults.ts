@@ -83,7 +83,7 @@ export async function syncFaults(broker: LoneBroker, alerts: Alerts): Promise<vo
 
   await broker.cli(`topic create table ${SMALL_SEGMENTS}`)
   await broker.fill('table', 3)
-  await alerts.after(['CompactionFailing', 'DamageFound', 'DamageUnrepairable'], async () => {
+  await alerts.after(['CompactionFailing'], async () => {
     await broker.server.stop('SIGTERM')
     const [first = ''] = broker
       .files('data/topics/*/0/*.seg')

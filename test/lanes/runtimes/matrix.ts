@@ -48,8 +48,10 @@ const storeUrl = (cloud: number, prefix: string): string =>
   (servers[cloud % servers.length]?.url ?? '').replace('?', `/${prefix}?`)
 
 async function until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endMs = Date.now() + WAIT_MS; !(await isDone()); await sleep(100)) {
+  const endMs = Date.now() + WAIT_MS
+  while (!(await isDone())) {
     assert(Date.now() < endMs, `Timed out waiting for ${what}`)
+    await sleep(100)
   }
 }
 
