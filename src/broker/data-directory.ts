@@ -10,7 +10,7 @@ import { repairDirectoryKeys } from '../log/encrypted/directory-keys.ts'
 import { reclaimJournalSpace } from '../log/journal/reclaim-space.ts'
 import { STOP_FILE_PATH } from '../log/journal/stop-file.ts'
 import type { Disk } from '../ports/disk.ts'
-import { TwinFile, parseObject, readIfPresent, twinOf } from '../flow/twin-file.ts'
+import { TwinFile, parseObject, parseTwin, readIfPresent, twinOf } from '../flow/twin-file.ts'
 import type { DiskEncryption } from './security/disk-encryption.ts'
 import {
   activateKeys,
@@ -233,7 +233,11 @@ async function readMeta(disk: Disk, file: TwinFile): Promise<DirectoryMeta | nul
       'restore it, or start with an empty directory if other brokers hold its partitions'
     throw new OperatingError('corrupt', `${asError(error).message}; ${advice}`, error)
   })
-  return parseMeta((file.damaged === NAME ? await readNewerFormat(disk) : null) ?? value ?? {})
+  const meta = parseMeta((file.damaged === NAME ? await readNewerFormat(disk) : null) ?? value ?? {})
+  if (!meta.clean || meta.hasProofs === true) return meta
+  // An older version's file may be a stale copy from before the upgrade. A replay does no harm.
+  const second = await readIfPresent(disk, twinOf(NAME))
+  return { ...meta, clean: (second && parseTwin(second))?.value['clean'] !== false }
 }
 
 /** A newer version may verify the file differently. Damage, in contrast, keeps the file's size. */

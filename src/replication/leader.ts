@@ -212,6 +212,10 @@ export class Leader implements Partition {
   /** Checks producer state. For a duplicate or rejection, sets the outcome and returns true. */
   #checkProducer(verdict: BatchVerdict): boolean {
     const outcome = this.#outcome
+    if (this.#awaitsProducers) {
+      this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker is repairing the producer state')
+      return true
+    }
     const found = this.log.state.producers.check(verdict, false)
     if (found.code !== 0) {
       this.#reject(found.code, null)
@@ -223,6 +227,16 @@ export class Leader implements Partition {
     outcome.isDuplicate = true
     if (this.#rules.timestampType === 'append') outcome.logAppendTimeMs = found.timestampMs
     return true
+  }
+
+  /** Whether a repair is about to restore producers. Until then a retry would be stored again. */
+  get #awaitsProducers(): boolean {
+    const { damage } = this.#store
+    if (!damage.has(this.log.identity)) return false
+    const pending = damage.list(this.log.identity).filter(({ state }) => state !== 'unrepairable')
+    return this.log.segments.some(
+      ({ hidesProducers, path }) => hidesProducers && pending.some((one) => one.path === path),
+    )
   }
 
   #appendValid(batch: Uint8Array, nowMs: number): AppendOutcome {

@@ -46,7 +46,7 @@ export async function openLog(
         ? log.message
         : `its log ends at offset ${log.nextOffset}, but was synced up to ${syncedEnd}`,
   })
-  await store.shorten(identity)
+  await store.shorten(identity, { isSole })
   log = await open()
   if (log instanceof Error) {
     await store.remove(identity, { setsAside: true })
@@ -54,8 +54,12 @@ export async function openLog(
     if (log instanceof Error) throw log
   }
   // The gap must lie beyond every offset that was assigned.
-  if (isSole) store.ledger.noteSynced(identity, syncedEnd)
-  // Only a batch header vouches for a later epoch, and a wrong one could win a seal.
-  else await log.truncate(log.nextOffset, lineage.latestEpoch ?? -1)
+  if (isSole) {
+    store.ledger.noteSynced(identity, syncedEnd)
+    await store.ledger.save()
+  } else {
+    // Only a batch header vouches for a later epoch, and a wrong one could win a seal.
+    await log.truncate(log.nextOffset, lineage.latestEpoch ?? -1)
+  }
   return log
 }

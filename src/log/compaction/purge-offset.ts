@@ -100,9 +100,9 @@ export class PurgeOffset {
     if (to > this.#value || this.#file !== 'stored') await this.#save(Math.max(to, this.#value))
   }
 
-  /** Durably replaces the offset of a log that has just been emptied. */
+  /** Durably replaces the offset of a log that has just been emptied, which deletes its files. */
   async reset(to: number): Promise<void> {
-    if (to !== this.#value || this.#file === 'damaged') await this.#save(to)
+    if (to > 0 || this.#value > 0 || this.#file !== 'missing') await this.#save(to)
   }
 
   /** Whether the directory should have a valid file. */

@@ -3,6 +3,7 @@
 // journal files that recovery does not need. The journal recreates them when space is available.
 import type { Disk } from '../../ports/disk.ts'
 import { findFiles, sequenceOf } from './journal-recovery.ts'
+import { TIP_PATH } from './journal-tip.ts'
 import { JOURNAL_DIRECTORY, journalPath } from './journal.ts'
 
 /**
@@ -21,9 +22,14 @@ export async function reclaimJournalSpace(
   const isFree = (file: (typeof found)[number]): boolean => file.header?.free !== false
   const removable = found.filter((file) => clean || isFree(file))
   removable.sort((a, b) => Number(isFree(b)) - Number(isFree(a)) || sequenceOf(a) - sequenceOf(b))
-  for (const { slot } of removable) {
+  for (const file of removable) {
     if (freeBytes >= bytes) break
-    await disk.remove(journalPath(slot))
+    if (!isFree(file)) {
+      // If this start fails, the tip would make the next one report the file as lost.
+      await disk.remove(TIP_PATH)
+      await disk.syncDirectory('')
+    }
+    await disk.remove(journalPath(file.slot))
     await disk.syncDirectory(JOURNAL_DIRECTORY)
     freeBytes = await disk.freeBytes()
   }

@@ -92,9 +92,11 @@ export async function rebuildSegment(
       if (!(error instanceof OperatingError)) throw error
     })
     if (segment.isCompacted) await log.purgeOffset.raise(0)
+    replacement.hidesProducers = segment.hidesProducers
     isReplaced = await replaceSegments(log, [segment], file, replacement)
     if (!isReplaced) throw goneError(segment)
     rebuild.restoreProducers()
+    replacement.hidesProducers = false
     await log.host.disk.remove(tailPath(segment.path))
     return null
   } finally {

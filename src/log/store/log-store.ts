@@ -354,8 +354,8 @@ export class LogStore implements LogHost {
   }
 
   /** Closes a damaged log. The next open keeps only the valid batches at the start of its files. */
-  shorten(identity: PartitionIdentity): Promise<void> {
-    return this.#closeAndRemove(identity, () => shortenLog(this, identity))
+  shorten(identity: PartitionIdentity, { isSole = false } = {}): Promise<void> {
+    return this.#closeAndRemove(identity, () => shortenLog(this, identity, isSole))
   }
 
   /** Closes the logs of a deleted topic and removes its files. The id must not be used again. */

@@ -1,0 +1,157 @@
+// Damage that meets another feature: idempotence, DeleteRecords, the purge rule, a full disk, an
+// upgrade, or earlier damage that nothing could repair.
+import { describe, expect, test } from 'vitest'
+import { must } from '../../src/base/assert.ts'
+import { MiB } from '../../src/base/units.ts'
+import { parseTwin } from '../../src/flow/twin-file.ts'
+import { SectionKind, sectionOf } from '../../src/log/segment/segment-format.ts'
+import { Api } from '../broker/requests.ts'
+import { alter } from '../simulator/directed/support.ts'
+import { encodeBatch } from '../simulator/records.ts'
+import { scenario, type Scenario } from './scenario.ts'
+import { BATCH_BYTES, fill, logOf, pathOf, restart, settings } from './segment-damage.ts'
+
+const LONE = { brokers: 1, replicas: [1], settings }
+
+async function valueAt({ cluster, topic }: Scenario, offset: number): Promise<string | undefined> {
+  const { records } = await cluster.client.fetchFrom(1, topic, offset)
+  return records[0]?.value
+}
+
+describe('A lone broker', () => {
+  test(
+    'stores a retry once while it rebuilds the trailer with the producers',
+    scenario(LONE, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      const producer = { producerId: 9, producerEpoch: 0, baseSequence: 0 }
+      const send = (): Promise<number> =>
+        cluster.client.produce(it.topic, encodeBatch([{ key: 'k', value: 'once' }], 1000, producer))
+      await send()
+      const { path } = logOf(it, 1).active
+      logOf(it, 1).roll()
+      await cluster.sleep(1000)
+      const { footer } = must(logOf(it, 1).segments[0]?.sealed, 'It is sealed')
+      await machine.stop()
+      machine.files.flip(path, must(sectionOf(footer, SectionKind.producers), 'It exists').position)
+      await machine.start()
+      expect(await send()).toBe(0)
+      expect(await it.values()).toEqual(['once'])
+    }),
+  )
+
+  test(
+    'keeps the segments behind an unrepairable one when its log is also cut short',
+    scenario(LONE, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      const values = await fill(it, 45)
+      await machine.stop()
+      machine.files.remove(pathOf(it, 1, 1))
+      machine.files.truncate(machine.files.last('.seg'), 2 * BATCH_BYTES)
+      await machine.start()
+      expect(await it.produce('next')).toBeGreaterThan(1_000_000_000)
+      for (const at of [0, 20, 41]) expect(await valueAt(it, at)).toBe(values[at])
+    }),
+  )
+
+  test(
+    'keeps its records when the operator accepts the loss of the log start',
+    scenario(LONE, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      const values = await fill(it, 45)
+      const topics = [{ name: it.topic.name, partitions: [{ partitionIndex: 0, offset: 15 }] }]
+      await cluster.client.call(1, Api.deleteRecords, 2, { timeoutMs: 5000, topics })
+      await machine.stop()
+      machine.files.flip(machine.files.last('log-start'), 9)
+      machine.settings['recovery.accept.loss'] = 'true'
+      await machine.start()
+      await it.produce('next')
+      for (const at of [15, 44]) expect(await valueAt(it, at)).toBe(values[at])
+    }),
+  )
+
+  test(
+    'replays its journal although meta.json is a clean one from before the upgrade',
+    scenario(LONE, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      await it.produce('before')
+      await machine.stop()
+      const old = { ...parseTwin(machine.files.read('meta.json'))?.value, hasProofs: undefined }
+      await machine.start()
+      await it.produce('after')
+      machine.kill()
+      machine.files.write('meta.json', Buffer.from(JSON.stringify(old)))
+      await machine.start()
+      expect(await it.values()).toEqual(['before', 'after'])
+    }),
+  )
+
+  test(
+    'reports no loss after it is killed during a start on a full disk',
+    scenario(LONE, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      await it.produce('kept')
+      await machine.stop()
+      machine.disk.leaveFree(MiB)
+      const starting = machine.start()
+      const isMarked = (): boolean =>
+        parseTwin(machine.files.read('meta.json'))?.value['clean'] === false
+      while (!isMarked()) await cluster.sleep(0.1)
+      machine.kill()
+      await starting
+      machine.disk.leaveFree(100 * MiB)
+      await machine.start()
+      expect(await it.produce('next')).toBe(1)
+    }),
+  )
+
+  test(
+    'skips beyond an earlier gap although the power fails while it drops a lost log',
+    scenario(LONE, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      const loseFiles = async (): Promise<void> => {
+        await machine.stop()
+        for (const path of machine.files.list(/^topics/)) machine.files.remove(path)
+        await machine.start()
+      }
+      await it.produce('first')
+      await loseFiles()
+      const second = await it.produce('second')
+      await loseFiles()
+      const { store, partitions } = machine.broker
+      const identity = { topicId: it.topic.topicId, index: 0 }
+      const generation = (): number | undefined => store?.ledger.get(identity).generation
+      const before = generation()
+      void partitions?.lead(must(partitions.byId(identity.topicId), 'It exists'), 0)
+      while (generation() === before || !store?.ledger.isSaved(identity)) await cluster.sleep(0.1)
+      machine.powerCut()
+      await machine.start()
+      expect(await it.produce('third')).toBeGreaterThan(second)
+    }),
+  )
+})
+
+test(
+  'A replica that copies a purged log twice still has its purge offset after a restart',
+  scenario(
+    {
+      settings: { 'log.cleaner.backoff.ms': '300' },
+      configs: { 'cleanup.policy': 'compact', 'segment.ms': '300' },
+    },
+    async (it, cluster) => {
+      for (const value of ['a', 'a', 'b']) {
+        await it.produce(value)
+        await cluster.sleep(1000)
+      }
+      await alter(cluster, it.topic.name, { 'cleanup.policy': 'delete' })
+      for (let copies = 0; copies < 2; copies++) {
+        it.replica(2)?.startOver()
+        await cluster.sleep(2000)
+        await it.caughtUp(2)
+      }
+      const { value } = logOf(it, 2).purgeOffset
+      expect(value).toBeGreaterThan(0)
+      await restart(it, [2], () => undefined)
+      expect(logOf(it, 2).purgeOffset.value).toBe(value)
+    },
+  ),
+)
