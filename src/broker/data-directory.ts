@@ -233,7 +233,9 @@ async function readMeta(disk: Disk, file: TwinFile): Promise<DirectoryMeta | nul
       'restore it, or start with an empty directory if other brokers hold its partitions'
     throw new OperatingError('corrupt', `${asError(error).message}; ${advice}`, error)
   })
-  const meta = parseMeta((file.damaged === NAME ? await readNewerFormat(disk) : null) ?? value ?? {})
+  const meta = parseMeta(
+    (file.damaged === NAME ? await readNewerFormat(disk) : null) ?? value ?? {},
+  )
   if (!meta.clean || meta.hasProofs === true) return meta
   // An older version's file may be a stale copy from before the upgrade. A replay does no harm.
   const second = await readIfPresent(disk, twinOf(NAME))

@@ -314,7 +314,7 @@ describe('after a kill', () => {
     const copy = await lab.killedCopy((directory) => {
       damaged = path.join(directory, 'topics', topic.topicId, '0', 'log-start')
       fs.renameSync(damaged, `${damaged}.sound`)
-      fs.writeFileSync(damaged, 'no log start')
+      for (const name of [damaged, `${damaged}.copy`]) fs.writeFileSync(name, 'no log start')
     })
     client = await copy.client()
     const refused = await produce(client, topic, batchOf(['d']))

@@ -9,13 +9,18 @@ import { Api } from '../broker/requests.ts'
 import { alter } from '../simulator/directed/support.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { scenario, type Scenario } from './scenario.ts'
-import { BATCH_BYTES, fill, logOf, pathOf, restart, settings } from './segment-damage.ts'
+import { BATCH_BYTES, elect, fill, logOf, pathOf, restart, settings } from './segment-damage.ts'
 
 const LONE = { brokers: 1, replicas: [1], settings }
 
 async function valueAt({ cluster, topic }: Scenario, offset: number): Promise<string | undefined> {
   const { records } = await cluster.client.fetchFrom(1, topic, offset)
   return records[0]?.value
+}
+
+async function deleteRecords({ cluster, topic }: Scenario, offset: number): Promise<void> {
+  const topics = [{ name: topic.name, partitions: [{ partitionIndex: 0, offset }] }]
+  await cluster.client.call(1, Api.deleteRecords, 2, { timeoutMs: 5000, topics })
 }
 
 describe('A lone broker', () => {
@@ -58,10 +63,9 @@ describe('A lone broker', () => {
     scenario(LONE, async (it, cluster) => {
       const machine = cluster.machine(1)
       const values = await fill(it, 45)
-      const topics = [{ name: it.topic.name, partitions: [{ partitionIndex: 0, offset: 15 }] }]
-      await cluster.client.call(1, Api.deleteRecords, 2, { timeoutMs: 5000, topics })
+      await deleteRecords(it, 15)
       await machine.stop()
-      machine.files.flip(machine.files.last('log-start'), 9)
+      for (const path of machine.files.list('log-start')) machine.files.flip(path, 9)
       machine.settings['recovery.accept.loss'] = 'true'
       await machine.start()
       await it.produce('next')
@@ -152,6 +156,56 @@ test(
       expect(value).toBeGreaterThan(0)
       await restart(it, [2], () => undefined)
       expect(logOf(it, 2).purgeOffset.value).toBe(value)
+    },
+  ),
+)
+
+test.each([
+  ['a lone broker', [1], []],
+  ['a cluster', [1, 2, 3], [3]],
+])('Deleted records stay deleted in %s that loses a log-start file', (_, replicas, absent) =>
+  scenario({ brokers: replicas.length, replicas, settings }, async (it, cluster) => {
+    const values = await fill(it, 45)
+    for (const id of absent) await cluster.machine(id).stop()
+    await deleteRecords(it, 25)
+    await Promise.all(cluster.running.map((machine) => machine.stop()))
+    const { files } = cluster.machine(1)
+    files.remove(files.last(/log-start$/))
+    await Promise.all([1, ...absent].map((id) => cluster.machine(id).start()))
+    expect(await it.values()).toEqual(values.slice(25))
+  })(),
+)
+
+// docs/damage.md names this limit.
+test.fails(
+  'A deleted key stays deleted although a compacted segment is an old copy',
+  scenario(
+    {
+      settings: { 'log.cleaner.backoff.ms': '300' },
+      configs: {
+        'cleanup.policy': 'compact',
+        'delete.retention.ms': '1000',
+        'segment.ms': '300',
+        'min.cleanable.dirty.ratio': '0.01',
+      },
+    },
+    async (it, cluster) => {
+      const churn = async (): Promise<void> => {
+        for (let i = 0; i < 10; i++) await it.produce('other').then(() => cluster.sleep(400))
+      }
+      const { files } = cluster.machine(1)
+      await it.produce('deleted')
+      await churn()
+      const path = pathOf(it, 1, 0)
+      const old = files.read(path)
+      const tombstone = { key: 'deleted', value: 'tombstone', isTombstone: true }
+      await cluster.client.produce(it.topic, encodeBatch([tombstone], cluster.clock.wallMs()))
+      await churn()
+      await restart(it, [1], () => files.write(path, old))
+      await cluster.sleep(30_000)
+      await elect(it)
+      await cluster.until(() => it.replica(1)?.view.isOpen === true)
+      expect(await it.values()).not.toContain('deleted')
     },
   ),
 )

@@ -1,7 +1,7 @@
 // Persists a partition's start offsets, which segment boundaries do not reveal after DeleteRecords
 // or when older segments exist only in the archive. The offsets are kept in a small, atomically
 // replaced file next to the segments. Losing an update would resurrect deleted records, so the file
-// is synced before the deletion becomes visible.
+// is synced before the deletion becomes visible. It is stored twice, and the higher offsets count.
 import { assert } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
@@ -9,6 +9,7 @@ import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
+import { readIfPresent, twinOf } from '../../flow/twin-file.ts'
 import { replaceFile } from '../../flow/whole-file.ts'
 import type { Disk } from '../../ports/disk.ts'
 
@@ -41,25 +42,32 @@ export async function saveLogStart(
   to.int64(starts.log)
   if (archived) to.int64(starts.local)
   to.uint32(crc32c(to.bytes()))
-  await replaceFile(disk, `${directory}/${NAME}`, to.bytes(), { durable: true })
+  const path = logStartPath(directory)
+  await replaceFile(disk, path, to.bytes(), { durable: true })
+  // Deletion must proceed on a full disk.
+  await replaceFile(disk, twinOf(path), to.bytes(), { durable: true }).catch((error: unknown) => {
+    if (!(error instanceof OperatingError) || error.kind !== 'full') throw error
+  })
 }
 
-/** Reads the start offsets, which are 0 without a file. Throws `corrupt` if it is damaged. */
+/** Reads the start offsets, which are 0 without a file. Throws `corrupt` if no copy is valid. */
 export async function loadLogStart(
   disk: Disk,
   directory: string,
   names: readonly string[],
 ): Promise<LogStarts> {
-  if (!names.includes(NAME)) return { log: offset(0), local: offset(0) }
-  const file = await disk.open(`${directory}/${NAME}`, { mode: 'read' })
-  const bytes = new Uint8Array(SIZE_ARCHIVED + 1)
-  const count = await file.read(0, bytes)
-  await file.close()
-  const starts = decodeLogStart(bytes.subarray(0, count))
-  if (starts === null) {
+  const found = [NAME, twinOf(NAME)].filter((name) => names.includes(name))
+  if (found.length === 0) return { log: offset(0), local: offset(0) }
+  const valid: LogStarts[] = []
+  for (const name of found) {
+    const bytes = await readIfPresent(disk, `${directory}/${name}`)
+    const starts = bytes && decodeLogStart(bytes)
+    if (starts !== null) valid.push(starts)
+  }
+  if (valid.length === 0) {
     throw new OperatingError('corrupt', `Cannot read ${directory}/${NAME}: it is damaged`)
   }
-  return starts
+  return valid.reduce(maxStarts)
 }
 
 /** Decodes a log start file. Returns null if it is damaged. */

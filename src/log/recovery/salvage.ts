@@ -2,6 +2,7 @@
 // the journal and the stop file, so that no later recovery applies them.
 import { isDamage } from '../../base/errors.ts'
 import { offset, type Offset } from '../../base/units.ts'
+import { twinOf } from '../../flow/twin-file.ts'
 import { QUARANTINE_FILE_NAME } from '../journal/frame-file.ts'
 import { emptyEntry, type LedgerEntry } from '../ledger/ledger-format.ts'
 import { loadLogStart, logStartPath } from '../partition/log-start.ts'
@@ -57,9 +58,12 @@ export async function shortenLog(
   if (isSole) {
     await loadLogStart(host.disk, directory, names).catch((error: unknown) => {
       if (!isDamage(error)) throw error
-      paths.push(logStartPath(directory))
+      paths.push(logStartPath(directory), twinOf(logStartPath(directory)))
     })
-    const last = names.filter((name) => /^\d{20}\.seg$/.test(name)).sort().at(-1)
+    const last = names
+      .filter((name) => /^\d{20}\.seg$/.test(name))
+      .sort()
+      .at(-1)
     if (last !== undefined) syncedEnd = offset(Math.min(parseInt(last), syncedEnd))
   }
   await host.retry(() => moveAside(host, paths))
