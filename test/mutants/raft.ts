@@ -41,7 +41,7 @@ export const RAFT_MUTANTS: Readonly<Record<string, Mutant>> = {
     edit('quorum.ts', 'majority(voters.length) - 1', 'majority(voters.length) - 2'),
   ],
   // Votes for a candidate whose log is behind.
-  'vote-for-stale-log': [edit('election.ts', 'canVote && isUpToDate', 'canVote')],
+  'vote-for-stale-log': [edit('election.ts', 's.log.isUpToDate(end) && ', '')],
   // Does not persist the vote.
   'forget-vote': [
     edit('ready.ts', 'changed ? hardState : null', 'changed ? { ...hardState, vote: 0 } : null'),

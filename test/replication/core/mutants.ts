@@ -238,7 +238,7 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
       instant: ['hold', 'pump', 'resume'],
     }),
     rule('model-replica', 'this.log.isFresh = isFresh', 'this.log.isFresh = true'),
-    rule('model-replica', 'if (mayHaveLost)', 'if (mayHaveLost && kept >= 0)'),
+    rule('model-replica', 'if (mark !== null)', 'if (mark !== null && kept >= 0)'),
   ),
   'reset-forgets-wholeness': stuck(
     { ...TWO, isNew: true, instant: ['hold', 'pump'], limits: { elect: 3 } },

@@ -233,7 +233,7 @@ describe('an encrypted bucket', () => {
       await archive(stage, 'c')
       await restart(c, keyringOf(2))
       await putIntake(stage, keyringOf(1))
-      const before = contents(stage).filter((text) => /^intake|\/seg\//.test(text))
+      const before = contents(stage).filter((text) => /^intake|^[\w/-]+\/seg\//.test(text))
       await archive(stage, 'd')
       await c.sleep(20_000)
       expect(contents(stage)).toEqual(expect.arrayContaining(before))
