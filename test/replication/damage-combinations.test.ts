@@ -12,6 +12,7 @@ import { scenario, type Scenario } from './scenario.ts'
 import { BATCH_BYTES, elect, fill, logOf, pathOf, restart, settings } from './segment-damage.ts'
 
 const LONE = { brokers: 1, replicas: [1], settings }
+const LARGE = { 'journal.file.bytes': String(16 * MiB) }
 
 async function valueAt({ cluster, topic }: Scenario, offset: number): Promise<string | undefined> {
   const { records } = await cluster.client.fetchFrom(1, topic, offset)
@@ -24,24 +25,32 @@ async function deleteRecords({ cluster, topic }: Scenario, offset: number): Prom
 }
 
 describe('A lone broker', () => {
-  test(
-    'stores a retry once while it rebuilds the trailer with the producers',
-    scenario(LONE, async (it, cluster) => {
-      const machine = cluster.machine(1)
-      const producer = { producerId: 9, producerEpoch: 0, baseSequence: 0 }
-      const send = (): Promise<number> =>
-        cluster.client.produce(it.topic, encodeBatch([{ key: 'k', value: 'once' }], 1000, producer))
-      await send()
-      const { path } = logOf(it, 1).active
-      logOf(it, 1).roll()
-      await cluster.sleep(1000)
-      const { footer } = must(logOf(it, 1).segments[0]?.sealed, 'It is sealed')
-      await machine.stop()
-      machine.files.flip(path, must(sectionOf(footer, SectionKind.producers), 'It exists').position)
-      await machine.start()
-      expect(await send()).toBe(0)
-      expect(await it.values()).toEqual(['once'])
-    }),
+  test.each([0, 12])(
+    'stores a retry once during and after the repair of its producers, with %i later batches',
+    (batches) =>
+      scenario({ ...LONE, settings: LARGE }, async (it, cluster) => {
+        const machine = cluster.machine(1)
+        const producer = { producerId: 9, producerEpoch: 0, baseSequence: 0 }
+        const send = (): Promise<number> =>
+          cluster.client.produce(it.topic, encodeBatch([{ key: 'k', value: 'v' }], 1000, producer))
+        await send()
+        const { path } = logOf(it, 1).active
+        logOf(it, 1).roll()
+        await cluster.sleep(1000)
+        const { footer } = must(logOf(it, 1).segments[0]?.sealed, 'It is sealed')
+        // Recovery writes a sidecar for this much data.
+        for (let i = 0; i < batches; i++) await it.produce('x'.repeat(400_000))
+        if (batches === 0) await machine.stop()
+        else machine.kill()
+        const { position } = must(sectionOf(footer, SectionKind.producers), 'It exists')
+        machine.files.flip(path, position)
+        await machine.start()
+        expect(await send()).toBe(0)
+        await cluster.sleep(1000)
+        machine.kill()
+        await machine.start()
+        expect(await send()).toBe(0)
+      })(),
   )
 
   test(

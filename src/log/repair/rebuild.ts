@@ -275,6 +275,9 @@ class Rebuild {
 
   /** Gives the log the producers that recovery could not read from the damaged segment. */
   restoreProducers(): void {
-    if (this.#segment.hidesProducers) this.#log.state.producers.adoptNewer(this.#state.producers)
+    const log = this.#log
+    if (!this.#segment.hidesProducers || log.closed) return
+    // The sidecar of the active segment may lack them. Its trailer will have them.
+    if (log.state.producers.adoptNewer(this.#state.producers)) log.roll()
   }
 }

@@ -251,15 +251,19 @@ export class Producers {
     this.#entries.set(entry.producerId, entry)
   }
 
-  /** Takes over the entries of `other` that have a later batch than this state knows. */
-  adoptNewer(other: Producers): void {
+  /** Takes over the entries of `other` that have a later batch. Returns whether there were any. */
+  adoptNewer(other: Producers): boolean {
+    let hasAdopted = false
     const endOf = (entry: ProducerEntry | undefined): number =>
       entry === undefined || entry.count === 0 ? -1 : entry.endOffsetAt(entry.count - 1)
     for (const [id, entry] of other.#entries) {
       const known = this.#entries.get(id)
       const hasRoom = known !== undefined || this.#entries.size < this.limits.producersMax
-      if (hasRoom && endOf(entry) > endOf(known)) this.#entries.set(id, entry)
+      if (!hasRoom || endOf(entry) <= endOf(known)) continue
+      this.#entries.set(id, entry)
+      hasAdopted = true
     }
+    return hasAdopted
   }
 
   #checkUnknown(batch: ProducerBatch, epochBumps: boolean): number {
