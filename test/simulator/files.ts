@@ -67,4 +67,10 @@ export class Files {
     assert(this.#disk.has(path), 'The file exists')
     this.#disk.tamper(path, null)
   }
+
+  /** Deletes a directory with all that it holds. */
+  removeDirectory(path: string): void {
+    assert(this.list(`${path}/`).length > 0, 'The directory has files')
+    this.#disk.tamper(path, null)
+  }
 }

@@ -127,9 +127,10 @@ export class PurgeOffset {
       to.int64(value)
       to.uint32(crc32c(to.bytes()))
       const { directories, disk } = log.host
-      await directories.make(directory)
-      for (const name of PURGE_OFFSET_FILES)
-        await replaceFile(disk, `${directory}/${name}`, to.bytes(), { durable: true })
+      await directories.within(directory, async () => {
+        for (const name of PURGE_OFFSET_FILES)
+          await replaceFile(disk, `${directory}/${name}`, to.bytes(), { durable: true })
+      })
       this.#value = value
       this.#file = 'stored'
     })

@@ -19,6 +19,7 @@ import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
+import { inRestoredDirectory } from '../store/directories.ts'
 import type { Frame } from './journal-format.ts'
 import { FILE_HEADER_BYTES, FRAME_HEADER_BYTES, encodeFileHeader } from './journal-format.ts'
 import type { JournalTip } from './journal-tip.ts'
@@ -518,7 +519,9 @@ export class Journal {
       throw new OperatingError('retry', 'Cannot allocate a journal file: the disk is nearly full')
     }
     const slot = this.#nextSlot++
-    const file = await this.#disk.open(journalPath(slot), { mode: 'create' })
+    const file = await inRestoredDirectory(this.#disk, JOURNAL_DIRECTORY, () =>
+      this.#disk.open(journalPath(slot), { mode: 'create' }),
+    )
     try {
       const zeros = new Uint8Array(Math.min(MiB, this.#options.fileBytes))
       for (let at = 0; at < this.#options.fileBytes; at += MiB) {

@@ -13,6 +13,7 @@ import { parentDirectory, replaceFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { JOURNAL_DIRECTORY } from '../journal/journal.ts'
+import { inRestoredDirectory } from '../store/directories.ts'
 import { ignoreTransient } from '../store/free-space.ts'
 import type { LedgerEntry, LedgerFile } from './ledger-format.ts'
 import { decodeLedger, emptyEntry, encodeLedgerBlock } from './ledger-format.ts'
@@ -233,7 +234,9 @@ export class Ledger {
     const block = encodeLedgerBlock(this.#crypto, entries, ++this.#sequence)
     // After a failure the path may name either file, so appending would be unsafe.
     this.#fileBytes = 0
-    await onBothCopies((path) => replaceFile(this.#disk, path, block, { durable: true }))
+    await inRestoredDirectory(this.#disk, JOURNAL_DIRECTORY, () =>
+      onBothCopies((path) => replaceFile(this.#disk, path, block, { durable: true })),
+    )
     this.#fileBytes = block.length
     this.#fileEntries = entries.length
   }

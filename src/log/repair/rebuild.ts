@@ -81,8 +81,7 @@ export async function rebuildSegment(
   const file = new CleanedFile(log, [segment])
   let isReplaced = false
   try {
-    await log.host.directories.make(segment.bytes.directory)
-    await file.begin()
+    await log.host.directories.within(segment.bytes.directory, () => file.begin())
     const rebuild = new Rebuild(log, segment, file, options)
     const missing = await rebuild.copyBatches()
     if (missing !== null) return missing

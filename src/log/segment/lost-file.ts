@@ -39,9 +39,7 @@ export async function openOrReplace(
     else if (!hasKind(error, 'absent')) throw error
   }
   host.onLostBytes(path)
-  directories.forget(directory)
-  await directories.make(directory)
-  await (await disk.open(path, { mode: 'create' })).close()
+  await (await directories.within(directory, () => disk.open(path, { mode: 'create' }))).close()
   await disk.syncDirectory(directory)
   return open()
 }

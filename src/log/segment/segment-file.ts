@@ -228,9 +228,8 @@ export class SegmentFile implements SuspendableFile {
         throw new OperatingError('corrupt', `Cannot read ${path}: the file is missing`, error)
       })
     }
-    await directories.make(directory)
     const mode = this.#exists ? 'write' : 'create'
-    const file = await disk.open(path, { mode, direct: true })
+    const file = await directories.within(directory, () => disk.open(path, { mode, direct: true }))
     this.#exists = true
     try {
       await disk.syncDirectory(directory)

@@ -7,6 +7,7 @@ import { assert, must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import { KiB, offset } from '../../base/units.ts'
 import { AbortedList } from '../state/aborted.ts'
+import { isAbsent } from '../store/directories.ts'
 import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { offsetName, partitionDirectory } from '../store/log-host.ts'
 import type { PartitionState } from '../state/partition-state.ts'
@@ -251,9 +252,16 @@ export class Segment {
     // A segment that was finished or removed during the sync needs no sidecar.
     if (this.#trailer !== null || this.#removed) return
     this.#checkpointWrite = this.#writeTail(tail, checkpoint, close)
-    await this.#checkpointWrite.finally(() => {
-      this.#checkpointWrite = null
-    })
+    try {
+      await this.#checkpointWrite.finally(() => {
+        this.#checkpointWrite = null
+      })
+    } catch (error) {
+      if (checkpoint.at === 0 || !isAbsent(error)) throw error
+      // Someone has deleted the sidecar. A new one starts with a complete checkpoint.
+      this.#tail = null
+      if (this.#trailer === null && !this.#removed) await this.#checkpoint(state, close)
+    }
   }
 
   async #writeTail(
@@ -265,9 +273,8 @@ export class Segment {
     const path = tailPath(this.bytes.path)
     const open = async (): Promise<DiskFile> => {
       if (checkpoint.at > 0) return disk.open(path, { mode: 'write' })
-      await directories.make(this.bytes.directory)
       await disk.remove(path)
-      return disk.open(path, { mode: 'create' })
+      return directories.within(this.bytes.directory, () => disk.open(path, { mode: 'create' }))
     }
     await openFiles.withFile(open, async (file) => {
       tail.write(file, checkpoint)

@@ -5,6 +5,10 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { Disk } from '../../ports/disk.ts'
 
+/** Whether `error` reports a missing file or directory. */
+export const isAbsent = (error: unknown): boolean =>
+  error instanceof OperatingError && error.kind === 'absent'
+
 /** Creates directories that survive a power cut. */
 export class Directories {
   readonly #disk: Disk
@@ -25,6 +29,12 @@ export class Directories {
     }
   }
 
+  /** Runs `write` once `path` is durable, even if someone has deleted the directory since. */
+  async within<T>(path: string, write: () => Promise<T>): Promise<T> {
+    await this.make(path)
+    return inRestoredDirectory(this.#disk, path, write)
+  }
+
   /** Lists a partition's directory. Returns no names if the directory does not exist. */
   async list(path: string): Promise<readonly string[]> {
     const slash = path.lastIndexOf('/')
@@ -42,7 +52,7 @@ export class Directories {
   /** Makes the entries of a directory durable, unless it does not exist. */
   async syncIfPresent(path: string): Promise<void> {
     await this.#disk.syncDirectory(path).catch((error: unknown) => {
-      if (!(error instanceof OperatingError && error.kind === 'absent')) throw error
+      if (!isAbsent(error)) throw error
     })
   }
 
@@ -66,4 +76,18 @@ export class Directories {
     }
     return creating
   }
+}
+
+/** Runs `write`. If that finds the directory `path` deleted, creates it and runs `write` again. */
+export function inRestoredDirectory<T>(
+  disk: Disk,
+  path: string,
+  write: () => Promise<T>,
+): Promise<T> {
+  return write().catch(async (error: unknown) => {
+    if (!isAbsent(error)) throw error
+    // A fresh cache also restores and syncs the parents.
+    await new Directories(disk).make(path)
+    return write()
+  })
 }

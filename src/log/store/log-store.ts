@@ -434,8 +434,7 @@ export class LogStore implements LogHost {
 
   async saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void> {
     const directory = partitionDirectory(identity)
-    await this.directories.make(directory)
-    await saveLogStart(this.disk, directory, starts)
+    await this.directories.within(directory, () => saveLogStart(this.disk, directory, starts))
   }
 
   onWriteFailure(segment: SegmentBytes, error: unknown): void {
