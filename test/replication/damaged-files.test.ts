@@ -1,6 +1,7 @@
 // Damage to any one file of one broker costs no record. In each case brokers 1 and 2 hold records
 // that broker 3 lacks. Broker 2 is damaged and restarts together with 3, while 1 is still down.
 import { describe, expect, test } from 'vitest'
+import { scrub } from '../broker/scrub/support.ts'
 import type { SimCluster } from '../simulator/cluster.ts'
 import type { Machine } from '../simulator/machine.ts'
 import { scenario, type Scenario } from './scenario.ts'
@@ -214,6 +215,21 @@ describe('a member with a sole replica', () => {
 })
 
 test(
+  'a member replaces a metadata log that was copied from another broker',
+  scenario({}, async (it, cluster) => {
+    await it.produce('kept')
+    const [victim, donor] = [cluster.machine(2), cluster.machine(3)]
+    await victim.stop()
+    victim.files.removeDirectory('raft')
+    for (const path of donor.files.list('raft/')) victim.files.write(path, donor.files.read(path))
+    await victim.start()
+    await it.caughtUp(2)
+    await donor.stop()
+    expect(await it.produce('next')).toBe(1)
+  }),
+)
+
+test(
   'the only voter stops on a damaged metadata log, changes nothing and names the remedy',
   scenario({ brokers: 2, replicas: [1, 2] }, async (_, cluster) => {
     const machine = cluster.machine(1)
@@ -292,6 +308,26 @@ describe('a lone broker', () => {
       lone('kill', (files) => files.remove(path), losesNothing),
     )
   }
+
+  test(
+    'reports a partition that does not open as offline while nobody uses it',
+    lone(
+      'stop',
+      (files) => {
+        const path = files.last('.seg')
+        files.remove(files.last('.tail'))
+        files.flip(path, files.positionOf(path, 'late-3'))
+      },
+      async ({ cluster }) => {
+        await cluster.startAll()
+        await scrub(cluster, 1)
+        await cluster.sleep(30_000)
+        const { broker, telemetry } = cluster.machine(1)
+        await broker.probes.refreshGauges()
+        expect(telemetry.metric('stratalog_partitions_offline')).toBe(1)
+      },
+    ),
+  )
 
   test(
     'keeps its topics if the metadata log is gone',

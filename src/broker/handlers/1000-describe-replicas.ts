@@ -32,7 +32,7 @@ export const describeReplicasApi: Api = defineApi({
           const topic = includeUnused ? partitions.byId(topicId) : null
           if (topic !== null && partitions.isClosed(topic, index))
             await partitions.lead(topic, index)
-          if (partitions.isBroken(topicId, index)) broken.push({ topicId, index, ...BROKEN })
+          if (partitions.hasFailed(topicId, index)) broken.push({ topicId, index, ...BROKEN })
         }
       }
       const replicas = [...partitions.status(), ...broken]

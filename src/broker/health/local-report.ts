@@ -77,7 +77,7 @@ export function exceptionsOf(partitions: Partitions, self: number, marks: Marks)
     if (!holders.includes(self)) return SOUND
     const replica = partitions.byId(topicId)?.replicas[partition.index]
     if (replica === undefined) {
-      if (partitions.isBroken(topicId, partition.index)) return { ...CLOSED, stage: 'broken' }
+      if (partitions.hasFailed(topicId, partition.index)) return { ...CLOSED, stage: 'broken' }
       return holders.length === 1 ? SOUND : CLOSED
     }
     if (partition.leader === self) return leaderCondition(image, partition, replica, marks)

@@ -2,6 +2,7 @@
 // request bytes of either. The registry follows the metadata: it opens, updates and removes
 // replicas. A partition with a single replica opens on first use, so idle ones do not slow startup.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { uuidBytes } from '../../base/bytes.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
@@ -70,6 +71,8 @@ export class Partitions {
   readonly #opening = new Map<string, Promise<void>>()
   /** Monotonic time of each partition's last failed open. */
   readonly #failed = new Map<string, PartitionIdentity & { readonly atMs: number }>()
+  /** The partitions whose last open found damage. An unused one is not opened again. */
+  readonly #corrupt = new Map<string, PartitionIdentity>()
   readonly #openings = new Semaphore({ unitsMax: OPEN_CONCURRENCY, waitersMax: OPENINGS_MAX })
   /** When opening last yielded to the event loop. */
   #pausedMs = 0
@@ -128,6 +131,8 @@ export class Partitions {
       this.#failed.delete(key)
       this.#refresh({ topicId, index })
     }
+    for (const [key, { topicId, index }] of this.#corrupt)
+      if (this.describe(topicId, index) === undefined) this.#corrupt.delete(key)
   }
 
   /** The topic named by `bytes[at, end)`, or null. */
@@ -221,6 +226,11 @@ export class Partitions {
     return this.#deps.store.clock.monotonicMs() - failedMs < RETRY_OPEN_MS
   }
 
+  /** Like `isBroken`, but damage counts until the partition has opened. */
+  hasFailed(topicId: string, index: number): boolean {
+    return this.isBroken(topicId, index) || this.#corrupt.has(`${topicId}/${index}`)
+  }
+
   /**
    * Returns the leader after a bounded wait for its epoch to open. Returns undefined if the
    * partition is unknown, is led by another broker or fails to open.
@@ -251,8 +261,12 @@ export class Partitions {
     opening = this.#openings
       .with(1, () => this.#openReplica(topic, identity))
       .then(
-        () => store.reportRead(identity, -1),
+        () => {
+          this.#corrupt.delete(key)
+          store.reportRead(identity, -1)
+        },
         (error: unknown) => {
+          if (isDamage(error)) this.#corrupt.set(key, identity)
           this.#failed.set(key, { ...identity, atMs: store.clock.monotonicMs() })
           if (this.#isRunning) store.reportReadError(error, identity, -1)
         },

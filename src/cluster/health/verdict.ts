@@ -163,7 +163,8 @@ function brokerProblems(
     ({ unrepairable }) => unrepairable.includes(broker),
     'damaged replica(s) that it cannot repair',
     'Start the brokers of the other replicas, and check the bucket. If neither has the records, ' +
-      "the 'a segment cannot be repaired yet' log line has the lost offsets.",
+      "the 'a segment cannot be repaired yet' log line has the lost offsets. " +
+      'Then stop the broker and restore the file, or delete the records up to there.',
   )
   add(
     'damaged',

@@ -2,6 +2,7 @@
 // quorum of one or has no members yet. Each new log gets a new disk id, so the quorum does not
 // count its votes for those of a lost one.
 import { must } from '../../base/assert.ts'
+import { OperatingError } from '../../base/errors.ts'
 import { term } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -47,6 +48,12 @@ export async function openStoredLog(given: StoredLogOptions): Promise<StoredLog>
   const options = { ...given, directory: RAFT_DIRECTORY, logFileBytes: LOG_FILE_BYTES }
   const found = await RaftStorage.open(options)
   if (found !== null) {
+    const owner = brokerIdOf(found.recovered.nodeId)
+    if (owner !== given.nodeId && !given.isAlone) {
+      await found.storage.close()
+      const reason = `it was copied from broker ${owner}`
+      throw new OperatingError('corrupt', `Cannot recover ${RAFT_DIRECTORY}: ${reason}`)
+    }
     const isUnused = lastIndexOf(found) === 0 && membersOf(found).voters.length === 0
     if (!isUnused || !given.isAlone) return found
     // An earlier process tried in vain to join a cluster. Without its state the log is unformatted.
