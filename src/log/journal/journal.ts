@@ -519,9 +519,11 @@ export class Journal {
       throw new OperatingError('retry', 'Cannot allocate a journal file: the disk is nearly full')
     }
     const slot = this.#nextSlot++
-    const file = await inRestoredDirectory(this.#disk, JOURNAL_DIRECTORY, () =>
-      this.#disk.open(journalPath(slot), { mode: 'create' }),
-    )
+    await inRestoredDirectory(this.#disk, JOURNAL_DIRECTORY, () => this.#createSpare(slot))
+  }
+
+  async #createSpare(slot: number): Promise<void> {
+    const file = await this.#disk.open(journalPath(slot), { mode: 'create' })
     try {
       const zeros = new Uint8Array(Math.min(MiB, this.#options.fileBytes))
       for (let at = 0; at < this.#options.fileBytes; at += MiB) {

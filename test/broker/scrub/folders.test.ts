@@ -55,3 +55,20 @@ test.each(['sidecar', 'partition'])('A broker stops cleanly after its %s was del
     expect(await scrubAll(cluster)).toEqual(CLEAN)
   }),
 )
+
+test('A lone broker keeps its records if the journal is deleted during an allocation', () =>
+  SimCluster.run({ brokers: 1, settings: MANUAL }, async (cluster) => {
+    const topic = await cluster.client.createTopic('orders')
+    const machine = cluster.machine(1)
+    await fill(cluster, topic, 3)
+    machine.files.removeDirectory('journal')
+    const scrubbing = scrub(cluster, 1).catch(() => undefined)
+    while (machine.files.list('journal/', '.wal').length === 0) await cluster.sleep(0.01)
+    machine.files.removeDirectory('journal')
+    await scrubbing
+    expect(machine.failure).toBeNull()
+    await scrub(cluster, 1)
+    machine.powerCut()
+    await machine.start()
+    expect(await cluster.client.produce(topic, ['next'])).toBe(3)
+  }))
