@@ -120,14 +120,15 @@ export class Archive {
     const call = this.#withDeadline(options)
     if ((await this.#heads.get({ topicId: topic.id, partition }, headAgeMsMax, call)) !== null)
       return
-    const key = `${topic.id}/${partition}`
+    const isSingle = options.next !== undefined
+    const key = `${topic.id}/${partition}/${isSingle}`
     const nowMs = clock.monotonicMs()
     if (nowMs - (this.#emptyMs.get(key) ?? -Infinity) < headAgeMsMax) return
     const store = storeFor(this.bucket, must(replicas[0], 'There is a main store'), call)
     await checkNotElsewhere(
       { store, crypto, names: replicas.map(({ name }) => name) },
       topic,
-      partition,
+      { partition, isSingle },
     )
     if (this.#emptyMs.size >= EMPTY_MAX) this.#emptyMs.clear()
     this.#emptyMs.set(key, nowMs)

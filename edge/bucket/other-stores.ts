@@ -8,6 +8,12 @@ import type { TopicInfo } from '../../src/ports/upstream.ts'
 import { topicPrefix } from '../../src/tier/keys.ts'
 import { decodeHint, hintKey, type ReadHint } from '../../src/tier/read-hint.ts'
 
+/**
+ * A request for many partitions reads the hints of the first ones only, which stand for the topic.
+ * One more request for each empty partition would exceed a Worker's subrequest limit.
+ */
+const HINTED_PARTITIONS = 8
+
 /** The gateway's main store, and the names of all its stores. */
 export interface OwnStores {
   readonly store: ObjectStore
@@ -19,9 +25,10 @@ export interface OwnStores {
 export async function checkNotElsewhere(
   own: OwnStores,
   topic: TopicInfo,
-  partition: number,
+  { partition, isSingle }: { readonly partition: number; readonly isSingle: boolean },
 ): Promise<void> {
-  const hint = await readHint(own, topic.name, partition)
+  const isHinted = isSingle || partition < HINTED_PARTITIONS
+  const hint = isHinted ? await readHint(own, topic.name, partition) : null
   const other = (hint?.topicId === topic.id ? hint.elsewhere : null) ?? (await listed(own, topic))
   if (other === null) return
   throw new OperatingError(
