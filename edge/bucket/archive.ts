@@ -125,11 +125,10 @@ export class Archive {
     const nowMs = clock.monotonicMs()
     if (nowMs - (this.#emptyMs.get(key) ?? -Infinity) < headAgeMsMax) return
     const store = storeFor(this.bucket, must(replicas[0], 'There is a main store'), call)
-    await checkNotElsewhere(
-      { store, crypto, names: replicas.map(({ name }) => name) },
-      topic,
-      { partition, isSingle },
-    )
+    await checkNotElsewhere({ store, crypto, names: replicas.map(({ name }) => name) }, topic, {
+      partition,
+      isSingle,
+    })
     if (this.#emptyMs.size >= EMPTY_MAX) this.#emptyMs.clear()
     this.#emptyMs.set(key, nowMs)
   }

@@ -454,7 +454,8 @@ test('a fetch whose connection closes while it waits is forgotten', async () => 
     turn: (run) => real.turn(run),
     after: (delayMs, run) => {
       const cancel = real.after(delayMs, run)
-      if (delayMs < 1_000_000) return cancel
+      // The scrubber pauses for a day.
+      if (delayMs < 1_000_000_000) return cancel
       waiting++
       return () => {
         waiting--

@@ -105,13 +105,13 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'offsets-inherit-weak-mode': bug(
     'The offsets topic inherits no weak startup default',
     'cluster/decide/topics',
-    'withPinnedSettings(policy, topic.name, given)',
+    'withPinnedSettings(image, policy, topic.name, given)',
     'given',
   ),
   'offsets-lose-overrides': bug(
     'The offsets topic inherits no weak dynamic default',
     'cluster/decide/configs',
-    'withPinnedSettings(policy, change.resourceName, wanted)',
+    'withPinnedSettings(image, policy, change.resourceName, wanted)',
     'wanted',
   ),
   'full-follower-hears-nothing': bug(

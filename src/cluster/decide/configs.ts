@@ -254,7 +254,9 @@ export const alterConfigs = (
         : applySteps(target, change.steps ?? [], policy)
     if ('code' in wanted) return wanted
     const next =
-      target.owner === 'topic' ? withPinnedSettings(policy, change.resourceName, wanted) : wanted
+      target.owner === 'topic'
+        ? withPinnedSettings(image, policy, change.resourceName, wanted)
+        : wanted
     const error = validateConfigs(image, policy, target, next.size === 0 ? NO_CONFIGS : next)
     if (error.code !== 0) return error
     const records = [...configRecords(target, next), ...epochsFor(current, policy, target, next)]
@@ -277,7 +279,7 @@ export const pinInternalTopics = (
   const changes = [...INTERNAL_TOPICS, AUDIT_TOPIC]
     .filter((name) => {
       const configs = image.topicByName(name)?.configs
-      return configs !== undefined && withPinnedSettings(policy, name, configs) !== configs
+      return configs !== undefined && withPinnedSettings(image, policy, name, configs) !== configs
     })
     .map((resourceName) => ({ resourceType: ResourceType.TOPIC, resourceName, steps: [] }))
   return alterConfigs(image, policy, changes, false, { isFromBroker: true }).entries.flat()

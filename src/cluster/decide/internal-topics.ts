@@ -4,11 +4,12 @@
 //
 // The values are stored as overrides, so brokers of every version and with any defaults agree.
 import type { ControllerPolicy } from '../decision.ts'
-import type { ConfigMap } from '../image.ts'
+import type { ClusterImage, ConfigMap } from '../image.ts'
 import { isInternalTopic } from '../topic-name.ts'
 
 /** Adds the overrides that topic `name` must have. Returns `configs` itself if none is missing. */
 export function withPinnedSettings(
+  image: ClusterImage,
   policy: ControllerPolicy,
   name: string,
   configs: ConfigMap,
@@ -17,13 +18,17 @@ export function withPinnedSettings(
   // A stronger default is kept, unless the topic's own write quorum contradicts it.
   const isStrong =
     !configs.has('write.quorum') && policy.replication(new Map()).replicationMode === 'strong'
+  // These mean nothing to a lone broker, whose topics stay as an earlier version stored them.
+  const replicated: [string, string][] = [
+    ['replication.mode', isStrong ? 'strong' : 'majority'],
+    ['unclean.leader.election.enable', 'false'],
+  ]
   const pinned = new Map([
     [
       'ack.after',
       configs.get('write.caching')?.trim().toLowerCase() === 'true' ? 'memory' : 'fsync',
     ],
-    ['replication.mode', isStrong ? 'strong' : 'majority'],
-    ['unclean.leader.election.enable', 'false'],
+    ...(image.state.brokers.size > 1 ? replicated : []),
     ...configs,
   ])
   return pinned.size === configs.size ? configs : pinned

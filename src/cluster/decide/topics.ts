@@ -310,7 +310,7 @@ export const createTopics = (
       fail(given)
       continue
     }
-    const configs = withPinnedSettings(policy, topic.name, given)
+    const configs = withPinnedSettings(image, policy, topic.name, given)
     if (request.placer?.image.state.brokers !== image.state.brokers) {
       request.placer = new Placer(image, policy.cluster().scatterWidth)
     }

@@ -80,7 +80,7 @@ describe('start', () => {
   it('refuses a directory with data and no meta.json', async () => {
     const broker = await startBroker({ dataDir: directory, kafka: free, http: free })
     await broker.close()
-    rmSync(join(directory, 'meta.json'))
+    for (const name of ['meta.json', 'meta.json.copy']) rmSync(join(directory, name))
     const before = contents()
     const { code, err } = start()
     expect(code).toBe(1)

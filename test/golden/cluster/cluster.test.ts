@@ -21,7 +21,12 @@ const comparable = (topics: object): unknown =>
 async function expectGoldenState(client: Caller): Promise<void> {
   const { defaults, topics, groups, members } = golden.state
   expect(await defaultsOf(client)).toEqual(defaults)
-  expect(comparable(await topicStates(client))).toEqual(comparable(topics))
+  // The upgrade gives the internal topic its own values of two settings.
+  const offsets = must(topics['__consumer_offsets'], 'The cluster has committed offsets')
+  const pinned = { 'replication.mode': 'majority', 'unclean.leader.election.enable': 'false' }
+  const upgraded = { ...offsets, configs: { ...offsets.configs, ...pinned } }
+  const expected = { ...topics, __consumer_offsets: upgraded }
+  expect(comparable(await topicStates(client))).toEqual(comparable(expected))
   expect(await groupsOf(client, Object.keys(groups))).toEqual(groups)
   expect(await membersOf(client, Object.keys(members))).toEqual(members)
   expect(golden.errors).toEqual([])

@@ -223,7 +223,7 @@ describe('a partition whose directory was deleted', () => {
     await h.run(h.disk.syncDirectory(`topics/${partition(0).topicId}`))
     h = await restart(h, clean, [0])
     if (clean) expect((await h.log(model)).hasLostFiles).toBe(true)
-    else await expect(h.log(model)).rejects.toMatchObject({ kind: 'corrupt' })
+    else expect(h.store.damage.has((await h.log(model)).identity)).toBe(true)
     await h.run(h.store.remove(partition(0)))
     const log = (await restart(h)).at(0)
     expect([log.nextOffset, log.heldEpoch, log.hasLostFiles]).toEqual([0, -1, false])
