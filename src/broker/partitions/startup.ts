@@ -124,7 +124,7 @@ export class RestartMarks {
     for (const file of this.#dropped) registry.dropped(file)
     if (marks.length > 0) {
       telemetry.log('warn', 'replicas may be incomplete until they catch up', {
-        lost: damage,
+        lost: this.#dropped.length > 0 ? 'damaged files' : damage,
         partitions: marks.length,
       })
     }

@@ -11,6 +11,7 @@
 // segment. After a crash that length is unknown. The frames remain part of the log, but the
 // partition goes through crash recovery, even if a clean shutdown followed.
 import { must } from '../../base/assert.ts'
+import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import type { StopFrames, PartitionIdentity } from '../store/log-host.ts'
@@ -18,6 +19,7 @@ import { partitionDirectory } from '../store/log-host.ts'
 import { JOURNAL_DIRECTORY } from './journal.ts'
 import type { Frame } from './journal-format.ts'
 import { FrameKind } from './journal-format.ts'
+import { payloadIsValid } from './journal-recovery.ts'
 import { FrameFileWriter, readFrameFile, type FrameFileDeps } from './frame-file.ts'
 
 /** Name of the file in the journal's directory. */
@@ -162,6 +164,8 @@ export class StopFile implements StopFrames {
     if (payload !== null) return payload
     const bytes = new Uint8Array(frame.length)
     await must(this.#file, 'The stop file is open').read(at, bytes)
+    if (!payloadIsValid(this.#deps.crypto, frame, bytes))
+      throw new OperatingError('corrupt', `Cannot read ${STOP_FILE_PATH}: byte ${at} is damaged`)
     return bytes
   }
 
