@@ -60,6 +60,21 @@ async function verifyAll(harness: SimHarness): Promise<void> {
   }
 }
 
+test('A frame that is read again from the stop file is verified again', async () => {
+  const journal = { ...OPTIONS.journal, fileBytes: 32 * MiB }
+  const options = { ...OPTIONS, cacheBytes: 64 * MiB, journal, stopFileThreshold: 1 }
+  const overrides = Array.from({ length: 45 }, () => ({ segmentBytes: MiB }))
+  const old = await Harness.fresh({ settings: overrides, options })
+  for (const { index } of old.models) old.append(index, { size: 400 * KiB, count: 1 })
+  await old.settle()
+  await old.close()
+  const at = { scheduler: old.scheduler, disk: old.disk }
+  const again = await Harness.open(at, old.models, options, true, [...old.models.keys()])
+  old.disk.rot(STOP_FILE_PATH, old.disk.peek(STOP_FILE_PATH).length - 100)
+  const last = must(old.models.at(-1), 'A model')
+  await expect(again.log(last)).rejects.toThrow('stop.wal')
+})
+
 describe('A stop with many partitions', () => {
   it.each(MODES)('writes one file from which the next run resumes (%s)', async (mode) => {
     const harness = await populatedStore(mode)
