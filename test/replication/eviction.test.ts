@@ -15,7 +15,7 @@ afterEach(endBeds)
 /** Timestamps of the records, one per segment. The largest is in the first. */
 const TIMES = [900, 100, 200, 300]
 /** Delays of the read after the start of the removal. They span the whole removal. */
-const DELAYS_MS = Array.from({ length: 60 }, (_, i) => i / 10)
+const DELAYS_MS = Array.from({ length: 100 }, (_, i) => i / 10)
 const LIMITS = { maxBytes: 10_000, atLeastOne: true, isolation: 0 } as const
 
 type Removal = (log: PartitionLog) => Promise<void>
