@@ -48,11 +48,14 @@ it.each([
         body: Buffer.from(batch),
       }),
     )
-    expect(await (await door(ADMIN, 'GET /v1/stream/own')).text()).toBe('private')
+    // A note of the wrong shape creates no stream at all.
+    const refusal = typeof topic === 'string' ? 403 : 404
+    const seen = await (await door(ADMIN, 'GET /v1/stream/own')).text()
+    expect(seen).toMatch(refusal === 403 ? /^private$/ : /unknown-stream/)
     for (const live of ['', '&live=sse', '&live=long-poll']) {
-      expect(await statusOf(door(as, `GET /v1/stream/own?offset=-1${live}`))).toBe(403)
+      expect(await statusOf(door(as, `GET /v1/stream/own?offset=-1${live}`))).toBe(refusal)
     }
-    expect(await statusOf(door({ ...as, ...fork('own') }, 'PUT /v1/stream/own-copy'))).toBe(403)
+    expect(await statusOf(door({ ...as, ...fork('own') }, 'PUT /v1/stream/own-copy'))).toBe(refusal)
 
     await statusOf(door({ ...ADMIN, ...fork('root') }, 'PUT /v1/stream/middle'))
     await statusOf(door({ ...ADMIN, ...fork('middle') }, 'PUT /v1/stream/own-real'))
