@@ -23,9 +23,10 @@ const flood = (bytes: number): ReadableStream<Uint8Array> => {
 /** The rejection cases. */
 export const REFUSALS: Cases = {
   'only the probes need no credentials': async ({ locked }) => {
-    expect(await locked.getJson('/healthz')).toEqual({ status: 'ok' })
-    expect(await locked.getJson('/readyz')).toMatchObject({ status: 'ready' })
-    await jsonOf(await locked.get('/v1/topics'), 401)
+    const anybody = locked.with({})
+    expect(await anybody.getJson('/healthz')).toEqual({ status: 'ok' })
+    expect(await anybody.getJson('/readyz')).toMatchObject({ status: 'ready' })
+    await jsonOf(await anybody.get('/v1/topics'), 401)
   },
   'wrong JSON is refused with its position': async ({ open }) => {
     const topic = await open.topic()
