@@ -51,6 +51,7 @@ function figuresOf(report: RowReport): readonly Pick<Check, 'what' | 'value' | '
   return [
     { what: 'throughput', value: ours.perSecond, bound: 'least' },
     { what: 'median latency', value: ours.p50Us, bound: 'most' },
+    { what: 'CPU ms per MiB', value: ours.cpuMsPerMib ?? NaN, bound: 'most' },
     ...report.checks,
   ]
 }
