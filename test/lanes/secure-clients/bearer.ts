@@ -35,6 +35,7 @@ const SHAPES: Readonly<Record<string, object>> = {
 }
 const key = signer('one', 2048)
 const issuer = createServer(({ url = '', headers }, response) => {
+  response.setHeader('content-type', 'application/json')
   if (url === '/keys') return void response.end(JSON.stringify({ keys: [key.jwk] }))
   if (headers.authorization !== `Basic ${btoa('shop:SECRET')}`) response.statusCode = 401
   response.end(JSON.stringify({ access_token: key.token(SHAPES[url]), token_type: 'Bearer' }))
