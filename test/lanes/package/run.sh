@@ -52,7 +52,7 @@ JS
 # The README's links lead somewhere, and its wrangler.toml names a Worker that bundles.
 documents_and_worker() {
   cd "$app/node_modules/stratalog"
-  grep -oE '\]\([^:)#]+' README.md | cut -c3- | xargs ls
+  grep -oE '\]\([^)#]+' README.md | cut -c3- | grep -v '^https:' | xargs ls
   local main
   main=$(sed -n 's/^main = "\(.*\)"/\1/p' edge/entry/wrangler.toml)
   "$root/node_modules/.bin/rolldown" "edge/entry/$main" --platform browser \
