@@ -162,7 +162,8 @@ export class Replica implements LinkedEndpoint, LogListener {
   assign(placement: Placement): void {
     const declinedStreams = this.#declinesStreams
     this.placement = placement
-    if (placement.copyset.length + placement.learners.length > 1) {
+    this.log.isShared = placement.copyset.length + placement.learners.length > 1
+    if (this.log.isShared) {
       this.host.incomplete.lowerLevel(this.identity.topicId, this.log.settings.ackAfter)
     }
     events.assign(this.core, placement)

@@ -2,6 +2,8 @@
 // that broker 3 lacks. Broker 2 is damaged and restarts together with 3, while 1 is still down.
 import { describe, expect, test } from 'vitest'
 import { scrub } from '../broker/scrub/support.ts'
+import { must } from '../../src/base/assert.ts'
+import { TIP_PATH, decodeTip } from '../../src/log/journal/journal-tip.ts'
 import type { SimCluster } from '../simulator/cluster.ts'
 import type { Machine } from '../simulator/machine.ts'
 import { scenario, type Scenario } from './scenario.ts'
@@ -101,6 +103,24 @@ test.each([
     const path = journalWith(files, 'late-9')
     files.flip(path, files.positionOf(path, 'late-9') + shift)
     await restartAndCheck(it, cluster)
+  })(),
+)
+
+test.each([
+  { brokers: 3, replicas: [1, 2, 3], pauseMs: 0 },
+  { brokers: 1, replicas: [1], pauseMs: 25 },
+])('the tip covers a burst of unsynced writes on $brokers broker(s)', ({ pauseMs, ...options }) =>
+  scenario({ ...options, configs: { 'ack.after': 'write' } }, async (it, cluster) => {
+    const machine = cluster.machine(1)
+    const { journal } = must(machine.broker.store, 'The broker has a store')
+    const clients = Array.from({ length: 8 }, (_, i) => cluster.newClient(`client-${i}`))
+    await Promise.all(
+      clients.map(async (client) => {
+        for (let i = 0; i < 30; i++) await client.produce(it.topic, ['value'])
+      }),
+    )
+    if (pauseMs > 0) await cluster.sleep(pauseMs)
+    expect(decodeTip(machine.files.read(TIP_PATH))?.written).toBe(journal.position)
   })(),
 )
 

@@ -2,7 +2,8 @@
 // tell a damaged end from a torn write, nor notice that one of its files is missing or out of date.
 //
 // The tip is written before each acknowledgement but synced only once a second. It is therefore
-// exact after a crash of the process, and a lower bound after a power cut.
+// exact after a crash of the process, and a lower bound after a power cut. Under load, it may trail
+// the unsynced appends of sole replicas by a few milliseconds. No seal depends on those.
 //
 //   crc u32 · magic u32 · oldest sequence i64 · its position i64 · synced i64 · written i64
 import { crc32cRange } from '../../base/crc32c.ts'
@@ -17,6 +18,9 @@ export const TIP_PATH = 'journal.tip'
 const MAGIC = 0x534c5431 // "SLT1"
 const TIP_BYTES = 40
 const SYNC_MS = 1000
+/** Beyond this many deferrable writes in a period, the tip is written once at the period's end. */
+const WRITES_PER_PERIOD = 16
+const PERIOD_MS = 20
 
 /** The part of the journal that recovery must find. Positions are journal positions. */
 export interface Tip {
@@ -61,6 +65,9 @@ export class JournalTip {
   readonly #writer = new Writer(TIP_BYTES)
   #file: DiskFile | null = null
   #cancelSync: Cancel | null = null
+  #cancelPeriod: Cancel | null = null
+  #periodWrites = 0
+  #isBehind = false
   #syncing: Promise<void> = Promise.resolve()
 
   constructor(deps: TipDeps) {
@@ -93,8 +100,8 @@ export class JournalTip {
 
   /** Records that the frames below `position` are about to be acknowledged at `level`. */
   advance(level: 'synced' | 'written', position: number): void {
-    if (position <= this.#tip[level]) return
-    this.#tip[level] = position
+    if (position <= this.#tip[level] && !this.#isBehind) return
+    this.#tip[level] = Math.max(position, this.#tip[level])
     if (!this.#write() || level === 'written') return
     this.#cancelSync ??= this.#deps.clock.after(SYNC_MS, () => {
       this.#cancelSync = null
@@ -102,8 +109,28 @@ export class JournalTip {
     })
   }
 
+  /** Like `advance('written')`, but may defer the write, which costs as much as a small append. */
+  advanceSoon(position: number): void {
+    if (position <= this.#tip.written) return
+    this.#cancelPeriod ??= this.#deps.clock.after(PERIOD_MS, () => this.#endPeriod())
+    this.#tip.written = position
+    if (this.#periodWrites++ < WRITES_PER_PERIOD) this.#write()
+    else this.#isBehind = true
+  }
+
+  #endPeriod(): void {
+    this.#cancelPeriod = null
+    this.#periodWrites = 0
+    try {
+      if (this.#isBehind) this.#write()
+    } catch (error) {
+      this.#deps.onFailure(error)
+    }
+  }
+
   /** Returns false if the disk is full. */
   #write(): boolean {
+    this.#isBehind = false
     if (this.#file === null) return false
     const to = this.#writer
     const { oldestSequence, oldestPosition, synced, written } = this.#tip
@@ -135,6 +162,7 @@ export class JournalTip {
     const file = this.#file
     this.#file = null
     this.#cancelSync?.()
+    this.#cancelPeriod?.()
     await this.#syncing
     await file?.close()
   }

@@ -311,8 +311,9 @@ export class Journal {
   }
 
   /** Records that the committed frames are about to be acknowledged without a sync. */
-  acknowledgeWritten(): void {
-    this.#tip.advance('written', this.#framesEnd)
+  acknowledgeWritten({ isShared }: { readonly isShared: boolean }): void {
+    if (isShared) this.#tip.advance('written', this.#framesEnd)
+    else this.#tip.advanceSoon(this.#framesEnd)
   }
 
   /**

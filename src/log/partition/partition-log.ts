@@ -84,6 +84,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   #runDigest = 0
   /** Whether this log is in the store's dirty list. The store maintains this flag. */
   dirty = false
+  /** Whether the partition has other replicas. The replica maintains this flag. */
+  isShared = false
   /** Exclusive end offset of the appends that are staged or bypass the journal. */
   stagedEnd: Offset
   /** The newest epoch start that is staged, or -1. */

@@ -81,12 +81,15 @@ export class GroupCommit {
     let position: number
     try {
       let skipsSync = false
+      let isShared = false
       for (const log of dirty) {
         log.stage(journal)
-        skipsSync ||= log.settings.ackAfter === 'write'
+        if (log.settings.ackAfter !== 'write') continue
+        skipsSync = true
+        isShared ||= log.isShared
       }
       position = journal.commit()
-      if (skipsSync) journal.acknowledgeWritten()
+      if (skipsSync) journal.acknowledgeWritten({ isShared })
     } catch (error) {
       this.#deps.onFailure(error)
       for (const log of dirty.splice(0)) log.dirty = false

@@ -80,6 +80,8 @@ export const offsetName = (base: number): string => String(base).padStart(20, '0
 export interface DirtyLog {
   /** Whether the log is in the store's dirty list. The store maintains this flag. */
   dirty: boolean
+  /** Whether other replicas rely on this log's acknowledgements. */
+  readonly isShared: boolean
   readonly settings: LogSettings
   /** Exclusive end offset of the appends that are staged or bypass the journal. */
   readonly stagedEnd: Offset
