@@ -19,6 +19,9 @@ import { separate } from '../cluster/network.ts'
 
 /** A broker may stop when it finds damage. If it keeps doing so, it needs an operator. */
 const EXITS_MAX = 2
+const HOLDS = ['SIGKILL', 'SIGTERM', 'SIGSTOP', 'cut'] as const
+/** A client may stay with a broker that is cut off from its peers, for as long as the cut lasts. */
+const CUT_PROGRESS_MS = 10_000
 
 const { values } = parseArgs({
   options: {
@@ -69,8 +72,7 @@ async function stop(id: number, signal: 'SIGKILL' | 'SIGTERM'): Promise<Comeback
 }
 
 /** Makes a broker miss records. */
-async function holdBack(id: number): Promise<Comeback> {
-  const how = pick(prng, ['SIGKILL', 'SIGTERM', 'SIGSTOP', 'cut'] as const)
+async function holdBack(id: number, how: (typeof HOLDS)[number]): Promise<Comeback> {
   brokers.note(`broker ${id} is held back by ${how}`)
   if (how === 'SIGKILL' || how === 'SIGTERM') return stop(id, how)
   if (how === 'cut')
@@ -86,9 +88,12 @@ async function holdBack(id: number): Promise<Comeback> {
 async function strike(victim: number, load: Load): Promise<void> {
   const [lagging = 0, witness = 0] = sample(prng, brokers.ids, 3).filter((id) => id !== victim)
   const earlier = await whileStill(victim, () => snapshotOf(victim))
-  const comebacks = [await holdBack(lagging)]
+  const how = pick(prng, HOLDS)
+  const comebacks = [await holdBack(lagging, how)]
   // These records are acknowledged by the victim and the witness alone.
-  await (prng.chance(0.7) ? load.progress() : pause(prng.below(500)))
+  const progress = prng.chance(0.7) ? load.progress() : pause(prng.below(500))
+  const limit = how === 'cut' ? [pause(CUT_PROGRESS_MS, null, { ref: false })] : []
+  await Promise.race([progress, ...limit])
   const moment = pick(prng, ['SIGKILL', 'SIGTERM', 'running'] as const)
   if (moment !== 'running') comebacks.push(await stop(victim, moment))
   brokers.tolerateExits(victim)
