@@ -22,7 +22,7 @@ export interface ReadHintsDeps {
   background(name: string, work: Promise<void>): void
 }
 
-/** What a hint is made from: the bucket's manifest, or the name of the store that has one. */
+/** The source of a hint: the bucket's manifest, or the name of the store that has one. */
 type Source = Manifest | string
 
 interface State {

@@ -40,7 +40,7 @@ export interface Copy {
   readonly batches: Uint8Array
 }
 
-/** What a rebuild needs besides the log. */
+/** The inputs of a rebuild, besides the log. */
 export interface RebuildOptions {
   readonly tools: RecordTools
   /** Whether the segment's batches are replaced even if they pass every check. */
