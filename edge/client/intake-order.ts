@@ -35,10 +35,14 @@ export class IntakeOrder {
     this.#transport = transport
   }
 
-  /** Records that a request of the sequence `name` went to the intake. */
-  add(name: string, receipt: string): void {
+  /**
+   * Records that a request of the sequence `name` went to the intake. If it `mayBeEarly`, brokers may
+   * defer it until an earlier one is drained. Later requests then wait for it without a time limit.
+   */
+  add(name: string, receipt: string, mayBeEarly = false): void {
     const backlog = this.#backlogs.get(name) ?? { receipts: [], checkMs: 0, pauseEndMs: 0 }
     this.#backlogs.set(name, backlog)
+    if (mayBeEarly) backlog.pauseEndMs = Infinity
     if (backlog.receipts.push(receipt) > RECEIPTS_MAX) backlog.receipts.splice(1, 1)
   }
 
@@ -75,7 +79,9 @@ export class IntakeOrder {
       const states = await Promise.all(asked.map((receipt) => this.#isSettled(receipt, signal)))
       const settled = asked.filter((_, index) => states[index])
       backlog.receipts = backlog.receipts.filter((receipt) => !settled.includes(receipt))
-      if (settled.length > 0) backlog.pauseEndMs = performance.now() + PAUSE_MS_MAX
+      if (settled.length > 0) {
+        backlog.pauseEndMs = Math.max(backlog.pauseEndMs, performance.now() + PAUSE_MS_MAX)
+      }
       if (settled.length < asked.length) return
     }
   }

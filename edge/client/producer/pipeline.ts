@@ -138,13 +138,14 @@ export class Pipeline {
     sender.sequence += records.length
     const body = encodeBatch(records, stamp)
     try {
-      let produced = previous && (await this.#sendAsFollower(body, sender))
+      const followed = previous && (await this.#sendAsFollower(body, sender))
       const isContiguous = previous === null || (await previous)
-      produced ??= await this.#sendAsHead(body, sender, isContiguous)
+      const produced = followed ?? (await this.#sendAsHead(body, sender, isContiguous))
       if (produced.receipt === null) sender.knownMs = performance.now()
       else {
         sender.isRetired = true
-        this.#options.order?.add(this.#name, produced.receipt)
+        // Only a gateway that ignores `intake=false` gives a follower a receipt.
+        this.#options.order?.add(this.#name, produced.receipt, followed !== null)
       }
       for (const [index, record] of records.entries()) record.stored(produced, index)
       return true

@@ -134,6 +134,7 @@ describe('Producer', () => {
     ['outages at a gateway that ignores intake=false', { lost: 0, outages: 0.08, isOld: true }],
   ])('stores each record once and in order despite %s', async (_, { lost, outages, isOld }) => {
     const outage = await openOutage()
+    outage.isDown = outages > 0
     const prng = new Prng(7)
     const receipts: unknown[] = []
     outage.around = async (url, send) => {
@@ -152,12 +153,36 @@ describe('Producer', () => {
     const flushed = producer.flush().finally(() => (isDone = true))
     while (!isDone) {
       if (!outage.isDown) await outage.drain()
+      // An outage also ends while the producer waits.
+      else if (receipts.length > 0 && prng.float() < 0.1) outage.isDown = false
       await pause(30)
     }
     await flushed
     for (let round = 0; round < 5; round++) await outage.drain()
     expect(await outage.stored()).toEqual(numbers(200))
     expect(receipts.some((receipt) => receipt !== null)).toBe(outages > 0)
+  })
+
+  it('keeps the order if an older gateway puts a batch into the intake too early', async () => {
+    const outage = await openOutage()
+    const producer = new Producer({ ...outage.options, batchBytesMax: 0, inFlightMax: 2 })
+    await producer.send('t', { value: '0' })
+    outage.isDown = true
+    const overtaken = Promise.withResolvers<void>()
+    let requests = 0
+    outage.around = async (url, send) => {
+      const isHead = requests++ === 0
+      // The head arrives in a later second, so the drain meets it after its follower.
+      if (isHead) await overtaken.promise.then(() => pause(1100))
+      return send(url.replace('&intake=false', '')).finally(overtaken.resolve)
+    }
+    const sent = ['1', '2', '3'].map((value) => producer.send('t', { value }))
+    await sent[1]
+    await pause(100)
+    outage.isDown = false
+    for (let round = 0; round < 2; round++) await outage.drain()
+    await producer.flush()
+    expect(await outage.stored()).toEqual(numbers(4))
   })
 
   it('bounds its buffer', async () => {
