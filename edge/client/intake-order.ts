@@ -36,8 +36,8 @@ export class IntakeOrder {
   }
 
   /**
-   * Records that a request of the sequence `name` went to the intake. If it `mayBeEarly`, brokers may
-   * defer it until an earlier one is drained. Later requests then wait for it without a time limit.
+   * Records that a request of the sequence `name` went to the intake. If it `mayBeEarly`, brokers
+   * may defer it. Later requests then wait for it without a time limit.
    */
   add(name: string, receipt: string, mayBeEarly = false): void {
     const backlog = this.#backlogs.get(name) ?? { receipts: [], checkMs: 0, pauseEndMs: 0 }

@@ -1,4 +1,4 @@
-// Sizes the log and the Kafka listener from a broker's settings. broker.ts decides when they start.
+// Sizes the log and the Kafka listener from a broker's settings.
 import { MiB } from '../base/units.ts'
 import type { LogStoreOptions } from '../log/store/log-store.ts'
 import type { ClientQuotas } from '../security/quota/client-quotas.ts'

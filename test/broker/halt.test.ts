@@ -114,7 +114,7 @@ test('An assertion during the start fails it', async () => {
 
 test('An assertion during the shutdown prevents the clean mark', async () => {
   const lab = await Lab.disk({}, 'silent')
-  vi.spyOn(Partitions.prototype, 'handOver').mockImplementation(() => {
+  vi.spyOn(Partitions.prototype, 'leave').mockImplementation(() => {
     swallowed()
     return Promise.resolve()
   })

@@ -6,29 +6,27 @@ import { AuditFiles } from '../../security/audit/audit-files.ts'
 import { AuditLog } from '../../security/audit/audit-log.ts'
 import { keyOf } from '../../security/audit/chain.ts'
 import type { BrokerPorts } from '../options.ts'
+import type { Service } from '../services/services.ts'
 import type { ClusterUpstream } from '../upstream/cluster-upstream.ts'
 import { Shipper } from './shipper.ts'
 
 /** The audit log of a running broker. */
 export interface BrokerAudit {
   readonly log: AuditLog
-  /** Starts copying to the topic. The broker must be registered. */
-  startShipping(
+  /** The service that copies the log to the topic. */
+  shipping(
     controller: Pick<ControllerApi, 'ensureAuditTopic'>,
     upstream: Pick<ClusterUpstream, 'appendAudit'>,
-  ): void
-  /** Call this while the broker can still reach the topic. */
-  stopShipping(): Promise<void>
+  ): Service
   /** Call this after the upstream and the member have closed, which ends the calls in flight. */
   close(): Promise<void>
 }
 
-/** Opens the audit log, or returns null if it is disabled. Throws if its files are unreadable. */
+/** Opens the audit log. Throws if its files are unreadable. */
 export async function openAudit(
   ports: BrokerPorts,
   { read, broker }: Settings,
-): Promise<BrokerAudit | null> {
-  if (!read.boolean('audit.log.enable')) return null
+): Promise<BrokerAudit> {
   const files = new AuditFiles(ports.disk)
   const recovered = await files.recover()
   const shipper = new Shipper(ports, files, recovered.shipped)
@@ -46,25 +44,30 @@ export async function openAudit(
   )
   return {
     log,
-    startShipping(controller, upstream) {
-      if (!read.boolean('audit.topic.enable')) return
-      ports.telemetry.gauge(
-        'stratalog_audit_topic_lag_entries',
-        'Audit entries that the topic does not have yet.',
-        () => log.head.seq - shipper.shippedSeq,
-      )
-      const retentionMs = Math.min(read.number('audit.topic.retention.ms'), Number.MAX_SAFE_INTEGER)
-      let hasTopic = false
-      shipper.start(async (batch) => {
-        if (!hasTopic) {
-          const { code, message } = await controller.ensureAuditTopic(retentionMs)
-          if (code !== 0) throw new KafkaError(code, `Cannot create the topic: ${message ?? ''}`)
-          hasTopic = true
-        }
-        await upstream.appendAudit(batch)
-      })
-    },
-    stopShipping: () => log.flush().then(() => shipper.stop()),
+    shipping: (controller, upstream) => ({
+      start() {
+        if (!read.boolean('audit.topic.enable')) return
+        ports.telemetry.gauge(
+          'stratalog_audit_topic_lag_entries',
+          'Audit entries that the topic does not have yet.',
+          () => log.head.seq - shipper.shippedSeq,
+        )
+        const retentionMs = Math.min(
+          read.number('audit.topic.retention.ms'),
+          Number.MAX_SAFE_INTEGER,
+        )
+        let hasTopic = false
+        shipper.start(async (batch) => {
+          if (!hasTopic) {
+            const { code, message } = await controller.ensureAuditTopic(retentionMs)
+            if (code !== 0) throw new KafkaError(code, `Cannot create the topic: ${message ?? ''}`)
+            hasTopic = true
+          }
+          await upstream.appendAudit(batch)
+        })
+      },
+      leave: (isClean) => (isClean ? log.flush().then(() => shipper.stop()) : undefined),
+    }),
     async close() {
       await Promise.all([shipper.close(), log.close()])
     },

@@ -56,12 +56,16 @@ export class Coordinators {
   }
 
   /** Follows a change of the metadata. The partitions must have seen it first. */
-  applied({ before, image, removedTopics }: ImageDelta): void {
+  onMetadata({ before, image, removedTopics }: ImageDelta): void {
     const { groups } = this.#deps
     const deleted = new Set(removedTopics.map(({ name }) => name))
     if (deleted.has(OFFSETS_TOPIC)) groups.resize(0)
     if (image.topicByName(OFFSETS_TOPIC) !== before.topicByName(OFFSETS_TOPIC)) this.#follow(image)
     if (deleted.size > 0) groups.topicsDeleted(deleted)
+  }
+
+  close(): void {
+    this.#deps.groups.close()
   }
 
   /** Waits, for a few seconds at most, until the coordinators of these groups have loaded them. */

@@ -22,6 +22,8 @@ export interface MaintenanceDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly tools: CleanerTools
+  readonly settings: Settings
+  readonly background: (name: string, work: Promise<void>) => void
 }
 
 /** Background opening pauses for PAUSE_MS after this many partitions. */
@@ -32,20 +34,22 @@ const PAUSE_MS = 5
 export class Maintenance {
   readonly #partitions: Partitions
   readonly #ports: MaintenanceDeps
-  readonly #image: () => ClusterImage
   #sweepers: readonly { close(): Promise<void> }[] = []
   #closed = false
 
-  constructor(partitions: Partitions, ports: MaintenanceDeps, image: () => ClusterImage) {
+  constructor(partitions: Partitions, ports: MaintenanceDeps) {
     this.#partitions = partitions
     this.#ports = ports
-    this.#image = image
   }
 
   /** Opens all partitions, then starts the sweepers and, if enabled, the compactor. */
-  async start(settings: Settings): Promise<void> {
+  start(): void {
+    this.#ports.background('upkeep', this.#open())
+  }
+
+  async #open(): Promise<void> {
     let opened = 0
-    for (const topic of [...this.#image().allTopics()]) {
+    for (const topic of [...this.#partitions.image().allTopics()]) {
       for (const { index } of topic.partitions.values()) {
         if (this.#closed) return
         const entry = this.#partitions.byId(topic.id)
@@ -54,12 +58,12 @@ export class Maintenance {
       }
     }
     if (this.#closed) return
-    const { clock, telemetry, tools } = this.#ports
+    const { clock, telemetry, tools, settings } = this.#ports
     const checkMs = settings.broker.retentionCheckMs
     const { store } = this.#partitions
     const background = (name: string, work: Promise<void>): void => store.background(name, work)
     const partitions = (): Iterable<SweptReplica> =>
-      sweptPartitions(this.#partitions, stampedTopics(this.#image(), settings))
+      sweptPartitions(this.#partitions, stampedTopics(this.#partitions.image(), settings))
     const sweeper = new RetentionSweeper({ clock, telemetry, background, partitions }, { checkMs })
     const idle = new IdleSweeper({ clock, background, logs: () => store.logs() })
     const compactor = new Compactor(

@@ -109,9 +109,9 @@ export class Partitions {
     this.#tick()
   }
 
-  /** Hands leadership to other brokers before a shutdown. */
-  handOver(): Promise<void> {
-    return this.#replication.handOver()
+  /** Hands leadership to other brokers before a clean shutdown. */
+  async leave(isClean: boolean): Promise<void> {
+    if (isClean) await this.#replication.handOver()
   }
 
   /** Stops all replicas. The log store closes their logs. */

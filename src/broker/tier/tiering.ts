@@ -20,6 +20,7 @@ import { IntakeDrains, type IntakeDrainsDeps } from './intake-drains.ts'
 import { hasPeers, type TierMember } from './membership.ts'
 import { ReadHints } from './read-hints.ts'
 import { Snapshots, type SnapshotSources } from './snapshots.ts'
+import type { Service } from '../services/services.ts'
 import { StoreSharing } from './store-sharing.ts'
 import { pathMetrics } from '../telemetry/path-metrics.ts'
 
@@ -112,21 +113,35 @@ export class Tiering {
     )
   }
 
-  /** Creates the tier without contacting any store. Returns null if there are no stores. */
+  /** Creates the tier without contacting any store. */
   static async open(
     ports: TieringPorts,
     settings: Settings,
     clusterId: string,
     supervisor: Supervisor,
-  ): Promise<Tiering | null> {
-    if (ports.stores.length === 0) return null
+  ): Promise<Tiering> {
     const cache = await openCache(ports, settings, supervisor)
     const background = (name: string, work: Promise<void>): void => supervisor.watch(name, work)
     return new Tiering(ports, settings, clusterId, background, cache)
   }
 
-  /** Starts archiving, snapshots, scrubbing and intake drains. */
-  start(partitions: Partitions, sources: TieringSources): void {
+  /**
+   * Runs archiving, snapshots, scrubbing and intake drains. The service ends with a final snapshot,
+   * so it must close before its sources. In a cluster it writes that early, while this broker is
+   * still the controller. Uploads go on until `close`.
+   */
+  service(partitions: Partitions, sources: TieringSources): Service {
+    const hints = (): Promise<unknown> => Promise.all(this.#hints.map((each) => each.flush()))
+    const close = (isClean: boolean): Promise<void> => this.#snapshots.close(isClean, hints)
+    return {
+      start: () => this.#start(partitions, sources),
+      onMetadata: (delta) => this.#onMetadata(delta),
+      leave: (isClean) => (hasPeers(this.#ports.member) ? close(isClean) : undefined),
+      close,
+    }
+  }
+
+  #start(partitions: Partitions, sources: TieringSources): void {
     const { clock, member } = this.#ports
     this.#startSharing(partitions)
     this.#snapshots.start(sources)
@@ -211,28 +226,13 @@ export class Tiering {
     return [...names]
   }
 
-  /** Follows a change of the metadata. */
-  applied(delta: ImageDelta): void {
+  #onMetadata(delta: ImageDelta): void {
     this.#snapshots.applied(delta)
     this.#intake?.applied(delta)
     for (const { name } of this.#ports.member.isController ? delta.removedTopics : []) {
       for (const hints of this.#hints) hints.remove(name)
     }
     if (delta.brokers.length > 0) for (const sharing of this.#sharing) sharing.update()
-  }
-
-  /**
-   * Stops snapshots, after a final one and final read hints if `writeFinal`. Call this before
-   * `close` and before closing the group coordinator.
-   */
-  closeSnapshots(writeFinal: boolean): Promise<void> {
-    const hints = (): Promise<unknown> => Promise.all(this.#hints.map((each) => each.flush()))
-    return this.#snapshots.close(writeFinal, hints)
-  }
-
-  /** In a cluster, writes the final snapshot early, while this broker is still the controller. */
-  async prepareToLeave(writeFinal: boolean): Promise<void> {
-    if (hasPeers(this.#ports.member)) await this.closeSnapshots(writeFinal)
   }
 
   /** Schedules the removal of a deleted topic's archive. */

@@ -1,12 +1,12 @@
 // Puts a broker under its one supervisor. The supervisor logs the tasks that fail, and halts the
 // broker on a bug. All of the broker's components get the ports that this file returns.
-import { KafkaError } from '../base/errors.ts'
-import { haltingClock, haltingDisk, haltingListener } from '../flow/halting.ts'
-import { haltingNetwork, haltingStore } from '../flow/halting.ts'
-import { Supervisor } from '../flow/supervisor.ts'
-import type { Telemetry } from '../ports/telemetry.ts'
-import type { TlsTransport } from '../ports/tls.ts'
-import type { BrokerPorts } from './options.ts'
+import { KafkaError } from '../../base/errors.ts'
+import { haltingClock, haltingDisk, haltingListener } from '../../flow/halting.ts'
+import { haltingNetwork, haltingStore } from '../../flow/halting.ts'
+import { Supervisor } from '../../flow/supervisor.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import type { TlsTransport } from '../../ports/tls.ts'
+import type { BrokerPorts } from '../options.ts'
 
 /** Creates the supervisor of a broker. */
 export function createSupervisor(telemetry: Telemetry): Supervisor {

@@ -1,0 +1,161 @@
+// Wires the services above a broker's core, and registers the broker. The order of the `add` calls
+// is the order of the start. To add a service, put it after all that it uses.
+import type { ClusterImage } from '../../cluster/image.ts'
+import { GroupCoordinator } from '../../group/coordinator.ts'
+import type { Address } from '../../ports/network.ts'
+import { NO_AUDIT } from '../../security/audit/audit-event.ts'
+import { servedApis } from '../apis.ts'
+import { kafkaListener } from '../components.ts'
+import { Coordinators, isDeletedTopic } from '../groups/coordinators.ts'
+import { groupLimits } from '../groups/group-limits.ts'
+import { offsetsLog } from '../groups/offsets-log.ts'
+import { HealthProbes } from '../health/probes.ts'
+import { Dispatch } from '../kafka/dispatch.ts'
+import { ResponseMemory } from '../kafka/response-memory.ts'
+import { watchAddresses } from '../metadata/address-conflicts.ts'
+import { watchFailovers } from '../metadata/failovers.ts'
+import { ProducerIds } from '../metadata/producer-ids.ts'
+import { OFFSETS_TOPIC, TopicCreator } from '../metadata/topic-creator.ts'
+import { leaderLookup } from '../partitions/leader-lookup.ts'
+import { Maintenance } from '../partitions/maintenance.ts'
+import { Scrubber } from '../scrub/scrubber.ts'
+import { createSecurity, type Security } from '../security/security.ts'
+import { serveDiagnostics } from '../telemetry/diagnostics.ts'
+import { forwardedMetric, pathMetrics, produceMetrics } from '../telemetry/path-metrics.ts'
+import { registerStateGauges } from '../telemetry/state-gauges.ts'
+import { ClusterUpstream } from '../upstream/cluster-upstream.ts'
+import type { Core } from './core.ts'
+
+/** The parts of a running broker. */
+export interface Wired extends Core {
+  /** The bound address of the Kafka listener. */
+  readonly address: Address
+  readonly security: Security
+  readonly upstream: ClusterUpstream
+  readonly probes: HealthProbes
+}
+
+/** Resolves once the broker serves clients. */
+export async function wire(core: Core): Promise<Wired> {
+  const { ports, options, settings, services, supervisor } = core
+  const { member, partitions, tiering, audit, fileChecks } = core
+  const { clock, crypto, compression, telemetry } = ports
+  const { controller, peers } = member
+  const image = (): ClusterImage => member.image()
+  const background = (name: string, work: Promise<unknown>): void => supervisor.watch(name, work)
+
+  const security = createSecurity(ports, {
+    settings,
+    member,
+    audit: audit?.log ?? NO_AUDIT,
+    background,
+  })
+  const { authentication, guard, quotas } = security
+  const groups = new GroupCoordinator(groupLimits(settings), {
+    clock,
+    crypto,
+    compression,
+    telemetry,
+    isDeleted: (topic, topicId) => isDeletedTopic(image(), topic, topicId),
+    log: offsetsLog(partitions, clock, {
+      timeoutMs: () => settings.broker.offsetsCommitTimeoutMs,
+      batchBytesMax: () =>
+        settings.topic(image().topicByName(OFFSETS_TOPIC)?.configs ?? new Map()).messageBytesMax,
+    }),
+  })
+  const seriesMax = settings.broker.metricsSeriesMax
+  registerStateGauges(telemetry, { partitions, groups, seriesMax })
+  const coordinators = new Coordinators({ groups, peers, clock, image })
+  const creator = new TopicCreator({
+    controller,
+    settings: () => settings.broker,
+    brokerCount: () => image().state.brokers.size,
+    background,
+  })
+  const upstream = new ClusterUpstream({
+    member,
+    forwarded: forwardedMetric(telemetry),
+    partitions,
+    clock,
+    controller,
+    creator,
+    groups,
+    memory: new ResponseMemory(settings.broker.queuedResponseBytesMax),
+    produced: produceMetrics(telemetry),
+    fetched: pathMetrics(telemetry, 'fetch'),
+    mayBeBehind: () => tiering?.mayBeBehind ?? false,
+    image,
+    settings: () => settings.broker,
+    inherited: () => settings.inheritedByTopics(),
+  })
+  const scrubber = new Scrubber({ settings, telemetry, partitions, peers, supervisor, fileChecks })
+  const apis = servedApis({
+    clock,
+    selfId: settings.broker.nodeId,
+    settings,
+    controller,
+    partitions,
+    groups,
+    coordinators,
+    guard,
+    audit: security.audit,
+    telemetry,
+    authentication,
+    producerIds: new ProducerIds(() => controller.allocateProducerIds(member.identity)),
+    creator,
+    scrubber,
+    failovers: watchFailovers(clock, member),
+    leaders: leaderLookup(partitions),
+    directory: options.dataDirectory,
+    image,
+    nowMs: () => clock.wallMs(),
+    describeQuorum: () => member.describeQuorum(),
+    diagnose: serveDiagnostics({
+      clock,
+      inspectMachine: ports.inspectMachine,
+      settings,
+      peers,
+      image,
+      unarchivableTopics: () => tiering?.failingTopics(partitions) ?? [],
+    }),
+    volume: async () => ({ totalBytes: -1, usableBytes: await ports.disk.freeBytes() }),
+    archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? null,
+  })
+  const dispatch = new Dispatch(apis, clock, telemetry)
+  const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })
+  const probes = new HealthProbes({ member, partitions, clock, settings })
+  const tools = { crypto, compression }
+
+  services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
+  services.add(coordinators)
+  if (tiering !== null) {
+    const sources = { coordinators, security: security.http, upstream: upstream.local }
+    services.add(tiering.service(partitions, sources))
+  }
+  services.add(listener)
+  services.add(upstream)
+  services.add({
+    start: () => authentication.start(options.initialCredentials ?? []),
+    close: () => authentication.close(),
+  })
+  if (audit !== null) services.add(audit.shipping(controller, upstream))
+  services.add({ start: () => probes.start(telemetry) })
+  services.add(scrubber)
+
+  const { address, endpoints } = await listener.open(
+    security.listeners,
+    settings.broker,
+    options.hostName,
+  )
+  await member.register({
+    endpoints,
+    rack: settings.broker.rack,
+    host: settings.broker.hostLabel ?? options.hostName,
+    http: options.http ?? null,
+    predecessors: partitions.incarnations,
+  })
+  watchAddresses(member, settings, telemetry)
+  await services.start()
+  listener.serve()
+  return { ...core, address, security, upstream, probes }
+}
