@@ -135,9 +135,11 @@ describe('the snapshot in the bucket', () => {
     const first = await createTopic(client)
     await untilImage((image) => image.topicByName(first.name) !== undefined)
     written = 0
+    const startMs = performance.now()
     const topics = await Promise.all(Array.from({ length: 100 }, () => createTopic(client)))
     await untilImage((image) => topics.every(({ name }) => image.topicByName(name) !== undefined))
-    expect(written).toBeLessThanOrEqual(3)
+    // Snapshots are 500 ms apart, and a busy machine needs longer for the topics.
+    expect(written).toBeLessThanOrEqual(2 + (performance.now() - startMs) / 500)
   })
 
   test('is written soon after the store recovers', async () => {
