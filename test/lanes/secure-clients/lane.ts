@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { must } from '../../../src/base/assert.ts'
 import { freeBasePort } from '../../cli/security/ports.ts'
@@ -23,6 +24,15 @@ async function check(name: string, work: () => Promise<unknown>): Promise<void> 
   } catch (error) {
     console.log(`FAIL  ${name}\n${String(error)}\n${(error as { stdout?: string }).stdout ?? ''}`)
   }
+}
+
+/** Repeats a read for a while. As in Kafka, a broker may learn of a change after its answer. */
+async function soon(read: () => Promise<unknown>, retries = 5): Promise<void> {
+  await read().catch(async (error: unknown) => {
+    if (retries === 0) throw error
+    await sleep(1000)
+    await soon(read, retries - 1)
+  })
 }
 
 function write(name: string, text: string): string {
@@ -89,23 +99,28 @@ async function checkTools(): Promise<void> {
     const rule = '--allow-principal User:bob --producer --consumer --topic orders --group g'
     const listed = (): Promise<string> => stratalog('acl list --principal bob')
     await acls(`--add ${rule}`)
+    await soon(async () => assert.match(await listed(), /bob/))
     assert.equal(await listed(), await stratalog(`acl create ${rule}`))
     assert.match(await acls('--list'), /principal=Role:shop, host=\*, operation=WRITE/)
     await acls(`--remove --force ${rule}`)
-    assert.equal(await listed(), 'no ACL matches\n')
+    await soon(async () => assert.equal(await listed(), 'no ACL matches\n'))
   })
   await check('kafka-configs: users and quotas', async () => {
     const bob = '--entity-type users --entity-name bob'
     const login = `--user bob --password-file ${write('bob', 'secret')} --mechanism SCRAM-SHA-512`
     await configs(`--alter ${bob} --add-config SCRAM-SHA-512=[iterations=8192,password=secret]`)
-    await stratalog(`topic list ${login}`)
+    await soon(() => stratalog(`topic list ${login}`))
     await configs(`--alter ${bob} --add-config consumer_byte_rate=1024`)
-    assert.match(await stratalog('quota list'), /user=bob +consumer_byte_rate +1024/)
+    await soon(async () =>
+      assert.match(await stratalog('quota list'), /user=bob +consumer_byte_rate +1024/),
+    )
     const described = await configs('--describe --entity-type users')
     assert.match(described, /'alice' are producer_byte_rate=1.0E7/)
     assert.match(described, /'bob' are SCRAM-SHA-512=iterations=8192/)
     await configs(`--alter ${bob} --delete-config SCRAM-SHA-512`)
-    await assert.rejects(stratalog(`topic list ${login}`), /wrong user name or password/)
+    await soon(() =>
+      assert.rejects(stratalog(`topic list ${login}`), /wrong user name or password/),
+    )
   })
   await check('kafka-delegation-tokens, and Java with a token', async () => {
     const created = await tokens('--create --max-life-time-period -1')
@@ -114,11 +129,13 @@ async function checkTools(): Promise<void> {
     const settings = snippetOf(run.page, 'Java', 'scram')
       .replace('alice', id)
       .replace('"PASSWORD"', `"${hmac}" tokenauth=true`)
-    await java(source('Client.java'), write('token.properties', settings))
-    assert((await tokens('--describe --owner-principal User:billing')).includes(id))
+    await soon(() => java(source('Client.java'), write('token.properties', settings)))
+    await soon(async () =>
+      assert((await tokens('--describe --owner-principal User:billing')).includes(id)),
+    )
     assert.match(await tokens(`--renew --renew-time-period -1 --hmac ${hmac}`), /New expiry date/)
     await tokens(`--expire --expiry-time-period -1 --hmac ${hmac}`)
-    assert.equal(await stratalog('token list'), 'there are no tokens\n')
+    await soon(async () => assert.equal(await stratalog('token list'), 'there are no tokens\n'))
   })
 }
 
