@@ -42,6 +42,8 @@ export class Broker {
   readonly probes: HealthProbes
   /** The upstream for a gateway in the same process. */
   readonly upstream: Upstream
+  /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
+  readonly admin: Wired['admin']
   readonly #services: Services
 
   private constructor(parts: Wired) {
@@ -54,6 +56,7 @@ export class Broker {
     this.security = parts.security
     this.probes = parts.probes
     this.upstream = parts.upstream
+    this.admin = parts.admin
     this.#services = parts.services
   }
 

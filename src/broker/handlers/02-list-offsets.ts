@@ -16,7 +16,7 @@ import { listOffsetsRequest, listOffsetsResponse } from '../../wire/messages/02-
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
-import { distinctPartitions } from './shared/named-partitions.ts'
+import { distinctPartitions } from '../partitions/named-partitions.ts'
 import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'

@@ -6,6 +6,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { isInternalTopic, validateTopicName } from '../../cluster/topic-name.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import { topicOrClusterDenial } from '../../security/acl/guard.ts'
 import type {
   MetadataRequest,
   MetadataRequestTopic,
@@ -20,7 +21,7 @@ import type { Handler } from './shared/handler.ts'
 import type { Failovers } from '../metadata/failovers.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { ListenerView, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
-import { clusterOperations, perResource, topicOrClusterDenial } from './shared/access-rule.ts'
+import { clusterOperations, perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 

@@ -19,8 +19,8 @@ import {
   readableTopic,
   TOPIC_IDS_FROM,
   topicLookup,
-} from './shared/group-topics.ts'
-import type { KnownTopic, TopicLookup } from './shared/group-topics.ts'
+} from '../groups/group-topics.ts'
+import type { KnownTopic, TopicLookup } from '../groups/group-topics.ts'
 import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'

@@ -3,64 +3,31 @@
 // v3 authorized operations · v4 instance ids · v6 GROUP_ID_NOT_FOUND (KIP-1043).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupDescription } from '../../group/classic/types.ts'
-import type { GroupCoordinator } from '../../group/coordinator.ts'
-import { Operation, ResourceType } from '../../security/acl/acl.ts'
-import type {
-  DescribedGroup,
-  DescribeGroupsRequest,
-  DescribeGroupsResponse,
-} from '../../wire/messages/15-describe-groups.ts'
+import { ResourceType } from '../../security/acl/acl.ts'
+import type { Input } from '../../wire/schema.ts'
+import type { DescribedGroup } from '../../wire/messages/15-describe-groups.ts'
 import {
   describeGroupsRequest,
   describeGroupsResponse,
 } from '../../wire/messages/15-describe-groups.ts'
-import type { Handler } from './shared/handler.ts'
-import { OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
-import { perResource } from './shared/access-rule.ts'
-import type { Api } from './shared/api.ts'
-import { defineApi } from './shared/api.ts'
+import { defineAdminApi, type Api } from './shared/api.ts'
 
 const NOT_FOUND_FROM = 6
 
-/** Handles DescribeGroups. */
-export const describeGroupsHandler =
-  (coordinator: GroupCoordinator): Handler<DescribeGroupsRequest, DescribeGroupsResponse> =>
-  ({ groups, includeAuthorizedOperations }, { version, access }) => ({
-    throttleTimeMs: 0,
-    groups: groups.map((groupId) => {
-      const group = access.check(Operation.DESCRIBE, ResourceType.GROUP, groupId)
-        ? coordinator.describe(groupId)
-        : ErrorCode.GROUP_AUTHORIZATION_FAILED
-      const described = describe(groupId, group, version)
-      if (!includeAuthorizedOperations || described.errorCode !== ErrorCode.NONE) return described
-      return { ...described, authorizedOperations: access.operations(ResourceType.GROUP, groupId) }
-    }),
-  })
-
 function describe(
   groupId: string,
-  group: GroupDescription | null | number,
+  group: GroupDescription | number,
   version: number,
-): DescribedGroup {
-  const bare = {
-    errorCode: ErrorCode.NONE,
-    errorMessage: null,
-    groupId,
-    groupState: '',
-    protocolType: '',
-    protocolData: '',
-    members: [],
-    authorizedOperations: OPERATIONS_UNKNOWN,
+): Input<DescribedGroup> {
+  if (group === ErrorCode.GROUP_ID_NOT_FOUND) {
+    const dead = { groupId, groupState: 'Dead' }
+    if (version < NOT_FOUND_FROM) return { ...dead, errorCode: ErrorCode.NONE }
+    return { ...dead, errorCode: group, errorMessage: `Group ${groupId} not found.` }
   }
-  if (typeof group === 'number') return { ...bare, errorCode: group }
-  if (group === null) {
-    const dead = { ...bare, groupState: 'Dead' }
-    if (version < NOT_FOUND_FROM) return dead
-    const errorMessage = `Group ${groupId} not found.`
-    return { ...dead, errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage }
-  }
+  if (typeof group === 'number') return { groupId, errorCode: group }
   return {
-    ...bare,
+    groupId,
+    errorCode: ErrorCode.NONE,
     groupState: group.state,
     protocolType: group.protocolType,
     protocolData: group.protocol,
@@ -76,12 +43,17 @@ function describe(
 }
 
 /** The DescribeGroups API. */
-export const describeGroupsApi: Api = defineApi({
+export const describeGroupsApi: Api = defineAdminApi({
   key: 15,
   minVersion: 0,
   maxVersion: 6,
   request: describeGroupsRequest,
   response: describeGroupsResponse,
-  access: perResource('Describe on each group'),
-  handler: ({ groups }) => describeGroupsHandler(groups),
+  handle: (admin, { groups, includeAuthorizedOperations }, { version, access }) => ({
+    groups: groups.map((groupId) => {
+      const described = describe(groupId, admin.groups.describe(groupId), version)
+      if (!includeAuthorizedOperations || described.errorCode !== ErrorCode.NONE) return described
+      return { ...described, authorizedOperations: access.operations(ResourceType.GROUP, groupId) }
+    }),
+  }),
 })

@@ -19,7 +19,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { ProducerIds } from '../metadata/producer-ids.ts'
-import { orKafkaError } from './shared/request-error.ts'
+import { orKafkaError } from '../admin/request-error.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 

@@ -15,7 +15,7 @@ import {
 } from '../../wire/messages/34-alter-replica-log-dirs.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import { distinctPartitions } from './shared/named-partitions.ts'
+import { distinctPartitions } from '../partitions/named-partitions.ts'
 import { onCluster } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'

@@ -4,22 +4,17 @@ import {
   expireDelegationTokenRequest,
   expireDelegationTokenResponse,
 } from '../../wire/messages/40-expire-delegation-token.ts'
-import { perResource } from './shared/access-rule.ts'
-import type { Api } from './shared/api.ts'
-import { defineApi } from './shared/api.ts'
+import { defineAdminApi, type Api } from './shared/api.ts'
 
 /** The ExpireDelegationToken API. */
-export const expireDelegationTokenApi: Api = defineApi({
+export const expireDelegationTokenApi: Api = defineAdminApi({
   key: 40,
   minVersion: 1,
   maxVersion: 2,
   request: expireDelegationTokenRequest,
   response: expireDelegationTokenResponse,
-  access: perResource('The client must be the owner, the requester or a renewer of the token.'),
-  handler:
-    ({ authentication: { tokens } }) =>
-    async ({ hmac, expiryTimePeriodMs }, { identity }) => {
-      const { code, expiryMs } = await tokens.expire(identity, hmac, expiryTimePeriodMs)
-      return { errorCode: code, expiryTimestampMs: expiryMs }
-    },
+  async handle(admin, { hmac, expiryTimePeriodMs }) {
+    const { code, expiryMs } = await admin.tokens.expire(hmac, expiryTimePeriodMs)
+    return { errorCode: code, expiryTimestampMs: expiryMs }
+  },
 })

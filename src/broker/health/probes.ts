@@ -4,7 +4,7 @@
 //
 // Surveys run only on demand, and concurrent requests share one.
 import { STATES } from '../../cluster/health/partition-health.ts'
-import type { Problem } from '../../cluster/health/verdict.ts'
+import type { Problem, Verdict } from '../../cluster/health/verdict.ts'
 import { brokersBehind, judge, PROBLEM_KINDS } from '../../cluster/health/verdict.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -117,6 +117,11 @@ export class HealthProbes {
     return reasonOf(delay, (id) => id !== this.#deps.member.peers.selfId)
   }
 
+  /** Judges a quick survey of the cluster. */
+  async verdict(): Promise<Verdict> {
+    return judge(await this.#surveyor.quick())
+  }
+
   async #findDelay(): Promise<Delay | null> {
     if (!this.#deps.member.isClustered) return { behind: [], problems: [] }
     const survey = await this.#surveyor.careful()
@@ -127,7 +132,7 @@ export class HealthProbes {
   }
 
   async #gauge(): Promise<void> {
-    const { isHealthy, problems, partitions } = judge(await this.#surveyor.quick())
+    const { isHealthy, problems, partitions } = await this.verdict()
     const counts = new Map<string, number>()
     for (const { state } of partitions) counts.set(state, (counts.get(state) ?? 0) + 1)
     this.#gauged = { isHealthy, problems, counts, total: partitions.length }

@@ -13,6 +13,9 @@ import { quorumFault } from '../../config/topic-values.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { DescribeConfigsResourceResult } from '../../wire/messages/32-describe-configs.ts'
 
+/** A setting as clients see it, with its value and sources. */
+export type DescribedSetting = DescribeConfigsResourceResult
+
 /** Converts a setting to Kafka's format. Secret values become null. */
 export const describedSetting = (
   resolved: ResolvedSetting,
@@ -21,7 +24,7 @@ export const describedSetting = (
     readonly synonyms: boolean
     readonly documentation: boolean
   },
-): DescribeConfigsResourceResult => {
+): DescribedSetting => {
   const { setting, source, layers } = resolved
   const isSensitive = setting.type === 'password'
   const redact = (value: string | null): string | null =>

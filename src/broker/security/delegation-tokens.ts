@@ -12,7 +12,7 @@ import { hasExpired } from '../../cluster/security/tokens.ts'
 import type { SettingReader } from '../../config/security/table.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import type { Audit } from '../../security/audit/audit-event.ts'
+import type { Audit, AuditEvent } from '../../security/audit/audit-event.ts'
 import type { Identity } from '../../security/identity.ts'
 import { ANONYMOUS } from '../../security/identity.ts'
 import type { Verdict } from '../../security/sasl/authenticator.ts'
@@ -20,7 +20,7 @@ import { rejected } from '../../security/sasl/authenticator.ts'
 import type { ScramAccount } from '../../security/sasl/mechanisms.ts'
 import type { ScramMechanism } from '../../security/sasl/scram.ts'
 import { ITERATIONS_MIN, credentialOf, saltPassword, utf8 } from '../../security/sasl/scram.ts'
-import { orKafkaError } from '../handlers/shared/request-error.ts'
+import { orKafkaError } from '../admin/request-error.ts'
 import type { UsersDeps } from './users.ts'
 
 const SECRET_KEY = 'delegation.token.secret.key'
@@ -33,6 +33,8 @@ export interface TokenDeps extends UsersDeps {
   readonly controller: ControllerApi
   readonly settings: SettingReader
 }
+
+type Requester = Pick<AuditEvent, 'identity' | 'action'>
 
 /** Limits a requested period. A period that is not positive selects the limit. */
 const capped = (requestedMs: number, limitMs: number): number =>
@@ -83,19 +85,18 @@ export class DelegationTokens {
   }
 
   /** Extends a token by at most `delegation.token.expiry.time.ms` from now. */
-  renew(identity: Identity, hmac: Uint8Array, periodMs: number): Promise<TokenOutcome> {
+  renew(by: Requester, hmac: Uint8Array, periodMs: number): Promise<TokenOutcome> {
     const limitMs = this.#deps.settings.number('delegation.token.expiry.time.ms')
-    return this.#setExpiry('RenewDelegationToken', identity, hmac, capped(periodMs, limitMs))
+    return this.#setExpiry(by, hmac, capped(periodMs, limitMs))
   }
 
   /** Lets a token expire `periodMs` from now. A negative period removes it. */
-  expire(identity: Identity, hmac: Uint8Array, periodMs: number): Promise<TokenOutcome> {
-    return this.#setExpiry('ExpireDelegationToken', identity, hmac, periodMs)
+  expire(by: Requester, hmac: Uint8Array, periodMs: number): Promise<TokenOutcome> {
+    return this.#setExpiry(by, hmac, periodMs)
   }
 
   async #setExpiry(
-    action: string,
-    identity: Identity,
+    { identity, action }: Requester,
     hmac: Uint8Array,
     periodMs: number,
   ): Promise<TokenOutcome> {

@@ -10,7 +10,7 @@ import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Audit } from '../../security/audit/audit-event.ts'
 import { anonymousIdentity, userPrincipal } from '../../security/identity.ts'
 import type { InitialCredential } from '../../security/sasl/initial-credentials.ts'
-import { orKafkaError } from '../handlers/shared/request-error.ts'
+import { orKafkaError } from '../admin/request-error.ts'
 import { encodeCredential } from './users.ts'
 
 /** Returns a candidate for the cluster's decoy key. */

@@ -3,12 +3,15 @@
 import type { ClusterImage } from '../../cluster/image.ts'
 import { GroupCoordinator } from '../../group/coordinator.ts'
 import type { Address } from '../../ports/network.ts'
+import type { Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../security/audit/audit-event.ts'
+import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
 import { servedApis } from '../apis.ts'
 import { kafkaListener } from '../components.ts'
 import { Coordinators, isDeletedTopic } from '../groups/coordinators.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import { offsetsLog } from '../groups/offsets-log.ts'
+import type { ApiDeps } from '../handlers/shared/api.ts'
 import { HealthProbes } from '../health/probes.ts'
 import { Dispatch } from '../kafka/dispatch.ts'
 import { ResponseMemory } from '../kafka/response-memory.ts'
@@ -33,6 +36,7 @@ export interface Wired extends Core {
   readonly security: Security
   readonly upstream: ClusterUpstream
   readonly probes: HealthProbes
+  readonly admin: (access: Rights) => Admin
 }
 
 /** Resolves once the broker serves clients. */
@@ -77,7 +81,7 @@ export async function wire(core: Core): Promise<Wired> {
     forwarded: forwardedMetric(telemetry),
     partitions,
     clock,
-    controller,
+    admin: upstreamAdmin({ controller, settings, image }),
     creator,
     groups,
     memory: new ResponseMemory(settings.broker.queuedResponseBytesMax),
@@ -89,7 +93,8 @@ export async function wire(core: Core): Promise<Wired> {
     inherited: () => settings.inheritedByTopics(),
   })
   const scrubber = new Scrubber({ settings, telemetry, partitions, peers, supervisor, fileChecks })
-  const apis = servedApis({
+  const probes = new HealthProbes({ member, partitions, clock, settings })
+  const deps: ApiDeps = {
     clock,
     selfId: settings.broker.nodeId,
     settings,
@@ -108,7 +113,7 @@ export async function wire(core: Core): Promise<Wired> {
     leaders: leaderLookup(partitions),
     directory: options.dataDirectory,
     image,
-    nowMs: () => clock.wallMs(),
+    probes,
     describeQuorum: () => member.describeQuorum(),
     diagnose: serveDiagnostics({
       clock,
@@ -120,10 +125,9 @@ export async function wire(core: Core): Promise<Wired> {
     }),
     volume: async () => ({ totalBytes: -1, usableBytes: await ports.disk.freeBytes() }),
     archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? null,
-  })
-  const dispatch = new Dispatch(apis, clock, telemetry)
+  }
+  const dispatch = new Dispatch(servedApis(deps), clock, telemetry)
   const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })
-  const probes = new HealthProbes({ member, partitions, clock, settings })
   const tools = { crypto, compression }
 
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
@@ -157,5 +161,5 @@ export async function wire(core: Core): Promise<Wired> {
   watchAddresses(member, settings, telemetry)
   await services.start()
   listener.serve()
-  return { ...core, address, security, upstream, probes }
+  return { ...core, address, security, upstream, probes, admin: (access) => adminFor(deps, access) }
 }

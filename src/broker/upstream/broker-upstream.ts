@@ -1,11 +1,10 @@
-// The operations of the Upstream port that one broker can serve by itself. It calls the controller
+// The operations of the Upstream port that one broker can serve by itself. It calls Admin
 // and its own partition leaders directly, without the Kafka protocol. A partition led by another
 // broker fails with NOT_LEADER_OR_FOLLOWER; cluster-upstream.ts routes around that.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
-import type { ControllerApi } from '../../cluster/controller-api.ts'
-import type { Outcome } from '../../cluster/decision.ts'
+import { errorOutcome, type Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { AUDIT_READ_ONLY, INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
@@ -22,6 +21,7 @@ import type {
   Upstream,
 } from '../../ports/upstream.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
+import type { TopicAdmin } from '../admin/topics.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { Appends } from './appends.ts'
 import type { AppendOptions, AppendsDeps } from './appends.ts'
@@ -38,7 +38,7 @@ export interface BrokerUpstreamDeps
   extends
     Pick<GroupsDeps, 'groups' | 'clock'>,
     Pick<ReadsDeps, 'member' | 'memory' | 'partitions'> {
-  readonly controller: Pick<ControllerApi, 'createTopics' | 'deleteTopics'>
+  readonly admin: TopicAdmin
   readonly creator: Pick<TopicCreator, 'createOne'>
   readonly produced: AppendsDeps['metrics']
   readonly fetched: ReadsDeps['metrics']
@@ -93,7 +93,7 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
     rejectInternal(name)
     const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
     const spec = { name, partitions, replicas, assignments: [], configs }
-    const [created] = await metadataChange(this.#deps.controller.createTopics([spec], false))
+    const [created] = await this.#deps.admin.create([spec])
     throwIfFailed(created)
     const info = this.#info(name)
     if (info === null) throw unknownTopic()
@@ -109,7 +109,7 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
       const text = 'A topic is named with 1 to 249 of the characters a-z, A-Z, 0-9, ".", "_", "-"'
       throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)
     }
-    const created = await metadataChange(creator.createOne(name))
+    const created = await creator.createOne(name).catch(rethrow)
     if (created === null) {
       const text = 'Too many topics are being created: try again later'
       throw new KafkaError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, text)
@@ -122,13 +122,9 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
   async deleteTopic(name: string, { signal }: Call = {}): Promise<void> {
     this.#waits.check(signal)
     rejectInternal(name)
-    if (!this.#deps.settings().allowsTopicDeletion) {
-      const text = 'Topics cannot be deleted here: see the setting delete.topic.enable'
-      throw new KafkaError(ErrorCode.TOPIC_DELETION_DISABLED, text)
-    }
-    const [deleted] = await metadataChange(
-      this.#deps.controller.deleteTopics([{ name, topicId: null }]),
-    )
+    const text = 'Topics cannot be deleted here: see the setting delete.topic.enable'
+    const disabled = errorOutcome(ErrorCode.TOPIC_DELETION_DISABLED, text)
+    const [deleted] = await this.#deps.admin.delete([{ name, topicId: null }], disabled)
     throwIfFailed(deleted)
   }
 
@@ -209,12 +205,11 @@ export function rejectInternal(name: string): void {
 
 function throwIfFailed(outcome: Outcome | undefined): void {
   if (outcome === undefined || outcome.code === 0) return
-  throw new KafkaError(outcome.code, outcome.message ?? 'The controller rejected the request')
+  rethrow(new KafkaError(outcome.code, outcome.message ?? 'The controller rejected the request'))
 }
 
-/** Awaits a metadata change. NOT_CONTROLLER becomes `retry`, since nothing was changed. */
-const metadataChange = <T>(work: Promise<T>): Promise<T> =>
-  work.catch((error: unknown) => {
-    if (!(error instanceof KafkaError) || error.code !== ErrorCode.NOT_CONTROLLER) throw error
-    throw new OperatingError('retry', error.message, error)
-  })
+/** Throws the error of a metadata change. NOT_CONTROLLER becomes `retry`, as nothing changed. */
+function rethrow(error: unknown): never {
+  if (!(error instanceof KafkaError) || error.code !== ErrorCode.NOT_CONTROLLER) throw error
+  throw new OperatingError('retry', error.message, error)
+}

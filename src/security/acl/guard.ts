@@ -130,14 +130,15 @@ export class Guard {
 
 /** The authorization checks of one request. A missing `name` means the cluster. */
 export class Access {
+  readonly identity: Identity
+  /** The request's API or route. */
+  readonly action: string
   readonly #guard: Guard
-  readonly #identity: Identity
-  readonly #action: string
 
   constructor(guard: Guard, identity: Identity, action: string) {
     this.#guard = guard
-    this.#identity = identity
-    this.#action = action
+    this.identity = identity
+    this.action = action
   }
 
   /** False if no authorizer is configured. Every check then passes. */
@@ -147,7 +148,7 @@ export class Access {
 
   /** Decides and records an operation that the client asked for. */
   check(operation: number, resourceType: number, name: string = CLUSTER_NAME): boolean {
-    return this.#guard.check(this.#identity, this.#action, operation, resourceType, name)
+    return this.#guard.check(this.identity, this.action, operation, resourceType, name)
   }
 
   /** Like `check`, but returns the error for the response, or null if the operation is allowed. */
@@ -156,27 +157,43 @@ export class Access {
     const needed = `${nameOf(Operation, operation)} on this ${nameOf(ResourceType, resourceType)}`
     return {
       errorCode: ERROR_CODES.get(resourceType) ?? ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
-      errorMessage: `Authorization failed: ${shortened(this.#identity.principal)} needs ${needed}.`,
+      errorMessage: `Authorization failed: ${shortened(this.identity.principal)} needs ${needed}.`,
     }
   }
 
   /** Decides without recording. Use it to filter a listing or to try the first of two rights. */
   allows(operation: number, resourceType: number, name: string = CLUSTER_NAME): boolean {
-    return this.#guard.authorizer.allows(this.#identity, operation, resourceType, name)
+    return this.#guard.authorizer.allows(this.identity, operation, resourceType, name)
   }
 
   /** Whether the operation is allowed on some resource of a type. It records nothing. */
   allowsAny(operation: number, resourceType: number): boolean {
-    return this.#guard.authorizer.allowsAny(this.#identity, operation, resourceType)
+    return this.#guard.authorizer.allowsAny(this.identity, operation, resourceType)
   }
 
   /** Returns the bit set of allowed operations (KIP-430). */
   operations(resourceType: number, name: string = CLUSTER_NAME): number {
-    return this.#guard.authorizer.operations(this.#identity, resourceType, name)
+    return this.#guard.authorizer.operations(this.identity, resourceType, name)
   }
 
   /** Records a decision that combines several rights. */
   record(attempt: Attempt, isAllowed: boolean): void {
-    this.#guard.record(this.#identity, this.#action, attempt, isAllowed)
+    this.#guard.record(this.identity, this.action, attempt, isAllowed)
   }
+}
+
+/** The public part of Access, for callers that decide by other rules than the ACLs alone. */
+export type Rights = Omit<Access, 'allowsAny' | 'operations'>
+
+/** Checks an operation on a topic that the same right on the cluster also allows. */
+export function topicOrClusterDenial(
+  access: Rights,
+  operation: number,
+  name: string,
+): Denial | null {
+  const resourceType = ResourceType.TOPIC
+  if (!access.allows(operation, ResourceType.CLUSTER))
+    return access.denial(operation, resourceType, name)
+  access.record({ operation, resourceType, name }, true)
+  return null
 }

@@ -2,7 +2,7 @@
 // responses must agree with the brute-force reference. ACL_FAILOVERS sets the number of rounds.
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
-import { deleteTopics } from '../../../src/broker/handlers/20-delete-topics.ts'
+import { deleteTopicsApi } from '../../../src/broker/handlers/20-delete-topics.ts'
 import type { Acl } from '../../../src/security/acl/acl.ts'
 import type { Membership } from '../../../src/security/acl/authorizer.ts'
 import { aclFault } from '../../../src/security/acl/validation.ts'
@@ -12,7 +12,7 @@ import { ENFORCING, testGuard, user } from '../../security/acl/support.ts'
 import type { SimClient } from '../../simulator/client.ts'
 import { succeeded } from '../../simulator/client.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
-import { ask, world } from '../handlers/support.ts'
+import { ask, handlerOf, world } from '../handlers/support.ts'
 import { Api, CLIENT_HOST, grant, revoke } from './secured.ts'
 
 const ROUNDS = Number(process.env['ACL_FAILOVERS'] ?? 6)
@@ -100,10 +100,10 @@ test(
 )
 
 test('A broker with stale metadata does not forward the deletion of an unknown id', async () => {
-  const { controller, image, create } = world()
+  const { controller, image, create, settings } = world()
   const stale = image()
   const { topicId } = await create('secret')
-  const handle = deleteTopics({ controller, image: () => stale, allowsDeletion: () => true })
+  const handle = handlerOf(deleteTopicsApi, { controller, image: () => stale, settings })
   const access = testGuard().guard.access(user('alice'), 'DeleteTopics')
   const handler: typeof handle = (request, context) => handle(request, { ...context, access })
   const { responses } = await ask({ ...Api.deleteTopics, handler }, 6, { topics: [{ topicId }] })

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { findCoordinator } from '../../../src/broker/handlers/10-find-coordinator.ts'
 import { initProducerId } from '../../../src/broker/handlers/22-init-producer-id.ts'
-import { describeLogDirs } from '../../../src/broker/handlers/35-describe-log-dirs.ts'
+import { describeLogDirsApi } from '../../../src/broker/handlers/35-describe-log-dirs.ts'
 import { describeCluster } from '../../../src/broker/handlers/60-describe-cluster.ts'
 import * as h75 from '../../../src/broker/handlers/75-describe-topic-partitions.ts'
 import { ProducerIds } from '../../../src/broker/metadata/producer-ids.ts'
@@ -13,14 +13,14 @@ import {
   TopicCreator,
 } from '../../../src/broker/metadata/topic-creator.ts'
 import { partitionFor } from '../../../src/group/hash.ts'
-import type { Partition } from '../../../src/replication/partition.ts'
+import type { Partitions } from '../../../src/broker/partitions/partitions.ts'
 import * as m10 from '../../../src/wire/messages/10-find-coordinator.ts'
 import * as m22 from '../../../src/wire/messages/22-init-producer-id.ts'
 import * as m35 from '../../../src/wire/messages/35-describe-log-dirs.ts'
 import * as m60 from '../../../src/wire/messages/60-describe-cluster.ts'
 import * as m75 from '../../../src/wire/messages/75-describe-topic-partitions.ts'
 import { fold } from '../../cluster/support.ts'
-import { ask, versions, world } from './support.ts'
+import { ask, handlerOf, versions, world } from './support.ts'
 
 const creatorOf = (made: ReturnType<typeof world>) => {
   const work: Promise<unknown>[] = []
@@ -312,12 +312,18 @@ describe('DescribeLogDirs', () => {
     const { topicId } = await made.create('t', { partitions: 3 })
     await made.create('elsewhere')
     const sizes = [10, 20]
-    const partition = (id: string, index: number): Promise<Partition | undefined> => {
-      const sizeBytes = id === topicId ? sizes[index] : undefined
-      return Promise.resolve(sizeBytes === undefined ? undefined : ({ sizeBytes } as Partition))
-    }
+    const partitions = {
+      byId: (id: string) => (id === topicId ? {} : null),
+      replica: async (_: unknown, index: number) =>
+        sizes[index] && { log: { sizeBytes: sizes[index] } },
+    } as Partitions
     const volume = () => Promise.resolve({ totalBytes: 100, usableBytes: 60 })
-    const handler = describeLogDirs({ ...made, partition, directory: '/data', volume })
+    const handler = handlerOf(describeLogDirsApi, {
+      ...made,
+      partitions,
+      directory: '/data',
+      volume,
+    })
     const { describeLogDirsRequest: request, describeLogDirsResponse: response } = m35
     for (const version of versions(request)) {
       const { results } = await ask({ request, response, handler }, version, { topics: null })

@@ -1,10 +1,10 @@
 // Tests the handlers that describe, alter and list settings.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { describeConfigs } from '../../../src/broker/handlers/32-describe-configs.ts'
-import { alterConfigs } from '../../../src/broker/handlers/33-alter-configs.ts'
+import { describeConfigsApi } from '../../../src/broker/handlers/32-describe-configs.ts'
+import { alterConfigsApi } from '../../../src/broker/handlers/33-alter-configs.ts'
 import * as h44 from '../../../src/broker/handlers/44-incremental-alter-configs.ts'
-import { listConfigResources } from '../../../src/broker/handlers/74-list-config-resources.ts'
+import { listConfigResourcesApi } from '../../../src/broker/handlers/74-list-config-resources.ts'
 import { describedSetting } from '../../../src/broker/metadata/config-view.ts'
 import { BROKER_SETTINGS } from '../../../src/config/broker-settings.ts'
 import { rowsOf } from '../../../src/config/setting.ts'
@@ -13,7 +13,7 @@ import * as m32 from '../../../src/wire/messages/32-describe-configs.ts'
 import * as m33 from '../../../src/wire/messages/33-alter-configs.ts'
 import * as m44 from '../../../src/wire/messages/44-incremental-alter-configs.ts'
 import * as m74 from '../../../src/wire/messages/74-list-config-resources.ts'
-import { ask, versions, world } from './support.ts'
+import { ask, handlerOf, versions, world } from './support.ts'
 
 const TOPIC = 2
 const BROKER = 4
@@ -28,7 +28,7 @@ const start = async (
   const describing = {
     request: m32.describeConfigsRequest,
     response: m32.describeConfigsResponse,
-    handler: describeConfigs(made),
+    handler: handlerOf(describeConfigsApi, made),
   }
   return {
     ...made,
@@ -36,12 +36,12 @@ const start = async (
     altering: {
       request: m33.alterConfigsRequest,
       response: m33.alterConfigsResponse,
-      handler: alterConfigs(made),
+      handler: handlerOf(alterConfigsApi, made),
     },
     stepping: {
       request: m44.incrementalAlterConfigsRequest,
       response: m44.incrementalAlterConfigsResponse,
-      handler: h44.incrementalAlterConfigs(made),
+      handler: handlerOf(h44.incrementalAlterConfigsApi, made),
     },
     configs: () => Object.fromEntries(made.image().topicByName('t')?.configs ?? []),
   }
@@ -283,7 +283,7 @@ describe('ListConfigResources', () => {
     const api = {
       request: m74.listConfigResourcesRequest,
       response: m74.listConfigResourcesResponse,
-      handler: listConfigResources({ image }),
+      handler: handlerOf(listConfigResourcesApi, { image }),
     }
     const list = async (version: number, resourceTypes: number[] = []) => {
       const { errorCode, configResources } = await ask(api, version, { resourceTypes })

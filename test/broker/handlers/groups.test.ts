@@ -5,9 +5,9 @@ import { joinGroupHandler } from '../../../src/broker/handlers/11-join-group.ts'
 import { heartbeatHandler } from '../../../src/broker/handlers/12-heartbeat.ts'
 import { leaveGroupHandler } from '../../../src/broker/handlers/13-leave-group.ts'
 import { syncGroupHandler } from '../../../src/broker/handlers/14-sync-group.ts'
-import { describeGroupsHandler } from '../../../src/broker/handlers/15-describe-groups.ts'
-import { listGroupsHandler } from '../../../src/broker/handlers/16-list-groups.ts'
-import { deleteGroupsHandler } from '../../../src/broker/handlers/42-delete-groups.ts'
+import { describeGroupsApi } from '../../../src/broker/handlers/15-describe-groups.ts'
+import { listGroupsApi } from '../../../src/broker/handlers/16-list-groups.ts'
+import { deleteGroupsApi } from '../../../src/broker/handlers/42-delete-groups.ts'
 import { joinGroupRequest, joinGroupResponse } from '../../../src/wire/messages/11-join-group.ts'
 import type {
   JoinGroupRequest,
@@ -29,6 +29,7 @@ import type { Input } from '../../../src/wire/schema.ts'
 import { bytes } from '../../group/classic/harness.ts'
 import { Broker } from '../../group/fakes.ts'
 import { api, versionsOf } from './calls.ts'
+import { handlerOf } from './support.ts'
 
 const E = ErrorCode
 
@@ -69,13 +70,13 @@ const leave = api(leaveGroupRequest, leaveGroupResponse, (request, context) =>
   leaveGroupHandler(broker.coordinator)(request, context),
 )
 const describeGroups = api(describeGroupsRequest, describeGroupsResponse, (request, context) =>
-  describeGroupsHandler(broker.coordinator)(request, context),
+  handlerOf(describeGroupsApi, { groups: broker.coordinator })(request, context),
 )
 const list = api(listGroupsRequest, listGroupsResponse, (request, context) =>
-  listGroupsHandler(broker.coordinator)(request, context),
+  handlerOf(listGroupsApi, { groups: broker.coordinator })(request, context),
 )
 const remove = api(deleteGroupsRequest, deleteGroupsResponse, (request, context) =>
-  deleteGroupsHandler(broker.coordinator)(request, context),
+  handlerOf(deleteGroupsApi, { groups: broker.coordinator })(request, context),
 )
 
 describe('JoinGroup', () => {

@@ -1,10 +1,10 @@
 // Tests incremental changes to list-valued settings.
 import { expect, test } from 'vitest'
-import { describeConfigs } from '../../../src/broker/handlers/32-describe-configs.ts'
+import { describeConfigsApi } from '../../../src/broker/handlers/32-describe-configs.ts'
 import * as h44 from '../../../src/broker/handlers/44-incremental-alter-configs.ts'
 import * as m32 from '../../../src/wire/messages/32-describe-configs.ts'
 import * as m44 from '../../../src/wire/messages/44-incremental-alter-configs.ts'
-import { ask, world } from './support.ts'
+import { ask, handlerOf, world } from './support.ts'
 
 const OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 }
 const POLICY = 'cleanup.policy'
@@ -42,7 +42,7 @@ test.each([
   const altering = {
     request: m44.incrementalAlterConfigsRequest,
     response: m44.incrementalAlterConfigsResponse,
-    handler: h44.incrementalAlterConfigs(made),
+    handler: handlerOf(h44.incrementalAlterConfigsApi, made),
   }
   const seen: (number | undefined)[] = []
   for (const step of steps.split(';')) {
@@ -56,7 +56,7 @@ test.each([
   const describing = {
     request: m32.describeConfigsRequest,
     response: m32.describeConfigsResponse,
-    handler: describeConfigs({ ...made, archivingError: () => null }),
+    handler: handlerOf(describeConfigsApi, { ...made, archivingError: () => null }),
   }
   const resource = { resourceType: 2, resourceName: 't', configurationKeys: [name] }
   const { results } = await ask(describing, 4, { resources: [resource] })

@@ -3,8 +3,8 @@ import { beforeEach, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { offsetCommitHandler } from '../../../src/broker/handlers/08-offset-commit.ts'
 import { offsetFetchHandler } from '../../../src/broker/handlers/09-offset-fetch.ts'
-import { offsetDeleteHandler } from '../../../src/broker/handlers/47-offset-delete.ts'
-import type { KnownTopic, TopicLookup } from '../../../src/broker/handlers/shared/group-topics.ts'
+import { offsetDeleteApi } from '../../../src/broker/handlers/47-offset-delete.ts'
+import type { KnownTopic, TopicLookup } from '../../../src/broker/groups/group-topics.ts'
 import {
   offsetCommitRequest,
   offsetCommitResponse,
@@ -19,6 +19,7 @@ import {
 } from '../../../src/wire/messages/47-offset-delete.ts'
 import { Broker } from '../../group/fakes.ts'
 import { api, versionsOf } from './calls.ts'
+import { handlerOf, world } from './support.ts'
 
 const E = ErrorCode
 const ORDERS = '00000000-0000-0000-0000-00000000000a'
@@ -35,6 +36,8 @@ const topics: TopicLookup = {
   byName: (name) => known.find(({ topic }) => topic === name),
   byId: (id) => known.find(({ topicId }) => topicId === id),
 }
+const made = world()
+await made.create('orders')
 const commit = api(offsetCommitRequest, offsetCommitResponse, (request, context) =>
   offsetCommitHandler(broker.coordinator, topics)(request, context),
 )
@@ -42,7 +45,7 @@ const fetch = api(offsetFetchRequest, offsetFetchResponse, (request, context) =>
   offsetFetchHandler(broker.coordinator, topics)(request, context),
 )
 const remove = api(offsetDeleteRequest, offsetDeleteResponse, (request, context) =>
-  offsetDeleteHandler(broker.coordinator, topics)(request, context),
+  handlerOf(offsetDeleteApi, { groups: broker.coordinator, image: made.image })(request, context),
 )
 
 const named = (version: number, name: string, topicId: string): object =>

@@ -1,15 +1,15 @@
 // Tests the handlers for reassignments, elections and feature levels on several brokers.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { electLeaders } from '../../../src/broker/handlers/43-elect-leaders.ts'
+import { electLeadersApi } from '../../../src/broker/handlers/43-elect-leaders.ts'
 import * as alter from '../../../src/broker/handlers/45-alter-partition-reassignments.ts'
 import * as listing from '../../../src/broker/handlers/46-list-partition-reassignments.ts'
-import { updateFeatures } from '../../../src/broker/handlers/57-update-features.ts'
+import { updateFeaturesApi } from '../../../src/broker/handlers/57-update-features.ts'
 import { ListenerView } from '../../../src/broker/metadata/topic-view.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import { rig } from '../../cluster/decide/rig.ts'
 import { Api } from '../requests.ts'
-import { ADVERTISED, ask } from './support.ts'
+import { ADVERTISED, ask, handlerOf } from './support.ts'
 
 const setUp = async () => {
   const r = rig(5)
@@ -20,7 +20,7 @@ const setUp = async () => {
     move: async (replicas: number[] | null, allowReplicationFactorChange = true) => {
       const api = {
         ...Api.alterPartitionReassignments,
-        handler: alter.alterPartitionReassignments(r),
+        handler: handlerOf(alter.alterPartitionReassignmentsApi, r),
       }
       const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas }] }]
       return (await ask(api, 1, { topics, allowReplicationFactorChange })).responses[0]
@@ -29,12 +29,15 @@ const setUp = async () => {
     list: async () => {
       const api = {
         ...Api.listPartitionReassignments,
-        handler: listing.listPartitionReassignments(r),
+        handler: handlerOf(listing.listPartitionReassignmentsApi, r),
       }
       return (await ask(api, 0, { topics: null })).topics[0]?.partitions[0]
     },
     elect: async (electionType: number, timeoutMs = 0) => {
-      const api = { ...Api.electLeaders, handler: electLeaders({ ...r, clock: createClock() }) }
+      const api = {
+        ...Api.electLeaders,
+        handler: handlerOf(electLeadersApi, { ...r, clock: createClock() }),
+      }
       const topicPartitions = [{ topic: 't', partitions: [0] }]
       return (await ask(api, 2, { electionType, timeoutMs, topicPartitions }))
         .replicaElectionResults[0]?.partitionResult[0]?.errorCode
@@ -97,7 +100,7 @@ it('UpdateFeatures raises a level that every broker supports, and never lowers i
   await r.start(1, { level: 3 })
   await r.start(2, { level: 2 })
   await r.reconcile()
-  const api = { ...Api.updateFeatures, handler: updateFeatures(r) }
+  const api = { ...Api.updateFeatures, handler: handlerOf(updateFeaturesApi, r) }
   const update = (maxVersionLevel: number, validateOnly = false) =>
     ask(api, 1, { featureUpdates: [{ feature: 'f', maxVersionLevel }], validateOnly })
   expect((await update(3)).errorMessage).toContain('broker 2 supports f 1 to 2')

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
-import { orKafkaError } from '../../../src/broker/handlers/shared/request-error.ts'
+import { orKafkaError } from '../../../src/broker/admin/request-error.ts'
 
 describe('orKafkaError()', () => {
   const codeOf = async (error: Error) => {

@@ -1,6 +1,9 @@
 // Test support for handlers. Requests and responses pass through the wire format, which catches
 // fields that a version cannot carry.
 import { anonymousIdentity } from '../../../src/security/identity.ts'
+import { must } from '../../../src/base/assert.ts'
+import type { Api, ApiDeps } from '../../../src/broker/handlers/shared/api.ts'
+import { NO_AUDIT } from '../../../src/security/audit/audit-event.ts'
 import type { Handler, HandlerContext } from '../../../src/broker/handlers/shared/handler.ts'
 import { controllerPolicy } from '../../../src/broker/metadata/config-view.ts'
 import { Controller } from '../../../src/cluster/controller.ts'
@@ -19,6 +22,13 @@ export interface Served<Q, R> {
   readonly response: Schema<R>
   readonly handler: Handler<Q, Input<R>>
 }
+
+/** Returns the handler of an API over the components that a test has. */
+export const handlerOf = ({ handler }: Api, deps: Partial<ApiDeps>): Handler<unknown, never> =>
+  must(handler, 'The API has a handler')({ audit: NO_AUDIT, ...deps } as ApiDeps) as Handler<
+    unknown,
+    never
+  >
 
 const roundTrip = <T>(schema: Schema<T>, version: number, value: Input<T>): T => {
   const writer = new Writer()

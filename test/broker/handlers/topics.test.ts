@@ -1,9 +1,9 @@
 // Tests the CreateTopics, DeleteTopics and CreatePartitions handlers.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { createTopics } from '../../../src/broker/handlers/19-create-topics.ts'
-import { deleteTopics } from '../../../src/broker/handlers/20-delete-topics.ts'
-import { createPartitions } from '../../../src/broker/handlers/37-create-partitions.ts'
+import { createTopicsApi } from '../../../src/broker/handlers/19-create-topics.ts'
+import { deleteTopicsApi } from '../../../src/broker/handlers/20-delete-topics.ts'
+import { createPartitionsApi } from '../../../src/broker/handlers/37-create-partitions.ts'
 import { TOPIC_SETTINGS } from '../../../src/config/topic-settings.ts'
 import {
   createTopicsRequest,
@@ -19,28 +19,26 @@ import {
 } from '../../../src/wire/messages/37-create-partitions.ts'
 import { ZERO_UUID } from '../../../src/wire/schema.ts'
 import { uuid } from '../../cluster/support.ts'
-import { ask, versions, world } from './support.ts'
+import { ask, handlerOf, versions, world } from './support.ts'
 
 const start = (statics: Record<string, string> = {}) => {
   const made = world({ statics })
-  const { controller, image, settings } = made
-  const allowsDeletion = () => settings.broker.allowsTopicDeletion
   return {
     ...made,
     creating: {
       request: createTopicsRequest,
       response: createTopicsResponse,
-      handler: createTopics({ controller, settings }),
+      handler: handlerOf(createTopicsApi, made),
     },
     deleting: {
       request: deleteTopicsRequest,
       response: deleteTopicsResponse,
-      handler: deleteTopics({ controller, image, allowsDeletion }),
+      handler: handlerOf(deleteTopicsApi, made),
     },
     growing: {
       request: createPartitionsRequest,
       response: createPartitionsResponse,
-      handler: createPartitions({ controller }),
+      handler: handlerOf(createPartitionsApi, made),
     },
   }
 }

@@ -51,36 +51,8 @@ export const perResource = (statement: string): StatedRule => ({ statement, refu
 /** States why an API needs no rights. */
 export const unrestricted: (reason: string) => StatedRule = perResource
 
-/** Checks an operation on a topic that the same right on the cluster also allows. */
-export function topicOrClusterDenial(
-  access: Access,
-  operation: number,
-  name: string,
-): Denial | null {
-  const resourceType = ResourceType.TOPIC
-  if (!access.allows(operation, ResourceType.CLUSTER))
-    return access.denial(operation, resourceType, name)
-  access.record({ operation, resourceType, name }, true)
-  return null
-}
-
 /** Returns the allowed cluster operations. As in Kafka, they are hidden without Describe. */
 export const clusterOperations = (access: Access): number =>
   access.allows(Operation.DESCRIBE, ResourceType.CLUSTER)
     ? access.operations(ResourceType.CLUSTER)
     : 0
-
-/** Separates the allowed items from the results of the refused ones. Equal results are merged. */
-export function splitByAccess<Item, Result>(
-  items: readonly Item[],
-  refusalOf: (item: Item) => Result | null,
-): { readonly allowed: readonly Item[]; readonly refused: readonly Result[] } {
-  const allowed: Item[] = []
-  const refused = new Map<string, Result>()
-  for (const item of items) {
-    const result = refusalOf(item)
-    if (result === null) allowed.push(item)
-    else refused.set(JSON.stringify(result), result)
-  }
-  return { allowed, refused: [...refused.values()] }
-}

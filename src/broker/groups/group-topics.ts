@@ -1,8 +1,8 @@
-// Topic lookup for the OffsetCommit, OffsetFetch and OffsetDelete handlers.
-import { ErrorCode } from '../../../base/error-codes.ts'
-import type { ClusterImage } from '../../../cluster/image.ts'
-import { Operation, ResourceType } from '../../../security/acl/acl.ts'
-import type { Access } from '../../../security/acl/guard.ts'
+// Topic lookup for requests that commit, fetch or delete the offsets of a group.
+import { ErrorCode } from '../../base/error-codes.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import type { Rights } from '../../security/acl/guard.ts'
 
 /** A topic that exists in the metadata. */
 export interface KnownTopic {
@@ -29,7 +29,7 @@ export const partitionError = (known: KnownTopic | number): number =>
 /** Returns a topic that the client may read, or an error code. No name means an unknown id. */
 export function readableTopic(
   topics: TopicLookup,
-  access: Access,
+  access: Rights,
   name: string | undefined,
 ): KnownTopic | number {
   if (name === undefined) return ErrorCode.UNKNOWN_TOPIC_ID

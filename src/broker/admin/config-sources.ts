@@ -1,8 +1,8 @@
 // Reduces a setting's layers to the sources that Kafka's DescribeConfigs reports. Kafka omits all
 // layers before the first one with the setting's primary name.
-import type { Layer, ResolvedSetting } from '../../../config/settings.ts'
-import { ConfigSource } from '../../../config/settings.ts'
-import { TOPIC_SETTINGS } from '../../../config/topic-settings.ts'
+import type { Layer, ResolvedSetting } from '../../config/settings.ts'
+import { ConfigSource } from '../../config/settings.ts'
+import { TOPIC_SETTINGS } from '../../config/topic-settings.ts'
 
 /**
  * Groups of synonyms that differ only in unit. Kafka treats the ms, minutes and hours variants as
@@ -39,7 +39,7 @@ export const topicView = (resolved: ResolvedSetting): ResolvedSetting => {
 }
 
 /** Returns broker settings with Kafka's sources, including synonyms in other units. */
-export const brokerView = (rows: readonly ResolvedSetting[]): readonly ResolvedSetting[] => {
+export const brokerView = (rows: readonly ResolvedSetting[]): ResolvedSetting[] => {
   const byName = new Map(rows.map((row) => [row.setting.name, row]))
   return rows.map((row) => {
     const { name } = row.setting

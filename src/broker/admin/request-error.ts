@@ -1,7 +1,7 @@
 // Turns a request-wide failure into a value. Most admin responses have no top-level error code, so
 // their handlers repeat the error for every item.
-import { ErrorCode } from '../../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../../base/errors.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
 
 /** Maps a failed metadata log write to a client error. Returns null if there is no mapping. */
 const toKafkaError = (error: OperatingError): KafkaError | null => {

@@ -1,5 +1,5 @@
-// Deduplicates the topics and partitions of a request. Kafka does this for most APIs, so that each
-// partition is handled once and gets one result.
+// The partitions of a request, grouped by topic. Kafka removes duplicates for most APIs, so that
+// each partition is handled once and gets one result.
 
 /** A topic in a request, with its per-partition entries. */
 export interface NamedPartitions<Entry> {
@@ -20,3 +20,13 @@ export const distinctPartitions = <Entry>(
   }
   return [...byTopic].map(([name, entries]) => ({ name, partitions: [...entries.values()] }))
 }
+
+/** Converts the entry of each partition. */
+export const mapPartitions = <From, To>(
+  topics: readonly NamedPartitions<From>[],
+  convert: (entry: From, topic: string) => To,
+): NamedPartitions<To>[] =>
+  topics.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map((one) => convert(one, name)),
+  }))

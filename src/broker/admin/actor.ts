@@ -1,0 +1,146 @@
+// An actor is a principal together with the broker's components. This file holds the checks and the
+// audit that all operations of Admin share.
+import { ErrorCode, errorName } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
+import type { Outcome } from '../../cluster/decision.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
+import type { QuorumStatus } from '../../cluster/member/methods.ts'
+import type { Settings } from '../../config/settings.ts'
+import type { GroupCoordinator } from '../../group/coordinator.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import { CLUSTER_NAME, ResourceType } from '../../security/acl/acl.ts'
+import type { Denial, Rights } from '../../security/acl/guard.ts'
+import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
+import type { Diagnostics } from '../../wire/diagnostics.ts'
+import type { HealthProbes } from '../health/probes.ts'
+import type { LeaderLookup } from '../partitions/leader-lookup.ts'
+import type { Partitions } from '../partitions/partitions.ts'
+import type { Scrubber } from '../scrub/scrubber.ts'
+import type { Authentication } from '../security/authentication.ts'
+import { orKafkaError } from './request-error.ts'
+
+/** The broker components that Admin uses. */
+export interface AdminDeps {
+  /** This broker's node id. */
+  readonly selfId: number
+  readonly clock: Clock
+  readonly telemetry: Pick<Telemetry, 'log'>
+  readonly settings: Settings
+  readonly controller: ControllerApi
+  readonly audit: Audit
+  readonly authentication: Authentication
+  readonly partitions: Partitions
+  readonly leaders: LeaderLookup
+  readonly groups: GroupCoordinator
+  readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
+  readonly probes: Pick<HealthProbes, 'verdict'>
+  /** Absolute path of the data directory. */
+  readonly directory: string
+  readonly image: () => ClusterImage
+  readonly describeQuorum: () => Promise<QuorumStatus>
+  readonly diagnose: () => Promise<Diagnostics>
+  /** Returns the volume's total and free bytes. Unknown values are -1. */
+  readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>
+  /** Returns the topic's current archiving error, or null. */
+  readonly archivingError: (topic: string) => string | null
+}
+
+/** A principal's rights, and the components `Used` through which it acts. */
+export type Actor<Used extends keyof AdminDeps = keyof AdminDeps> = Pick<AdminDeps, Used> & {
+  readonly access: Rights
+}
+
+/** Throws unless the principal may perform an operation, by default on the cluster. */
+export function demand(
+  { access }: Actor<never>,
+  operation: number,
+  type: number = ResourceType.CLUSTER,
+  name?: string,
+): void {
+  const denial = access.denial(operation, type, name)
+  if (denial !== null) throw new KafkaError(denial.errorCode, denial.errorMessage)
+}
+
+/** Returns the result of a refused resource, or null if there is no denial. */
+export const refusal = <Key>(key: Key, denial: Denial | null): (Key & Outcome) | null =>
+  denial && { ...key, code: denial.errorCode, message: denial.errorMessage }
+
+/** Separates the allowed items from the results of the refused ones. Equal results are merged. */
+export function splitByAccess<Item, Result>(
+  items: readonly Item[],
+  refusalOf: (item: Item) => Result | null,
+): { readonly allowed: readonly Item[]; readonly refused: readonly Result[] } {
+  const allowed: Item[] = []
+  const refused = new Map<string, Result>()
+  for (const item of items) {
+    const result = refusalOf(item)
+    if (result === null) allowed.push(item)
+    else refused.set(JSON.stringify(result), result)
+  }
+  return { allowed, refused: [...refused.values()] }
+}
+
+/** Awaits the controller's results. If the whole call fails, each of `keys` gets its error. */
+export async function resultsOf<Result, Key extends object>(
+  deciding: Promise<readonly Result[]>,
+  keys: readonly Key[],
+): Promise<readonly (Result | (Key & Outcome))[]> {
+  const decided = await orKafkaError(deciding)
+  if (!(decided instanceof KafkaError)) return decided
+  return keys.map((key) => ({ ...key, code: decided.code, message: decided.message }))
+}
+
+/**
+ * The attempt to change one resource. Select the fields of `content`, so that passwords, salts and
+ * HMACs never reach the audit log. Leave out error messages too, because they may quote a value.
+ */
+export type Change = readonly [resource: string, code: number, content: object | string]
+
+/** The resource of a change to the whole cluster. */
+export const CLUSTER = `Cluster:${CLUSTER_NAME}`
+
+/** A request that timed out may still take effect, so it counts as a change. */
+const APPLIED: readonly number[] = [ErrorCode.NONE, ErrorCode.REQUEST_TIMED_OUT]
+
+/** Audits changes and waits until the entries are durable. */
+export async function record(actor: Actor<'audit'>, changes: () => Change[]): Promise<void> {
+  const { audit, access } = actor
+  if (audit === NO_AUDIT) return
+  for (const [resource, code, content] of changes()) {
+    const text = typeof content === 'string' ? content : JSON.stringify(content)
+    audit.record({
+      identity: access.identity,
+      action: access.action,
+      resource,
+      outcome: APPLIED.includes(code) ? 'allowed' : 'refused',
+      detail: code === ErrorCode.NONE ? text : `${errorName(code)} ${text}`,
+      isChange: true,
+    })
+  }
+  await audit.flush?.()
+}
+
+/** Awaits a change. If it fails as a whole, audits the attempt and throws a KafkaError. */
+export async function attempt<T>(
+  actor: Actor<'audit'>,
+  work: Promise<T>,
+  resource: string,
+  content: object | string,
+): Promise<T> {
+  const result = await orKafkaError(work)
+  if (!(result instanceof KafkaError)) return result
+  await record(actor, () => [[resource, result.code, content]])
+  throw result
+}
+
+/** Indexes the items of a request. The lookup returns each group once, so repeats cost no more. */
+export function takeBy<T>(items: readonly T[], keyOf: (item: T) => string): (key: string) => T[] {
+  const groups = Map.groupBy(items, keyOf)
+  return (key) => {
+    const group = groups.get(key) ?? []
+    groups.delete(key)
+    return group
+  }
+}

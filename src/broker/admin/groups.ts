@@ -1,0 +1,100 @@
+// Lists, describes and deletes the groups that this broker coordinates. Any other group gets
+// NOT_COORDINATOR, which sends a Kafka client to the right broker.
+import { ErrorCode, errorName } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import type { GroupDescription } from '../../group/classic/types.ts'
+import type { ListedGroup } from '../../group/coordinator.ts'
+import { deleteOffsets } from '../../group/offset-service.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import { hasPartition, partitionError, readableTopic, topicLookup } from '../groups/group-topics.ts'
+import type { NamedPartitions } from '../partitions/named-partitions.ts'
+import { demand, record, type Actor, type Change } from './actor.ts'
+
+const { GROUP } = ResourceType
+
+const groupError = (code: number): KafkaError =>
+  new KafkaError(code, `The group coordinator refused the request: ${errorName(code)}`)
+
+/** The operations on groups. */
+export class GroupAdmin {
+  readonly #actor: Actor
+
+  constructor(actor: Actor) {
+    this.#actor = actor
+  }
+
+  /** Lists the groups that the principal may describe. Describe on the cluster shows all. */
+  list(): readonly ListedGroup[] {
+    const { access, groups } = this.#actor
+    const listed = groups.list()
+    if (typeof listed === 'number') throw groupError(listed)
+    if (access.allows(Operation.DESCRIBE, ResourceType.CLUSTER)) return listed
+    return listed.filter(({ groupId }) => access.allows(Operation.DESCRIBE, GROUP, groupId))
+  }
+
+  /** Returns a group or an error code. Needs Describe on the group. */
+  describe(groupId: string): GroupDescription | number {
+    const { access, groups } = this.#actor
+    return access.check(Operation.DESCRIBE, GROUP, groupId)
+      ? (groups.describe(groupId) ?? ErrorCode.GROUP_ID_NOT_FOUND)
+      : ErrorCode.GROUP_AUTHORIZATION_FAILED
+  }
+
+  /** Deletes empty groups and their offsets. Needs Delete on each group. */
+  async delete(groupIds: readonly string[]): Promise<{ groupId: string; code: number }[]> {
+    const { access, groups } = this.#actor
+    // Start all deletions before awaiting any, so they share one append.
+    const results = await Promise.all(
+      [...new Set(groupIds)].map(async (groupId) => ({
+        groupId,
+        code: access.check(Operation.DELETE, GROUP, groupId)
+          ? await groups.delete(groupId)
+          : ErrorCode.GROUP_AUTHORIZATION_FAILED,
+      })),
+    )
+    await record(this.#actor, () =>
+      results.map(({ groupId, code }) => [`Group:${groupId}`, code, 'deleted']),
+    )
+    return results
+  }
+
+  /**
+   * Deletes committed offsets, except for topics that a member subscribes to. An unknown partition
+   * fails, because its offsets were deleted with the topic. Needs Delete on the group and Read on
+   * each topic.
+   */
+  async deleteOffsets(
+    groupId: string,
+    topics: readonly NamedPartitions<number>[],
+  ): Promise<NamedPartitions<{ readonly index: number; readonly code: number }>[]> {
+    demand(this.#actor, Operation.DELETE, GROUP, groupId)
+    const { access, groups, image } = this.#actor
+    const lookup = topicLookup(image)
+    const asked = topics.map((one) => ({ ...one, known: readableTopic(lookup, access, one.name) }))
+    const existing = asked.flatMap(({ name: topic, partitions, known }) =>
+      partitions.flatMap((partition) =>
+        hasPartition(known, partition) ? { topic, partition } : [],
+      ),
+    )
+    const resource = `Group:${groupId}`
+    const { code, codes } = await deleteOffsets(groups, groupId, existing)
+    if (code !== ErrorCode.NONE) {
+      await record(this.#actor, () => [[resource, code, '']])
+      throw groupError(code)
+    }
+    let next = 0
+    const results = asked.map(({ name, partitions, known }) => ({
+      name,
+      partitions: partitions.map((index) => ({
+        index,
+        code: hasPartition(known, index) ? (codes[next++] as number) : partitionError(known),
+      })),
+    }))
+    await record(this.#actor, () =>
+      results.flatMap(({ name: topic, partitions }) =>
+        partitions.map((one): Change => [resource, one.code, { topic, partitionIndex: one.index }]),
+      ),
+    )
+    return results
+  }
+}

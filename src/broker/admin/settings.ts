@@ -1,0 +1,172 @@
+// Describes and changes the settings of topics and brokers. A broker describes only itself, because
+// static settings are local. The empty broker name selects the cluster-wide dynamic settings.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import type { ChangedConfigs, ConfigChange } from '../../cluster/decide/configs.ts'
+import { ResourceType as ConfigType } from '../../cluster/decide/configs.ts'
+import { automaticReplicas } from '../../cluster/decide/topics.ts'
+import { errorOutcome, OK, type ConfigEntry, type Outcome } from '../../cluster/decision.ts'
+import { NO_CONFIGS, type ClusterImage } from '../../cluster/image.ts'
+import { validateTopicName } from '../../cluster/topic-name.ts'
+import { brokerSetting } from '../../config/broker-settings.ts'
+import { SettingTypeCode } from '../../config/setting.ts'
+import { ConfigSource, type ResolvedSetting } from '../../config/settings.ts'
+import { topicSetting } from '../../config/topic-settings.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import { describedSetting, type DescribedSetting } from '../metadata/config-view.ts'
+import { demand, record, refusal, resultsOf, splitByAccess, takeBy, type Actor } from './actor.ts'
+import { brokerView, topicView } from './config-sources.ts'
+
+/** A resource that has settings. Its type codes differ from those of ACLs. */
+export type ConfigResource = Pick<ConfigChange, 'resourceType' | 'resourceName'>
+
+const CONFIG_TYPES: readonly number[] = Object.values(ConfigType)
+
+/** The ACL types of resources. All others belong to the cluster. */
+const ACL_TYPES: ReadonlyMap<number, number> = new Map([
+  [ConfigType.TOPIC, ResourceType.TOPIC],
+  [ConfigType.GROUP, ResourceType.GROUP],
+])
+
+/** Shows the value of a setting only if the change succeeded and the setting holds no secret. */
+export const auditedSettings = (configs: readonly ConfigEntry[], code: number): object[] =>
+  configs.map((config) => {
+    const setting = topicSetting(config.name) ?? brokerSetting(config.name)
+    const isShown = code === ErrorCode.NONE && setting !== undefined && setting.type !== 'password'
+    return isShown ? config : { ...config, value: '[hidden]' }
+  })
+
+/** The default replication factor depends on the size of the cluster. */
+function withAutomaticDefault(row: ResolvedSetting, image: ClusterImage): ResolvedSetting {
+  if (row.setting.name !== 'default.replication.factor' || row.source !== ConfigSource.DEFAULT)
+    return row
+  const value = String(automaticReplicas(image))
+  return { ...row, value, layers: row.layers.map((layer) => ({ ...layer, value })) }
+}
+
+/** Reports the error as a read-only default, so tools that copy settings skip it. */
+const errorRow = (value: string, documentation: boolean): DescribedSetting => ({
+  name: 'tier.error',
+  value,
+  readOnly: true,
+  configSource: ConfigSource.DEFAULT,
+  isSensitive: false,
+  synonyms: [],
+  configType: SettingTypeCode.string,
+  documentation: documentation ? 'Why the topic is not archived at present.' : null,
+})
+
+const resourceOf = ({ resourceType, resourceName }: ConfigResource): ConfigResource => ({
+  resourceType,
+  resourceName,
+})
+
+/** The operations on settings. */
+export class SettingAdmin {
+  readonly #actor: Actor
+
+  constructor(actor: Actor) {
+    this.#actor = actor
+  }
+
+  /** Lists resources by type. No type selects all. Needs DescribeConfigs on the cluster. */
+  resources(types: readonly number[] = []): ConfigResource[] {
+    demand(this.#actor, Operation.DESCRIBE_CONFIGS)
+    const image = this.#actor.image()
+    return [...new Set(types.length === 0 ? CONFIG_TYPES : types)].flatMap((resourceType) => {
+      if (!CONFIG_TYPES.includes(resourceType))
+        throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `Unknown type ${resourceType}.`)
+      const named = (name: string | number) => ({ resourceType, resourceName: String(name) })
+      if (resourceType === ConfigType.TOPIC) return image.topicNames().map(named)
+      return resourceType === ConfigType.BROKER ? image.brokers().map(({ id }) => named(id)) : []
+    })
+  }
+
+  /**
+   * Returns the settings with the given names, or all if there are none. A topic that fails to
+   * archive has an extra `tier.error` row. Needs DescribeConfigs on the resource.
+   */
+  describe(
+    resource: ConfigResource,
+    names: readonly string[] = [],
+    { synonyms = false, documentation = false } = {},
+  ): Outcome & { readonly configs?: readonly DescribedSetting[] } {
+    const rows = this.#refusal(Operation.DESCRIBE_CONFIGS, resource) ?? this.#rows(resource)
+    if ('code' in rows) return rows
+    const isBroker = resource.resourceType === ConfigType.BROKER
+    const isWanted = (name: string): boolean => names.length === 0 || names.includes(name)
+    const configs = rows
+      .filter(({ setting }) => isWanted(setting.name))
+      .map((row) => {
+        const readOnly = isBroker && row.setting.dynamic !== true
+        return describedSetting(row, { readOnly, synonyms, documentation })
+      })
+    const error = isBroker ? null : this.#actor.archivingError(resource.resourceName)
+    if (error !== null && isWanted('tier.error')) configs.unshift(errorRow(error, documentation))
+    return { ...OK, configs }
+  }
+
+  /** Returns one outcome per resource. Needs AlterConfigs on each. */
+  async alter(changes: readonly ConfigChange[], validateOnly = false): Promise<ChangedConfigs[]> {
+    const { controller } = this.#actor
+    const { allowed, refused } = splitByAccess(changes, (change) =>
+      this.#refusal(Operation.ALTER_CONFIGS, change),
+    )
+    const decided =
+      allowed.length === 0
+        ? []
+        : await resultsOf(controller.alterConfigs(allowed, validateOnly), allowed.map(resourceOf))
+    const results = [...decided, ...refused]
+    if (validateOnly) return results
+    const asked = takeBy(changes, (change) => `${change.resourceType}/${change.resourceName}`)
+    await record(this.#actor, () =>
+      results.map(({ resourceType, resourceName, code }) => {
+        const { replace = [], steps = [] } = asked(`${resourceType}/${resourceName}`)[0] ?? {}
+        const configs = replace.concat(
+          steps.map(({ name, operation, value }) => ({ name, configOperation: operation, value })),
+        )
+        const type = resourceType === ConfigType.TOPIC ? 'Topic' : 'Broker'
+        return [`${type}:${resourceName}`, code, auditedSettings(configs, code)]
+      }),
+    )
+    return results
+  }
+
+  #refusal(operation: number, resource: ConfigResource): ChangedConfigs | null {
+    const { access } = this.#actor
+    const type = ACL_TYPES.get(resource.resourceType)
+    const denial =
+      type === undefined
+        ? access.denial(operation, ResourceType.CLUSTER)
+        : access.denial(operation, type, resource.resourceName)
+    return refusal(resourceOf(resource), denial)
+  }
+
+  #rows({ resourceType, resourceName: name }: ConfigResource): ResolvedSetting[] | Outcome {
+    const { settings, selfId } = this.#actor
+    const image = this.#actor.image()
+    if (resourceType === ConfigType.TOPIC) {
+      const fault = validateTopicName(name)
+      if (fault !== null) return errorOutcome(ErrorCode.INVALID_TOPIC_EXCEPTION, fault)
+      const topic = image.topicByName(name)
+      if (topic !== undefined) return settings.describeTopic(topic.configs).map(topicView)
+      const message = `The topic '${name}' does not exist.`
+      return errorOutcome(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message)
+    }
+    if (resourceType !== ConfigType.BROKER)
+      return errorOutcome(ErrorCode.INVALID_REQUEST, `Unsupported resource type: ${resourceType}`)
+    const shared = image.brokerConfigs('')
+    if (name === String(selfId)) {
+      const rows = settings.describeBroker({ own: image.brokerConfigs(name), shared })
+      return brokerView(rows.map((row) => withAutomaticDefault(row, image)))
+    }
+    if (name === '') {
+      return settings
+        .describeBroker({ own: NO_CONFIGS, shared })
+        .filter(({ setting }) => shared.has(setting.name))
+        .map((row) => ({ ...row, layers: row.layers.slice(0, 1) }))
+    }
+    const expected = `expected ${selfId} or an empty name, but received ${name}`
+    return errorOutcome(ErrorCode.INVALID_REQUEST, `Unexpected broker id, ${expected}`)
+  }
+}

@@ -1,0 +1,146 @@
+// Manages the SCRAM credentials of users (KIP-554). It never returns salts or keys. As in Kafka, a
+// request may name each user only once, even for different mechanisms.
+import { must } from '../../base/assert.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { errorOutcome, findDuplicates, OK, type Outcome } from '../../cluster/decision.ts'
+import type { CredentialChange } from '../../cluster/security/security-records.ts'
+import type { Hashing } from '../../ports/hashing.ts'
+import { Operation } from '../../security/acl/acl.ts'
+import {
+  credentialOf,
+  saltingProblem,
+  SCRAM_MECHANISMS,
+  scramMechanism,
+} from '../../security/sasl/scram.ts'
+import { userNameProblem } from '../../security/sasl/user-name.ts'
+import { encodeCredential } from '../security/users.ts'
+import { demand, record, resultsOf, takeBy, type Actor } from './actor.ts'
+
+/** A user's credential for one mechanism, which is given by its code. */
+export interface CredentialName {
+  readonly name: string
+  readonly mechanism: number
+}
+
+/** A credential to store. The client has salted the password. */
+export interface NewCredential extends CredentialName {
+  readonly iterations: number
+  readonly salt: Uint8Array
+  readonly saltedPassword: Uint8Array
+}
+
+/** The outcome for one user. Only a description has `credentials`. */
+export interface UserOutcome extends Outcome {
+  readonly user: string
+  readonly credentials?: readonly Pick<NewCredential, 'mechanism' | 'iterations'>[]
+}
+
+/** Bounds the hashing and the metadata entry of one request. */
+const CHANGES_MAX = 1000
+
+const TOO_MANY = errorOutcome(
+  ErrorCode.POLICY_VIOLATION,
+  `A request may alter at most ${CHANGES_MAX} users.`,
+)
+const DUPLICATE = errorOutcome(
+  ErrorCode.DUPLICATE_RESOURCE,
+  'A request may alter a user only once; send one request per mechanism.',
+)
+
+/** The names in the audit log, by code. */
+const MECHANISMS = ['unknown', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
+
+const unacceptable = (text: string): Outcome =>
+  errorOutcome(ErrorCode.UNACCEPTABLE_CREDENTIAL, text)
+
+/** Returns the change for the controller, or the error of an invalid item. */
+function changeOf(
+  hashing: Hashing,
+  item: CredentialName | NewCredential,
+): CredentialChange | Outcome {
+  const nameProblem = userNameProblem(item.name)
+  if (nameProblem !== null) return unacceptable(nameProblem)
+  const mechanism = scramMechanism(item.mechanism)
+  if (mechanism === undefined) {
+    return errorOutcome(ErrorCode.UNSUPPORTED_SASL_MECHANISM, 'Use SCRAM-SHA-256 or SCRAM-SHA-512.')
+  }
+  const target = { user: item.name, mechanism: mechanism.name }
+  if (!('salt' in item)) return { ...target, credential: null }
+  const problem = saltingProblem(item)
+  if (problem !== null) return unacceptable(problem)
+  // Kafka accepts any length. An empty value would let anyone compute the client's proof.
+  if (item.saltedPassword.length === 0) return unacceptable('The salted password is empty.')
+  const credential = credentialOf(hashing, mechanism, item.saltedPassword, item)
+  return { ...target, credential: encodeCredential(credential) }
+}
+
+/** The operations on users. */
+export class UserAdmin {
+  readonly #actor: Actor
+
+  constructor(actor: Actor) {
+    this.#actor = actor
+  }
+
+  /** Describes the named users, or all if there are none. Needs Describe on the cluster. */
+  describe(names: readonly string[] = []): UserOutcome[] {
+    demand(this.#actor, Operation.DESCRIBE)
+    const stored = this.#actor.image().security.credentials
+    const duplicates = findDuplicates(names)
+    return (names.length > 0 ? [...new Set(names)] : [...stored.keys()].sort()).map((user) => {
+      const own = stored.get(user)
+      if (duplicates.has(user))
+        return { user, code: ErrorCode.DUPLICATE_RESOURCE, message: `User ${user} is named twice.` }
+      if (own === undefined) {
+        const message = `User ${user} has no SCRAM credentials.`
+        return { user, code: ErrorCode.RESOURCE_NOT_FOUND, message }
+      }
+      const credentials = SCRAM_MECHANISMS.flatMap(({ name, code }) => {
+        const iterations = own.get(name)?.iterations
+        return iterations === undefined ? [] : { mechanism: code, iterations }
+      })
+      return { user, ...OK, credentials }
+    })
+  }
+
+  /** Sets and deletes credentials, with one outcome per user. Needs Alter on the cluster. */
+  async alter(
+    set: readonly NewCredential[],
+    deleted: readonly CredentialName[],
+  ): Promise<UserOutcome[]> {
+    demand(this.#actor, Operation.ALTER)
+    const { authentication, controller } = this.#actor
+    // New credentials come first, so that one request can replace the last super user.
+    const items = [...set, ...deleted]
+    const duplicates = findDuplicates(items.map(({ name }) => name))
+    const outcomes = new Map<string, Outcome>()
+    const changes: CredentialChange[] = []
+    for (const item of items) {
+      const duplicate = duplicates.has(item.name) ? DUPLICATE : null
+      const refusal = items.length > CHANGES_MAX ? TOO_MANY : duplicate
+      const checked = refusal ?? changeOf(authentication.hashing, item)
+      if ('code' in checked) outcomes.set(item.name, checked)
+      else changes.push(checked)
+    }
+    const rules = authentication.credentialRules()
+    const decided = await resultsOf(controller.alterCredentials(changes, rules), changes)
+    for (const [at, { user }] of changes.entries())
+      outcomes.set(user, must(decided[at], 'Each change has an outcome'))
+    const results = [...outcomes].map(([user, { code, message }]) => ({ user, code, message }))
+    const deletedOf = takeBy(deleted, ({ name }) => name)
+    const setOf = takeBy(set, ({ name }) => name)
+    await record(this.#actor, () =>
+      results.map(({ user, code }) => {
+        const content = {
+          deleted: deletedOf(user).map(({ mechanism }) => MECHANISMS[mechanism]),
+          set: setOf(user).map(({ mechanism, iterations }) => ({
+            mechanism: MECHANISMS[mechanism],
+            iterations,
+          })),
+        }
+        return [`User:${user}`, code, content]
+      }),
+    )
+    return results
+  }
+}
