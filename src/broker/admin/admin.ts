@@ -47,7 +47,7 @@ export function adminFor(deps: AdminDeps, access: Rights): Admin {
   }
 }
 
-const CHECKED: Rights = {
+const ALL_RIGHTS: Rights = {
   identity: anonymousIdentity({ host: '', listener: '' }),
   action: '',
   isEnabled: false,
@@ -58,9 +58,9 @@ const CHECKED: Rights = {
 }
 
 /**
- * Returns the topic operations behind the Upstream port. They check and audit nothing. A gateway
- * does both before it calls the port, by the same code in a broker and far from one.
+ * Returns the topic operations behind the Upstream port. They check and audit nothing. The gateway
+ * has done both before it calls the port, because it also runs outside of brokers.
  */
 export const upstreamAdmin = (
   deps: Pick<AdminDeps, 'controller' | 'image' | 'settings'>,
-): TopicAdmin => new TopicAdmin({ ...deps, audit: NO_AUDIT, access: CHECKED })
+): TopicAdmin => new TopicAdmin({ ...deps, audit: NO_AUDIT, access: ALL_RIGHTS })

@@ -65,7 +65,7 @@ export class ClusterAdmin {
   }
 
   /** Returns the verdict on the cluster. It needs no controller and ends within a second. */
-  health(): Promise<Verdict> {
+  async health(): Promise<Verdict> {
     demand(this.#actor, Operation.DESCRIBE)
     return this.#actor.probes.verdict()
   }

@@ -98,11 +98,9 @@ export class PartitionAdmin {
     const volume = await this.#actor.volume()
     const image = this.#actor.image()
     const all = () => allPartitions(image).sort((a, b) => (a.name < b.name ? -1 : 1))
+    const wanted = distinctPartitions(selection ?? all(), (index) => index)
     const topics = []
-    for (const { name, partitions: indexes } of distinctPartitions(
-      selection ?? all(),
-      (at) => at,
-    )) {
+    for (const { name, partitions: indexes } of wanted) {
       const partitions = []
       for (const index of indexes.toSorted((a, b) => a - b)) {
         const topic = local.byId(image.topicByName(name)?.id ?? '')

@@ -1,6 +1,6 @@
-// The operations of the Upstream port that one broker can serve by itself. It calls Admin
-// and its own partition leaders directly, without the Kafka protocol. A partition led by another
-// broker fails with NOT_LEADER_OR_FOLLOWER; cluster-upstream.ts routes around that.
+// The operations of the Upstream port that one broker can serve by itself. It calls Admin and its
+// own partition leaders directly, without the Kafka protocol. A partition led by another broker
+// fails with NOT_LEADER_OR_FOLLOWER; cluster-upstream.ts routes around that.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
