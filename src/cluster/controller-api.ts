@@ -46,7 +46,8 @@ export interface ControllerApi {
   drainBroker(id: number, draining: boolean): Promise<null>
   removeBroker(id: number): Promise<null>
   replaceBroker(ids: { readonly from: number; readonly to: number }): Promise<readonly Move[]>
-  rebalance(validateOnly: boolean): Promise<readonly Move[]>
+  rebalance(validateOnly: boolean, excludedTopics?: readonly string[]): Promise<readonly Move[]>
+  startMoves(moves: readonly Move[], isAutomatic: boolean): Promise<readonly Move[]>
   updateFeatures(updates: readonly FeatureUpdate[], validateOnly: boolean): Promise<null>
   createAcls(acls: readonly Acl[]): Promise<readonly Outcome[]>
   deleteAcls(filters: readonly AclFilter[]): Promise<readonly DeletedAcls[]>
@@ -84,6 +85,7 @@ const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
   removeBroker: true,
   replaceBroker: true,
   rebalance: true,
+  startMoves: true,
   updateFeatures: true,
   createAcls: true,
   deleteAcls: true,

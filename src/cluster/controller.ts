@@ -23,7 +23,7 @@ import { reassign, setReplicationFactor } from './decide/assignments.ts'
 import { drainBroker, removeBroker, replaceBroker } from './decide/decommission.ts'
 import { acceptLoss, electLeaders } from './decide/elections.ts'
 import { updateFeatures, withSecurityLevel } from './decide/features.ts'
-import { rebalance } from './decide/rebalance.ts'
+import { rebalance, startMoves } from './decide/rebalance.ts'
 import { Reconciler } from './decide/reconciler.ts'
 import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide/topics.ts'
 import {
@@ -250,8 +250,15 @@ export class Controller implements ControllerApi {
     return this.#decide((image) => replaceBroker(image, ids))
   }
 
-  rebalance(validateOnly: boolean): Promise<readonly Move[]> {
-    return this.#decide((image) => rebalance(image, this.#policy, validateOnly))
+  rebalance(
+    validateOnly: boolean,
+    excludedTopics: readonly string[] = [],
+  ): Promise<readonly Move[]> {
+    return this.#decide((image) => rebalance(image, validateOnly, excludedTopics))
+  }
+
+  startMoves(moves: readonly Move[], isAutomatic: boolean): Promise<readonly Move[]> {
+    return this.#decide((image) => startMoves(image, moves, isAutomatic))
   }
 
   updateFeatures(updates: readonly FeatureUpdate[], validateOnly: boolean): Promise<null> {

@@ -16,6 +16,9 @@ export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
 /** Kafka's own metadata topic: no client may create it. */
 export const METADATA_TOPIC = '__cluster_metadata'
 
+/** The topic whose settings name the holder of `cluster lock`. */
+export const LOCK_TOPIC = '__stratalog_lock'
+
 const LEGAL = /^[A-Za-z0-9._-]+$/
 
 /** Returns an error message, or null for 1 to 249 of `[A-Za-z0-9._-]` other than "." and "..". */

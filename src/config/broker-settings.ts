@@ -336,6 +336,34 @@ const topics: readonly Setting[] = [
     max: 1000,
     dynamic: true,
   }),
+  boolean('auto.balance.enable', 'false', 'Whether the controller balances load by itself.', {
+    dynamic: true,
+  }),
+  int(
+    'auto.balance.interval.ms',
+    300_000,
+    'How often the controller checks the balance, and how long it waits after a disturbance.',
+    { min: 1000, dynamic: true },
+  ),
+  int(
+    'auto.balance.moves.max',
+    4,
+    'Partitions that automatic balancing copies at a time. 0 lets it move only leaders.',
+    { min: 0, max: 1000, dynamic: true },
+  ),
+  int(
+    'balance.tolerance.percent',
+    10,
+    'Difference in load that balancing leaves between two brokers, in percent of the average.',
+    { min: 1, max: 100, dynamic: true },
+  ),
+  long(
+    'balance.ignored.bytes',
+    64 * MiB,
+    'Difference between two brokers that balancing ignores, on disk and in a minute of traffic.',
+    { min: 1, dynamic: true },
+  ),
+  list('balance.excluded.topics', '', 'Topics that balancing does not move.', { dynamic: true }),
   boolean(
     'auto.leader.rebalance.enable',
     'true',

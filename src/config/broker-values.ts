@@ -77,6 +77,13 @@ export interface BrokerSettings {
   readonly scatterWidth: number
   readonly spreadMovesMax: number
   readonly votersMax: number
+  readonly balancesLoad: boolean
+  readonly balanceIntervalMs: number
+  readonly balanceMovesMax: number
+  /** A share of the average load. */
+  readonly balanceTolerance: number
+  readonly balanceIgnoredBytes: number
+  readonly balanceExcluded: readonly string[]
   readonly balancesLeaders: boolean
   readonly leaderCheckIntervalMs: number
   readonly finalizesFeatures: boolean
@@ -243,6 +250,12 @@ export const brokerValues = (
     spreadMovesMax: number('replica.spread.moves.max'),
     votersMax: number('metadata.voters.max'),
     scatterWidth: number('replica.scatter.width'),
+    balancesLoad: boolean('auto.balance.enable'),
+    balanceIntervalMs: number('auto.balance.interval.ms'),
+    balanceMovesMax: number('auto.balance.moves.max'),
+    balanceTolerance: number('balance.tolerance.percent') / 100,
+    balanceIgnoredBytes: number('balance.ignored.bytes'),
+    balanceExcluded: listItems(text('balance.excluded.topics')),
     balancesLeaders: boolean('auto.leader.rebalance.enable'),
     leaderCheckIntervalMs: number('leader.imbalance.check.interval.seconds') * 1000,
     finalizesFeatures: boolean('auto.feature.upgrade.enable'),

@@ -266,6 +266,7 @@ export class Leader implements Partition {
     const { lead, assignment } = this.#core.state
     assert(lead?.stage === 'open', 'A leader appends only in an open epoch')
     assert(assignment.epoch === this.leaderEpoch, 'A leader appends only in its own epoch')
+    this.view.meter.produced += batch.length
     return this.log.append(batch, nowMs)
   }
 

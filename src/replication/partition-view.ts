@@ -27,6 +27,7 @@ import type {
   ReadOutcome,
   TimestampHit,
 } from './partition.ts'
+import { TrafficMeter } from './traffic-meter.ts'
 
 /** Readable bytes reported for an archived offset. It satisfies any fetch's `min_bytes`. */
 const ARCHIVED_BYTES = 2 ** 31
@@ -35,6 +36,7 @@ const ARCHIVED_BYTES = 2 ** 31
 export class PartitionView {
   readonly log: PartitionLog
   readonly traffic: TopicTraffic
+  readonly meter: TrafficMeter
   /** The archive. Null on a follower, and while the topic is not tiered. */
   tier: PartitionTier | null = null
   /** Resolves once `tier` is set. Null unless an archive is being opened. */
@@ -57,6 +59,7 @@ export class PartitionView {
     traffic: TopicTraffic,
   ) {
     this.traffic = traffic
+    this.meter = new TrafficMeter(host.store.clock.monotonicMs())
     this.log = log
     this.#store = host.store
     this.#tools = host.tools
@@ -86,6 +89,12 @@ export class PartitionView {
   /** Nothing is readable while the log is being truncated or replaced. */
   get #highWatermark(): Offset {
     return this.#state.isBusy ? this.log.logStart : offset(this.#state.highWatermark)
+  }
+
+  /** Counts bytes that were sent to a client. */
+  countFetched(bytes: number): void {
+    this.traffic.fetchedBytes.value += bytes
+    this.meter.fetched += bytes
   }
 
   /** Replaces the archive. The previous one stops its work. */

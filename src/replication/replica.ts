@@ -358,6 +358,13 @@ export class Replica implements LinkedEndpoint, LogListener {
   sampleUse(): void {
     this.#olderEnd = this.#newerEnd
     this.#newerEnd = this.log.nextOffset
+    this.sampleTraffic()
+  }
+
+  /** Brings the averages of `view.meter` up to date. */
+  sampleTraffic(): void {
+    const { store, selfId } = this.host
+    this.view.meter.sample(store.clock.monotonicMs(), this.placement.leader === selfId)
   }
 
   /** Tells followers of rolls and local deletions, which the log does not announce. */

@@ -103,6 +103,24 @@ export interface AlterClusterRequest {
   }[]
 }
 
+/** The load of a broker, or a partition's share of it. */
+export interface Load {
+  readonly replicas: number
+  readonly leaders: number
+  /** Bytes on the local disk. */
+  readonly bytes: number
+  /** Bytes per second, in and out, for clients and replication. */
+  readonly traffic: number
+}
+
+/** The effect of a rebalance. */
+export interface BalancePreview {
+  readonly brokers: readonly { readonly id: number; readonly before: Load; readonly after: Load }[]
+  readonly copyBytes: number
+  /** The older brokers, which report no load. If there are any, bytes and traffic are 0. */
+  readonly unmeasured: readonly number[]
+}
+
 /** The result of an action. */
 export interface AlterClusterResponse {
   readonly errorCode: number
@@ -115,6 +133,8 @@ export interface AlterClusterResponse {
   }[]
   /** One outcome for each of the request's partitions, in order. */
   readonly outcomes: readonly { readonly code: number; readonly message: string | null }[]
+  /** Null except for a rebalance, and from older brokers. */
+  readonly preview: BalancePreview | null
 }
 
 const DESCRIBE_REPLICAS = { key: OWN_API_KEY_MIN, min: 0, max: 0, flexibleFrom: 0 }
@@ -160,6 +180,22 @@ const partitionFields: readonly Field[] = [
 const outcomeFields: readonly Field[] = [
   ['code', 'int16'],
   ['message', 'string', { nullFrom: 0 }],
+]
+const loadFields: readonly Field[] = [
+  ['replicas', 'int32'],
+  ['leaders', 'int32'],
+  ['bytes', 'int64'],
+  ['traffic', 'int64'],
+]
+const brokerLoadFields: readonly Field[] = [
+  ['id', 'int32'],
+  ['before', 'struct', { fields: loadFields }],
+  ['after', 'struct', { fields: loadFields }],
+]
+const previewFields: readonly Field[] = [
+  ['brokers', '[]struct', { fields: brokerLoadFields }],
+  ['copyBytes', 'int64'],
+  ['unmeasured', '[]int32'],
 ]
 
 /** DescribeReplicasRequest, version 0. */
@@ -211,6 +247,7 @@ export const alterClusterResponse: Schema<AlterClusterResponse> = {
     ['errorMessage', 'string', { nullFrom: 0, default: null }],
     ['moves', '[]struct', { fields: [...partitionFields, ['from', '[]int32'], ['to', '[]int32']] }],
     ['outcomes', '[]struct', { fields: outcomeFields }],
+    ['preview', 'struct', { tag: 0, fields: previewFields, nullFrom: 0, default: null }],
   ],
 }
 

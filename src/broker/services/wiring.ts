@@ -7,6 +7,8 @@ import type { Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../security/audit/audit-event.ts'
 import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
 import { servedApis } from '../apis.ts'
+import { AutoBalancer } from '../balance/auto-balancer.ts'
+import { Balancer } from '../balance/balancer.ts'
 import { kafkaListener } from '../components.ts'
 import { Coordinators, isDeletedTopic } from '../groups/coordinators.ts'
 import { groupLimits } from '../groups/group-limits.ts'
@@ -108,6 +110,7 @@ export async function wire(core: Core): Promise<Wired> {
     authentication,
     producerIds: new ProducerIds(() => controller.allocateProducerIds(member.identity)),
     creator,
+    balancer,
     scrubber,
     failovers: watchFailovers(clock, member),
     leaders: leaderLookup(partitions),
@@ -145,6 +148,11 @@ export async function wire(core: Core): Promise<Wired> {
   if (audit !== null) services.add(audit.shipping(controller, upstream))
   services.add({ start: () => probes.start(telemetry) })
   services.add(scrubber)
+  services.add(
+    new AutoBalancer({ member, settings, clock, telemetry, supervisor, balancer, probes }),
+  )
+  // A registered broker that served no load reports would pass for an older release.
+  balancer.start()
 
   const { address, endpoints } = await listener.open(
     security.listeners,

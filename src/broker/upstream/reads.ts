@@ -123,7 +123,7 @@ export class Reads {
       throw code === ErrorCode.OFFSET_OUT_OF_RANGE ? outOfRange(leader) : unreadable(code, why)
     }
     metrics.bytes.value += bytes
-    leader.view.traffic.fetchedBytes.value += bytes
+    leader.view.countFetched(bytes)
     const release = (): void => {
       read.release()
       memory.release(bytes)

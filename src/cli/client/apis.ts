@@ -43,6 +43,10 @@ import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
 } from '../../wire/messages/44-incremental-alter-configs.ts'
+import {
+  alterPartitionReassignmentsRequest,
+  alterPartitionReassignmentsResponse,
+} from '../../wire/messages/45-alter-partition-reassignments.ts'
 import { electLeadersRequest, electLeadersResponse } from '../../wire/messages/43-elect-leaders.ts'
 import {
   describeQuorumRequest,
@@ -158,6 +162,11 @@ export const incrementalAlterConfigs: OperationOf<
 /** ElectLeaders. */
 export const electLeaders: OperationOf<typeof electLeadersRequest, typeof electLeadersResponse> =
   operation(electLeadersRequest, electLeadersResponse)
+/** AlterPartitionReassignments. */
+export const alterPartitionReassignments: OperationOf<
+  typeof alterPartitionReassignmentsRequest,
+  typeof alterPartitionReassignmentsResponse
+> = operation(alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse)
 /** DescribeQuorum. */
 export const describeQuorum: OperationOf<
   typeof describeQuorumRequest,

@@ -44,7 +44,8 @@ export const overlap = (broker: Candidate, group: readonly Candidate[]): number 
   return score
 }
 
-const totalOverlap = (group: readonly Candidate[]): number =>
+/** Scores all failure domains that the members of `group` share. */
+export const totalOverlap = (group: readonly Candidate[]): number =>
   group.reduce((sum, member) => sum + overlap(member, group), 0)
 
 const shuffle = <T>(items: readonly T[], seed: number): T[] => {

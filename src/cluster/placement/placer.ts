@@ -112,28 +112,21 @@ export class Placer {
     return placed
   }
 
-  /** The least loaded of the eligible brokers that share the fewest failure domains with `kept`. */
-  lightest(kept: readonly number[]): number | undefined {
-    return leastBy(this.#candidatesFor(kept), ({ replicas }) => replicas)?.id
-  }
-
   /**
-   * Like `lightest`, but chooses at most the scatter width of different brokers for equal `kept`.
-   * Replacing a broker therefore adds few copysets.
+   * The least loaded of the `candidates`. It chooses at most the scatter width of different brokers
+   * for equal `kept`, so replacing a broker adds few copysets.
    */
   spare(kept: readonly number[]): number | undefined {
     const key = keyOf(kept)
     const chosen = this.#spares.get(key) ?? new Set()
     const isFull = kept.length > 0 && chosen.size >= this.#scatterWidth
-    const best = leastBy(
-      isFull ? [...chosen] : this.#candidatesFor(kept),
-      ({ replicas }) => replicas,
-    )
+    const best = leastBy(isFull ? [...chosen] : this.candidates(kept), ({ replicas }) => replicas)
     if (best !== undefined) this.#spares.set(key, chosen.add(best))
     return best?.id
   }
 
-  #candidatesFor(kept: readonly number[]): readonly LoadedBroker[] {
+  /** The eligible brokers that share the fewest failure domains with `kept`. */
+  candidates(kept: readonly number[]): readonly LoadedBroker[] {
     const key = keyOf(kept)
     const cached = this.#candidates.get(key)
     if (cached !== undefined) return cached

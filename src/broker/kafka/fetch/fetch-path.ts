@@ -111,7 +111,7 @@ export class FetchPath {
       if (part.read !== null) {
         releases.push(part.read.release)
         bytes += part.read.bytes
-        if (part.view !== null) part.view.traffic.fetchedBytes.value += part.read.bytes
+        part.view?.countFetched(part.read.bytes)
       }
       if (!session.shouldInclude(part, result)) continue
       if (current === null || current.topicId !== part.topicId || current.topic !== part.topic) {

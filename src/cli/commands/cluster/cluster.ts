@@ -1,7 +1,6 @@
-// The `cluster` command, and its subcommands that move replicas: drain, undrain, replace, remove
-// and rebalance. The cluster carries out a move by itself, so interrupting a command does not stop
-// it.
-import { Command, Option } from 'commander'
+// The `cluster` command, and its subcommands that move replicas: drain, undrain, replace and
+// remove. The cluster carries out a move by itself, so interrupting a command does not stop it.
+import { Command } from 'commander'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { holdersOf } from '../../../cluster/image.ts'
 import { isEligible } from '../../../cluster/placement/placer.ts'
@@ -16,9 +15,11 @@ import type { ListingFlags } from '../common.ts'
 import { withClient, withListing } from '../common.ts'
 import { electCommand } from './elect.ts'
 import { lockCommand, unlockCommand } from './lock.ts'
+import { moveCommand } from './move.ts'
+import { rebalanceCommand } from './rebalance.ts'
 import { durabilityCommand, maintenanceCheckCommand, statusCommand } from './reports.ts'
 import type { PartitionFilter, WaitFlags } from './shared.ts'
-import { awaitMoves, brokerId, countPartitions, printJson, printTable, withWait } from './shared.ts'
+import { awaitMoves, brokerId, countPartitions, printJson, withWait } from './shared.ts'
 import { verifyCommand } from './verify.ts'
 
 /** Maximum topics named in one message. */
@@ -41,6 +42,7 @@ export function clusterCommand(io: Io): Command {
     .addCommand(replaceCommand(io))
     .addCommand(removeCommand(io))
     .addCommand(rebalanceCommand(io))
+    .addCommand(moveCommand(io))
     .addCommand(electCommand(io))
 }
 
@@ -138,39 +140,6 @@ function removeCommand(io: Io): Command {
         })
         check(errorCode, errorMessage ?? `Cannot remove broker ${broker}`)
         await printResult(io, flags, { broker, removed: true }, `removed broker ${broker}`)
-      }),
-    )
-}
-
-function rebalanceCommand(io: Io): Command {
-  return withWait(withListing(new Command('rebalance')))
-    .description('even out the number of replicas and preferred leaders per broker')
-    .addOption(
-      new Option('--dry-run', 'print the moves and change nothing').conflicts(['wait', 'timeout']),
-    )
-    .action((flags: MoveFlags & { readonly dryRun?: true }) =>
-      withClient(flags, io, async (client) => {
-        const dryRun = flags.dryRun === true
-        const action = dryRun ? ClusterAction.PLAN_REBALANCE : ClusterAction.REBALANCE
-        const response = await requestAction(client, { action })
-        const moves = response.moves.map(({ topic, index, from, to }) => ({
-          topic,
-          partition: index,
-          from,
-          to,
-        }))
-        const text =
-          moves.length === 0
-            ? 'nothing to move'
-            : `${dryRun ? 'would move' : 'moving'} ${moves.length} partition(s)`
-        await printResult(io, flags, { dryRun, moves }, text)
-        if (flags.json !== true) await printTable(io, moves)
-        await awaitMoves(
-          client,
-          io,
-          flags,
-          ({ previousReplicas, wantedLeader }) => previousReplicas !== null || wantedLeader !== -1,
-        )
       }),
     )
 }

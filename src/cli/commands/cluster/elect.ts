@@ -52,7 +52,8 @@ async function scopeOf(
   }
 }
 
-async function electPreferred(client: Client, scope: Scope): Promise<Election[]> {
+/** Hands partitions to their preferred leaders, and returns those that needed it. */
+export async function electPreferred(client: Client, scope: Scope): Promise<Election[]> {
   const response = await client.callAny(electLeaders, {
     topicPartitions: scope === null ? null : [scope],
     timeoutMs: HANDOVER_MS,

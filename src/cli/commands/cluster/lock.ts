@@ -8,6 +8,7 @@ import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { isEligible } from '../../../cluster/placement/placer.ts'
+import { LOCK_TOPIC } from '../../../cluster/topic-name.ts'
 import type { Client } from '../../client/client.ts'
 import { clusterMetadata } from '../../client/cluster.ts'
 import { retrying } from '../../client/retry.ts'
@@ -18,7 +19,6 @@ import { wholeNumber } from '../../values.ts'
 import type { ClientFlags } from '../common.ts'
 import { withBootstrap, withClient } from '../common.ts'
 
-const LOCK_TOPIC = '__stratalog_lock'
 /** This setting stores the holder. It has no effect on a topic that is not compacted. */
 const HOLDER_SETTING = 'delete.retention.ms'
 /** With fewer replicas, the lock itself would fail `maintenance-check`. */

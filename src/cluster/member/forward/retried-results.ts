@@ -6,6 +6,7 @@ import { ErrorCode } from '../../../base/error-codes.ts'
 import type { ControllerApi } from '../../controller-api.ts'
 import { OK } from '../../decision.ts'
 import type { ClusterImage } from '../../image.ts'
+import { sameIds } from '../../records.ts'
 
 /** The local images before the first attempt and after the last. */
 export interface CallImages {
@@ -67,6 +68,10 @@ const CORRECTIONS: Corrections = {
       const [from, to] = [before, after].map((image) => image.topicByName(name)?.partitions.size)
       return from !== wanted && to === wanted ? { ...OK, name } : result
     }),
+  startMoves: (_result, [moves], { after }) =>
+    moves.filter(({ topic, index, to }) =>
+      sameIds(after.topicByName(topic)?.partitions.get(index)?.replicas ?? [], to),
+    ),
 }
 
 /** Returns the result that the first attempt of a call would have had. */

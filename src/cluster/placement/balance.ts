@@ -1,0 +1,296 @@
+// Plans the leadership changes and replica moves that even out traffic, bytes and counts. The
+// imbalance is the sum of the brokers' squared loads, each kind relative to its average. Every step
+// lowers it, or separates replicas that share a host or rack, so planning ends.
+//
+// A step must pass one test: without the partition, its source still carries more than its target
+// plus the tolerance. The opposite step passes only after the loads have shifted by twice the
+// tolerance. This hysteresis keeps noise from moving a partition back and forth.
+import { must } from '../../base/assert.ts'
+import type { Load } from '../../wire/cluster-admin.ts'
+import type { ClusterImage, PartitionImage, TopicImage } from '../image.ts'
+import type { LoadReport, Scale, Weights } from './load.ts'
+import { brokerLoads, NO_LOAD, plus, scaleOf } from './load.ts'
+import { isEligible, Placer } from './placer.ts'
+
+/** The limits of a plan. */
+export interface BalanceRules {
+  /** The difference in bytes or traffic that two brokers may keep, as a share of the average. */
+  readonly tolerance: number
+  /** The same for the counts of replicas and leaders. */
+  readonly countTolerance: number
+  /** Two brokers may always differ by this many bytes, on disk and in a minute of traffic. */
+  readonly ignoredBytes: number
+  /** The most partitions that get a new replica, and the most that get a new leader. */
+  readonly copiesMax: number
+  readonly handoversMax: number
+  /** Whether a partition must stay as it is. Its load still counts. */
+  isPinned(partition: PartitionImage, topic: TopicImage): boolean
+}
+
+/** A partition with its planned replicas, preferred leader first. */
+export interface Placed {
+  readonly topic: TopicImage
+  readonly partition: PartitionImage
+  replicas: readonly number[]
+}
+
+interface Item extends Placed, Omit<Weights, 'copyBytes'> {
+  /** Its load per copied byte. */
+  readonly worth: number
+  /** Its place in its topic, from 0 to 1. Topics interleave, so a broker gets some of each. */
+  readonly position: number
+  /** Null until needed, and after a change of `replicas`. */
+  slots: readonly Slot[] | null
+}
+
+/** A broker that is in service. */
+interface Bin {
+  readonly id: number
+  load: Load
+  readonly isFull: boolean
+  readonly bytesMax: number
+  /** The sum of its members' tags identifies a copyset. A collision only spoils a preference. */
+  readonly tag: number
+}
+
+/** One replica, and the brokers that could hold it with the fewest shared hosts and racks. */
+interface Slot {
+  readonly from: Bin
+  readonly targets: readonly Bin[]
+  readonly isCrowded: boolean
+}
+
+/** Counts matter less than bytes and traffic, but keep idle partitions from piling up. */
+const COUNT_WEIGHT = 0.1
+/** A broker receives replicas until they fill this share of the space that it can use. */
+const DISK_SHARE_MAX = 0.8
+/** Maximum passes of each kind over all partitions. */
+const PASSES_MAX = 32
+/** The planner yields after this many partitions. */
+const SLICE_PARTITIONS = 2000
+
+/** Whether a partition is getting new replicas or a new leader. */
+export const isMoving = ({ previousReplicas, wantedLeader }: PartitionImage): boolean =>
+  previousReplicas !== null || wantedLeader !== -1
+
+function binOf(id: number, load: Load, report: LoadReport | undefined): Bin {
+  const freeBytes = report?.freeBytes ?? Infinity
+  const usedBytes = report?.replicas.reduce((sum, { localBytes }) => sum + localBytes, 0) ?? 0
+  const roomBytes = DISK_SHARE_MAX * (usedBytes + freeBytes) - usedBytes
+  const mixed = Math.imul(id + 1, 0x9e3779b1)
+  const tag = Math.imul(mixed ^ (mixed >>> 15), 0x85ebca6b) >>> 0
+  return { id, load, isFull: freeBytes === 0, bytesMax: load.bytes + roomBytes, tag }
+}
+
+/** Plans for one image. A partition stays if it is moving or has a broker out of service. */
+export class BalancePlanner {
+  readonly #rules: BalanceRules
+  readonly #scale: Scale
+  readonly #placer: Placer
+  readonly #bins = new Map<number, Bin>()
+  readonly #items: Item[] = []
+  readonly #mean: Load
+  readonly #slack: Load
+  /** The factor of each kind of load in the imbalance. */
+  readonly #factors: Load
+  readonly #slots = new Map<string, readonly Slot[]>()
+  /** The number of partitions on each copyset. */
+  readonly #copysets = new Map<number, number>()
+  readonly #copied = new Set<Item>()
+  readonly #handedOver = new Set<Item>()
+
+  constructor(image: ClusterImage, reports: ReadonlyMap<number, LoadReport>, rules: BalanceRules) {
+    const { tolerance, countTolerance, ignoredBytes } = rules
+    this.#scale = scaleOf(reports)
+    this.#rules = rules
+    this.#placer = new Placer(image, Infinity)
+    for (const [id, load] of brokerLoads(image, this.#scale)) {
+      if (isEligible(image.broker(id))) this.#bins.set(id, binOf(id, load, reports.get(id)))
+    }
+    const bins = [...this.#bins.values()]
+    const mean = bins.reduce((sum, { load }) => plus(sum, load, 1 / bins.length), NO_LOAD)
+    const bytes = Math.max(mean.bytes, ignoredBytes / tolerance)
+    const traffic = Math.max(mean.traffic, ignoredBytes / 60 / tolerance)
+    this.#mean = mean
+    this.#slack = {
+      replicas: Math.max(0.5, countTolerance * mean.replicas),
+      leaders: Math.max(0.5, countTolerance * mean.leaders),
+      bytes: tolerance * bytes,
+      traffic: tolerance * traffic,
+    }
+    this.#factors = {
+      replicas: COUNT_WEIGHT / Math.max(mean.replicas, 1) ** 2,
+      leaders: COUNT_WEIGHT / Math.max(mean.leaders, 1) ** 2,
+      bytes: 1 / bytes ** 2,
+      traffic: 1 / traffic ** 2,
+    }
+  }
+
+  /** Lists the partitions that may move. Much load for few copied bytes comes first. */
+  *#collect(): Generator<undefined, void> {
+    const { bytes, traffic } = this.#slack
+    let count = 0
+    for (const topic of this.#placer.image.allTopics()) {
+      for (const partition of topic.partitions.values()) {
+        if (++count % SLICE_PARTITIONS === 0) yield
+        const { replicas, index } = partition
+        this.#countCopyset(replicas, 1)
+        if (isMoving(partition) || this.#rules.isPinned(partition, topic)) continue
+        if (!replicas.every((id) => this.#bins.has(id))) continue
+        const { replica, leadership, copyBytes } = this.#scale(partition, topic)
+        const size = replica.bytes / bytes + (replica.traffic + leadership.traffic) / traffic
+        const worth = size / (copyBytes + this.#rules.ignoredBytes)
+        const position = index / topic.partitions.size
+        this.#items.push({
+          topic,
+          partition,
+          replicas,
+          replica,
+          leadership,
+          worth,
+          position,
+          slots: null,
+        })
+      }
+    }
+    this.#items.sort((a, b) => b.worth - a.worth || a.position - b.position)
+  }
+
+  /** Yields now and then, so that other work can run. Returns the changed partitions. */
+  *plan(): Generator<undefined, readonly Placed[]> {
+    yield* this.#collect()
+    // Replicas first go only from above the average to below it, which avoids chains of moves.
+    for (const isDirect of [true, false]) {
+      for (let pass = 0; pass < PASSES_MAX; pass++) {
+        // A leadership change copies nothing, so those are used up first.
+        for (let again = 0; again < PASSES_MAX; again++) {
+          if (!(yield* this.#pass((item) => this.#handOver(item)))) break
+        }
+        if (!(yield* this.#pass((item) => this.#copy(item, isDirect)))) break
+      }
+    }
+    return [...new Set([...this.#handedOver, ...this.#copied])]
+  }
+
+  *#pass(step: (item: Item) => boolean): Generator<undefined, boolean> {
+    let hasChanged = false
+    for (const [at, item] of this.#items.entries()) {
+      if (step(item)) hasChanged = true
+      if ((at + 1) % SLICE_PARTITIONS === 0) yield
+    }
+    return hasChanged
+  }
+
+  /** The rate at which the imbalance grows when `weight` is added to `load`. */
+  #price(weight: Load, load: Load): number {
+    const { replicas, leaders, bytes, traffic } = this.#factors
+    return (
+      replicas * weight.replicas * load.replicas +
+      leaders * weight.leaders * load.leaders +
+      bytes * weight.bytes * load.bytes +
+      traffic * weight.traffic * load.traffic
+    )
+  }
+
+  /** The price below which a target is worth moving `weight` from `from`. */
+  #priceMax(weight: Load, from: Bin): number {
+    return (
+      this.#price(weight, from.load) -
+      this.#price(weight, weight) -
+      this.#price(weight, this.#slack)
+    )
+  }
+
+  #handOver(item: Item): boolean {
+    const { replicas, leadership } = item
+    if (this.#handedOver.size >= this.#rules.handoversMax && !this.#handedOver.has(item))
+      return false
+    const [leader, ...followers] = this.#slotsOf(item)
+    let least = this.#priceMax(leadership, must(leader, 'A partition has a replica').from)
+    let best = -1
+    for (const { from: follower } of followers) {
+      const price = this.#price(leadership, follower.load)
+      if (price >= least || follower.isFull) continue
+      least = price
+      best = follower.id
+    }
+    if (best === -1) return false
+    this.#assign(item, [best, ...replicas.filter((id) => id !== best)])
+    this.#handedOver.add(item)
+    return true
+  }
+
+  /** Moves one replica. It prefers a better spread, then a copyset in use, then the larger gain. */
+  #copy(item: Item, isDirect: boolean): boolean {
+    const { replicas, replica, leadership } = item
+    if (this.#copied.size >= this.#rules.copiesMax && !this.#copied.has(item)) return false
+    let best: { from: Bin; to: Bin; rank: number; gain: number } | null = null
+    for (const { from, targets, isCrowded } of this.#slotsOf(item)) {
+      const weight = from.id === replicas[0] ? plus(replica, leadership) : replica
+      // The count of leaders can speak against a copy, but never justifies one.
+      const copied = weight === replica ? replica : { ...weight, leaders: 0 }
+      const average = this.#price(copied, this.#mean)
+      if (isDirect && !isCrowded && this.#price(copied, from.load) <= average) continue
+      const copiedMax = Math.min(this.#priceMax(copied, from), isDirect ? average : Infinity)
+      const priceMax = this.#priceMax(weight, from)
+      for (const to of targets) {
+        if (!isCrowded && this.#price(copied, to.load) >= copiedMax) continue
+        const gain = priceMax - this.#price(weight, to.load)
+        if ((gain <= 0 && !isCrowded) || to.load.bytes + replica.bytes >= to.bytesMax) continue
+        const isInUse = this.#copysets.has(this.#tagOf(replicas) - from.tag + to.tag)
+        const rank = 2 * Number(isCrowded) + Number(isInUse && gain > 0)
+        if (best === null || rank > best.rank || (rank === best.rank && gain > best.gain))
+          best = { from, to, rank, gain }
+      }
+    }
+    if (best === null) return false
+    this.#assign(item, replicas.with(replicas.indexOf(best.from.id), best.to.id))
+    this.#copied.add(item)
+    return true
+  }
+
+  #slotsOf(item: Item): readonly Slot[] {
+    if (item.slots !== null) return item.slots
+    const { replicas } = item
+    const key = replicas.join()
+    item.slots =
+      this.#slots.get(key) ??
+      replicas.map((id) => {
+        const best = this.#placer.candidates(replicas.filter((other) => other !== id))
+        const targets = best.filter((one) => one.id !== id).map((one) => this.#bin(one.id))
+        return { from: this.#bin(id), targets, isCrowded: targets.length === best.length }
+      })
+    this.#slots.set(key, item.slots)
+    return item.slots
+  }
+
+  #assign(item: Item, replicas: readonly number[]): void {
+    this.#count(item, -1)
+    item.replicas = replicas
+    item.slots = null
+    this.#count(item, 1)
+  }
+
+  #count({ replicas, replica, leadership }: Item, change: number): void {
+    this.#countCopyset(replicas, change)
+    for (const id of replicas) {
+      const bin = this.#bin(id)
+      bin.load = plus(bin.load, id === replicas[0] ? plus(replica, leadership) : replica, change)
+    }
+  }
+
+  #countCopyset(replicas: readonly number[], change: number): void {
+    const tag = this.#tagOf(replicas)
+    const count = (this.#copysets.get(tag) ?? 0) + change
+    if (count === 0) this.#copysets.delete(tag)
+    else this.#copysets.set(tag, count)
+  }
+
+  #tagOf(replicas: readonly number[]): number {
+    return replicas.reduce((sum, id) => sum + (this.#bins.get(id)?.tag ?? 0.5), 0)
+  }
+
+  #bin(id: number): Bin {
+    return must(this.#bins.get(id), 'A plan uses only brokers that are in service')
+  }
+}
