@@ -246,6 +246,17 @@ const PROFILES = {
     topic: { ...DURABLE, isUnclean: true },
     topics: [{ storage: 'local' }, { storage: 'tiered' }],
   },
+  balance: {
+    brokers: 5,
+    faults: [...FAILOVER, 'cutLink', 'wipe', 'storeOutage'],
+    tasks: ['reassign', 'addPartition', 'join'],
+    settings: {
+      'auto.balance.enable': 'true',
+      'auto.balance.interval.ms': '1000',
+      'balance.ignored.bytes': '1',
+    },
+    topic: { mode: 'majority' },
+  },
   wide: {
     brokers: 3,
     faults: [...OUTAGES, 'powerCut', 'wipe'],
@@ -261,7 +272,7 @@ export type Profile = keyof typeof PROFILES
 /** All profiles. */
 export const PROFILE_NAMES = Object.keys(PROFILES) as Profile[]
 
-const ROTATION = PROFILE_NAMES.filter((name) => name !== 'wide')
+const ROTATION = PROFILE_NAMES.filter((name) => name !== 'wide' && name !== 'balance')
 /** A wide seed costs as much as five others. */
 const SEEDS_PER_WIDE = 100
 
