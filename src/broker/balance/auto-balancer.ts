@@ -116,7 +116,10 @@ export class AutoBalancer implements Service {
 
   async #check(): Promise<void> {
     const { member, settings, clock } = this.#deps
-    if (!this.#isActive) return this.#enter(null)
+    if (!this.#isActive) {
+      this.#enter(null)
+      return
+    }
     const image = member.image()
     const nowMs = clock.monotonicMs()
     const isUndisturbed = this.#state !== null && this.#brokers === image.state.brokers
@@ -124,13 +127,16 @@ export class AutoBalancer implements Service {
     const obstacle = obstacleOf(image)
     if (isUndisturbed && obstacle === 'moving' && this.#ownsAllMoves(image)) {
       for (const name of this.#round) this.#movedMs.set(name, nowMs)
-      return
-    }
-    if (obstacle !== null || !isUndisturbed) return this.#enter(obstacle ?? 'waiting')
-    if (this.#round.size > 0 || nowMs - this.#sinceMs >= settings.broker.balanceIntervalMs)
-      return this.#runRound()
-    if (this.#state === 'moving' || this.#state === 'draining' || this.#state === 'locked')
+    } else if (obstacle !== null || !isUndisturbed) {
+      this.#enter(obstacle ?? 'waiting')
+    } else if (this.#round.size > 0 || nowMs - this.#sinceMs >= settings.broker.balanceIntervalMs) {
+      const { state, moves = [] } = await this.#runRound()
+      this.#enter(state)
+      this.#round = new Set(moves.map(nameOf))
+      for (const move of moves) this.#started(move)
+    } else if (this.#state === 'moving' || this.#state === 'draining' || this.#state === 'locked') {
       this.#enter('waiting')
+    }
   }
 
   #ownsAllMoves(image: ClusterImage): boolean {
@@ -142,12 +148,12 @@ export class AutoBalancer implements Service {
     return ownsAll
   }
 
-  async #runRound(): Promise<void> {
+  async #runRound(): Promise<{ readonly state: State | null; readonly moves?: readonly Move[] }> {
     const { balancer, probes, member, settings, clock } = this.#deps
     const { balanceIntervalMs, balanceMovesMax, balanceTolerance } = settings.broker
-    if (!(await probes.isHealthy())) return this.#enter('unhealthy')
+    if (!(await probes.isHealthy())) return { state: 'unhealthy' }
     const measured = await balancer.measure()
-    if (measured.unmeasured.length > 0) return this.#enter('upgrading')
+    if (measured.unmeasured.length > 0) return { state: 'upgrading' }
     const expiredMs = clock.monotonicMs() - COOLDOWN_INTERVALS * balanceIntervalMs
     for (const [name, atMs] of this.#movedMs) if (atMs <= expiredMs) this.#movedMs.delete(name)
     const planned = await balancer.plan(measured, {
@@ -156,12 +162,10 @@ export class AutoBalancer implements Service {
       handoversMax: HANDOVERS_MAX,
       isPinned: ({ index }, { name: topic }) => this.#movedMs.has(nameOf({ topic, index })),
     })
-    if (!this.#isActive) return this.#enter(null)
-    if (planned.length === 0) return this.#enter(this.#movedMs.size > 0 ? 'waiting' : 'balanced')
+    if (!this.#isActive) return { state: null }
+    if (planned.length === 0) return { state: this.#movedMs.size > 0 ? 'waiting' : 'balanced' }
     const moves = await member.controller.startMoves(planned, true)
-    this.#enter(moves.length > 0 ? 'moving' : 'waiting')
-    this.#round = new Set(moves.map(nameOf))
-    for (const move of moves) this.#started(move)
+    return { state: moves.length > 0 ? 'moving' : 'waiting', moves }
   }
 
   #started(move: Move): void {
