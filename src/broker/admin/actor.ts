@@ -14,6 +14,7 @@ import { CLUSTER_NAME, ResourceType } from '../../security/acl/acl.ts'
 import type { Denial, Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
 import type { Diagnostics } from '../../wire/diagnostics.ts'
+import type { Balancer } from '../balance/balancer.ts'
 import type { HealthProbes } from '../health/probes.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -34,6 +35,7 @@ export interface AdminDeps {
   readonly partitions: Partitions
   readonly leaders: LeaderLookup
   readonly groups: GroupCoordinator
+  readonly balancer: Pick<Balancer, 'rebalance'>
   readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
   readonly probes: Pick<HealthProbes, 'verdict'>
   /** Absolute path of the data directory. */

@@ -2,7 +2,6 @@
 // the cluster, and everything else needs Alter.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { Verdict } from '../../cluster/health/verdict.ts'
 import type { BrokerImage } from '../../cluster/image.ts'
 import type { QuorumReplica, QuorumStatus } from '../../cluster/member/methods.ts'
@@ -19,7 +18,7 @@ import { attempt, CLUSTER, demand, record, type Actor } from './actor.ts'
 import { orKafkaError } from './request-error.ts'
 
 /** The moves that an action starts or plans, or its outcome for each partition. */
-export type ActionResult = Partial<Pick<own.AlterClusterResponse, 'moves' | 'outcomes'>>
+export type ActionResult = Partial<Pick<own.AlterClusterResponse, 'moves' | 'outcomes' | 'preview'>>
 
 /** The state of the metadata log at the time `wallMs`. */
 export interface Quorum extends QuorumStatus {
@@ -30,7 +29,7 @@ export interface Quorum extends QuorumStatus {
 const BROKEN = { stage: 'broken', blockage: "the log cannot be opened; read the leader's warnings" }
 
 const act = async (
-  controller: ControllerApi,
+  { controller, balancer }: Actor<'controller' | 'balancer'>,
   request: own.AlterClusterRequest,
 ): Promise<ActionResult> => {
   const { action, brokerId, replacementId, topic, replicationFactor } = request
@@ -43,7 +42,7 @@ const act = async (
       return { moves: await controller.replaceBroker({ from: brokerId, to: replacementId }) }
     case ClusterAction.REBALANCE:
     case ClusterAction.PLAN_REBALANCE:
-      return { moves: await controller.rebalance(action === ClusterAction.PLAN_REBALANCE) }
+      return balancer.rebalance(action === ClusterAction.PLAN_REBALANCE)
     case ClusterAction.SET_REPLICATION_FACTOR:
       return { moves: await controller.setReplicationFactor(topic, replicationFactor) }
     case ClusterAction.ACCEPT_LOSS:
@@ -129,7 +128,7 @@ export class ClusterAdmin {
     const content = { ...request, action }
     const result = await attempt(
       this.#actor,
-      act(this.#actor.controller, request),
+      act(this.#actor, request),
       CLUSTER,
       content,
     )

@@ -122,6 +122,12 @@ export class HealthProbes {
     return judge(await this.#surveyor.quick())
   }
 
+  /** Whether every broker is in sync and the cluster is not degraded. */
+  async isHealthy(): Promise<boolean> {
+    const delay = await this.#delay()
+    return delay?.behind.length === 0 && delay.problems.every(({ severity }) => severity !== 'fail')
+  }
+
   async #findDelay(): Promise<Delay | null> {
     if (!this.#deps.member.isClustered) return { behind: [], problems: [] }
     const survey = await this.#surveyor.careful()

@@ -96,6 +96,7 @@ export async function wire(core: Core): Promise<Wired> {
   })
   const scrubber = new Scrubber({ settings, telemetry, partitions, peers, supervisor, fileChecks })
   const probes = new HealthProbes({ member, partitions, clock, settings })
+  const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
   const deps: ApiDeps = {
     clock,
     selfId: settings.broker.nodeId,
