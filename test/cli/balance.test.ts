@@ -128,7 +128,7 @@ describe('an operator', { timeout: 60_000 }, () => {
   it('cannot move a replica to a broker that drains or is down', async () => {
     await stage.ok('cluster move pair 0 --to 1,2 --wait')
     await stage.run('cluster drain 3')
-    expect(await stage.fails('cluster move pair 0 --to 1,3')).toContain('cluster undrain 3')
+    expect(await stage.fails('cluster move pair 0 --to 1,3')).toContain('Broker 3 is draining')
     await brokers[2]?.close()
     await expect
       .poll(() => stage.fails('cluster move pair 0 --to 1,3'), PATIENT)

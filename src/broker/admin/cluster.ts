@@ -126,12 +126,7 @@ export class ClusterAdmin {
     demand(this.#actor, Operation.ALTER)
     const action = Object.entries(ClusterAction).find(([, code]) => code === request.action)?.[0]
     const content = { ...request, action }
-    const result = await attempt(
-      this.#actor,
-      act(this.#actor, request),
-      CLUSTER,
-      content,
-    )
+    const result = await attempt(this.#actor, act(this.#actor, request), CLUSTER, content)
     const errorCodes = result.outcomes?.map(({ code }) => code)
     await record(this.#actor, () => [[CLUSTER, ErrorCode.NONE, { ...content, errorCodes }]])
     return result

@@ -69,7 +69,7 @@ function checkTarget(image: ClusterImage, id: number): void {
   if (isEligible(broker)) return
   const reason = broker.fenced
     ? 'is down; start it first'
-    : `is draining; run 'stratalog cluster undrain ${id}' first`
+    : 'is draining; undrain it first'
   throw new KafkaError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `Broker ${id} ${reason}`)
 }
 
