@@ -67,9 +67,7 @@ function checkTarget(image: ClusterImage, id: number): void {
     throw new UsageError(`Broker ${id} is not registered; the brokers are ${ids.join(', ')}`)
   }
   if (isEligible(broker)) return
-  const reason = broker.fenced
-    ? 'is down; start it first'
-    : 'is draining; undrain it first'
+  const reason = broker.fenced ? 'is down; start it first' : 'is draining; undrain it first'
   throw new KafkaError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `Broker ${id} ${reason}`)
 }
 
