@@ -1,6 +1,7 @@
-// Runs the README's examples in order in a clean clone, against the broker that the first example
-// starts on free ports. A link to this checkout's modules replaces `npm ci`, unless
-// STRATALOG_README=full is set (see test/lanes/clone).
+// Runs the examples of the README and then those of docs/usage.md in a clean clone, against the
+// broker that the first example starts on free ports. A link to this checkout's modules replaces
+// `npm ci`, unless STRATALOG_README=full is set (see test/lanes/clone). The package's name stands
+// for its sources here. test/lanes/package installs it as the README says.
 import { spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
@@ -15,23 +16,29 @@ import { runCli } from './cli/harness.ts'
 import { startWorker } from './edge/worker.ts'
 
 const repository = fileURLToPath(new URL('..', import.meta.url))
-const readme = readFileSync(join(repository, 'README.md'), 'utf8')
+const read = (path: string): string => readFileSync(join(repository, path), 'utf8')
+/** The pages with examples, in the order in which they run. */
+const PAGES = ['README.md', 'docs/usage.md']
 const full = process.env['STRATALOG_README'] === 'full'
 const hasCurl = spawnSync('curl', ['--version']).status === 0
 const START_MS = full ? 300_000 : 60_000
 
-describe('README.md', () => {
+describe('the manual', () => {
+  test('has a README of at most 150 lines', () => {
+    expect(read('README.md').trimEnd().split('\n').length).toBeLessThanOrEqual(150)
+  })
+
   test('lists each dependency with a reason, and no other', () => {
-    const { dependencies } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
+    const { dependencies } = JSON.parse(read('package.json')) as {
       dependencies: Record<string, string>
     }
-    const section = readme.slice(readme.indexOf('## Dependencies'))
+    const section = read('docs/dependencies.md')
     const listed = [...section.matchAll(/^\| `([^`]+)` \| (.{10,}) \|$/gm)].map(([, name]) => name)
     expect(listed).toEqual(Object.keys(dependencies).sort())
   })
 
   test('names only existing commands', async () => {
-    const section = readme.slice(readme.indexOf('## Command line'), readme.indexOf('## Settings'))
+    const [section = ''] = read('docs/commands.md').split('## Settings')
     const rows = [...section.matchAll(/^\| `([a-z]+)( [a-z-]+)?[^`]*` \|/gm)]
     expect(rows.length).toBeGreaterThan(10)
     for (const [, command = '', second = ''] of rows) {
@@ -47,8 +54,8 @@ describe('README.md', () => {
     }
   })
 
-  test('closes its blocks, and states outputs only of examples', () => {
-    const blocks = fencedBlocks(readme)
+  test.each(PAGES)('%s closes its blocks, and states outputs only of examples', (page) => {
+    const blocks = fencedBlocks(read(page))
     for (const [index, block] of blocks.entries()) {
       if (!block.words.includes('output')) continue
       expect(blocks[index - 1]?.words, `line ${String(block.line)}`).toContain('run')
@@ -94,9 +101,10 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
     }
   }
 
-  for (const example of examples(readme)) {
+  const all = PAGES.flatMap((page) => examples(read(page)).map((example) => ({ page, example })))
+  for (const { page, example } of all) {
     const { block } = example
-    const name = `example at line ${String(block.line)}: ${block.text.trim().split('\n')[0] ?? ''}`
+    const name = `${page}:${String(block.line)}: ${block.text.trim().split('\n')[0] ?? ''}`
     test(name, { timeout: START_MS + 30_000 }, async ({ skip }) => {
       if (block.text.includes('curl') && !hasCurl) skip('curl is not installed')
       if (block.words.includes('background')) {
@@ -113,7 +121,7 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
 
   test('the Worker runs as it is deployed', { timeout: 60_000 }, async ({ skip }) => {
     if (!hasCurl) skip('curl is not installed, which makes the topic')
-    const block = fencedBlocks(readme).find(({ words }) => words.includes('worker'))
+    const block = fencedBlocks(read('docs/usage.md')).find(({ words }) => words.includes('worker'))
     const main = join(clone, 'worker.js')
     await writeFile(main, block?.text ?? '')
     const worker = await startWorker({ LOG_URL: broker?.url ?? '' }, { main })
@@ -203,7 +211,11 @@ async function runExample(
   const options = { cwd, env, encoding: 'utf8', timeout: 60_000 } as const
   let done
   if (block.language === 'js') {
-    await writeFile(join(cwd, 'example.mjs'), block.text)
+    const text = block.text
+      .replace("from 'stratalog'", "from './src/main.ts'")
+      .replace("from 'stratalog/client'", "from './edge/client/client.ts'")
+      .replace('http://127.0.0.1:8080', env['STRATALOG_URL'] ?? '')
+    await writeFile(join(cwd, 'example.mjs'), text)
     done = spawnSync(process.execPath, ['example.mjs'], options)
   } else {
     done = spawnSync('sh', ['-euc', block.text], options)

@@ -6,16 +6,18 @@ import { availableParallelism, cpus, release, tmpdir, totalmem } from 'node:os'
 import { parseArgs } from 'node:util'
 import type { Bench, Plan, Row } from './bench.ts'
 import { compareRow, COMPARISON_HEAD } from './compare.ts'
-import { KafkaHome } from './kafka/kafka.ts'
+import { KAFKA_VERSION, KafkaHome } from './kafka/kafka.ts'
 import { openLoadClient } from './load/client.ts'
-import { sweep } from './process.ts'
+import { run, sweep } from './process.ts'
 import { markdown } from './report.ts'
 import type { RowReport } from './report.ts'
 import { ROWS } from './rows.ts'
-import { SYSTEMS } from './targets/target.ts'
+import { readmeTable, resultsTable, TABLE_ROWS } from './table.ts'
+import { ROOT, SYSTEMS } from './targets/target.ts'
 
 const HELP = `npm run bench -- [options]
   --row NAME     run only rows with this name prefix (repeatable); --list prints the names
+  --table        run the rows of docs/benchmarks.md, and print its table and the README's
   --quick        smoke test: run each row once for 3 seconds
   --sustained    measure for 20 seconds, to write more than the caches and journal hold
   --rounds N     report the median of N measurements (default: 5)
@@ -31,6 +33,7 @@ const { values: flags } = parseArgs({
   options: {
     row: { type: 'string', multiple: true },
     list: { type: 'boolean' },
+    table: { type: 'boolean' },
     quick: { type: 'boolean' },
     sustained: { type: 'boolean' },
     rounds: { type: 'string' },
@@ -50,7 +53,7 @@ process.exitCode = await main()
 
 async function main(): Promise<number> {
   if (flags.help === true || flags.list === true) {
-    const names = ROWS.map(({ name, title }) => `${name.padEnd(28)} ${title}`)
+    const names = chosenRows(flags.row).map(({ name, title }) => `${name.padEnd(28)} ${title}`)
     process.stdout.write(`${flags.list === true ? names.join('\n') : HELP}\n`)
     return 0
   }
@@ -62,6 +65,12 @@ async function main(): Promise<number> {
   if (flags.against !== undefined) return compare(rows, flags.against)
   const reports: RowReport[] = []
   const bench = await open(reports)
+  if (flags.table === true && bench.kafka === null) {
+    say('--table compares with Kafka, which needs Java 17 and Maven')
+    return 2
+  }
+  // The checkout may change while the rows run.
+  const setting = `${machine(bench)}; ${await versions(bench)}`
   let failures = 0
   for (const [at, row] of rows.entries()) {
     say(`${row.name}: ${row.title}`)
@@ -78,9 +87,11 @@ async function main(): Promise<number> {
       reports.push({ name, title, figures: {}, checks: [], skipped: firstLine(error) })
     }
   }
-  process.stdout.write(`${machine(bench)}\n\n${markdown(reports)}\n`)
+  const results = flags.table === true ? resultsTable(reports) : markdown(reports)
+  process.stdout.write(`${setting}\n\n${results}\n`)
+  if (flags.table === true) process.stdout.write(`\nFor the README:\n\n${readmeTable(results)}\n`)
   if (flags.json !== undefined) {
-    const all = { machine: machine(bench), plan: bench.plan, reports }
+    const all = { machine: setting, plan: bench.plan, reports }
     writeFileSync(flags.json, `${JSON.stringify(all, null, 2)}\n`)
   }
   return failures === 0 ? 0 : 1
@@ -102,8 +113,12 @@ async function compare(rows: readonly Row[], checkout: string): Promise<number> 
 }
 
 function chosenRows(names: readonly string[] | undefined): readonly Row[] {
-  if (names === undefined) return ROWS
-  return ROWS.filter((row) => names.some((name) => row.name.startsWith(name)))
+  const rows =
+    flags.table === true
+      ? TABLE_ROWS.flatMap(({ name }) => ROWS.filter((row) => row.name === name))
+      : ROWS
+  if (names === undefined) return rows
+  return rows.filter((row) => names.some((name) => row.name.startsWith(name)))
 }
 
 function makePlan(): Plan {
@@ -150,6 +165,12 @@ function machine(bench: Bench): string {
   const how = `medians of ${runs}, load generator ${bench.load.kind}`
   const system = `${process.platform} ${release()}, Node ${process.versions.node}`
   return `${cores}, ${memory}, ${system}; ${how}`
+}
+
+async function versions({ kafka }: Bench): Promise<string> {
+  const describe = ['git', '-C', ROOT, 'describe', '--always', '--dirty', '--exclude=*']
+  const commit = await run(describe).catch(() => 'unknown')
+  return `commit ${commit.trim()}${kafka === null ? '' : `, Kafka ${KAFKA_VERSION}`}`
 }
 
 function firstLine(error: unknown): string {

@@ -74,7 +74,7 @@ async function epochsAt(port: number): Promise<{ term: number; epochs: number; l
 
 const steadyRow: Row = {
   name: 'cluster-steady',
-  title: 'three brokers at full load, all rounds without a pause',
+  title: 'three brokers, 16 KiB, 16 × 4, with 512 MiB of retention and no pause between rounds',
   run: async (bench) => {
     const brokers = await startOurCluster(bench, { 'log.retention.check.interval.ms': '1000' })
     const { port } = must(brokers[0], 'broker')

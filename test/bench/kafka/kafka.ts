@@ -12,7 +12,8 @@ import { run, sleep, startListening } from '../process.ts'
 import { dropTopic, makeTopic } from '../targets/ours.ts'
 import type { Target } from '../targets/target.ts'
 
-const VERSION = '4.3.1'
+/** The version that pom.xml fetches. */
+export const KAFKA_VERSION = '4.3.1'
 const HEAP = '1G'
 const GC_FLAGS = [
   ...['-server', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20'],
@@ -46,7 +47,7 @@ export class KafkaHome {
   /** Downloads the packages unless they are cached. Returns null without Java or Maven. */
   static async open(): Promise<KafkaHome | null> {
     if (!(await exists('java', '-version'))) return null
-    const home = join(tmpdir(), `stratalog-bench-kafka-${VERSION}`)
+    const home = join(tmpdir(), `stratalog-bench-kafka-${KAFKA_VERSION}`)
     const complete = join(home, 'complete')
     if (!existsSync(complete)) {
       if (!(await exists('mvn', '-version'))) return null

@@ -36,7 +36,7 @@ async function fill(
 /** Fetching 64 MiB that were just written, over and over. */
 export const fetchFromCache: Row = {
   name: 'fetch-cache',
-  title: 'fetch of what was just written, MiB/s',
+  title: 'repeated fetch of the newest 64 MiB, MiB/s',
   run: async (bench) => {
     const figures: RowReport['figures'] = {}
     for (const system of SYSTEMS.slice(1)) {
@@ -60,7 +60,7 @@ export const fetchFromCache: Row = {
 /** Fetches from disk after a broker restart, with an empty page cache. */
 export const fetchFromDisk: Row = {
   name: 'fetch-disk',
-  title: 'fetch from the device, MiB/s',
+  title: 'fetch of 2 GiB after a restart, with a cold page cache, MiB/s',
   run: async (bench) => {
     const { parent, isQuick, rounds } = bench.plan
     const mib = isQuick ? 512 : 2048

@@ -14,7 +14,7 @@ const MB_PER_MIB = 1.048576
 
 const manyPartitions: Row = {
   name: 'scale-partitions',
-  title: '10,000 partitions written at 5,000 records/s, then SIGTERM',
+  title: '10,000 partitions written at 5,000 records/s of 100 B, then SIGTERM',
   run: async (bench) => {
     const partitions = 10_000
     const target = await startOurs({ parent: bench.plan.parent, settings: OUR_SETTINGS })

@@ -57,7 +57,7 @@ function checksOf(ours: Pair | null, kafka: Pair | null): Check[] {
 /** Builds the TLS variant of a produce row. */
 export const withTls = (row: ProduceRow): Row => ({
   name: `tls-${row.name}`,
-  title: `${row.title}, TLS 1.3`,
+  title: `${row.title}, TLS 1.3 with AES-128-GCM`,
   run: async (bench) => {
     if (!bench.load.hasTls) {
       return { figures: {}, checks: [], skipped: 'needs a C compiler and the OpenSSL headers' }

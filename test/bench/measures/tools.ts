@@ -93,7 +93,7 @@ const row = (
 /** Kafka's producer, batches of 64 KiB and 5 ms of linger. */
 export const producerTool: Row = row(
   'producer-tool',
-  'ProducerPerformance, records',
+  'ProducerPerformance: 100 B records, 64 KiB batches, 5 ms linger, acks=all',
   1.3,
   (bench, kafka, target) =>
     withTopic(target, TOPIC, (topic) =>

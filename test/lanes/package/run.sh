@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Packs the committed tree, installs it into an empty project, imports it and starts its binary.
-# Needs the npm registry.
+# Installs the committed tree into an empty project as the README says, imports it and starts its
+# binary. Needs the npm registry.
 set -euo pipefail
 CHECK_SECONDS=${CHECK_SECONDS:-300}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
@@ -13,11 +13,18 @@ app=$WORK/app
 mkdir "$app"
 echo '{ "name": "app", "version": "1.0.0", "private": true, "type": "module" }' >"$app/package.json"
 
-pack() { cd "$WORK/clone" && npm pack --silent --pack-destination "$WORK"; }
-install_it() { cd "$app" && npm install --silent --no-audit --no-fund "$WORK"/stratalog-*.tgz; }
+# Prints the README's block with this info string.
+readme_block() { awk -v fence='```'"$1" '/^```/ { on = $0 == fence; next } on' "$WORK/clone/README.md"; }
+
+install_it() {
+  cd "$WORK/clone"
+  readme_block 'sh install' >"$WORK/install.sh"
+  npm_config_loglevel=error npm_config_audit=false npm_config_fund=false sh -eu "$WORK/install.sh"
+  [ -d "$app/node_modules/stratalog/dist" ]
+}
 
 check_contents() {
-  tar -tzf "$WORK"/stratalog-*.tgz | sed 's,^package/,,' >"$WORK/list"
+  tar -tzf "$app"/stratalog-*.tgz | sed 's,^package/,,' >"$WORK/list"
   ! grep -vE '^(bin/stratalog|dist/.+\.(js|d\.ts)|(src|edge|adapters)/.+\.ts|(docs|adapters)/.+\.md|edge/entry/wrangler\.toml|deno\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md)$' "$WORK/list"
 }
 
@@ -31,22 +38,17 @@ JS
   cd "$app" && node use.mjs && [ ! -e data ]
 }
 
-# The client has its own entry point.
+# Runs the README's example of the client, which has its own entry point.
 use_client() {
-  cat >"$app/client.mjs" <<'JS'
-import { startBroker } from 'stratalog'
-import { connect } from 'stratalog/client'
-const broker = await startBroker({ memory: true })
-const log = connect({ url: `http://127.0.0.1:${broker.http.port}` })
-await log.createTopic('orders', { partitions: 1 })
-await log.produce('orders', [{ value: { total: 12 } }])
-for await (const record of log.consume('orders', { from: 'start' })) {
-  if (record.json().total !== 12) throw new Error('another record')
-  break
-}
-await broker.close()
-JS
-  cd "$app" && node client.mjs
+  cd "$app"
+  {
+    echo "import { startBroker } from 'stratalog'"
+    echo 'const broker = await startBroker({ memory: true })'
+    readme_block 'js run' | sed "s/:8080'/:' + broker.http.port/"
+    echo 'await broker.close()'
+  } >client.mjs
+  node client.mjs >"$WORK/client.out"
+  grep -Fx '{ total: 12 }' "$WORK/client.out"
 }
 
 # The README's links lead somewhere, and its wrangler.toml names a Worker that bundles.
@@ -97,10 +99,9 @@ serve() {
 }
 
 export root WORK app
-export -f pack install_it check_contents embed use_client documents_and_worker typed serve
-check 'npm pack builds' bash -euc pack
+export -f readme_block install_it check_contents embed use_client documents_and_worker typed serve
+check "the README's commands pack and install it" bash -euc install_it
 check 'the package contains only the expected files' bash -euc check_contents
-check 'npm install' bash -euc install_it
 check "import { startBroker } from 'stratalog'" bash -euc embed
 check "import { connect } from 'stratalog/client'" bash -euc use_client
 check 'its manuals and its Worker' bash -euc documents_and_worker
