@@ -2,6 +2,10 @@
 // sends no byte and changes no file or object, whatever its code still does. The wrappers also run
 // timers and socket events under the supervisor, so that their exceptions halt the broker and do
 // not crash a program that embeds it.
+//
+// A failed assertion reaches the supervisor before it is thrown, so no `catch` can hide it. The
+// process then exits with 1, without a flush or a clean-shutdown mark. An embedded broker resolves
+// `failed` and closes itself, as do all other brokers in that process.
 import { OperatingError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Disk, DiskFile } from '../ports/disk.ts'

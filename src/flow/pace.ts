@@ -1,6 +1,9 @@
 // Makes background work yield to foreground requests. Under foreground load, background work runs
 // in small steps, and each step waits until the event loop has spare time. Timer lag is the signal:
 // on a single thread, a late timer means that requests are being delayed too.
+//
+// Producers, uploads and archived reads share one thread, and the background work among them takes
+// steps of 1 MiB. Timer lag measures the load on any machine, which a fixed rate would not.
 import { OperatingError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import { sleep } from './backoff.ts'

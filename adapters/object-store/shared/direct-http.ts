@@ -1,6 +1,7 @@
 // A minimal HTTP GET client that reads bodies from the socket straight into the caller's buffer.
 // Node's client allocates 64 KiB per socket read. At a few hundred MB/s, that alone triggers ten
-// garbage collections per second.
+// garbage collections per second, one per 64 MiB. They cost half the CPU of a replay and pause for
+// 10 ms each. Deno and Bun always use their own clients.
 //
 // Only responses with a Content-Length and no encoding are supported. For any other, `get` closes
 // the connection and returns null, and the caller retries with a full HTTP client.

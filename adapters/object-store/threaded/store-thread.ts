@@ -4,6 +4,9 @@
 // uncaught error on it ends the process.
 //
 //   idle ──open()──▶ running ──last store is closed──▶ idle
+//
+// The boundary is the object store port, and the contract tests run across it. Only cloud stores
+// use the thread. Directory and memory stores stay on the main thread and hash 1 MiB per turn.
 import { Worker } from 'node:worker_threads'
 import { must } from '../../../src/base/assert.ts'
 import { OperatingError } from '../../../src/base/errors.ts'

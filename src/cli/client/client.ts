@@ -4,6 +4,9 @@
 //
 // A hung broker closes no connection. If a response is late, the client asks another broker whether
 // the cluster has dropped this one, and then fails its requests so that callers retry.
+//
+// The client uses the broker's message tables, so it needs no dependency and preserves every byte.
+// It negotiates API versions and also works with other Kafka brokers.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, UsageError } from '../../base/errors.ts'

@@ -2,7 +2,7 @@
 // typed arrays, with 24 bytes per slot. A full map rejects new keys, and the caller stops there.
 //
 // Keys are identified by 128 bits of their SHA-256. A collision would delete the latest value of
-// the older key, so the hash must resist deliberate collisions.
+// the older key. Clients choose the keys, so the hash must resist deliberate collisions.
 import { assert } from '../../base/assert.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 

@@ -6,6 +6,9 @@
 // before the other sources are deleted. The new footer records the offsets covered, so recovery
 // recognizes leftover sources. In-flight reads keep the old file's handle and never reopen its
 // path.
+//
+// Any other overlap of segments is corruption. The footer also records the clean offset. Unlike
+// Kafka's separate checkpoint file, it cannot be lost or disagree with a restored log.
 import { must } from '../../base/assert.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import type { Segment } from '../segment/segment.ts'

@@ -5,6 +5,7 @@
 // the partition's frames are copied into its directory, so a later repair loses no acknowledged
 // records. The quarantine file is deleted after the partition has opened and synced its segments,
 // and before it accepts appends. While the file exists, the journal has no frames that it lacks.
+// Each attempt to open the partition replays it, so a restored segment needs no restart.
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'

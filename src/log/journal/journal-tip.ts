@@ -6,6 +6,9 @@
 // the unsynced appends of sole replicas by a few milliseconds. No seal depends on those.
 //
 //   crc u32 · magic u32 · oldest sequence i64 · its position i64 · synced i64 · written i64
+//
+// Syncing the tip for each acknowledgement would double the latency. It cannot be part of a journal
+// file, because an old copy of that file would then vouch for itself.
 import { crc32cRange } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'

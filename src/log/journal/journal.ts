@@ -8,7 +8,8 @@
 //
 // A file is durably marked free before reuse, because new frames under an old header would look
 // like corruption. Headers are synced separately from frames. Frames of topics that do not require
-// a sync may never reach the device, since their segments do.
+// a sync may never reach the device, since their segments do. Syncing the whole file for a header
+// would double the device writes of those topics.
 //
 // A failed write or sync leaves the state of the device unknown. The journal then fails
 // permanently, acknowledges nothing more and never retries the sync. A full disk only stalls the

@@ -1,6 +1,6 @@
 // The stop file holds the unsynced ends of many partitions across a clean shutdown. Syncing ten
-// thousand segments takes ten thousand syncs, whereas this file takes one. It uses the journal
-// format and is written atomically when the log store closes.
+// thousand segments takes longer than a supervisor waits, whereas this file takes one sync. It uses
+// the journal format, and is written atomically when a log store with many open logs closes.
 //
 // When a partition is opened, its stop file frames are replayed before its journal frames. Frames
 // already in a segment are skipped. The file stays until the next clean shutdown replaces it, so

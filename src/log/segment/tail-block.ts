@@ -5,6 +5,9 @@
 //   · base i64 · end i64 · data length i64 · batches i64 · records i64 · min timestamp i64
 //   · max timestamp i64 · max epoch i32 · first index entry u32 · first aborted entry u32
 //   · index bytes u32 · payload = index entries · aborted list · lineage · producer snapshot
+//
+// A sealed segment's trailer holds the same indexes, aborted list, lineage and producer state in
+// the same encodings, so the same decoders serve both files.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'

@@ -1,7 +1,8 @@
 // Pauses producers while the write cache is short of memory or too many journal files wait for a
 // checkpoint. The caller checks before every request. An admitted request is always appended in
 // full, so the cache overshoots by at most one request. Waiting producers resume one at a time in
-// arrival order, until the cache is full again.
+// arrival order, until the cache is full again. That takes about one segment write, so a saturated
+// disk causes many short waits instead of a few long ones. HTTP produce and the drain wait too.
 //
 // Memory is reclaimed by flushing and releasing the open chunks of idle partitions. A store that
 // rejects appends (full or failed disk) pauses no producers, so that all of them get the error.

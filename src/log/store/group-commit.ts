@@ -2,6 +2,8 @@
 // in one write. If a topic requires a sync, the sync runs concurrently with later turns.
 //
 // If the disk is full, the turn stays open and its appends unacknowledged until space is available.
+// Unlike a failed sync, ENOSPC leaves the file's content known, so the same write can be repeated.
+// The records keep their offsets, and no index or producer state is rolled back.
 import { must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'

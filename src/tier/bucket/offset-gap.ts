@@ -6,6 +6,11 @@
 // verified and restored like any other.
 //
 //   archived records │ empty batch, 1 to 2 billion offsets │ new records from n · 10⁹ on
+//
+// The head write that fences the old cluster also archives the gap, so a second restore cannot
+// reuse these offsets. The gap's trailer carries the producer state, which saves downloading the
+// last segment. The gap has no timestamps: time searches skip it, and it expires with the records
+// after it.
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { offset, type LeaderEpoch, type Offset } from '../../base/units.ts'

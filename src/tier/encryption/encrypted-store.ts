@@ -8,6 +8,10 @@
 // Unauthenticated plaintext is never returned. A damaged chunk of a segment reads as zeros, and any
 // other damaged object reads as its ciphertext. Both fail the callers' checksums, so failover,
 // repair and quarantine treat them like damaged plaintext and keep the intact blocks.
+//
+// Uploads, mirrors and repairs see plaintext, so mirrors need the key. Manifests are encrypted too,
+// because their hashes would confirm a guessed record. A block that decrypts is authentic, so
+// readers skip its hash.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'

@@ -7,6 +7,9 @@
 //   delta     u32  that batch's offset minus the segment's base; the previous row's value if none
 //   time      u48  largest timestamp of the batches that start in or before this block, minus
 //                  the segment's smallest timestamp
+//
+// With these 29 bytes per block, one ranged request finds and verifies a record. The cost is that
+// the head spills into pages after a few GiB. A read of old records fetches such a page once.
 import { assert } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'

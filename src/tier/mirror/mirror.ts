@@ -3,7 +3,8 @@
 // arrived, provided that it extends the previous one.
 //
 // Objects that the primary no longer references are deleted after the grace period. This is safe
-// because keys are never reused.
+// because keys are never reused. Copies keep their keys, so failover, repair and restore can ask
+// any store for the same key.
 //
 //   copy segments ──▶ copy pages ──▶ write the mirror's head ──grace period──▶ delete
 import type { Offset } from '../../base/units.ts'

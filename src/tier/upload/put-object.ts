@@ -1,5 +1,9 @@
 // Uploads a segment with a conditional put. The bytes are validated as they stream to the store. If
 // the store does not verify a checksum itself, the object is read back and compared.
+//
+// Some stores append parts, so they are sent in order even if the disk returns them out of order. A
+// checksum computed during the upload proves only which bytes were sent. Readers therefore verify
+// against the manifest's hashes.
 import { equalBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Pace } from '../../flow/pace.ts'

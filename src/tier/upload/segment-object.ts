@@ -5,6 +5,9 @@
 // CRCs and the index built at append time. A corrupt segment therefore fails its own upload.
 //
 //   opened ──read from start to end──▶ complete ──▶ entry()
+//
+// The produce path computes no SHA-256. It is about ten times slower than CRC-32C, and retention
+// may delete a segment before it is archived.
 import { assert, must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError, OperatingError, isDamage } from '../../base/errors.ts'
