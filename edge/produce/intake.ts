@@ -2,6 +2,10 @@
 // client gets a receipt instead of offsets. Every batch carries a producer id, so brokers append it
 // only once. An idempotent request keeps its derived id, which also deduplicates it against a copy
 // sent directly to a broker. Other batches get a random id.
+//
+// A producer's requests can then arrive out of order. For example, request 1 went to the bucket
+// during an outage, and request 2 reaches a broker that has just returned. The broker sees a
+// sequence gap. `appendAfterDrain` retries request 2 until the broker has drained request 1.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -96,6 +100,7 @@ export class Intake {
           throw new OperatingError('retry', 'Earlier records are still in the intake', error)
         }
       }
+      // An empty intake allows one last attempt, because the drain may have just finished.
       shouldRetry = await inbox.isWaiting(topicId)
       if (shouldRetry) await new Promise<void>((resolve) => clock.after(pauseMs, resolve))
     }
@@ -148,6 +153,7 @@ export class Intake {
     return inbox.put(topic.info.id, [{ partition, bytes }], after)
   }
 
+  /** Builds the batches of a request that is not idempotent. Each has its own producer id. */
   #plainBatches(
     { batchBytesMax }: CachedTopic,
     partition: number,

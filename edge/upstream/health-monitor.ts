@@ -1,11 +1,15 @@
-// Detects hung brokers. A request can be slow for good reasons, such as a long poll or a slow
-// object store. After a quiet period the monitor therefore sends a health check, which a broker
-// answers without I/O. A broker that misses several in a row is stopped or cut off.
+// A hung broker keeps its connections open, so a request to it just waits. A timeout cannot tell
+// that from a long poll or a slow object store. After a quiet period the monitor therefore sends a
+// health check, which a broker answers without I/O.
+//
+// For example, a read has had no response for 300 ms. If the broker answers the check, the read
+// keeps waiting, and the next check follows after 600 ms. If the broker misses several checks in a
+// row, it is stopped or cut off, and the read is given up.
 //
 //   healthy ──consecutive missed health checks──▶ unresponsive ──any response──▶ healthy
 //
-// Requests share values but never promises, because a Worker cancels I/O when the request that
-// started it ends.
+// All waiting requests share one check. They share its result through timestamps and never through
+// a promise, because a Worker cancels I/O when the request that started it ends.
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
 
 /** Quiet period before the first health check. It doubles after each successful check. */
@@ -79,12 +83,14 @@ export class HealthMonitor {
     const ended = new AbortController()
     let cancel: Cancel = () => undefined
     let quietMs = QUIET_MS + Math.min(waitMs, WAIT_MS_MAX)
+    // The start of the broker's silence, and the time of the last miss that `misses` includes.
     let sinceMs = this.#clock.monotonicMs()
     let countedMs = sinceMs
     let misses = 0
     const schedule = (atMs: number): void => {
       cancel = this.#clock.after(Math.max(atMs - this.#clock.monotonicMs(), 1), poll)
     }
+    // Takes in the responses and misses that any request has seen. Then gives up, waits or checks.
     const poll = (): void => {
       if (this.#lastResponseMs > sinceMs) {
         sinceMs = this.#lastResponseMs

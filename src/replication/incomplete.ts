@@ -1,9 +1,15 @@
-// Records which local replicas may have lost something that they acknowledged. Such a replica does
-// not count in a seal until it has caught up. The same file identifies the machine's boot and the
-// recent processes of this broker, from which the next start concludes what may have been lost.
+// A replica can lose records that it has acknowledged, and a new leader must not rely on its log.
+// For example, brokers 1 and 2 acknowledge offset 100 with `ack.after=write`, and broker 3 lags.
+// Broker 2 loses power and returns without that record. Then broker 1 dies. If 2 and 3 could seal
+// the epoch, they would continue without offset 100. So broker 2 marks its replica as incomplete at
+// startup, and the replica counts in no seal until it has caught up.
 //
-// Marking a replica must be durable before its log changes. Clearing a mark may be late, because a
-// stale mark only delays a failover.
+// This file keeps the marks in replicas.json. It also stores the facts from which the next start
+// infers a loss: the machine's boot id, the broker's recent processes, and the topics that were
+// acknowledged without a sync. docs/replication.md has the cases under "Restarts".
+//
+// A mark must be durable before the replica's log changes. Clearing it may be late, because a stale
+// mark only delays a failover.
 import { isDamage } from '../base/errors.ts'
 import { TwinFile } from '../flow/twin-file.ts'
 import type { AckAfter, PartitionIdentity } from '../log/store/log-host.ts'
@@ -15,8 +21,11 @@ const FORMAT = 1
 const INCARNATIONS_MAX = 16
 
 /**
- * The reasons for a mark, weakest first. An `unproven` replica knows of no loss but cannot rule one
- * out. A `short` one is a sole replica that continues after an offset gap.
+ * The reasons for a mark, weakest first.
+ *
+ * - `unproven`: no loss is known, but one cannot be ruled out, as after a torn write.
+ * - `short`: a sole replica has lost records, and continues after an offset gap.
+ * - `lost`: the replica may lack acknowledged records, and must catch up from the others.
  */
 const MARKS = ['unproven', 'short', 'lost'] as const
 
@@ -29,6 +38,7 @@ export interface ReplicasFile {
   readonly bootId: string | null
   readonly diskId: number
   readonly incarnations: readonly string[]
+  /** The marked replicas, each as `topicId/partition`. */
   readonly incomplete: readonly string[]
   /** The marks of those incomplete replicas that are not `lost`. */
   readonly marks?: Readonly<Record<string, Mark>>
@@ -36,6 +46,7 @@ export interface ReplicasFile {
   readonly levels: Readonly<Record<string, AckAfter>>
 }
 
+/** Identifies the machine's boot, the disk and the processes that have used it. */
 type Start = Pick<ReplicasFile, 'bootId' | 'diskId' | 'incarnations'>
 
 /** The circumstances of a start. */
@@ -52,7 +63,10 @@ export interface Restart {
   readonly incarnation: string
 }
 
-/** The storage that was lost since the previous process. */
+/**
+ * The storage that was lost since the previous process. A killed process loses its `memory`, a
+ * power cut also loses the `page cache`, and an empty or older `disk` may lack anything.
+ */
 export type Damage = 'none' | 'memory' | 'page cache' | 'disk'
 
 /** Whether the damage can take records that were acknowledged at this level. */
@@ -74,6 +88,7 @@ export class IncompleteReplicas {
   #writing: Promise<unknown> = Promise.resolve()
   /** The write that has not started yet. All changes until then share it. */
   #nextWrite: Promise<void> | null = null
+  /** Whether the last write failed. */
   #isDirty = false
 
   constructor(disk: Disk) {
@@ -89,15 +104,18 @@ export class IncompleteReplicas {
       }),
     )
     const known = found?.incarnations ?? []
+    // Leave room for two more: the process that the controller knows, and this one.
     const recent = [...known.slice(2 - INCARNATIONS_MAX), registered ?? incarnation, incarnation]
     this.#marks = new Map(found?.incomplete.map((key) => [key, found.marks?.[key] ?? 'lost']))
     this.#levels = new Map(Object.entries(found?.levels ?? {}))
     this.#start = { bootId: found?.bootId ?? null, diskId: found?.diskId ?? 0, incarnations: known }
     this.#nextStart = { bootId, diskId, incarnations: [...new Set(recent)] }
     const isOtherDisk = found?.diskId !== diskId && !restart.isLogRebuilt
+    // A disk that has never seen the last registered process is empty or an older copy.
     if (registered !== null && (!known.includes(registered) || isOtherDisk)) return 'disk'
     if (wasClean) return 'none'
-    return bootId !== null && bootId === found?.bootId ? 'memory' : 'page cache'
+    const isSameBoot = bootId !== null && bootId === found?.bootId
+    return isSameBoot ? 'memory' : 'page cache'
   }
 
   /** The recent processes on this disk. */
@@ -119,7 +137,8 @@ export class IncompleteReplicas {
 
   /** Whether a replica is known to lack data, so that holes in its log are expected. */
   hasLost(partition: PartitionIdentity): boolean {
-    return (this.markOf(partition) ?? 'unproven') !== 'unproven'
+    const mark = this.markOf(partition)
+    return mark !== undefined && mark !== 'unproven'
   }
 
   /** The weakest level of a topic's unsynced records. `ack.after` may have changed since. */
@@ -151,8 +170,9 @@ export class IncompleteReplicas {
   /** Marks replicas and resolves once that is durable. A stronger mark stays. */
   add(partitions: readonly PartitionIdentity[], mark: Mark): Promise<void> {
     for (const partition of partitions) {
-      const rank = MARKS.indexOf(this.markOf(partition) ?? mark)
-      if (rank <= MARKS.indexOf(mark)) this.#marks.set(keyOf(partition), mark)
+      const old = this.markOf(partition)
+      const isOldStronger = old !== undefined && MARKS.indexOf(old) > MARKS.indexOf(mark)
+      if (!isOldStronger) this.#marks.set(keyOf(partition), mark)
     }
     return this.#save()
   }
@@ -173,6 +193,7 @@ export class IncompleteReplicas {
     await this.file.idle()
   }
 
+  /** Writes the whole file, after the write in flight. */
   #save(): Promise<void> {
     if (this.#nextWrite !== null) return this.#nextWrite
     const write = this.#writing.then(() => {

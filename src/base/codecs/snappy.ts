@@ -129,7 +129,16 @@ function prefixBytes(bytes: Uint8Array, from: number, end: number): number {
   throw new FormatError('Snappy has no size')
 }
 
-/** Decompresses raw Snappy in `bytes[from, end)` to exactly `out[start, stop)`. */
+/**
+ * Decompresses raw Snappy in `bytes[from, end)` to exactly `out[start, stop)`. The input is a list
+ * of literals and of copies from earlier output: "ababab" is the literal "ab", then a copy of 4
+ * bytes from distance 2. The low two bits of each element's tag byte give its kind:
+ *
+ *   0     A literal. The upper six bits hold its length - 1. The values 60 to 63 mean that the next
+ *         1 to 4 bytes hold it instead.
+ *   1     A copy. Three bits hold its length - 4. Three more and the next byte hold the distance.
+ *   2, 3  A copy. Six bits hold its length - 1, and the next 2 or 4 bytes hold the distance.
+ */
 function fillRaw(
   bytes: Uint8Array,
   from: number,

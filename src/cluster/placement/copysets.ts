@@ -1,9 +1,14 @@
-// Replica placement with copysets (Cidon et al., 2013). A simultaneous failure loses data only if
-// it includes a whole replica set. Using a few fixed sets instead of random ones makes that less
-// likely. The scatter width sets how many peers share the work of rebuilding a broker.
+// A partition loses data when all brokers of its replicas fail together. With random placement and
+// many partitions, almost any three brokers hold all replicas of some partition. So replicas are
+// placed only on a few fixed sets of brokers, the copysets (Cidon et al., 2013).
 //
-// Each set spreads over hosts and racks as far as they allow. The result depends only on the set of
-// brokers, not on their order.
+// For example, nine brokers can form 84 sets of three. With only {1,2,3}, {4,5,6} and {7,8,9} in
+// use, 3 of the 84 triple failures lose data. But then only two peers can rebuild a broker. The
+// scatter width is the wanted number of such peers. A width of 4 adds a second split of the
+// brokers, such as {1,4,7}, {2,5,8} and {3,6,9}.
+//
+// Each split shuffles the brokers with a fixed seed and cuts them into groups that span hosts and
+// racks as far as possible. The result depends only on the set of brokers, not on their order.
 import { assert } from '../../base/assert.ts'
 
 /** A broker and its failure domains. */
@@ -17,7 +22,7 @@ export interface Candidate {
 /** A shared host outweighs any number of shared racks. */
 const HOST_OVERLAP = 1000
 
-/** A broker that stands in for this many others carries at least 90% of the average load. */
+/** A leftover broker joins at most this many sets. That gives it 90% of the average load. */
 const SUBSTITUTIONS_MAX = 9
 
 /** The first item with the lowest score. */
@@ -33,7 +38,7 @@ export const leastBy = <T>(items: readonly T[], scoreOf: (item: T) => number): T
   return best
 }
 
-/** Scores the failure domains that `broker` shares with the other members of `group`. */
+/** Scores the hosts and racks that `broker` shares with the others in `group`. 0 is the best. */
 export const overlap = (broker: Candidate, group: readonly Candidate[]): number => {
   let score = 0
   for (const { id, host, rack } of group) {
@@ -48,6 +53,7 @@ export const overlap = (broker: Candidate, group: readonly Candidate[]): number 
 export const totalOverlap = (group: readonly Candidate[]): number =>
   group.reduce((sum, member) => sum + overlap(member, group), 0)
 
+/** A Fisher-Yates shuffle. The same seed gives the same order on every broker. */
 const shuffle = <T>(items: readonly T[], seed: number): T[] => {
   const out = [...items]
   let state = seed + 1
@@ -62,7 +68,10 @@ const shuffle = <T>(items: readonly T[], seed: number): T[] => {
   return out
 }
 
-/** Picks up to `size` brokers. The largest failure domains go first, so that few are left over. */
+/**
+ * Picks up to `size` brokers, each time the one that overlaps least with those already picked. Ties
+ * go to the largest rack or host, so that the last groups are not left with only its brokers.
+ */
 const pickGroup = <T extends Candidate>(pool: readonly T[], size: number): T[] => {
   const sizes = new Map<string, number>()
   const sizeOf = ({ rack, host }: T): number => sizes.get(rack ?? host) ?? 0
@@ -79,7 +88,10 @@ const pickGroup = <T extends Candidate>(pool: readonly T[], size: number): T[] =
   return group
 }
 
-/** The best spread sets in which `broker` stands in for one member of a group. */
+/**
+ * Returns sets for a broker that is in no group. Each is a group with one member replaced by that
+ * broker: {1,2,3} gives {4,2,3}, {1,4,3} and {1,2,4}. Only those with the least overlap count.
+ */
 const substitutions = <T extends Candidate>(broker: T, groups: readonly T[][]): T[][] => {
   const sets = shuffle(groups, broker.id).flatMap((group) =>
     group.map((_, at) => group.with(at, broker)),
@@ -89,8 +101,11 @@ const substitutions = <T extends Candidate>(broker: T, groups: readonly T[][]): 
 }
 
 /**
- * Splits one permutation into disjoint groups. Leftover brokers form a ring with the last group,
- * which balances exactly. If the ring would share more failure domains, they act as substitutes.
+ * Cuts shuffled brokers into disjoint groups, for as long as each is spread as well as the first.
+ *
+ * Leftover brokers form a ring with the last group, and every `size` neighbours on it are a set.
+ * {1,2,3} and a leftover 4 give {1,2,3}, {2,3,4}, {3,4,1} and {4,1,2}, so all four carry the same
+ * load. If one of those sets is spread worse, the leftovers get `substitutions` instead.
  */
 const splitIntoGroups = <T extends Candidate>(order: readonly T[], size: number): T[][] => {
   const overlapMax = totalOverlap(pickGroup(order, size))
@@ -119,6 +134,7 @@ export const copysets = <T extends Candidate>(
   if (brokers.length < size) return []
   const sorted = brokers.toSorted((a, b) => a.id - b.id)
   const peers = Math.min(scatterWidth, brokers.length)
+  // Each split gives a broker `size - 1` more peers.
   const permutations = size === 1 ? 1 : Math.ceil(peers / (size - 1))
   const sets = new Map<string, readonly T[]>()
   for (let seed = 0; seed < permutations; seed++) {
@@ -142,8 +158,11 @@ export function lossProbability(
   let smallerSurvive = 1
   let equalFail = 0
   for (const size of sizes.filter((one) => one <= failures)) {
+    // The chance that all members of this copyset are among the failed brokers.
     let chance = 1
     for (let i = 0; i < size; i++) chance *= (failures - i) / (brokers - i)
+    // Two sets of `failures` members cannot both fail, so their chances add up. Smaller sets count
+    // as independent.
     if (size === failures) equalFail += chance
     else smallerSurvive *= 1 - chance
   }

@@ -6,8 +6,14 @@
 //   entry: topic id · partition i32 · generation u32 · files u8 · ends u8 · { end i64 }… · lineage
 //   · seed length u32 · [ base i64 · producers ] · change u8 · [ i64 · i64 ]
 //
-// A block ends with a trailer in the form of an entry with the index -1, which older versions drop.
-// Its seed has the block's sequence number and, after one byte, the synced end of each entry.
+// Older versions must still read the file, so two newer fields travel in a trailer that looks like
+// one more entry. It has the partition -1, which those versions drop. Its seed is used as follows:
+//
+//   base       the block's sequence number, which exposes a missing block
+//   producers  0 u8 · { synced end i64 } for each entry of the block, in order
+//
+// For example, a block for two partitions has three entries, and its trailer has two synced ends.
+// The zero byte keeps the seed from being empty, because a seed length of 0 means no seed.
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
@@ -137,6 +143,7 @@ export function decodeLedger(crypto: Crypto, bytes: Uint8Array): LedgerFile {
     for (const entry of block) {
       // An older version may have copied a trailer to the middle of a block.
       if (entry.index === TRAILER.index) continue
+      // The ends belong to these entries only if there is exactly one for each.
       const hasEnd = ends && trailer.producers.length === 1 + 8 * block.length
       entries.push(hasEnd ? { ...entry, syncedEnd: decodeOffset(ends) } : entry)
     }
@@ -147,6 +154,7 @@ export function decodeLedger(crypto: Crypto, bytes: Uint8Array): LedgerFile {
     length += HEADER_BYTES + body.length
   }
   // The first block is never torn, because it is synced before the file gets its name.
+  // Any other invalid block is a torn write, unless a valid one follows it.
   let isDamaged = length === 0
   for (let at = length + 1; at < bytes.length && !isDamaged; at++) {
     isDamaged = bodyAt(crypto, bytes, at) !== null

@@ -62,13 +62,19 @@ export const internalNetwork = (endpoint: TlsEndpoint): Network => ({
   connect: connectorOf(() => endpoint.current.context, INTERNAL_ADVICE),
 })
 
-/** Refuses a CA whose client certificates would also pass as brokers. */
+/**
+ * Throws UsageError if a listener's client certificates could also pass on the internal listener.
+ * Without a cluster key, such a client could join as a broker. For example, the brokers trust a
+ * root CA, and the listener trusts an intermediate CA that this root has signed.
+ *
+ * A CA of the listener is refused if it is a CA of the brokers, has signed one, or was signed by
+ * one. It is also refused if its issuer is unknown, because it may then descend from one.
+ */
 function checkSeparateAuthorities(internal: TlsEndpoint, { current, options }: TlsEndpoint): void {
   const own = internal.current.trusted
   const isKnown = (name: string): boolean =>
     current.trusted.some(({ subject }) => subject === name) ||
     own.some(({ issuer }) => issuer === name)
-  // An anchor whose issuer is in neither store may descend from the brokers' CA.
   const isShared = current.trusted.some(
     (ca) =>
       !isKnown(ca.issuer) ||

@@ -1,6 +1,10 @@
-// Presence markers prove that the brokers of a cluster see the same bucket. Each broker process
-// writes one empty object under a key that only this process uses. Comparing URLs would prove
-// nothing: one path names different directories on different machines.
+// All brokers of a cluster must archive to the same bucket, or a new leader cannot read what its
+// predecessor uploaded. Comparing URLs proves nothing: `file:///data/store` is another directory on
+// each machine.
+//
+// So each broker process writes an empty marker object under a key that only this process uses, and
+// looks for the markers of the others. For example, broker 1 finds those of brokers 1 and 2, but
+// none of the live broker 3. It then reports 3 as absent, and archiving stays on hold.
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { BROKERS_PREFIX } from '../keys.ts'
 import { deleteKeys, listAll } from './bulk-operations.ts'
@@ -32,8 +36,9 @@ export async function exchangeMarkers(
 }
 
 /**
- * Returns the brokers whose markers must appear before the bucket counts as shared. Fenced brokers
- * are excused once two brokers have met in it. A single broker needs no marker.
+ * Returns the brokers whose markers must appear before the bucket counts as shared. A single broker
+ * needs no marker. A fenced broker may be down and unable to write one. It is left out once two
+ * brokers have markers here, which shows that the bucket is not private to one.
  */
 export function absentBrokers(
   brokers: readonly PresentBroker[],

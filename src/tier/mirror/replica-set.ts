@@ -1,10 +1,18 @@
-// Assigns a role to each store of a partition. One store is the primary, the others in
-// `tier.stores` are mirrors, and unlisted stores are emptied. Roles are derived from the stored
-// manifests and the current setting. They are not persisted anywhere else.
+// A partition's archive can be in several object stores, and an operator can change the list at any
+// time. Only one store may take new segments. This file gives each store its role. For example, a
+// broker has the stores `main`, `cold` and `old`, and a topic sets `tier.stores=main,cold`:
 //
-// If the first listed store is not the primary, the archive moves:
+//   main   primary   takes the uploads
+//   cold   mirror    copies the primary (mirror.ts)
+//   old    unlisted  is emptied (sweep.ts)
+//
+// If the setting becomes `cold,main`, the archive moves to `cold`:
 //
 //   target catches up ──▶ demote the primary ──▶ promote the target ──▶ keep or empty the old store
+//
+// The setting gives the wanted roles. Each store's manifest gives its actual role, so an
+// interrupted move can resume. A metadata record would be a third source of truth, which gateways
+// could not see.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
@@ -20,9 +28,10 @@ import { Mirror } from './mirror.ts'
 import { RepairQueue } from './repair.ts'
 import { Sweep } from './sweep.ts'
 
-/** One store's replica and its current role. */
+/** The archive in one store. `mirror` or `sweep` is set while the store has that role. */
 interface Member {
   readonly replica: ArchiveReplica
+  /** Keys that the mirror has yet to add to this store's manifest. They are not orphans. */
   readonly pending: Set<string>
   readonly repair: RepairQueue
   mirror: Mirror | null
@@ -33,12 +42,15 @@ interface Member {
 export class ArchiveReplicaSet {
   /** A read view that fails over between the replicas. */
   readonly readStore: FailoverStore
+  /** Whether the uploader is about to add `key` to the primary's manifest. */
+  isUploading: (key: string) => boolean = () => false
   readonly #context: TierContext
   readonly #owner: ArchiveOwner
   readonly #log: PartitionLog
   readonly #members = new Map<string, Member>()
   /** The primary. Until it is resolved, this is the preferred store. */
   #primary: Member
+  /** Whether the stores' manifests have confirmed `#primary`. */
   #isResolved = false
 
   constructor(context: TierContext, owner: ArchiveOwner, log: PartitionLog) {
@@ -109,7 +121,7 @@ export class ArchiveReplicaSet {
     this.#isResolved = true
   }
 
-  /** The mirrors of all listed stores, including the target of a move. */
+  /** Returns the mirrors of the listed stores, including a move's target. Creates missing ones. */
   mirrors(): Mirror[] {
     if (!this.#isResolved) return []
     const mirrors: Mirror[] = []
@@ -138,16 +150,13 @@ export class ArchiveReplicaSet {
   /** The sweeps that empty unlisted stores. They start only once the primary is a listed store. */
   sweeps(): Sweep[] {
     const { listed } = this
+    const maySweep = this.#isResolved && listed.includes(this.primary.tierStore.name)
     const sweeps: Sweep[] = []
     for (const { name } of this.#context.stores) {
       const member = this.#members.get(name)
+      // A sweep that has started runs to its end, even if its store is listed again.
       if (member?.sweep?.isEmpty === false) sweeps.push(member.sweep)
-      if (
-        !this.#isResolved ||
-        !listed.includes(this.primary.tierStore.name) ||
-        listed.includes(name)
-      )
-        continue
+      if (!maySweep || listed.includes(name)) continue
       const unused = this.#memberByName(name)
       if (unused.sweep !== null) continue
       unused.mirror = null
@@ -169,13 +178,16 @@ export class ArchiveReplicaSet {
     if (!target.isCurrent || mirroredNonce === undefined) return
     // If either write fails, the primary must be resolved from the stores again.
     this.#isResolved = false
-    let isSame = false
+    // Demote the primary only if its manifest is still the one that the target has copied.
+    let isUnchanged = false
     const demoted = await this.primary.archive.change((current) => {
-      isSame = current.nonce === mirroredNonce
-      return isSame ? { ...current, isCopy: true } : null
+      isUnchanged = current.nonce === mirroredNonce
+      return isUnchanged ? { ...current, isCopy: true } : null
     })
-    this.#isResolved = !isSame
-    if (!isSame) return
+    if (!isUnchanged) {
+      this.#isResolved = true
+      return
+    }
     const { sequence } = demoted
     await target.replica.archive.change((current) => ({ ...current, isCopy: false, sequence }))
     this.#primary = this.#member(target.replica.tierStore)
@@ -207,6 +219,7 @@ export class ArchiveReplicaSet {
     return { disk: this.#context.disk, log: this.#log }
   }
 
+  /** The mirror in the first listed store. Null if that store is the primary. */
   get #target(): Mirror | null {
     const [first] = this.listed
     return this.mirrors().find(({ replica }) => replica.tierStore.name === first) ?? null
@@ -220,10 +233,12 @@ export class ArchiveReplicaSet {
     return [...first, ...stores.filter((store) => !first.includes(store))]
   }
 
+  /** The primary and its mirrors. */
   #active(): ArchiveReplica[] {
     return [this.primary, ...this.mirrors().map(({ replica }) => replica)]
   }
 
+  /** The stores that a read tries, in order. Until the primary is resolved, it tries all. */
   #replicas(): Replica[] {
     const replicas = this.#isResolved
       ? this.#active()
@@ -236,14 +251,11 @@ export class ArchiveReplicaSet {
   }
 
   #memberByName(name: string): Member {
-    return this.#member(
-      must(
-        this.#context.stores.find((store) => store.name === name),
-        'A store',
-      ),
-    )
+    const tierStore = this.#context.stores.find((store) => store.name === name)
+    return this.#member(must(tierStore, 'A store'))
   }
 
+  /** Returns the member of a store, and creates it on first use. */
   #member(tierStore: TierStore): Member {
     const known = this.#members.get(tierStore.name)
     if (known !== undefined) return known
@@ -257,9 +269,7 @@ export class ArchiveReplicaSet {
     return member
   }
 
-  /** Whether the uploader is about to add `key` to the primary's manifest. */
-  isUploading: (key: string) => boolean = () => false
-
+  /** Whether a manifest will soon reference `key`, so that it must not be deleted as an orphan. */
   #isPending(name: string, key: string): boolean {
     if (this.#members.get(name)?.pending.has(key) === true) return true
     return this.#primary.replica.tierStore.name === name && this.isUploading(key)
