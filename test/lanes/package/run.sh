@@ -89,9 +89,9 @@ serve() {
     sleep 0.1
   done
   export STRATALOG_BOOTSTRAP=$bootstrap
-  npx stratalog topic create orders || code=1
-  printf 'first\nsecond\n' | npx stratalog produce orders || code=1
-  [ "$(npx stratalog consume orders --until-end | sort | tr '\n' ' ')" = 'first second ' ] || code=1
+  npx --no -- stratalog topic create orders || code=1
+  printf 'first\nsecond\n' | npx --no -- stratalog produce orders || code=1
+  [ "$(npx --no -- stratalog consume orders --until-end | sort | tr '\n' ' ')" = 'first second ' ] || code=1
   kill -TERM "$pid"
   wait "$pid" || code=1
   cat "$WORK/err"
