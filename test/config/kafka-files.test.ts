@@ -199,6 +199,11 @@ describe('JAAS users', () => {
     [{ [OWN_JAAS]: `${MODULE} user_ANONYMOUS="s3cr3t";` }, 'reserved'],
     [{ [OWN_JAAS]: `${MODULE} user_a="";` }, 'not filled in'],
     [{ [OWN_JAAS]: `${MODULE} user_a="\${PASSWORD}";` }, 'not filled in'],
+    [{ [OWN_JAAS]: `${MODULE} user_a="\${vault:kafka/users:a}";` }, 'not filled in'],
+    [{ [OWN_JAAS]: `${MODULE} user_a="\${PASSWORD:?unset}";` }, 'not filled in'],
+    [{ [OWN_JAAS]: `${MODULE} user_a="\${kafka.password}";` }, 'not filled in'],
+    [{ [OWN_JAAS]: `${MODULE} user_a="$(PASSWORD)";` }, 'not filled in'],
+    [{ [OWN_JAAS]: `${MODULE} user_a="{{ password }}";` }, 'not filled in'],
     [{ [OWN_JAAS]: `${MODULE} user_a="password-placeholder-0";` }, 'not filled in'],
     [{ 'sasl.jaas.config': ONE }, 'it must be listener.name.NAME.plain.sasl.jaas.config'],
     [

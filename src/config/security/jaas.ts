@@ -12,8 +12,8 @@ export const JAAS = 'sasl.jaas.config'
 
 const TOKEN = /\/\/.*|\/\*[^]*?\*\/|"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([=;])|([^\s=;"']+)|\S/g
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', f: '\f' }
-/** Text that a start script should have replaced. It is public, so it must not be a password. */
-const PLACEHOLDER = /^\$\{\w+\}$|password-placeholder/
+/** Text that a script or provider should have replaced. It is public, so it is no password. */
+const PLACEHOLDER = /^(\$\{.+\}|\$\(.+\)|\{\{.+\}\})$|password-placeholder/
 
 const unescaped = (text: string): string =>
   text.replace(/\\(?:([0-3][0-7]{2}|[0-7]{1,2})|(.))/g, (_, octal?: string, letter: string = '') =>
