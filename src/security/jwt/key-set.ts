@@ -31,12 +31,14 @@ export class KeySet {
   #attemptedAtMs = -Infinity
   #loadedAtMs = -Infinity
   #problem: string | null = null
+  /** Whether a load that other callers cannot await has begun and not ended. */
+  #isLoadingElsewhere = false
 
   constructor(deps: KeySetDeps) {
     this.#deps = deps
   }
 
-  /** Returns a token's key. Throws `retry` if the key is not cached and the last load failed. */
+  /** Returns a token's key. Throws `retry` if it is not cached and the keys may be outdated. */
   readonly find: CompactVerifyGetKey = async (header, token) => {
     const { clock, refreshMs, isPerRequest = false } = this.#deps
     if (this.#keys !== null && clock.monotonicMs() - this.#loadedAtMs >= refreshMs) {
@@ -50,7 +52,8 @@ export class KeySet {
       if (!(error instanceof errors.JWKSNoMatchingKey)) throw error
     }
     await this.load()
-    if (this.#keys !== null && this.#problem === null) return this.#keys(header, token)
+    const isCurrent = this.#problem === null && !this.#isLoadingElsewhere
+    if (this.#keys !== null && isCurrent) return this.#keys(header, token)
     throw new OperatingError(
       'retry',
       "Cannot fetch the keys of the token's issuer: try again later",
@@ -65,6 +68,7 @@ export class KeySet {
       if (this.#deps.isPerRequest === true) {
         // Other requests go on with the cached keys. Without any, each must load its own.
         if (this.#keys !== null) this.#attemptedAtMs = nowMs
+        this.#isLoadingElsewhere = true
         return this.#load()
       }
       this.#loading ??= this.#load().finally(() => (this.#loading = null))
@@ -85,5 +89,6 @@ export class KeySet {
       this.#problem = reason
     }
     this.#attemptedAtMs = clock.monotonicMs()
+    this.#isLoadingElsewhere = false
   }
 }

@@ -77,3 +77,16 @@ test('in a Worker, no request waits for the load of a cancelled one', async () =
     expect(await issuers.verify(key.token())).not.toBeNull()
   }
 })
+
+test("in a Worker, a new key is not rejected while another request loads it", async () => {
+  const { state, fetch, issuers } = setUp({}, true)
+  await issuers.verify(key.token())
+  const { promise, resolve } = Promise.withResolvers<Response>()
+  Object.assign(state, { elapsedMs: 60_000, respond: () => promise })
+  const first = issuers.verify(next.token())
+  await expect.poll(() => fetch.mock.calls.length).toBe(2)
+  await expect(issuers.verify(next.token())).rejects.toMatchObject({ kind: 'retry' })
+  resolve(Response.json({ keys: [next.jwk] }))
+  expect(await first).not.toBeNull()
+  expect(await issuers.verify(key.token())).toBeNull()
+})
