@@ -148,6 +148,8 @@ test('A restore one second after a change has ACLs, roles and quotas, but no use
       [{ entity: quota.entity, ops: [{ ...quota, remove: false }] }],
       false,
     )
+    // This leaves a marker without a salt, as the initial credentials of earlier versions did.
+    await node.controller.seedCredentials([{ ...user, id: 'line', credential: null }], 'decoy')
     expect(node.image().security.credentials.size).toBe(1)
     await c.sleep(1000)
     for (const machine of c.machines) machine.wipe()
@@ -171,4 +173,5 @@ test('A restore one second after a change has ACLs, roles and quotas, but no use
     expect(recordsOf(image)).toEqual(IN_BUCKET)
     expect(image.state.features.get(SECURITY_FEATURE.name)).toBe(2)
     expect(warnings.join()).toContain('no SCRAM users')
+    expect(warnings.join()).toContain('apply again, even if they were changed')
   }))

@@ -154,12 +154,18 @@ export async function restoreCluster(
 }
 
 /** Tells the operator which logins return and which do not. */
-function* userAdvice({ initial, others }: NotedUsers, isSecured: boolean): Generator<string> {
+function* userAdvice(users: NotedUsers, isSecured: boolean): Generator<string> {
+  const { initial, others, hasUnknownLines } = users
   if (initial.length + others.length === 0) {
     if (!isSecured) return
     yield (
       'The snapshot lists no SCRAM users. Create again any that the cluster had. Passwords in ' +
       'sasl.initial.credentials.file apply again, even if they were changed: review that file'
+    )
+  } else if (hasUnknownLines) {
+    yield (
+      'An earlier version applied initial credentials that the snapshot cannot identify. They ' +
+      'apply again, even if they were changed: review sasl.initial.credentials.file'
     )
   }
   if (initial.length > 0) {

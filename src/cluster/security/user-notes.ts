@@ -18,8 +18,8 @@ const INITIAL = 'initial'
 export const isRetired = ({ secrets }: SecurityImage, { salt }: StoredCredential): boolean =>
   secrets.has(RETIRED + salt)
 
-/** Whether a secret of a bucket snapshot only names a user. A restored cluster drops it. */
-export const isUserNote = (name: string): boolean => name.startsWith(USER)
+/** Whether a secret of a bucket snapshot only informs the operator. A restored cluster drops it. */
+export const isUserNote = (name: string): boolean => name.startsWith(USER) || name === RETIRED
 
 /** Returns the secrets of a bucket snapshot. */
 export function userNotes({ credentials, secrets }: SecurityImage): PersistentMap<string, string> {
@@ -35,7 +35,8 @@ export function userNotes({ credentials, secrets }: SecurityImage): PersistentMa
     notes.set(USER + user, salts.every((salt) => seeded.has(salt)) ? INITIAL : '')
     for (const salt of salts) unused.delete(salt)
   }
-  for (const salt of unused) if (salt !== '') notes.set(RETIRED + salt, '')
+  // The empty salt stands for unidentified lines that an earlier version applied.
+  for (const salt of unused) notes.set(RETIRED + salt, '')
   return notes.freeze()
 }
 
@@ -44,12 +45,14 @@ export interface NotedUsers {
   /** The initial credentials file brings these back with their current passwords. */
   readonly initial: readonly string[]
   readonly others: readonly string[]
+  /** Whether the cluster applied lines that it cannot recognize, and that would apply again. */
+  readonly hasUnknownLines: boolean
 }
 
 /** Reads the result of `userNotes`. */
 export function notedUsers({ secrets }: SecurityImage): NotedUsers {
-  const names = [...secrets.keys()].filter(isUserNote).sort()
+  const names = [...secrets.keys()].filter((name) => name.startsWith(USER)).sort()
   const those = (value: string): string[] =>
     names.filter((name) => secrets.get(name) === value).map((name) => name.slice(USER.length))
-  return { initial: those(INITIAL), others: those('') }
+  return { initial: those(INITIAL), others: those(''), hasUnknownLines: secrets.has(RETIRED) }
 }
