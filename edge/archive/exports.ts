@@ -144,7 +144,7 @@ function headersOf(
   ranges: readonly Range[],
   { type, extension }: ExportFormat,
 ): Record<string, string> {
-  const cut = ranges.filter(({ isCut }) => isCut).map(({ partition }) => partition)
+  const cut = ranges.filter(({ isSearchCut }) => isSearchCut).map(({ partition }) => partition)
   const late = ranges.filter(({ to, searchEnd }) => searchEnd > to)
   return {
     'content-type': type,

@@ -24,6 +24,8 @@ export interface Range {
   readonly searchEnd: number
   /** Whether the range was cut at the end of the archive because no broker supplied the rest. */
   readonly isCut: boolean
+  /** The same for the search, which goes on to `searchEnd`. */
+  readonly isSearchCut: boolean
 }
 
 /** Parses `from`, `to`, `fromOffset` and `toOffset`. Throws a 400 problem if they are invalid. */
@@ -82,5 +84,6 @@ export async function resolveRange(
     to: Math.max(begin, Math.min(last ?? end, end)),
     searchEnd: Math.max(begin, Math.min(toOffset ?? end, end)),
     isCut: isArchiveOnly && isPastEnd,
+    isSearchCut: isArchiveOnly && (toOffset ?? Infinity) > end,
   }
 }

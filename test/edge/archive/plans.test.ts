@@ -197,8 +197,11 @@ describe('POST /v1/plans', () => {
     expect(parsed.map((record) => [record.offset, record.value])).toEqual(between(0, END))
     const early = await fetch(`${at}/v1/archive/orders?to=${NOW + 1000}`)
     expect(early.headers.get('stratalog-ranges')).toBe(`0:0-${PER_BATCH}`)
-    expect(early.headers.get('stratalog-cut')).toBeNull()
+    // A late record of that time may be on the broker.
+    expect(early.headers.get('stratalog-cut')).toBe('0')
     await early.body?.cancel()
+    const bounded = `${at}/v1/archive/orders?to=${NOW + 1000}&toOffset=${END}`
+    expect((await fetch(bounded, { method: 'HEAD' })).headers.get('stratalog-cut')).toBeNull()
     const late = await fetch(`${at}/v1/archive/orders?to=${NOW + 1e9}`, { method: 'HEAD' })
     expect(late.headers.get('stratalog-cut')).toBe('0')
   })
