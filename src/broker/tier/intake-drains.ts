@@ -13,6 +13,7 @@ import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import { Drain } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
+import { withDeadlines } from '../../tier/store/deadlines.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { IntakeRouter, type IntakeRouterDeps } from './intake-router.ts'
 import { drainsTopic, hasPeers } from './membership.ts'
@@ -34,12 +35,14 @@ export interface IntakeDrainsOptions {
 
 /** The first poll runs early because records may have accumulated while the broker was down. */
 const FIRST_POLL_MS = 500
-/** The poll interval in a cluster while the intake is not empty. */
+/** The poll interval of an intake that may wait for another broker or store. */
 const WATCH_MS = 2_000
 /** Polls stay frequent this long after progress. Clients wait for their last records to drain. */
 const HANDOVER_MS = 5_000
 /** This long after an outage, the intake writes that it caused have finished and been polled. */
 const SETTLED_MS = 20_000
+/** Time limit of a look at another store's intake. */
+const LOOK_MS = 5_000
 
 /** Runs one drain per bucket. */
 export class IntakeDrains {
@@ -112,7 +115,10 @@ export class IntakeDrains {
     const append = (topicId: string, batch: IntakeBatch): Promise<Appended> =>
       this.#router.append(topicId, batch)
     const drains = (topicId: string): boolean => drainsTopic(member, topicId)
-    const drain = new Drain({ store, clock, crypto, isOurs, drains, append })
+    const others = this.#deps.stores
+      .filter((other) => other !== bucket)
+      .map((other) => withDeadlines(other.store, clock, () => clock.monotonicMs() + LOOK_MS))
+    const drain = new Drain({ store, others, clock, crypto, isOurs, drains, append })
     const { everyMs, receiptsMs } = this.#options
     let prunedMs = clock.wallMs()
     let progressMs = -Infinity
@@ -140,8 +146,9 @@ export class IntakeDrains {
       if (madeProgress) progressMs = clock.monotonicMs()
       else if (clock.monotonicMs() - progressMs < HANDOVER_MS)
         return Math.min(everyMs, FIRST_POLL_MS)
-      // Notice soon that another broker has finished, or that a leader is back.
-      const isWatching = hasPeers(member) && this.#waiting.has(bucket.name)
+      // Notice soon that another broker or store has finished, or that a leader is back.
+      const hasOthers = hasPeers(member) || this.#waiting.size > 1
+      const isWatching = hasOthers && this.#waiting.has(bucket.name)
       return madeProgress || (isWatching && Math.min(everyMs, WATCH_MS))
     }
   }

@@ -26,11 +26,14 @@ import {
 import type { IntakeBatch, IntakeRequest } from './intake-object.ts'
 import { DeleteQueue } from './delete-queue.ts'
 import { encodeReceipts, type CommittedRange, type Receipt } from './receipt.ts'
+import { StoreOrder, continuesProducer, type OtherIntakes } from './store-order.ts'
 import { readReceipts, wavesOf, type ReadIntake, type ListedIntake } from './waves.ts'
 
 /** Dependencies of Drain. */
 export interface DrainDeps {
   readonly store: ObjectStore
+  /** The broker's other stores, whose intakes may hold a producer's earlier requests. */
+  readonly others?: readonly ObjectStore[]
   readonly clock: Pick<Clock, 'wallMs'>
   readonly crypto: Pick<Crypto, 'crc32c'>
   /** Whether this cluster still owns the bucket. If not, a newer incarnation drains it. */
@@ -53,7 +56,7 @@ export interface Drained {
 /** Maximum number of objects per round. */
 const ROUND_MAX = 10_000
 const TOPIC_CONCURRENCY = 4
-/** How long an out-of-order batch waits for its producer's earlier batches. */
+/** The least age up to which an out-of-order batch waits for its producer's earlier batches. */
 const SEQUENCE_GAP_TIMEOUT_MS = 600_000
 
 /** Transient error codes. A later round retries the request. */
@@ -84,6 +87,13 @@ interface ObjectOutcome {
 /** Maps each producer with a sequence gap to its first deferred sequence. */
 type Deferred = Map<number, number>
 
+/** The state of one topic during a round. */
+interface TopicRound {
+  readonly deferred: Deferred
+  /** Null until an object continues a producer. */
+  others: OtherIntakes | null
+}
+
 const isDeferred = (deferred: Deferred, { bytes }: IntakeBatch): boolean =>
   header.baseSequence(bytes, 0) > (deferred.get(header.producerId(bytes, 0)) ?? Infinity)
 
@@ -98,25 +108,28 @@ function defer(deferred: Deferred, { bytes }: IntakeBatch): void {
 /** Drains the intake of one bucket. Rounds must not overlap. */
 export class Drain {
   readonly #deps: DrainDeps
+  readonly #order: StoreOrder
   /** The lowest topic id of the next round. It rotates so that a stuck topic starves no others. */
   #firstTopicId = ''
 
   constructor(deps: DrainDeps) {
     this.#deps = deps
+    this.#order = new StoreOrder(deps.others ?? [], deps.clock)
   }
 
   /** Drains the objects that can be appended now. Store errors propagate. */
   async round(): Promise<Drained> {
     const waiting = await this.#listPending()
     const total = { committed: 0, rejected: 0, left: 0 }
-    if (waiting.length === 0 || !(await this.#deps.isOurs())) return total
     const byTopic = Map.groupBy(waiting, ({ name }) => name.topicId)
+    this.#order.keep(byTopic)
+    if (waiting.length === 0 || !(await this.#deps.isOurs())) return total
     await forEachConcurrent([...byTopic], TOPIC_CONCURRENCY, async ([topicId, waiting]) => {
       if (this.#deps.drains?.(topicId) === false) {
         total.left += waiting.length
         return
       }
-      const done = await this.#drainTopic(waiting)
+      const done = await this.#drainTopic(topicId, waiting)
       total.committed += done.committed
       total.rejected += done.rejected
       total.left += done.left
@@ -153,14 +166,16 @@ export class Drain {
     return waiting.length === 0 && first !== '' ? this.#listPending() : waiting.sort(byArrival)
   }
 
-  /** Drains one topic wave by wave. Stops early if the topic becomes unavailable. */
-  async #drainTopic(waiting: readonly ListedIntake[]): Promise<Drained> {
+  /** Drains one topic wave by wave. Stops early if it is unavailable or waits for another store. */
+  async #drainTopic(topicId: string, waiting: readonly ListedIntake[]): Promise<Drained> {
     const done = { committed: 0, rejected: 0, left: waiting.length }
-    const deferred: Deferred = new Map()
+    const round: TopicRound = { deferred: new Map(), others: null }
     const deleter = new DeleteQueue(this.#deps.store)
-    for await (const wave of wavesOf(this.#deps, waiting)) {
+    for await (const whole of wavesOf(this.#deps, waiting)) {
+      if (whole.some(continuesProducer)) round.others ??= await this.#order.look(topicId)
+      const wave = round.others?.admit(whole) ?? whole
       const settled = await Promise.allSettled(
-        wave.map((object) => this.#drainObject(object, deferred)),
+        wave.map((object) => this.#drainObject(object, round)),
       )
       const outcomes = settled.map((result) =>
         result.status === 'fulfilled' ? result.value : null,
@@ -173,20 +188,21 @@ export class Drain {
         done.rejected += result?.rejected ?? 0
       }
       for (const result of settled) if (result.status === 'rejected') throw result.reason
-      if (outcomes.some((result) => result?.next === 'stop')) break
+      const isHeld = wave.length < whole.length
+      if (isHeld || outcomes.some((result) => result?.next === 'stop')) break
     }
     await deleter.flush()
     return done
   }
 
   /** Appends one object's requests and writes its receipts. */
-  async #drainObject(object: ReadIntake, deferred: Deferred): Promise<ObjectOutcome> {
+  async #drainObject(object: ReadIntake, round: TopicRound): Promise<ObjectOutcome> {
     const { bytes, requests, name, storedReceipts } = object
     if (bytes === null) return { committed: 0, rejected: 0, next: 'remove' }
     const outcomes =
       requests === null
         ? [corruptReceipt(object)]
-        : await this.#appendAll(object, requests, deferred)
+        : await this.#appendAll(object, requests, round)
     // The broker that took over may have written more complete receipts.
     if (this.#deps.drains?.(name.topicId) === false)
       return { committed: 0, rejected: 0, next: 'stop' }
@@ -208,22 +224,23 @@ export class Drain {
   #appendAll(
     object: ReadIntake,
     requests: readonly IntakeRequest[],
-    deferred: Deferred,
+    round: TopicRound,
   ): Promise<Outcome[]> {
     const outcomes = requests.map(async (request, index): Promise<Outcome> => {
       const receipt = object.storedReceipts[index] ?? PENDING
-      return receipt.state === 'pending' ? this.#append(object, index, request, deferred) : receipt
+      return receipt.state === 'pending' ? this.#append(object, index, request, round) : receipt
     })
     return Promise.all(outcomes)
   }
 
   /** Appends a request, unless earlier batches of its producer are deferred. */
   async #append(
-    { name, madeMs }: ReadIntake,
+    object: ReadIntake,
     index: number,
     request: IntakeRequest,
-    deferred: Deferred,
+    { deferred, others: intakes }: TopicRound,
   ): Promise<Outcome> {
+    const { name, madeMs } = object
     if (request.some((batch) => isDeferred(deferred, batch))) return 'later'
     const partitions: CommittedRange[] = []
     const byPartition = [...Map.groupBy(request, ({ partition }) => partition).values()]
@@ -251,7 +268,8 @@ export class Drain {
     // A request appended long before an interruption is rejected now, but already has a receipt.
     const receipt = (await readReceipts(this.#deps.store, name))[index] ?? PENDING
     if (receipt.state !== 'pending') return receipt
-    const isEarly = this.#deps.clock.wallMs() - madeMs < SEQUENCE_GAP_TIMEOUT_MS
+    const isYoung = this.#deps.clock.wallMs() - madeMs < SEQUENCE_GAP_TIMEOUT_MS
+    const isEarly = isYoung || intakes?.mayFill(object) === true
     if (rejection.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && isEarly) {
       for (const batch of request) defer(deferred, batch)
       return 'later'
