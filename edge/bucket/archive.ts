@@ -34,7 +34,7 @@ import { FailoverStore } from '../../src/tier/store/failover.ts'
 import type { NamedStore } from '../../src/tier/tier-store.ts'
 import { boundedReads } from './bounded-reads.ts'
 import { HeadCache, storeFor, type ArchiveCall, type BucketPorts } from './head-cache.ts'
-import { checkNotElsewhere } from './other-stores.ts'
+import { OtherStores } from './other-stores.ts'
 import { replicasOf } from './stores.ts'
 import { wholeBatches } from '../../src/record/whole-batches.ts'
 
@@ -81,17 +81,13 @@ export const ARCHIVE_LIMITS: ArchiveLimits = {
   decompressedBytesMax: 16 * MiB,
 }
 
-/** Maximum number of remembered empty partitions. A full table is cleared. */
-const EMPTY_MAX = 10_000
-
 /** Reads any partition's archive. */
 export class Archive {
   readonly #ports: ArchivePorts
   readonly #limits: ArchiveLimits
   /** The stores and their health, for other readers of the same buckets. */
   readonly bucket: BucketPorts
-  /** When each partition without a manifest was last confirmed to be empty. */
-  readonly #emptyMs = new Map<string, number>()
+  readonly #others: OtherStores
   readonly #heads: HeadCache
   readonly #pages: PageCache
 
@@ -100,6 +96,8 @@ export class Archive {
     this.#limits = limits
     const { store, mirrors, clock, crypto } = ports
     this.bucket = { replicas: replicasOf(store, mirrors), clock, crypto }
+    const names = this.bucket.replicas.map(({ name }) => name)
+    this.#others = new OtherStores({ names, crypto, clock })
     this.#heads = new HeadCache(this.bucket, limits.headsBytesMax)
     this.#pages = new PageCache(ports.crypto, limits.pagesBytesMax, { joins: false })
   }
@@ -116,21 +114,11 @@ export class Archive {
   /** Throws `retry` if the partition is archived in none of these stores, but in another. */
   async checkHeld(topic: TopicInfo, partition: number, options: ArchiveCall = {}): Promise<void> {
     const { headAgeMsMax } = this.#limits
-    const { replicas, clock, crypto } = this.bucket
     const call = this.#withDeadline(options)
     if ((await this.#heads.get({ topicId: topic.id, partition }, headAgeMsMax, call)) !== null)
       return
-    const isSingle = options.next !== undefined
-    const key = `${topic.id}/${partition}/${isSingle}`
-    const nowMs = clock.monotonicMs()
-    if (nowMs - (this.#emptyMs.get(key) ?? -Infinity) < headAgeMsMax) return
-    const store = storeFor(this.bucket, must(replicas[0], 'There is a main store'), call)
-    await checkNotElsewhere({ store, crypto, names: replicas.map(({ name }) => name) }, topic, {
-      partition,
-      isSingle,
-    })
-    if (this.#emptyMs.size >= EMPTY_MAX) this.#emptyMs.clear()
-    this.#emptyMs.set(key, nowMs)
+    const store = storeFor(this.bucket, must(this.bucket.replicas[0], 'There is a store'), call)
+    await this.#others.check(store, topic, { partition, isSingle: options.next !== undefined })
   }
 
   /**

@@ -1,7 +1,8 @@
 // Lists topics without a broker, from the newest cluster metadata snapshot in the bucket. The list
 // is cached. It is reloaded when it expires or a lookup misses, but at most every few seconds.
 // Concurrent callers do not share a load, because a Worker cancels I/O when the request that
-// started it ends. Brokers write snapshots to every store, so a mirror can supply the list too.
+// started it ends. Brokers write snapshots to every store. Any of them may have missed some, so the
+// newest snapshot that this gateway has seen in any store counts.
 import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeSnapshot } from '../../src/cluster/snapshot.ts'
@@ -9,6 +10,7 @@ import { INTERNAL_TOPICS } from '../../src/cluster/topic-name.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { withDefaultDeadline, type TopicInfo } from '../../src/ports/upstream.ts'
 import { listSnapshots, newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
+import type { Replica } from '../../src/tier/store/failover.ts'
 import { storeFor, type ArchiveCall, type BucketPorts } from './head-cache.ts'
 import { search } from './stores.ts'
 
@@ -34,6 +36,7 @@ interface Listing {
   readonly readMs: number
   /** The key that was the newest before the snapshot was read, if it is known. */
   readonly key?: string | undefined
+  readonly clusterId: string
   readonly policy: StoredPolicy
   /** The keys of newer snapshots that could not be read. */
   readonly damaged: readonly string[]
@@ -47,6 +50,8 @@ export class TopicDirectory {
   readonly #ports: BucketPorts
   readonly #limits: DirectoryLimits
   #listing: Listing | null = null
+  /** The last listing of each store. */
+  readonly #known = new Map<Replica, Listing>()
 
   constructor(ports: BucketPorts, limits: DirectoryLimits) {
     this.#ports = ports
@@ -94,16 +99,21 @@ export class TopicDirectory {
     const cached = this.#listing
     if (cached !== null && readMs - cached.readMs < ageMsMax) return cached
     const timed = withDefaultDeadline(call, readMs)
-    const [found] = await search(this.#ports.clock, this.#ports.replicas, {
+    await search(this.#ports.clock, this.#ports.replicas, {
       ask: async (replica) => {
         const store = storeFor(this.#ports, replica, timed)
         // A policy is polled often, so an unchanged snapshot is not downloaded again.
-        const key = cached?.policy.bytes ? (await listSnapshots(store)).at(-1) : undefined
-        const isSame = key !== undefined && key === cached?.key && cached.damaged.length === 0
-        return { ...(isSame ? cached : await this.#read(store)), readMs, key }
+        const known = this.#known.get(replica)
+        const key = known?.policy.bytes ? (await listSnapshots(store)).at(-1) : undefined
+        const isSame = key !== undefined && key === known?.key && known.damaged.length === 0
+        const found = { ...(isSame ? known : await this.#read(store)), readMs, key }
+        this.#known.set(replica, found)
+        return found
       },
+      isFinal: () => false,
+      isParallel: true,
     })
-    const listing = must(found, 'A store returns a list or fails')
+    const listing = { ...this.#newest(), readMs }
     if (listing.policy.bytes !== null && this.#limits.refusesSecured === true) {
       throw new OperatingError(
         'refused',
@@ -113,6 +123,15 @@ export class TopicDirectory {
     }
     this.#listing = listing
     return listing
+  }
+
+  /** Returns the newest known listing. A mirror that belongs to another cluster does not count. */
+  #newest(): Listing {
+    const listings = this.#ports.replicas.flatMap((replica) => this.#known.get(replica) ?? [])
+    const first = must(listings[0], 'A store returns a list or fails')
+    return listings
+      .filter(({ clusterId }) => clusterId === first.clusterId)
+      .reduce((newest, next) => (next.policy.madeMs > newest.policy.madeMs ? next : newest))
   }
 
   async #read(store: ObjectStore): Promise<Omit<Listing, 'readMs'>> {
@@ -129,7 +148,7 @@ export class TopicDirectory {
           "yet; check that the bucket and prefix match the brokers'",
       )
     }
-    const { policy: bytes = null, madeMs } = snapshot
+    const { policy: bytes = null, madeMs, clusterId } = snapshot
     const image = decodeSnapshot(snapshot.metadata)
     const topics = new Map<string, TopicInfo>()
     for (const name of image.topicNames()) {
@@ -139,6 +158,6 @@ export class TopicDirectory {
       topics.set(name, { id: topic.id, name, partitions: topic.partitions.size, settings })
     }
     const ids = new Set(Array.from(topics.values(), ({ id }) => id))
-    return { topics, ids, damaged, policy: { bytes, madeMs } }
+    return { clusterId, topics, ids, damaged, policy: { bytes, madeMs } }
   }
 }

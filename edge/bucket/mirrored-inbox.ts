@@ -34,8 +34,12 @@ export class MirroredInbox implements IntakeStore {
 
   async put(topicId: string, request: IntakeRequest, after?: IntakeName): Promise<string> {
     const holder =
-      after && (await this.#find(async (inbox) => ((await inbox.has(after)) ? inbox : null)))
-    if (holder) return holder.put(topicId, request, after)
+      after &&
+      (await this.#find(async (inbox) => {
+        const isPending = await inbox.isPending(after)
+        return isPending === null ? null : { inbox, isPending }
+      }))
+    if (holder?.isPending === true) return holder.inbox.put(topicId, request, after)
     let unknownOutcome: OperatingError | null = null
     const put = async (inbox: Inbox, replica: Replica): Promise<string> => {
       if (replica !== this.#replicas[0] && !(await this.#deps.hasTopic(replica, topicId))) {

@@ -34,6 +34,8 @@ export interface Search<T> {
   ask(replica: Replica): Promise<T | null>
   /** Whether other stores cannot improve on a result. By default every result is final. */
   isFinal?(result: T): boolean
+  /** Asks all stores at once. */
+  readonly isParallel?: boolean
 }
 
 /**
@@ -43,7 +45,7 @@ export interface Search<T> {
 export async function search<T>(
   clock: Pick<Clock, 'monotonicMs' | 'after'>,
   replicas: readonly Replica[],
-  { ask, isFinal = () => true }: Search<T>,
+  { ask, isFinal = () => true, isParallel = false }: Search<T>,
 ): Promise<T[]> {
   if (replicas.length === 1) {
     const result = await ask(must(replicas[0], 'There is a store'))
@@ -80,9 +82,11 @@ export async function search<T>(
   }
   const run = async (replica: Replica): Promise<void> => {
     pending.add(replica)
+    const startMs = clock.monotonicMs()
     try {
       const result = await ask(replica)
-      replica.health.recordSuccess()
+      // A slow store stays last, or it would get a second copy of every write.
+      if (clock.monotonicMs() - startMs < HEDGE_MS) replica.health.recordSuccess()
       if (result !== null && isFinal(result)) finish([result])
       else if (result !== null) results.push(result)
     } catch (error) {
@@ -99,6 +103,7 @@ export async function search<T>(
     pending.delete(replica)
     advance()
   }
-  advance()
+  do advance()
+  while (isParallel && queue.length > 0)
   return promise
 }

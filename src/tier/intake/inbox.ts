@@ -70,9 +70,11 @@ export class Inbox {
     return (await this.#deps.store.list({ prefix, limit: 1 })).objects.length > 0
   }
 
-  /** Whether the object is still undrained. Store errors propagate. */
-  async has(name: IntakeName): Promise<boolean> {
-    return (await this.#deps.store.head(intakeKey(name))) !== null
+  /** Whether the object is undrained, or null if it is unknown here. Store errors propagate. */
+  async isPending(name: IntakeName): Promise<boolean | null> {
+    const { store } = this.#deps
+    if ((await store.head(intakeKey(name))) !== null) return true
+    return (await store.head(receiptKey(name))) === null ? null : false
   }
 
   /** Looks up a receipt. Returns null if it is unknown or has expired. */
@@ -89,7 +91,7 @@ export class Inbox {
     // between the two reads, so read the receipt again.
     const stored = await readReceipt()
     if (stored !== null) return stored
-    if (await this.has(name)) return { state: 'pending' }
+    if ((await store.head(intakeKey(name))) !== null) return { state: 'pending' }
     return readReceipt()
   }
 

@@ -15,7 +15,7 @@ import { SimCluster } from '../../simulator/cluster.ts'
 import { valuesOf, type Http } from '../cluster/stage.ts'
 
 type Name = 'main' | 'cold'
-type Fault = 'down' | 'hung' | 'damaged'
+type Fault = 'down' | 'hung' | 'slow' | 'damaged'
 
 /** The `tier.stores` of each topic. `moved` had `cold`, and stays there without the setting. */
 const TOPICS = { plain: '', both: 'main,cold', reversed: 'cold,main', old: 'cold', moved: 'cold' }
@@ -29,8 +29,13 @@ interface Scene {
   gateway(...names: Name[]): Http
 }
 
-function faulty(store: ObjectStore, fault: () => Fault | undefined): ObjectStore {
+function faulty(
+  cluster: SimCluster,
+  store: ObjectStore,
+  fault: () => Fault | undefined,
+): ObjectStore {
   const unless = <T>(call: () => Promise<T>): Promise<T> => {
+    if (fault() === 'slow') return cluster.sleep(1_500).then(call)
     if (fault() === 'down') return Promise.reject(new OperatingError('retry', 'The store is down'))
     return fault() === 'hung' ? new Promise(() => undefined) : call()
   }
@@ -50,15 +55,16 @@ function faulty(store: ObjectStore, fault: () => Fault | undefined): ObjectStore
   }
 }
 
-/** Archives one record in partition 0 of each topic, kills the broker and runs `scenario`. */
-function run(scenario: (scene: Scene) => Promise<void>): Promise<void> {
-  const settings = { 'store.mirrors': 'cold=memory:' }
-  return SimCluster.run({ brokers: 1, start: false, settings }, async (cluster) => {
+/** Archives one record in partition 0 of each topic, kills the brokers and runs `scenario`. */
+function run(scenario: (scene: Scene) => Promise<void>, brokers = 1): Promise<void> {
+  const settings = { 'store.mirrors': 'cold=memory:', 'tier.delete.grace.ms': '60000' }
+  return SimCluster.run({ brokers, start: false, settings }, async (cluster) => {
     const buckets = {
       main: cluster.bucket,
       cold: new SimBucket(cluster.scheduler, cluster.prng.fork()),
     }
-    cluster.machine(1).mirrors = { cold: buckets.cold }
+    const machines = Array.from({ length: brokers }, (_, index) => cluster.machine(index + 1))
+    for (const machine of machines) machine.mirrors = { cold: buckets.cold }
     await cluster.startAll()
     const failures: unknown[] = []
     const ports = {
@@ -70,7 +76,7 @@ function run(scenario: (scene: Scene) => Promise<void>): Promise<void> {
     for (const [name, stores] of Object.entries(TOPICS)) {
       const configs = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
       await cluster.client.createTopic(name, {
-        replicas: [[1], [1]],
+        replicas: [[1], [brokers]],
         configs: { ...configs, 'tier.stores': stores },
       })
       await direct.request(`/v1/topics/${name}/records?partition=0`, { method: 'POST', body: name })
@@ -81,12 +87,12 @@ function run(scenario: (scene: Scene) => Promise<void>): Promise<void> {
     const altered = await cluster.client.call(1, Api.incrementalAlterConfigs, 1, { resources })
     expect(altered.responses).toMatchObject([{ errorCode: 0 }])
     await cluster.sleep(5_000)
-    cluster.machine(1).kill()
+    for (const machine of machines) machine.kill()
     const faults: Scene['faults'] = {}
     const gateway: Scene['gateway'] = (...names) => {
       const [first, ...mirrors] = names.map((name) => ({
         name,
-        store: faulty(buckets[name].connect(), () => faults[name]),
+        store: faulty(cluster, buckets[name].connect(), () => faults[name]),
       }))
       const app = createGateway(
         standaloneDeps({
@@ -106,9 +112,13 @@ const recordsOf = (topic: string, partition = 0): string =>
 const valuesAt = async (http: Http, path: string): Promise<string[]> =>
   valuesOf(await (await http(path)).text())
 
-async function produce(http: Http, value: string, query = '') {
+const stateOf = async (http: Http, receipt: string): Promise<string> =>
+  ((await (await http(`/v1/receipts/${receipt}`)).json()) as { state: string }).state
+
+async function produce(http: Http, value: string, query = '', headers = {}) {
   const response = await http(`/v1/topics/both/records?partition=1${query}`, {
     method: 'POST',
+    headers,
     body: value,
   })
   return {
@@ -182,6 +192,133 @@ describe('a gateway with mirrors', () => {
       expect((await produce(http, 'c')).status).toBeGreaterThanOrEqual(503)
       expect(buckets.cold.keys()).toEqual([])
     }))
+
+  test('does not keep writing second copies to a slow store', () =>
+    run(async ({ cluster, gateway, faults, buckets }) => {
+      const http = gateway('main', 'cold')
+      await http('/v1/topics/both')
+      faults.main = 'slow'
+      for (let n = 0; n < 8; n++) {
+        expect((await produce(http, String(n))).status).toBe(202)
+        await cluster.sleep(2_000)
+      }
+      expect(buckets.main.keys('intake/')).toHaveLength(1)
+    }))
+
+  test('follows a drained receipt while another store is down', () =>
+    run(async ({ cluster, gateway, faults, buckets }) => {
+      const http = gateway('main', 'cold')
+      faults.main = 'down'
+      buckets.main.faults.window('outage', cluster.nowMs)
+      const { receipt } = await produce(http, 'a')
+      await cluster.startAll()
+      await cluster.sleep(15_000)
+      expect(await stateOf(http, receipt)).toBe('committed')
+      expect((await produce(http, 'b', `&mode=intake&after=${receipt}`)).status).toBe(202)
+    }))
+
+  test.each(['main', 'cold'] as const)('ignores the outdated topics of %s', (stale) =>
+    run(async ({ cluster, gateway, faults, buckets }) => {
+      const fresh = stale === 'main' ? 'cold' : 'main'
+      await cluster.startAll()
+      await cluster.sleep(5_000)
+      buckets[stale].faults.window('outage', cluster.nowMs)
+      await cluster.machine(1).broker.upstream.deleteTopic('both')
+      await cluster.sleep(120_000)
+      cluster.machine(1).kill()
+      buckets[stale].faults.clear()
+      const http = gateway('main', 'cold')
+      expect((await http(recordsOf('both'))).status).toBe(404)
+      faults[fresh] = 'down'
+      await cluster.sleep(60_000)
+      expect((await http(recordsOf('both'))).status).toBe(404)
+    }),
+  )
+
+  test('follows a topic that moves to another store', () =>
+    run(async ({ cluster, gateway }) => {
+      await cluster.startAll()
+      const configs = [{ name: 'tier.stores', configOperation: 0, value: 'cold' }]
+      const resources = [{ resourceType: 2, resourceName: 'plain', configs }]
+      await cluster.client.call(1, Api.incrementalAlterConfigs, 1, { resources })
+      await cluster.sleep(120_000)
+      cluster.machine(1).kill()
+      expect(await valuesAt(gateway('main', 'cold'), recordsOf('plain'))).toEqual(['plain'])
+      expect((await gateway('main')(recordsOf('plain'))).status).toBe(503)
+    }))
+})
+
+describe('the requests of a Producer-Id in the intakes of two stores', () => {
+  /** Sends request n to `stores[n]`, or to both, and returns the receipts. */
+  async function send(scene: Scene, stores: readonly string[], epochOf = (_: number) => 0) {
+    const receipts: string[] = []
+    for (const [n, names] of stores.entries()) {
+      const epoch = epochOf(n)
+      const seq = stores.filter((_, earlier) => earlier < n && epochOf(earlier) === epoch).length
+      const headers = { 'producer-id': 'p', 'producer-epoch': epoch, 'producer-seq': seq }
+      for (const name of names.split('+') as Name[]) {
+        receipts.push((await produce(scene.gateway(name), String(n), '', headers)).receipt)
+      }
+    }
+    return receipts
+  }
+
+  async function expectCommitted({ gateway }: Scene, receipts: readonly string[], count: number) {
+    const http = gateway('main', 'cold')
+    for (const receipt of receipts) expect(await stateOf(http, receipt)).toBe('committed')
+    const values = Array.from({ length: count }, (_, n) => String(n))
+    expect(await valuesAt(http, recordsOf('both', 1))).toEqual(values)
+  }
+
+  const times = (count: number, name: string): string[] => Array<string>(count).fill(name)
+
+  test.each([
+    ['one failover', [...times(20, 'main'), 'cold', 'cold'], 99],
+    ['a failover and back', ['main', ...times(20, 'cold'), 'main', 'cold'], 99],
+    ['a new epoch', [...times(20, 'main'), 'cold'], 20],
+    ['a write that both stores keep', ['main', 'main+cold', ...times(8, 'cold')], 99],
+    ['alternating stores', times(10, 'main cold').join(' ').split(' '), 99],
+  ])('stay in order through %s and a long outage', (_, stores, newEpochAt) =>
+    run(async (scene) => {
+      const receipts = await send(scene, stores, (n) => Number(n >= newEpochAt))
+      await scene.cluster.sleep(600_000)
+      await scene.cluster.startAll()
+      await scene.cluster.sleep(60_000)
+      await expectCommitted(scene, receipts, stores.length)
+    }),
+  )
+
+  test('stay in order in a cluster whose partitions have different leaders', () =>
+    run(async (scene) => {
+      const receipts = await send(scene, [...times(20, 'main'), 'cold', 'main', 'cold'])
+      await scene.cluster.startAll()
+      await scene.cluster.sleep(60_000)
+      await expectCommitted(scene, receipts, 23)
+    }, 3))
+
+  test('wait for a store that is down', () =>
+    run(async (scene) => {
+      const { cluster, buckets } = scene
+      const receipts = await send(scene, ['cold', 'main', 'cold'])
+      await cluster.sleep(600_000)
+      buckets.main.faults.window('outage', cluster.nowMs, cluster.nowMs + 180_000)
+      await cluster.startAll()
+      await cluster.sleep(300_000)
+      await expectCommitted(scene, receipts, 3)
+    }))
+
+  test('are rejected in the end if no store fills their gap', () =>
+    run(async (scene) => {
+      const { cluster, buckets, gateway } = scene
+      const [, lost = '', ...later] = await send(scene, ['main', 'main', 'cold', 'main'])
+      const nonce = lost.split('-').at(-2) ?? ''
+      for (const key of buckets.main.keys()) if (key.endsWith(nonce)) buckets.main.lose(key)
+      await cluster.sleep(600_000)
+      await cluster.startAll()
+      await cluster.sleep(300_000)
+      for (const receipt of later)
+        expect(await stateOf(gateway('main', 'cold'), receipt)).toBe('rejected')
+    }))
 })
 
 describe('a gateway without the store of a topic', () => {
@@ -214,6 +351,25 @@ describe('a gateway without the store of a topic', () => {
       }
     }),
   )
+
+  test('does not report a topic as empty whose records are all in a high partition', () =>
+    run(async ({ cluster, gateway }) => {
+      await cluster.startAll()
+      const configs = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+      await cluster.client.createTopic('wide', { replicas: Array(12).fill([1]), configs })
+      await cluster.sleep(5_000)
+      await gateway('main')('/v1/topics/wide/records?partition=11', { method: 'POST', body: 'a' })
+      await cluster.sleep(30_000)
+      cluster.machine(1).kill()
+      expect(await valuesAt(gateway('main'), '/v1/archive/wide')).toEqual(['a'])
+      for (const query of ['', '?partitions=11']) {
+        const response = await gateway('cold')(`/v1/archive/wide${query}`)
+        expect([response.status, await response.text()]).toEqual([
+          503,
+          expect.stringContaining('--mirror main=URL'),
+        ])
+      }
+    }))
 })
 
 test('a broker writes no hint while nothing changes, and removes those of a deleted topic', () =>
