@@ -2,7 +2,7 @@
 // lacks. Brokers leave a read hint in every store that names the primary. Until they have, and in
 // buckets of older versions, the topic's `tier.stores` decides.
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
-import { sleep } from "../../src/flow/backoff.ts"
+import { sleep } from '../../src/flow/backoff.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'

@@ -200,9 +200,7 @@ export class Drain {
     const { bytes, requests, name, storedReceipts } = object
     if (bytes === null) return { committed: 0, rejected: 0, next: 'remove' }
     const outcomes =
-      requests === null
-        ? [corruptReceipt(object)]
-        : await this.#appendAll(object, requests, round)
+      requests === null ? [corruptReceipt(object)] : await this.#appendAll(object, requests, round)
     // The broker that took over may have written more complete receipts.
     if (this.#deps.drains?.(name.topicId) === false)
       return { committed: 0, rejected: 0, next: 'stop' }

@@ -78,7 +78,7 @@ test('in a Worker, no request waits for the load of a cancelled one', async () =
   }
 })
 
-test("in a Worker, a new key is not rejected while another request loads it", async () => {
+test('in a Worker, a new key is not rejected while another request loads it', async () => {
   const { state, fetch, issuers } = setUp({}, true)
   await issuers.verify(key.token())
   const { promise, resolve } = Promise.withResolvers<Response>()
