@@ -96,10 +96,11 @@ describe('a reference', () => {
     expect(load(text, {}, ['broker.rack=a']).values.get('broker.rack')).toBe('a')
   })
 
-  test('may use a provider of another source', () => {
+  test.each(['STRATALOG', 'KAFKA', 'KAFKA_CFG'])('may use a provider of %s_*', (prefix) => {
     const environment = {
-      STRATALOG_CONFIG_PROVIDERS: 'env',
-      STRATALOG_CONFIG_PROVIDERS_ENV_CLASS: `${PACKAGE}.EnvVarConfigProvider`,
+      STRATALOG_KAFKA_ENVIRONMENT_ENABLE: 'true',
+      [`${prefix}_CONFIG_PROVIDERS`]: 'env',
+      [`${prefix}_CONFIG_PROVIDERS_ENV_CLASS`]: `${PACKAGE}.EnvVarConfigProvider`,
       ZONE: 'a',
     }
     expect(load('broker.rack=${env:ZONE}', environment).values.get('broker.rack')).toBe('a')

@@ -5,6 +5,7 @@
 import { brokerSetting } from '../broker-settings.ts'
 import { RENAMED } from '../from-kafka.ts'
 import { ignoredReason } from '../kafka-names.ts'
+import { isProviderSetting } from './providers.ts'
 
 /** The setting that applies the variables. */
 export const KAFKA_VARIABLES = 'kafka.environment.enable'
@@ -44,7 +45,10 @@ function settingOf(variable: string): string {
 }
 
 const isKnown = (name: string): boolean =>
-  brokerSetting(name) !== undefined || RENAMED.includes(name) || ignoredReason(name) !== null
+  brokerSetting(name) !== undefined ||
+  RENAMED.includes(name) ||
+  isProviderSetting(name) ||
+  ignoredReason(name) !== null
 
 /** Returns the variables to apply, and warnings about the others. */
 export function kafkaVariables(
