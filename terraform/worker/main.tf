@@ -4,7 +4,8 @@ terraform {
   required_version = ">= 1.11"
 
   required_providers {
-    cloudflare = { source = "cloudflare/cloudflare", version = "~> 5.14" }
+    # Version 5.20.0 cannot read a Worker that has observability.
+    cloudflare = { source = "cloudflare/cloudflare", version = "~> 5.14, != 5.20.0" }
   }
 }
 
@@ -12,12 +13,16 @@ locals {
   resource_name = "stratalog-${var.name}"
   secret_names  = nonsensitive(keys(var.secrets))
 
+  # Cloudflare returns names in this form. Any other would change in every plan.
+  zone_name = lower(trimsuffix(var.zone_name, "."))
+
   variables = {
     BROKERS     = join(",", var.tunnel ? formatlist("https://%s", local.tunnel_hosts) : var.brokers)
     BROKER_USER = contains(local.secret_names, "BROKER_PASSWORD") ? var.broker_user : null
     # Brokers advertise their private addresses.
     DISCOVERY = "off"
     STORE     = var.store_url
+    MIRRORS   = join(",", [for name, url in var.mirrors : "${name}=${url}"])
   }
 
   secrets = merge(
@@ -42,17 +47,20 @@ resource "cloudflare_workers_script" "gateway" {
     [for bucket in var.r2_bucket[*] : { type = "r2_bucket", name = "BUCKET", bucket_name = bucket.name, jurisdiction = bucket.jurisdiction }],
   )
 
-  # Invocation logs would record URLs, which can hold tokens.
+  # Invocation logs and traces would record URLs, which can hold tokens. Cloudflare fills in omitted
+  # values, and every plan would then remove them. Providers before 5.19 ignore traces.
   observability = {
-    enabled = true
-    logs    = { enabled = true, invocation_logs = false }
+    enabled            = true
+    head_sampling_rate = 1
+    logs               = { enabled = true, head_sampling_rate = 1, persist = true, invocation_logs = false }
+    traces             = { enabled = false, head_sampling_rate = 1, persist = true }
   }
 }
 
 resource "cloudflare_workers_custom_domain" "gateway" {
   account_id = var.account_id
   zone_id    = var.zone_id
-  hostname   = "${var.name}.${var.zone_name}"
+  hostname   = "${var.name}.${local.zone_name}"
   service    = cloudflare_workers_script.gateway.script_name
 }
 

@@ -4,7 +4,7 @@
 
 locals {
   # The zone's certificate covers only one level of subdomains.
-  tunnel_hosts = [for index, url in var.brokers : "${var.name}-broker-${index + 1}.${var.zone_name}" if var.tunnel]
+  tunnel_hosts = [for index, url in var.brokers : "${var.name}-broker-${index + 1}.${local.zone_name}" if var.tunnel]
   tunnel_count = min(length(local.tunnel_hosts), 1)
 
   access_secrets = merge([

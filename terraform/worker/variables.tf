@@ -107,6 +107,33 @@ variable "r2_bucket" {
   }
 }
 
+variable "mirrors" {
+  description = "URLs of the brokers' further stores by name: the cluster's output mirrors."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for name in keys(var.mirrors) : can(regex("^[a-z0-9][a-z0-9_-]{0,31}$", name)) && name != "main"])
+    error_message = "Name each mirror as on the brokers, with up to 32 lowercase letters, digits, hyphens and underscores. The name main is taken."
+  }
+
+  validation {
+    condition     = alltrue([for url in var.mirrors : can(regex("^(s3://|gs://|az://\\w+/)[\\w.-]+([/?][^@#,]*)?$", url))])
+    error_message = "Write each mirror as s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX."
+  }
+
+  validation {
+    condition     = alltrue([for url in var.mirrors : !startswith(url, "s3:") || can(regex("[?&]region=.", url))])
+    error_message = "Add ?region=REGION to each mirror on S3. The region of R2 is auto."
+  }
+
+  validation {
+    condition     = length(var.mirrors) == 0 || var.store_url != null || var.r2_bucket != null
+    error_message = "A gateway with mirrors also needs the brokers' main store. Set store_url or r2_bucket."
+  }
+}
+
 variable "auth" {
   description = "The settings of `stratalog gateway --auth`. The default admits only the cluster's users."
   type        = any
@@ -138,12 +165,14 @@ locals {
     az = [["AZURE_TENANT_ID", "AZURE_CLIENT_ID", "AZURE_CLIENT_SECRET"], ["AZURE_STORAGE_SAS_TOKEN"], ["AZURE_STORAGE_KEY"]]
   }
   needed_secrets = try(local.store_secrets[substr(var.store_url, 0, 2)], [[]])
+  # A KMS takes the first set of its cloud.
+  kms_secrets    = { aws-kms = local.store_secrets.s3[0], gcp-kms = local.store_secrets.gs[0], azure-kv = local.store_secrets.az[0] }
   broker_secrets = ["BROKER_PASSWORD", "BROKER_API_KEY"]
   known_secrets  = flatten([local.broker_secrets, values(local.store_secrets), "STRATALOG_ENCRYPTION_KEY"])
 }
 
 variable "secrets" {
-  description = "Credentials for the brokers and the bucket, by the names in README.md."
+  description = "Credentials for the brokers, the stores and a KMS, by the names in README.md."
   type        = map(string)
   default     = {}
   nullable    = false
@@ -162,5 +191,21 @@ variable "secrets" {
   validation {
     condition     = anytrue([for names in local.needed_secrets : length(setsubtract(names, keys(var.secrets))) == 0])
     error_message = "Add the bucket's credentials to secrets: ${join(", or ", [for names in local.needed_secrets : join(" and ", names)])}."
+  }
+
+  validation {
+    condition = alltrue([
+      for url in var.mirrors :
+      anytrue([for names in lookup(local.store_secrets, substr(url, 0, 2), [[]]) : length(setsubtract(names, keys(var.secrets))) == 0])
+    ])
+    error_message = "Add the credentials of each mirror's cloud to secrets, by the names in README.md."
+  }
+
+  validation {
+    condition = alltrue([
+      for scheme, names in local.kms_secrets : length(setsubtract(names, keys(var.secrets))) == 0
+      if strcontains(replace(lookup(var.secrets, "STRATALOG_ENCRYPTION_KEY", ""), "/#.*/", ""), "${scheme}://")
+    ])
+    error_message = "STRATALOG_ENCRYPTION_KEY needs a KMS. Add that cloud's credentials to secrets. Key Vault needs AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET."
   }
 }

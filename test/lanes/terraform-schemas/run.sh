@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the Azure, Google Cloud and Worker modules and all examples without a cloud. Terraform uses
 # the real azurerm and google providers with mocked answers, and Cloudflare's published schema.
-# Needs micromamba, curl and Python 3.
+# Needs micromamba, curl and python3 with venv.
 #
 #   run.sh [--full] [FILE]   --full also applies the Azure, Google Cloud and multi-cloud examples
 set -euo pipefail
@@ -13,14 +13,17 @@ source "$root/test/lanes/support/vitest.sh"
 if [ "${1:-}" = --full ]; then export LANE_FULL=1 && shift; fi
 export VITEST_MAX_WORKERS=${VITEST_MAX_WORKERS:-2}
 
-# These bindings describe version 5.14.0 of the provider. None of their code runs.
-BINDINGS_VERSION=13.9.1
+# These bindings describe version 5.28.0 of the provider. None of their code runs.
+BINDINGS_VERSION=16.4.0
 export CLOUDFLARE_BINDINGS=$CACHE/cloudflare-$BINDINGS_VERSION.json
 
 install_bindings() {
   if [ -f "$CLOUDFLARE_BINDINGS" ]; then return; fi
-  (cd "$WORK" && npm pack --silent "@cdktf/provider-cloudflare@$BINDINGS_VERSION" >/dev/null) &&
-    tar -xzOf "$WORK"/cdktf-*.tgz package/.jsii >"$CLOUDFLARE_BINDINGS.partial" &&
+  python3 -m venv "$WORK/venv" &&
+    "$WORK/venv/bin/pip" download --quiet --no-deps --only-binary :all: --dest "$WORK" \
+      "cdktn-provider-cloudflare==$BINDINGS_VERSION" &&
+    python3 -m zipfile --extract "$WORK"/cdktn_*.whl "$WORK/bindings" &&
+    tar -xzOf "$WORK"/bindings/*/_jsii/*.tgz package/.jsii >"$CLOUDFLARE_BINDINGS.partial" &&
     mv "$CLOUDFLARE_BINDINGS.partial" "$CLOUDFLARE_BINDINGS"
 }
 

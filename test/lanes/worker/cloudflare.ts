@@ -24,6 +24,7 @@ interface Resources {
   workers_script_gateway: {
     content_file: string
     compatibility_date: string
+    observability: object
     bindings: { type: string; name: string; text: string }[]
   }
   dns_record_broker: { name: string; content: string }

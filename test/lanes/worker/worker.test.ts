@@ -5,14 +5,17 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { Request } from 'miniflare'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { openKms } from '../../../adapters/kms/open.ts'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { openR2Store, type R2Binding } from '../../../adapters/object-store/r2.ts'
 import { must } from '../../../src/base/assert.ts'
+import { formatKeyEntry } from '../../../src/encryption/key-list.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { freeBasePort } from '../../cli/security/ports.ts'
 import type { RunningWorker } from '../../edge/worker.ts'
+import { startFakeKms } from '../../fakes/kms-server.ts'
 import { freePort, startChild, type Child } from '../../stores/child.ts'
-import { startStoreServer } from '../../stores/server.ts'
+import { startStoreServer, type StoreServer } from '../../stores/server.ts'
 import { startVersityIam, type IamServer } from '../../stores/versitygw-iam.ts'
 import { output, respond, startStub } from '../bucket-policy/cloud.ts'
 import { runOrThrow } from '../tier-clouds/stage.ts'
@@ -24,12 +27,15 @@ const auth = {
     {
       name: 'shop',
       sha256: hash('sha256', KEY),
-      grants: ['admin:orders', 'read:orders', 'write:orders'],
+      grants: ['orders', 'copies'].flatMap((topic) =>
+        ['admin', 'read', 'write'].map((right) => `${right}:${topic}`),
+      ),
     },
   ],
 }
 const PRODUCE = 'topics/orders/records'
 const READ = 'topics/orders/partitions/0/records?from=start'
+const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
 const WAIT = { timeout: 60_000, interval: 300 }
 const secure = (path: string): string => join(WORK, 'local', path)
 
@@ -62,6 +68,7 @@ async function deployForTest(variables: object): Promise<RunningWorker> {
 describe('the Worker', () => {
   const running: Child[] = []
   let s3: IamServer
+  let cold: StoreServer
   let archive: ObjectStore
   let port = 0
   let broker: Child
@@ -75,10 +82,11 @@ describe('the Worker', () => {
       'http.trusted.gateways=User:gateway',
       'log.retention.check.interval.ms=300',
       'tier.check.interval.ms=100',
+      `store.mirrors=cold=${cold.url}`,
     ]
     broker = await startChild(
       ['bin/stratalog', 'start', ...flags, ...settings.flatMap((setting) => ['--set', setting])],
-      { port: port + 300, environment: s3.rootEnvironment },
+      { port: port + 300, environment: { ...s3.rootEnvironment, ...cold.environment } },
     )
     running.push(broker)
   }
@@ -86,7 +94,8 @@ describe('the Worker', () => {
   beforeAll(async () => {
     s3 = await startVersityIam(output('aws').gateway)
     archive = await openObjectStore(s3.url, s3.rootEnvironment)
-    running.push(s3, { stop: () => archive.close() })
+    cold = await startStoreServer('azurite')
+    running.push(s3, cold, { stop: () => archive.close() })
     port = await freeBasePort()
     await runOrThrow([
       'secure',
@@ -131,8 +140,7 @@ describe('the Worker', () => {
 
   test('produces, fetches and exports through the tunnel', async () => {
     await expect.poll(() => send(worker, 'topics'), WAIT).toMatch(/^200/)
-    const settings = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
-    const body = { partitions: 1, settings }
+    const body = { partitions: 1, settings: TIERED }
     expect(await send(worker, 'topics/orders', { method: 'PUT', body })).toMatch(/^201/)
     expect(await send(worker, PRODUCE, { body: { value: 'first' } })).toMatch(/^200/)
     expect(await send(worker, READ)).toMatch(/^200.*"first"/)
@@ -195,6 +203,38 @@ describe('the Worker', () => {
     const other = await deployForTest({ auth, store_url: server.url, secrets })
     await expectToServe(other, await openObjectStore(server.url, server.environment))
   })
+
+  test("reads and produces on the broker's mirror while the main store is down", async () => {
+    const body = { partitions: 1, settings: { ...TIERED, 'tier.stores': 'main,cold' } }
+    const record = { body: { value: 'mirrored' } }
+    await startBroker()
+    await expect
+      .poll(() => send(worker, 'topics/copies', { method: 'PUT', body }), WAIT)
+      .toMatch(/^201/)
+    expect(await send(worker, 'topics/copies/records', record)).toMatch(/^200/)
+    const mirrors = { cold: cold.url }
+    const secrets = { ...s3.environment, ...cold.environment }
+    const down = `s3://bucket?region=eu-west-1&endpoint=http://127.0.0.1:${await freePort()}`
+    const other = await deployForTest({ auth, store_url: down, mirrors, secrets })
+    const read = READ.replace('orders', 'copies')
+    await expect.poll(() => send(other, read), WAIT).toMatch(/^200.*"mirrored"/)
+    expect(await send(other, 'topics/copies/records', { body: { value: 'late' } })).toMatch(/^202/)
+    await expect.poll(() => send(worker, 'archive/copies'), WAIT).toMatch(/"mirrored".*"late"/s)
+    await broker.stop()
+  })
+
+  test('reads a mirror beside R2, with a master key from a KMS', async () => {
+    const kms = await startFakeKms()
+    onTestFinished(() => kms.stop())
+    const { AWS_ACCESS_KEY_ID = '', AWS_SECRET_ACCESS_KEY = '' } = kms.environment
+    const keys = { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY }
+    const key = await openKms(keys).encrypt(kms.uris.aws, new Uint8Array(32))
+    const secrets = { ...keys, ...cold.environment, STRATALOG_ENCRYPTION_KEY: formatKeyEntry(key) }
+    const mirrors = { cold: cold.url }
+    const other = await deployForTest({ auth, r2_bucket: { name: 'empty' }, mirrors, secrets })
+    expect(await send(other, READ.replace('orders', 'copies'))).toMatch(/^200.*"mirrored"/)
+    expect(kms.requests).toHaveLength(2)
+  })
 })
 
 async function googleKey(): Promise<object> {
@@ -221,7 +261,28 @@ describe('the module', () => {
     expect(state('workers_script_gateway')[0]?.bindings[0]).toMatchObject({ name: 'BROKERS', text })
   })
 
+  test('declares the values that Cloudflare would fill in or rewrite', async () => {
+    const state = await apply({ ...valid, zone_name: 'Example.Test.' })
+    expect(state('dns_record_broker')[0]?.name).toBe('events-broker-1.example.test')
+    const sampled = { head_sampling_rate: 1, persist: true }
+    expect(state('workers_script_gateway')[0]?.observability).toEqual({
+      enabled: true,
+      head_sampling_rate: 1,
+      logs: { ...sampled, enabled: true, invocation_logs: false },
+      traces: { ...sampled, enabled: false },
+    })
+  })
+
+  const onR2 = { r2_bucket: { name: 'b' } }
+  const STRATALOG_ENCRYPTION_KEY = 'azure-kv://v.vault.azure.net/keys/k/1 AAAA'
+
   test.each([
+    ['The name main is taken', { ...onR2, mirrors: { main: 'gs://b' } }],
+    ['Write each mirror as', { ...onR2, mirrors: { cold: 'gs://b/a,b' } }],
+    ['region=REGION to each mirror', { ...onR2, mirrors: { cold: 's3://b' } }],
+    ["needs the brokers' main store", { mirrors: { cold: 'gs://b' } }],
+    ["each mirror's cloud", { ...onR2, mirrors: { cold: 'gs://b' } }],
+    ['needs a KMS', { secrets: { ...secrets, AZURE_STORAGE_KEY: 'k', STRATALOG_ENCRYPTION_KEY } }],
     ['Use a name', { name: 'Events' }],
     ['npm run release', { bundle: 'missing.js' }],
     ['nothing to serve', { brokers: [] }],

@@ -43,13 +43,19 @@ type Declarations = Readonly<Record<string, Declaration>>
 const PRIMITIVES: Record<string, Type> = { string: 'string', number: 'number', boolean: 'bool' }
 const snakeCase = (name: string): string => name.replace(/[A-Z]/g, '_$&').toLowerCase()
 
-function typeOf(all: Declarations, { primitive, fqn, collection, union }: Reference): Type {
-  if (union) return typeOf(all, union.types.find((each) => each.fqn !== 'cdktf.IResolvable') ?? {})
+/** A type that contains itself becomes dynamic below `parent`. */
+function typeOf(
+  all: Declarations,
+  { primitive, fqn, collection, union }: Reference,
+  parent?: string,
+): Type {
+  if (union)
+    return typeOf(all, union.types.find((each) => each.fqn !== 'cdktn.IResolvable') ?? {}, parent)
   if (collection) {
     const kind = collection.kind === 'map' ? 'map' : 'list'
-    return { kind, element: typeOf(all, collection.elementtype) }
+    return { kind, element: typeOf(all, collection.elementtype, parent) }
   }
-  if (fqn !== undefined && all[fqn]?.kind === 'interface') {
+  if (fqn !== undefined && fqn !== parent && all[fqn]?.kind === 'interface') {
     return { kind: 'object', fields: argumentsOf(all, fqn) }
   }
   return PRIMITIVES[primitive ?? ''] ?? 'dynamic'
@@ -61,7 +67,7 @@ function argumentsOf(all: Declarations, fqn: string): Field[] {
     const choices = /Available values: ("[^"]*"(, "[^"]*")*)/.exec(text)?.[1]
     return {
       name: /#(\w+) \w+#\1\}/.exec(text)?.[1] ?? snakeCase(name),
-      type: typeOf(all, type),
+      type: typeOf(all, type, fqn),
       use: optional === true ? 'optional' : 'required',
       choices: choices?.slice(1, -1).split('", "'),
     }

@@ -12,6 +12,7 @@ module "gateway" {
   bundle     = "../stratalog-0.0.0-worker.js"
   brokers    = ["https://${terraform_data.cloud.id}:9392"]
   store_url  = "s3://${terraform_data.cloud.id}/data?region=eu-west-1"
+  mirrors    = { cold = "s3://${terraform_data.cloud.id}-cold?region=eu-west-2" }
 
   secrets = {
     BROKER_PASSWORD       = "password"
