@@ -36,6 +36,16 @@ resource "aws_vpc_security_group_ingress_rule" "client_group" {
   referenced_security_group_id = aws_security_group.client.id
 }
 
+# Terraform removes the rule with which AWS lets a new group send anywhere.
+resource "aws_vpc_security_group_egress_rule" "client" {
+  for_each                     = local.client_ports
+  security_group_id            = aws_security_group.client.id
+  ip_protocol                  = "tcp"
+  from_port                    = each.value
+  to_port                      = each.value
+  referenced_security_group_id = aws_security_group.broker.id
+}
+
 # The update script uses the client ports of the other brokers.
 resource "aws_vpc_security_group_ingress_rule" "peer" {
   security_group_id            = aws_security_group.broker.id
@@ -59,6 +69,16 @@ resource "aws_vpc_security_group_egress_rule" "https" {
   ip_protocol       = "tcp"
   from_port         = 443
   to_port           = 443
+  cidr_ipv4         = "0.0.0.0/0"
+}
+
+# DHCP options can name the VPC's own DNS servers at any time, and security groups do filter those.
+resource "aws_vpc_security_group_egress_rule" "dns" {
+  for_each          = toset(["tcp", "udp"])
+  security_group_id = aws_security_group.broker.id
+  ip_protocol       = each.key
+  from_port         = 53
+  to_port           = 53
   cidr_ipv4         = "0.0.0.0/0"
 }
 

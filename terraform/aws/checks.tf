@@ -27,6 +27,10 @@ data "aws_ec2_instance_types" "suitable" {
   }
 }
 
+data "aws_ec2_instance_type" "broker" {
+  instance_type = local.machine_type
+}
+
 data "aws_ebs_volumes" "same_name" {
   tags = { "stratalog:cluster" = var.name }
 }
@@ -99,5 +103,18 @@ resource "terraform_data" "checks" {
       condition     = self.input != plantimestamp() || length(data.aws_ebs_volumes.same_name.ids) == 0
       error_message = "A cluster named ${var.name} already has disks in ${var.region}. Use that cluster's Terraform state, or choose another name."
     }
+  }
+}
+
+# This is only a warning, because a machine can exceed its baseline for 30 minutes a day.
+check "disk_speed" {
+  assert {
+    condition     = local.disk_type != "gp3" || coalesce(var.disk_throughput_mib, 125) * 1.048576 <= data.aws_ec2_instance_type.broker.ebs_performance_baseline_throughput
+    error_message = "${local.machine_type} sustains ${floor(data.aws_ec2_instance_type.broker.ebs_performance_baseline_throughput)} MB/s to EBS, which is less than the ${coalesce(var.disk_throughput_mib, 125)} MiB/s of its disk. Choose a larger machine_type if you need that speed."
+  }
+
+  assert {
+    condition     = var.disk_iops <= data.aws_ec2_instance_type.broker.ebs_performance_baseline_iops
+    error_message = "${local.machine_type} sustains ${data.aws_ec2_instance_type.broker.ebs_performance_baseline_iops} IOPS to EBS, which is less than disk_iops. Choose a larger machine_type if you need that speed."
   }
 }

@@ -7,6 +7,15 @@ module "permissions" {
   aws_partition = data.aws_partition.current.partition
 }
 
+locals {
+  uses_kms      = length(var.kms_key_ids) > 0
+  kms_statement = { Sid = "MasterKeys", Effect = "Allow", Action = "kms:Decrypt", Resource = var.kms_key_ids }
+  gateway_policy = !local.uses_kms ? module.permissions.aws.gateway : jsonencode({
+    Version   = "2012-10-17"
+    Statement = concat(jsondecode(module.permissions.aws.gateway).Statement, [local.kms_statement])
+  })
+}
+
 # A deleted secret keeps its name during the recovery window, so the name gets a unique suffix.
 resource "aws_secretsmanager_secret" "broker" {
   for_each                = local.brokers
@@ -47,6 +56,13 @@ resource "aws_iam_role_policy" "store" {
   name     = "store"
   role     = aws_iam_role.broker[each.key].name
   policy   = module.permissions.aws.broker
+}
+
+resource "aws_iam_role_policy" "kms" {
+  for_each = toset(local.uses_kms ? keys(local.brokers) : [])
+  name     = "kms"
+  role     = aws_iam_role.broker[each.key].name
+  policy   = jsonencode({ Version = "2012-10-17", Statement = [local.kms_statement] })
 }
 
 resource "aws_iam_role_policy" "update" {

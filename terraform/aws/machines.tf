@@ -2,7 +2,7 @@
 
 locals {
   architecture         = module.common.arch == "arm64" ? "arm64" : "x86_64"
-  default_machine_type = module.common.arch == "arm64" ? "m7g.large" : "m7i.large"
+  default_machine_type = module.common.arch == "arm64" ? "m7g.xlarge" : "m7i.xlarge"
   machine_type         = coalesce(var.machine_type, local.default_machine_type)
   disk_type            = coalesce(var.disk_type, "gp3")
   broker_tags          = { for id, broker in local.brokers : id => merge(local.tags, { Name = broker.name }) }
@@ -76,6 +76,7 @@ resource "aws_instance" "broker" {
   }
 
   depends_on = [
+    aws_iam_role_policy.kms,
     aws_iam_role_policy.session_manager,
     aws_iam_role_policy.store,
     aws_iam_role_policy.update,
@@ -84,6 +85,8 @@ resource "aws_instance" "broker" {
     aws_s3_object.script,
     aws_vpc_endpoint.s3,
     aws_vpc_endpoint.service,
+    aws_vpc_security_group_egress_rule.client,
+    aws_vpc_security_group_egress_rule.dns,
     aws_vpc_security_group_egress_rule.https,
     aws_vpc_security_group_egress_rule.peer,
     aws_vpc_security_group_ingress_rule.client_cidr,

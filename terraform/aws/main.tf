@@ -30,6 +30,7 @@ module "common" {
   cluster     = local.cluster
   zones       = local.zones
   store_url   = "s3://${aws_s3_bucket.data.bucket}/${local.store_prefix}?region=${var.region}"
+  kms_uris    = [for arn in var.kms_key_ids : "aws-kms://${arn}"]
   environment = { AWS_REGION = var.region }
 
   cloud_functions = {

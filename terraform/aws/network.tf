@@ -30,7 +30,7 @@ locals {
   network_id = local.creates_network ? aws_vpc.cluster[0].id : var.network_id
   subnet_ids = local.creates_network ? aws_subnet.private[*].id : var.subnet_ids
 
-  endpoint_services = concat(["secretsmanager"], var.session_manager ? ["ssm", "ssmmessages"] : [])
+  endpoint_services = concat(["secretsmanager"], var.session_manager ? ["ssm", "ssmmessages"] : [], local.uses_kms ? ["kms"] : [])
 }
 
 resource "aws_vpc" "cluster" {

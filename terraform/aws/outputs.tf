@@ -36,13 +36,13 @@ output "broker_security_group_id" {
 }
 
 output "identities" {
-  description = "IAM role name of each broker, for additional policies such as a KMS master key."
+  description = "IAM role name of each broker, for additional policies such as that of a mirror."
   value       = { for id, role in aws_iam_role.broker : id => role.name }
 }
 
 output "gateway_policy" {
-  description = "IAM policy for a gateway that uses the bucket, as JSON."
-  value       = module.permissions.aws.gateway
+  description = "IAM policy for a gateway that uses the bucket and its master keys, as JSON."
+  value       = local.gateway_policy
 }
 
 output "metrics_srv_name" {

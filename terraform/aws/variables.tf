@@ -1,7 +1,7 @@
 # The variables whose rules depend on AWS. shared-variables.tf holds the others.
 
 variable "subnet_ids" {
-  description = "Private subnets of network_id, one for each zone. They must reach S3 and Secrets Manager."
+  description = "Private subnets of network_id, one for each zone. They must reach S3, Secrets Manager and any KMS key."
   type        = list(string)
   default     = null
 
@@ -41,6 +41,18 @@ variable "edge" {
   }
 }
 
+variable "kms_key_ids" {
+  description = "ARNs of the KMS keys that protect the master keys. Brokers may decrypt with them."
+  type        = list(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for id in var.kms_key_ids : can(regex("^arn:[a-z-]+:kms:${var.region}:\\d{12}:key/[\\w-]+$", id))])
+    error_message = "List the ARNs of KMS keys in ${var.region} in kms_key_ids. A policy cannot name a key by its alias."
+  }
+}
+
 variable "image_id" {
   description = "AMI of new machines. It needs cloud-init and the AWS CLI. The default is Debian 13."
   type        = string
@@ -60,13 +72,12 @@ variable "disk_iops" {
 }
 
 variable "disk_throughput_mib" {
-  description = "Throughput of each gp3 data disk in MiB/s. A broker writes every record twice."
+  description = "Throughput of each gp3 data disk in MiB/s. By default a new disk has 125, and an existing one keeps its value."
   type        = number
-  default     = 250
-  nullable    = false
+  default     = null
 
   validation {
-    condition     = var.disk_throughput_mib >= 125 && var.disk_throughput_mib <= min(2000, var.disk_iops / 4)
+    condition     = var.disk_throughput_mib == null ? true : var.disk_throughput_mib >= 125 && var.disk_throughput_mib <= min(2000, var.disk_iops / 4)
     error_message = "Set disk_throughput_mib to between 125 and 2000, and to at most a quarter of disk_iops."
   }
 }

@@ -10,6 +10,13 @@ locals {
     [for cidr in try(var.edge.cidrs, []) : { name = "edge", source = cidrsubnet(cidr, 0, 0), ports = [local.ports.https] }],
     [for _ in range(local.edge_count) : { name = "probe", source = "AzureLoadBalancer", ports = [local.ports.https] }],
   )
+
+  # The tag Internet includes Azure's public addresses, even those behind a service endpoint.
+  outbound = !local.reaches_only_azure ? [] : concat(
+    [for tag in ["Storage", "AzureKeyVault", "AzureCloud"] : { access = "Allow", protocol = "Tcp", tag = tag, port = "443" }],
+    [{ access = "Deny", protocol = "*", tag = "Internet", port = "*" }],
+  )
+
   dns_network_ids = concat([local.network_id], var.dns_network_ids)
 }
 
@@ -32,6 +39,22 @@ resource "azurerm_network_security_group" "broker" {
       source_port_range          = "*"
       destination_address_prefix = "*"
       destination_port_ranges    = security_rule.value.ports
+    }
+  }
+
+  dynamic "security_rule" {
+    for_each = local.outbound
+
+    content {
+      name                       = "to-${security_rule.value.tag}"
+      priority                   = 4000 + security_rule.key
+      direction                  = "Outbound"
+      access                     = security_rule.value.access
+      protocol                   = security_rule.value.protocol
+      source_address_prefix      = "*"
+      source_port_range          = "*"
+      destination_address_prefix = security_rule.value.tag
+      destination_port_range     = security_rule.value.port
     }
   }
 

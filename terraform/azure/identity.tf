@@ -1,5 +1,5 @@
-# All brokers use one identity for the data container. Each has a second one for its secret, so it
-# cannot read another broker's private key.
+# All brokers use one identity for the data container and the master keys. Each has a second one for
+# its secret, so it cannot read another broker's private key.
 
 module "permissions" {
   source = "../permissions"
@@ -81,6 +81,25 @@ resource "azurerm_role_assignment" "certificate" {
   role_definition_name = "Key Vault Secrets User"
   principal_id         = azurerm_user_assigned_identity.broker[each.key].principal_id
   principal_type       = "ServicePrincipal"
+}
+
+# Every built-in role that unwraps can also wrap. A role is assignable only within its own scope.
+resource "azurerm_role_definition" "kms" {
+  for_each = toset(var.kms_key_ids)
+  name     = "stratalog-${var.name}-unwrap-${substr(sha256("${local.suffix}${each.key}"), 0, 12)}"
+  scope    = split("/providers/", each.key)[0]
+
+  permissions {
+    data_actions = ["Microsoft.KeyVault/vaults/keys/unwrap/action"]
+  }
+}
+
+resource "azurerm_role_assignment" "kms" {
+  for_each           = toset(var.kms_key_ids)
+  scope              = each.key
+  role_definition_id = azurerm_role_definition.kms[each.key].role_definition_resource_id
+  principal_id       = azurerm_user_assigned_identity.store.principal_id
+  principal_type     = "ServicePrincipal"
 }
 
 # Even an owner needs data roles to upload blobs and secrets. They stay with the first operator.

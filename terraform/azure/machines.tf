@@ -100,6 +100,7 @@ resource "azurerm_linux_virtual_machine" "broker" {
     azurerm_private_dns_a_record.broker,
     azurerm_private_dns_zone_virtual_network_link.cluster,
     azurerm_role_assignment.deploy,
+    azurerm_role_assignment.kms,
     azurerm_role_assignment.secret,
     azurerm_role_assignment.store,
     azurerm_storage_blob.script,

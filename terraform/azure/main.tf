@@ -47,6 +47,7 @@ module "common" {
   cluster     = local.cluster
   zones       = local.zones
   store_url   = "az://${azurerm_storage_account.cluster.name}/${azurerm_storage_container.data.name}"
+  kms_uris    = [for id in var.kms_key_ids : format("azure-kv://%s.vault.azure.net/keys/%s", regex("/vaults/([^/]+)/keys/(.+)$", id)...)]
   environment = { AZURE_CLIENT_ID = azurerm_user_assigned_identity.store.client_id }
 
   cloud_functions = {

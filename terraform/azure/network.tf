@@ -1,5 +1,5 @@
 # The zones, and the network unless one is given. Service endpoints carry the traffic to the bucket
-# and the vault, so brokers need no internet access.
+# and the vault, so brokers need no internet access. Run Command needs a NAT gateway.
 
 data "azurerm_location" "region" {
   location = var.region
@@ -12,7 +12,9 @@ locals {
   creates_network = var.subnet_ids == null
   network_id      = local.creates_network ? azurerm_virtual_network.cluster[0].id : var.network_id
   subnet_id       = local.creates_network ? azurerm_subnet.brokers[0].id : var.subnet_ids[0]
-  nat_count       = var.nat_gateways ? 1 : 0
+
+  reaches_only_azure = local.creates_network && var.run_command && !var.nat_gateways
+  nat_count          = var.nat_gateways || local.reaches_only_azure ? 1 : 0
 }
 
 resource "azurerm_virtual_network" "cluster" {
@@ -61,4 +63,7 @@ resource "azurerm_subnet_nat_gateway_association" "nat" {
   count          = local.nat_count
   subnet_id      = local.subnet_id
   nat_gateway_id = azurerm_nat_gateway_public_ip_association.nat[0].nat_gateway_id
+
+  # The outbound rules must exist before the route does.
+  depends_on = [azurerm_network_security_group.broker]
 }

@@ -21,19 +21,22 @@ output "machines" {
 }
 
 output "identities" {
-  description = "Principal id of each broker, for additional roles such as a master key. All are equal."
+  description = "Principal id of each broker, for additional roles such as that of a mirror. All are equal."
   value       = { for id in keys(local.brokers) : id => azurerm_user_assigned_identity.store.principal_id }
 }
 
 output "gateway_policy" {
-  description = "Role, scope and condition of each assignment for a gateway that uses the bucket."
-  value = {
-    for scope in keys(local.gateway_rights) : scope => {
-      role      = azurerm_role_definition.store["gateway-${scope}"].role_definition_resource_id
-      scope     = local.scopes[scope]
-      condition = scope == "intake" ? module.permissions.azure_intake_condition : null
-    }
-  }
+  description = "Role, scope and condition of each assignment for a gateway that uses the bucket and its master keys."
+  value = merge(
+    {
+      for scope in keys(local.gateway_rights) : scope => {
+        role      = azurerm_role_definition.store["gateway-${scope}"].role_definition_resource_id
+        scope     = local.scopes[scope]
+        condition = scope == "intake" ? module.permissions.azure_intake_condition : null
+      }
+    },
+    { for id, role in azurerm_role_definition.kms : id => { role = role.role_definition_resource_id, scope = id, condition = null } },
+  )
 }
 
 output "metrics_srv_name" {

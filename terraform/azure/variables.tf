@@ -27,6 +27,18 @@ variable "edge" {
   }
 }
 
+variable "kms_key_ids" {
+  description = "Resource ids of the Key Vault keys that protect the master keys. Brokers may unwrap with them."
+  type        = list(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for id in var.kms_key_ids : can(regex("^/subscriptions/[^/]+/resourceGroups/[^/]+/providers/Microsoft.KeyVault/vaults/[\\w-]+/keys/[\\w-]+$", id))])
+    error_message = "List the resource ids of Key Vault keys without a version in kms_key_ids: /subscriptions/.../vaults/VAULT/keys/NAME."
+  }
+}
+
 variable "image_id" {
   description = "Image of new machines. It needs cloud-init, curl and Python 3. The default is Debian 13."
   type        = string
@@ -46,13 +58,19 @@ variable "disk_iops" {
 }
 
 variable "disk_throughput_mib" {
-  description = "Throughput of each PremiumV2_LRS data disk. Azure counts it in MB/s."
+  description = "Throughput of each PremiumV2_LRS data disk in MB/s. By default a new disk has 125, and an existing one keeps its value."
   type        = number
-  default     = 250
-  nullable    = false
+  default     = null
 
   validation {
-    condition     = var.disk_throughput_mib >= 125 && var.disk_throughput_mib <= min(1200, var.disk_iops / 4)
+    condition     = var.disk_throughput_mib == null ? true : var.disk_throughput_mib >= 125 && var.disk_throughput_mib <= min(1200, var.disk_iops / 4)
     error_message = "Set disk_throughput_mib to between 125 and 1200, and to at most a quarter of disk_iops."
   }
+}
+
+variable "run_command" {
+  description = "Lets the new network reach Azure's addresses on port 443, which Run Command needs. The SSH port is always closed."
+  type        = bool
+  default     = true
+  nullable    = false
 }

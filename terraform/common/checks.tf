@@ -38,6 +38,19 @@ locals {
     for name in flatten([for settings in local.chosen_settings : keys(settings)]) : name
     if can(regex("\\.(password|secret|key|jaas\\.config)$", name))
   ])
+
+  # Each entry of a key file starts with the URI of its KMS key. A plain master key has none.
+  used_kms_uris = {
+    for id, name in local.key_files : id => regexall("(?:aws-kms|gcp-kms|azure-kv)://[^\\s?]+", replace(
+      try(file("${local.folders[id]}/${name}"), var.cluster.files[name], ""), "/#.*/", ""
+    )) if length(var.kms_uris) > 0
+  }
+  brokers_without_kms = [for id, uris in local.used_kms_uris : id if length(uris) == 0]
+  unlisted_kms_uris = distinct([
+    for used in flatten(values(local.used_kms_uris)) : used
+    if !anytrue([for listed in var.kms_uris : startswith(lower("${used}/"), lower("${listed}/"))])
+  ])
+
   cluster_key_hashes = distinct(compact([for folder in local.folders : try(filesha256("${folder}/cluster.key"), "")]))
 }
 
@@ -66,6 +79,21 @@ resource "terraform_data" "checks" {
     precondition {
       condition     = length(local.secret_settings) == 0
       error_message = "The value of ${join(", ", local.secret_settings)} would be stored in the state. Put it in a file in each broker's folder, and use the setting that names a file."
+    }
+
+    precondition {
+      condition     = length(var.cluster.mirrors) == 0 || !contains(keys(local.chosen_settings[1]), "store.mirrors")
+      error_message = "Set either mirrors or the setting store.mirrors."
+    }
+
+    precondition {
+      condition     = length(local.brokers_without_kms) == 0
+      error_message = "Broker ${join(", ", local.brokers_without_kms)} would not use kms_key_ids. Run `stratalog key generate master.keys --kms ${try(var.kms_uris[0], "URI")}`, copy the file to each broker's folder, and set encryption.key.file to master.keys."
+    }
+
+    precondition {
+      condition     = length(local.unlisted_kms_uris) == 0
+      error_message = "The brokers need ${join(", ", local.unlisted_kms_uris)} to start. Add that key to kms_key_ids."
     }
   }
 }

@@ -50,6 +50,11 @@ locals {
     )
   }
 
+  # A settings file may hold a list in place of a string.
+  mirrors_in_settings = regexall("([\\w-]+)=([^,\\s]+)", join(",", flatten([try(local.chosen_settings[1]["store.mirrors"], [])])))
+
+  key_files = { for id, settings in local.chosen_settings : id => basename(try(settings["encryption.key.file"], "none")) }
+
   settings = {
     for id, broker in local.brokers : id => merge(
       local.chosen_settings[id],
@@ -66,6 +71,7 @@ locals {
       broker.id <= 3
       ? { "cluster.peers" = join(",", [for peer, address in local.founders : "${peer}@${address}"]) }
       : { "cluster.join" = join(",", values(local.founders)) },
+      length(var.cluster.mirrors) == 0 ? {} : { "store.mirrors" = join(",", [for name, url in var.cluster.mirrors : "${name}=${url}"]) },
       var.cluster.tls_secret_id == null ? {} : { "ssl.keystore.location" = "public.pem" },
     )
   }
@@ -82,6 +88,7 @@ locals {
       SETTINGS        = yamlencode(local.settings[id])
       ENVIRONMENT     = join("\n", [for name, value in merge(var.environment, var.cluster.environment) : "${name}=\"${replace(value, "/[\"\\\\]/", "\\$0")}\""])
       FILES           = jsonencode(var.cluster.files)
+      KMS_KEY_FILE    = length(var.kms_uris) == 0 ? "" : local.key_files[id]
       HAS_CERTIFICATE = var.cluster.tls_secret_id != null
       CERTIFICATE_CA  = var.cluster.tls_ca_pem == null ? "" : var.cluster.tls_ca_pem
       TOPICS = join("\n", [

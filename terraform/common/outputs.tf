@@ -20,6 +20,11 @@ output "store_url" {
   value       = var.store_url
 }
 
+output "mirrors" {
+  description = "The brokers' further stores, from the variable or from the setting store.mirrors."
+  value       = length(var.cluster.mirrors) > 0 ? var.cluster.mirrors : { for pair in local.mirrors_in_settings : pair[0] => pair[1] }
+}
+
 output "arch" {
   description = "The architecture of the release: x64 or arm64."
   value       = local.release_arch

@@ -10,6 +10,7 @@ variable "cluster" {
     drained_brokers = set(number)
     domain          = string
     disk_size_gb    = number
+    mirrors         = map(string)
     settings        = map(string)
     environment     = map(string)
     files           = map(string)
@@ -33,6 +34,12 @@ variable "zones" {
 variable "store_url" {
   description = "The brokers' object store. Its prefix must not include deploy/."
   type        = string
+}
+
+variable "kms_uris" {
+  description = "The KMS keys that brokers may decrypt with, as the URIs of a key file without a version."
+  type        = list(string)
+  default     = []
 }
 
 variable "environment" {

@@ -10,6 +10,7 @@ locals {
   roles = merge([
     for role, scopes in module.permissions.gcp : { for scope, permissions in scopes : "${role}_${scope}" => permissions }
   ]...)
+  kms_role = "roles/cloudkms.cryptoKeyDecrypter"
 }
 
 # Google reserves a deleted role's id for weeks, so each cluster's ids have a random part.
@@ -88,4 +89,11 @@ resource "google_secret_manager_secret_iam_member" "certificate" {
   secret_id = var.tls_secret_id
   role      = "roles/secretmanager.secretAccessor"
   member    = google_service_account.broker[each.key].member
+}
+
+resource "google_kms_crypto_key_iam_member" "kms" {
+  for_each      = { for pair in setproduct(keys(local.brokers), distinct(var.kms_key_ids)) : join(" on ", pair) => pair }
+  crypto_key_id = each.value[1]
+  role          = local.kms_role
+  member        = google_service_account.broker[each.value[0]].member
 }

@@ -90,6 +90,7 @@ resource "google_compute_instance" "broker" {
     google_compute_firewall.allow,
     google_compute_firewall.deny_others,
     google_dns_record_set.broker,
+    google_kms_crypto_key_iam_member.kms,
     google_secret_manager_secret_iam_member.secret,
     google_service_account_iam_member.signing,
     google_storage_bucket_iam_member.deploy,

@@ -39,7 +39,7 @@ locals {
 }
 
 resource "google_project_service" "required" {
-  for_each           = toset(["dns", "iam", "iamcredentials", "secretmanager"])
+  for_each           = toset(concat(["dns", "iam", "iamcredentials", "secretmanager"], length(var.kms_key_ids) > 0 ? ["cloudkms"] : []))
   service            = "${each.key}.googleapis.com"
   disable_on_destroy = false
   depends_on         = [terraform_data.checks]
@@ -50,6 +50,7 @@ module "common" {
   cluster   = local.cluster
   zones     = local.zones
   store_url = "gs://${google_storage_bucket.data.name}/${local.store_prefix}"
+  kms_uris  = [for id in var.kms_key_ids : "gcp-kms://${id}"]
 
   cloud_functions = {
     for id in keys(local.brokers) : id => templatefile("${path.module}/functions.sh.tftpl", {

@@ -21,18 +21,21 @@ output "machines" {
 }
 
 output "identities" {
-  description = "IAM member of each broker, for additional roles such as a KMS master key."
+  description = "IAM member of each broker, for additional roles such as that of a mirror."
   value       = { for id, account in google_service_account.broker : id => account.member }
 }
 
 output "gateway_policy" {
-  description = "Roles for a gateway. Bind objects and intake on the bucket, and signing on its own service account."
-  value = {
-    for scope in keys(module.permissions.gcp.gateway) : scope => {
-      role      = google_project_iam_custom_role.store["gateway_${scope}"].name
-      condition = scope == "intake" ? module.permissions.gcp_intake_condition : null
-    }
-  }
+  description = "Roles for a gateway. Bind objects and intake on the bucket, signing on its own service account, and kms on each key."
+  value = merge(
+    {
+      for scope in keys(module.permissions.gcp.gateway) : scope => {
+        role      = google_project_iam_custom_role.store["gateway_${scope}"].name
+        condition = scope == "intake" ? module.permissions.gcp_intake_condition : null
+      }
+    },
+    length(var.kms_key_ids) == 0 ? {} : { kms = { role = local.kms_role, condition = null } },
+  )
 }
 
 output "metrics_srv_name" {

@@ -27,6 +27,18 @@ variable "edge" {
   }
 }
 
+variable "kms_key_ids" {
+  description = "Cloud KMS keys that protect the master keys. Brokers may decrypt with them."
+  type        = list(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for id in var.kms_key_ids : can(regex("^projects/[\\w.:-]+/locations/[\\w-]+/keyRings/[\\w-]+/cryptoKeys/[\\w-]+$", id))])
+    error_message = "List Cloud KMS keys without a version in kms_key_ids: projects/PROJECT/locations/LOCATION/keyRings/RING/cryptoKeys/NAME."
+  }
+}
+
 variable "image_id" {
   description = "Image of new machines. It needs Google's guest agent, curl and Python 3. The default is Debian 13."
   type        = string

@@ -53,6 +53,24 @@ run "defaults_are_closed_and_durable" {
   }
 
   assert {
+    condition = [
+      for rule in aws_vpc_security_group_egress_rule.client : rule.from_port
+      if rule.security_group_id == output.client_security_group_id && rule.referenced_security_group_id == output.broker_security_group_id
+    ] == [9392, 9292, 9092]
+    error_message = "The client group alone must let its members reach the brokers."
+  }
+
+  assert {
+    condition     = [for rule in aws_vpc_security_group_egress_rule.dns : "${rule.ip_protocol} ${rule.from_port}-${rule.to_port}"] == ["tcp 53-53", "udp 53-53"]
+    error_message = "Brokers must reach the VPC's own DNS servers."
+  }
+
+  assert {
+    condition     = length(aws_iam_role_policy.kms) == 0 && !contains(keys(aws_vpc_endpoint.service), "kms") && output.gateway_policy == module.permissions.aws.gateway
+    error_message = "Without kms_key_ids, KMS must get no permission and no endpoint."
+  }
+
+  assert {
     condition     = alltrue([for policy in aws_iam_role_policy.store : policy.policy == module.permissions.aws.broker])
     error_message = "Brokers must have exactly the tested bucket permissions."
   }
@@ -107,14 +125,41 @@ run "defaults_are_closed_and_durable" {
 run "growth_and_options_keep_the_machines" {
   variables {
     broker_count  = 4
-    machine_type  = "m7i.xlarge"
+    machine_type  = "m7i.2xlarge"
     nat_gateways  = true
     tls_secret_id = "arn:aws:secretsmanager:eu-west-1:123456789012:secret:kafka-AbCdEf"
     edge          = { certificate_arn = "arn:aws:acm:eu-west-1:123456789012:certificate/1", cidrs = ["192.0.2.0/24"] }
+    mirrors       = { cold = "gs://cold/data", near = "s3://near?region=eu-west-2" }
+    kms_key_ids   = ["arn:aws:kms:eu-west-1:123456789012:key/1"]
+    settings      = { "encryption.key.file" = "master.keys" }
+    files         = { "master.keys" = "aws-kms://arn:aws:kms:eu-west-1:123456789012:key/1 AAAA" }
+
+    disk_throughput_mib = 250
+  }
+
+  # The mock gives every machine type the speed of the default.
+  expect_failures = [check.disk_speed]
+
+  assert {
+    condition = alltrue([
+      for policy in [aws_iam_role_policy.kms["1"].policy, aws_iam_role_policy.kms["4"].policy, output.gateway_policy] :
+      jsonencode([for statement in jsondecode(policy).Statement : [statement.Action, statement.Resource] if strcontains(jsonencode(statement), "kms:")]) == jsonencode([["kms:Decrypt", var.kms_key_ids]])
+    ]) && strcontains(output.gateway_policy, "s3:GetObject")
+    error_message = "Brokers and gateways may only decrypt, and only with the listed keys."
   }
 
   assert {
-    condition     = [for machine in aws_instance.broker : machine.instance_type] == ["m7i.large", "m7i.large", "m7i.large", "m7i.xlarge"]
+    condition     = aws_vpc_endpoint.service["kms"].service_name == "com.amazonaws.eu-west-1.kms"
+    error_message = "Brokers must reach KMS without the internet."
+  }
+
+  assert {
+    condition     = output.mirrors == var.mirrors && strcontains(aws_s3_object.script["1"].content, "cold=gs://cold/data,near=s3://near?region=eu-west-2")
+    error_message = "Brokers and gateways must get the same mirrors."
+  }
+
+  assert {
+    condition     = [for machine in aws_instance.broker : machine.instance_type] == ["m7i.xlarge", "m7i.xlarge", "m7i.xlarge", "m7i.2xlarge"]
     error_message = "Only the new machine may take the new type."
   }
 

@@ -26,6 +26,11 @@ output "store_url" {
   value       = module.common.store_url
 }
 
+output "mirrors" {
+  description = "The URLs of the brokers' further stores by name, for gateways."
+  value       = module.common.mirrors
+}
+
 output "prometheus_config" {
   description = "A Prometheus configuration for these brokers. See docs/deploy/monitoring.md."
   value = yamlencode({

@@ -166,6 +166,23 @@ variable "version_retention_days" {
   }
 }
 
+variable "mirrors" {
+  description = "URLs of further object stores by name. The buckets must exist and admit the brokers."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for name in keys(var.mirrors) : can(regex("^[a-z0-9][a-z0-9_-]{0,31}$", name)) && name != "main"])
+    error_message = "Name each mirror with up to 32 lowercase letters, digits, hyphens and underscores. The name main is taken."
+  }
+
+  validation {
+    condition     = alltrue([for url in var.mirrors : can(regex("^(s3://|gs://|az://\\w+/)[\\w.-]+([/?][^@#,]*)?$", url))])
+    error_message = "Write each mirror as s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX."
+  }
+}
+
 variable "settings" {
   description = "Broker settings, without secrets. A change restarts one broker at a time."
   type        = map(string)
@@ -258,6 +275,7 @@ locals {
     drained_brokers = var.drained_brokers
     domain          = var.domain
     disk_size_gb    = var.disk_size_gb
+    mirrors         = var.mirrors
     settings        = var.settings
     environment     = var.environment
     files           = var.files

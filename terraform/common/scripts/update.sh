@@ -45,6 +45,14 @@ await_ready() {
   done
 }
 
+# A new permission can take minutes to work, and the revision $1 would not start without it.
+can_decrypt() {
+  if [ -z "$KMS_KEY_FILE" ]; then return; fi
+  systemd-run --quiet --wait --pipe --collect --property "EnvironmentFile=$REVISIONS/$1/environment" \
+    "$RELEASE/bin/stratalog" key status --key-file "$REVISIONS/$1/$KMS_KEY_FILE" \
+    --data-dir /var/lib/stratalog/data </dev/null >/dev/null
+}
+
 # Replaces the running revision with $1.
 roll() {
   local fallback
@@ -52,6 +60,7 @@ roll() {
   if systemctl is-active --quiet stratalog && retry 30 may_serve; then
     [ "$(recall failed)" != "$1" ] ||
       fail "Revision $1 did not start. Apply a correction, or delete $STATE/failed to try it again."
+    can_decrypt "$1" || fail "Revision $1 waits until the KMS decrypts its master keys."
     cli cluster lock "$BROKER_ID" || fail "Revision $1 waits for the lock."
     retry 10 cli cluster maintenance-check "$BROKER_ID" || fail "Revision $1 waits until this broker can stop safely."
   fi

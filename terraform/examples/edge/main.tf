@@ -64,6 +64,7 @@ module "gateway" {
   bundle     = replace(var.release, "/linux-\\w+\\.tar\\.gz$/", "worker.js")
   brokers    = module.stratalog.http_urls
   store_url  = module.stratalog.store_url
+  mirrors    = module.stratalog.mirrors
 
   secrets = {
     BROKER_PASSWORD       = file("${path.root}/secure/gateway.password")

@@ -42,7 +42,7 @@ module "stratalog" {
   client_cidrs = ["10.42.0.0/16"]
   nat_gateways = true
 
-  settings = { "store.mirrors" = "google=${local.mirror_url}" }
+  mirrors = { google = local.mirror_url }
   topics = {
     orders = {
       partitions = 3

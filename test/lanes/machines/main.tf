@@ -13,11 +13,18 @@ variable "subnet_ids" {
   default     = null
 }
 
+variable "kms_key_ids" {
+  description = "The ARNs of keys in the lane's KMS."
+  type        = list(string)
+  default     = []
+}
+
 module "common" {
   source    = "../terraform/common"
   cluster   = local.cluster
   zones     = coalesce(var.zones, ["a", "b", "c"])
   store_url = "file:///bucket"
+  kms_uris  = [for arn in var.kms_key_ids : "aws-kms://${arn}"]
   cloud_functions = {
     for id in keys(module.common.brokers) : id => <<-BASH
       data_device() { echo /dev/data; }

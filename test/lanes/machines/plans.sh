@@ -28,6 +28,25 @@ bad_input() {
   refused 'does not match the SHA256SUMS' -var "release=damaged-$release"
 }
 
+master_keys() {
+  local keys=(-var 'kms_key_ids=["key/1"]') named=(-var 'settings={"encryption.key.file"="master.keys"}')
+  refused 'Broker 1, 2, 3 would not use kms_key_ids' "${keys[@]}"
+  printf '%s\n' '# aws-kms://key/3' 'aws-kms://key/1?endpoint=https://kms AAAA' 'aws-kms://key/12 AAAA' |
+    tee secure/broker-{1,2}/master.keys
+  refused 'Broker 3 would not use.*need aws-kms://key/12 to start' "${keys[@]}" "${named[@]}"
+  cp secure/broker-{1,3}/master.keys
+  terraform plan "${named[@]}" -var 'kms_key_ids=["key/1","key/12"]'
+  # The permissions may also come from outside the module.
+  terraform plan "${named[@]}"
+  rm secure/broker-*/master.keys
+}
+
+mirrors() {
+  local setting=(-var 'settings={"store.mirrors"="a=gs://a, b=s3://b?region=r"}')
+  prints 'mirrors += .*a += "gs://a".*b += "s3://b\?region=r"' terraform plan -no-color "${setting[@]}"
+  refused 'either mirrors or the setting' "${setting[@]}" -var 'mirrors={c="gs://c"}'
+}
+
 bad_changes() {
   refused 'Changing region would replace' -var region=there
   secure_init --dir other
@@ -58,5 +77,7 @@ destruction() {
 
 step 'a half-done apply is finished, a second changes nothing, and the state has no keys' first_apply
 step 'the plan refuses bad input' bad_input
+step 'the plan refuses KMS keys that differ from the key file' master_keys
+step 'gateways get the mirrors of the settings too' mirrors
 step 'the plan refuses changes that lose data' bad_changes
 step 'destroy needs the confirmation' destruction

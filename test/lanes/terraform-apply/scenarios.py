@@ -4,6 +4,7 @@ result through the emulator's API."""
 import base64
 import hashlib
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -51,6 +52,16 @@ def addresses_in_dns(name: str) -> dict[str, str]:
     }
 
 
+def egress(group: str) -> set[tuple[str, int, str]]:
+    """Returns the protocol, the first port and the destination of each outbound rule."""
+    (found,) = client("ec2").describe_security_groups(GroupIds=[group])["SecurityGroups"]
+    return {
+        (rule["IpProtocol"], rule.get("FromPort"), to.get("CidrIp") or to["GroupId"])
+        for rule in found["IpPermissionsEgress"]
+        for to in rule["IpRanges"] + rule["UserIdGroupPairs"]
+    }
+
+
 def call_cloud_function(example: Example, broker: str, command: str) -> str:
     """Runs a command with the functions from a machine's user data, and none of its other code."""
     attribute = client("ec2").describe_instance_attribute(
@@ -68,8 +79,8 @@ def assert_secret_is_delivered(example: Example) -> None:
     assert pem.split("PRIVATE KEY-----")[1].split()[1] not in example.state()
 
 
-def secure(example: Example, *arguments: str) -> None:
-    subprocess.check_output(["stratalog", "secure", *arguments], cwd=example.folder)
+def stratalog(example: Example, *arguments: str) -> None:
+    subprocess.check_output(["stratalog", *arguments], cwd=example.folder)
 
 
 def destroy(example: Example, name: str) -> Iterator[str]:
@@ -111,6 +122,8 @@ def destroy(example: Example, name: str) -> Iterator[str]:
 def minimal(folder: Path) -> Iterator[str]:
     yield "the next apply finishes an interrupted one"
     example = Example(folder)
+    # These were the defaults of the first release.
+    example.arguments = {"machine_type": "m7i.large", "disk_throughput_mib": 250}
     example.interrupt_apply(at='aws_ebs_volume.data["2"]: Creation complete')
     assert "aws_instance" not in dict(example.resource_ids())
     example.apply()
@@ -118,24 +131,39 @@ def minimal(folder: Path) -> Iterator[str]:
     assert [first[broker]["zone"] for broker in "123"] == [REGION + zone for zone in "abc"], first
 
     # moto drops the tags of a new bucket. The apply after the interruption has restored them.
-    yield "a second apply changes nothing"
-    example.run("plan", "-detailed-exitcode")
+    yield "a second apply changes nothing, and warns of a disk that outruns its machine"
+    assert "m7i.large sustains 81 MB/s" in example.run("plan", "-detailed-exitcode")
+
+    yield "the default machine sustains its disk, and the defaults change no machine or disk"
+    example.arguments = {}
+    assert "sustains" not in example.run("plan", "-detailed-exitcode")
+
+    yield "the groups let clients reach the brokers, and brokers reach DNS servers"
+    clients, servers = (example.output(f"{role}_security_group_id") for role in ("client", "broker"))
+    assert egress(clients) == {("tcp", port, servers) for port in (9092, 9292, 9392)}
+    assert egress(servers) >= {(protocol, 53, "0.0.0.0/0") for protocol in ("tcp", "udp")}
 
     yield "a machine finds its disk and its secret, and the state has no key"
     device = call_cloud_function(example, "2", "data_device").strip()
     assert device.endswith("_vol" + first["2"]["disk"].removeprefix("vol-"))
     assert_secret_is_delivered(example)
 
-    yield "growth, an upgrade and a new machine type keep the existing machines"
-    secure(example, "add-broker", "broker-4.events.internal")
+    yield "growth, an upgrade, a new machine type and a KMS key keep the existing machines"
+    arn = client("kms").create_key()["KeyMetadata"]["Arn"]
+    uri = f"aws-kms://{arn}?endpoint={os.environ['AWS_ENDPOINT_URL']}"
+    stratalog(example, "key", "generate", "master.keys", "--kms", uri)
+    for broker in "123":
+        shutil.copy(folder / "master.keys", folder / f"secure/broker-{broker}")
+    example.arguments |= {"kms_key_ids": [arn], "settings": {"encryption.key.file": "master.keys"}}
+    stratalog(example, "secure", "add-broker", "broker-4.events.internal")
     checksum, archive = hashlib.sha256(b"next").hexdigest(), "stratalog-0.0.1-linux-x64.tar.gz"
     (folder / archive).write_bytes(b"next")
     (folder / "SHA256SUMS").write_text(f"{checksum}  {archive}\n")
-    secure(example, "renew")
+    stratalog(example, "secure", "renew")
     certificate = client("acm").request_certificate(DomainName="log.example.com")["CertificateArn"]
     edge = {"certificate_arn": certificate, "cidrs": ["192.0.2.0/24"]}
     example.apply(
-        broker_count=4, release=archive, machine_type="m7i.xlarge", edge=edge, nat_gateways=True
+        broker_count=4, release=archive, machine_type="m7i.2xlarge", edge=edge, nat_gateways=True
     )
     grown = brokers("events")
     assert grown == first | {"4": grown["4"]}
@@ -158,7 +186,7 @@ def minimal(folder: Path) -> Iterator[str]:
     example.apply(replace, broker_count=3, drained_brokers=[4])
     machine = example.output("machines")["2"]
     assert machine != grown["2"]["machine"]
-    replaced = grown["2"] | {"machine": machine, "type": "m7i.xlarge"}
+    replaced = grown["2"] | {"machine": machine, "type": "m7i.2xlarge"}
     assert brokers("events") == first | {"2": replaced}
 
     yield from destroy(example, "events")

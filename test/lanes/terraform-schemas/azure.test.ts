@@ -8,6 +8,7 @@ import { attribute, column, instances, permissions, type State, type Values } fr
 
 const OTHER = '/subscriptions/1/resourceGroups/other/providers'
 const NETWORK = `${OTHER}/Microsoft.Network/virtualNetworks/n`
+const KEY = `${OTHER}/Microsoft.KeyVault/vaults/other/keys/log`
 const ACCOUNT = { id: '', location: '', resource_group_name: '', type: '' }
 
 const cloud: Cloud = {
@@ -23,6 +24,7 @@ const cloud: Cloud = {
     image_id: `${OTHER}/Microsoft.Compute/images/i`,
     tls_secret_id: `${OTHER}/Microsoft.KeyVault/vaults/other/secrets/public`,
   },
+  kms: { id: KEY, uri: 'azure-kv://other.vault.azure.net/keys/log/0123' },
   otherDiskType: 'Premium_LRS',
   existingNetwork: { network_id: NETWORK, subnet_ids: [`${NETWORK}/subnets/s`] },
   twoZones: {
@@ -73,11 +75,19 @@ const fake: Fake = ({ host, pathname, searchParams: query }, headers) => {
   return value === undefined ? 404 : JSON.stringify({ value })
 }
 
-function firewall(state: State | undefined): string[] {
+function rulesOf(state: State | undefined, direction: string): Values[] {
   const rules = column(state, 'azurerm_network_security_group.broker', 'security_rule').flat()
-  const lines = (rules as Values[])
+  return (rules as Values[])
+    .filter((rule) => rule['direction'] === direction)
     .toSorted((a, b) => Number(a['priority']) - Number(b['priority']))
-    .map((rule) => [rule['access'], rule['source_address_prefix'], rule['destination_port_ranges']])
+}
+
+function firewall(state: State | undefined): string[] {
+  const lines = rulesOf(state, 'Inbound').map((rule) => [
+    rule['access'],
+    rule['source_address_prefix'],
+    rule['destination_port_ranges'],
+  ])
   return [...new Set(lines.map((line) => line.join(' ').trim()))]
 }
 
@@ -115,6 +125,39 @@ describe('azure', () => {
     expect(grants(IDENTITY)).toEqual([
       ['containers/deploy', 'Storage Blob Data Reader'],
       ['secrets/events-broker-2', 'Key Vault Secrets User'],
+    ])
+  })
+
+  test('Run Command reaches Azure on port 443, and only nat_gateways opens the internet', () => {
+    const outbound = (state: State | undefined): string[] =>
+      rulesOf(state, 'Outbound').map((rule) =>
+        [rule['access'], rule['destination_address_prefix'], rule['destination_port_range']].join(
+          ' ',
+        ),
+      )
+    const routes = (state: State | undefined): number =>
+      instances(state, 'azurerm_subnet_nat_gateway_association.nat').length
+    const allowed = ['Storage', 'AzureKeyVault', 'AzureCloud'].map((tag) => `Allow ${tag} 443`)
+    expect([first, grown, existing].map(outbound)).toEqual([
+      [...allowed, 'Deny Internet *'],
+      [],
+      [],
+    ])
+    expect([first, grown, existing].map(routes)).toEqual([1, 1, 0])
+  })
+
+  test("the broker process's identity may only unwrap, and only with the listed key", () => {
+    const [role] = instances(grown, 'azurerm_role_definition.kms')
+    expect(role).toMatchObject({
+      scope: '/subscriptions/1/resourceGroups/other',
+      permissions: [{ data_actions: ['Microsoft.KeyVault/vaults/keys/unwrap/action'] }],
+    })
+    expect(instances(grown, 'azurerm_role_assignment.kms')).toMatchObject([
+      {
+        scope: KEY,
+        role_definition_id: role?.['role_definition_resource_id'],
+        principal_id: attribute(grown, 'azurerm_user_assigned_identity.store', 'principal_id'),
+      },
     ])
   })
 

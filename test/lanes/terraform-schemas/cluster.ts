@@ -18,6 +18,8 @@ export interface Cloud {
   readonly latch: string
   /** New values for a running cluster, including a machine type and a certificate. */
   readonly changes: Values
+  /** The id of a KMS key, and the URI that a key file has for it. */
+  readonly kms: { readonly id: string; readonly uri: string }
   readonly otherDiskType: string
   readonly existingNetwork: Values
   readonly twoZones: Record<string, Values>
@@ -32,7 +34,7 @@ export interface Cloud {
 
 /** The outcomes of the shared scenarios. The states of `life` are the new and the grown cluster. */
 export type Outcomes = Record<
-  'life' | 'existing' | 'bad' | 'inputs' | 'zones' | 'twice' | 'foreign',
+  'life' | 'existing' | 'bad' | 'inputs' | 'key' | 'zones' | 'twice' | 'foreign',
   Outcome
 >
 
@@ -46,7 +48,16 @@ export function runCluster(cloud: Cloud): Promise<Outcomes> {
     client_cidrs: ['10.1.0.0/16'],
   }
   const edge = { cidrs: ['192.0.2.0/24'] }
-  const grown = { ...cloud.changes, broker_count: 4, nat_gateways: true, edge }
+  const grown = {
+    ...cloud.changes,
+    broker_count: 4,
+    nat_gateways: true,
+    edge,
+    mirrors: { cold: 's3://cold?region=eu-west-1' },
+    kms_key_ids: [cloud.kms.id],
+    settings: { 'encryption.key.file': 'master.keys' },
+    files: { 'master.keys': `${cloud.kms.uri} AAAA` },
+  }
   const own = cloud.listing({ 'stratalog-cluster': 'events' })
   const moved = { zones: cloud.zones.toReversed(), disk_type: cloud.otherDiskType }
   const existing = {
@@ -74,6 +85,7 @@ export function runCluster(cloud: Cloud): Promise<Outcomes> {
       },
     ],
     inputs: [{ command: 'plan', variables: { broker_count: 2, edge, network_id: 'n' } }],
+    key: [{ command: 'plan', variables: { kms_key_ids: [`${cloud.kms.id}/version`] } }],
     zones: [{ command: 'plan', data: cloud.twoZones }],
     twice: [{ command: 'plan', data: own }],
     foreign: cloud.foreignBucket ? [{ command: 'plan', data: cloud.foreignBucket }] : [],
@@ -107,6 +119,12 @@ export function clusterTests(cloud: Cloud, outcomes: Outcomes): void {
     expect(instances(grown, cloud.script)[0]).not.toEqual(instances(first, cloud.script)[0])
   })
 
+  test('the brokers get the mirrors, and check their key file before a restart', () => {
+    const script = JSON.stringify(instances(grown, cloud.script)[0])
+    expect(script).toContain('cold=s3://cold?region=eu-west-1')
+    expect(script).toContain("KMS_KEY_FILE='master.keys'")
+  })
+
   test('the state holds no key', () => {
     const state = JSON.stringify([...(grown ?? [])])
     expect(state).toContain('fetch_secrets')
@@ -137,6 +155,7 @@ export function clusterTests(cloud: Cloud, outcomes: Outcomes): void {
   test.each([
     ['unsuitable disks, machines and names', 'bad', [...cloud.refusals, 'taken is taken']],
     ['two brokers and incomplete options', 'inputs', ['two brokers', 'passes TLS', 'Set both']],
+    ['the version of a KMS key', 'key', ['without a version in kms_key_ids']],
     ['a region with two zones', 'zones', ['three distinct zones']],
     ['a second cluster of the same name', 'twice', ['named events already exists']],
   ] as const)('the plan refuses %s', (_, name, parts) => {

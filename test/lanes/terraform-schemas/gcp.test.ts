@@ -7,6 +7,7 @@ import { CERTIFICATE, SECRET, TOKEN, functionTests, type Fake } from './function
 import { attribute, column, instances, permissions, type State } from './terraform.ts'
 
 const SUBNET = 'projects/host/regions/us-central1/subnetworks/s'
+const KEY = 'projects/other/locations/us/keyRings/r/cryptoKeys/log'
 const BUCKET = { location: '', self_link: '', storage_class: '' }
 const existingNetwork = { network_id: 'projects/host/global/networks/n', subnet_ids: [SUBNET] }
 
@@ -23,6 +24,7 @@ const cloud: Cloud = {
     image_id: 'example/image',
     tls_secret_id: 'projects/other/secrets/public',
   },
+  kms: { id: KEY, uri: `gcp-kms://${KEY}` },
   otherDiskType: 'pd-balanced',
   existingNetwork: { ...existingNetwork, iap_ssh: false },
   twoZones: {
@@ -114,6 +116,17 @@ describe('gcp', () => {
       [attribute(first, 'google_storage_bucket.deploy', 'name'), 'roles/storage.objectViewer'],
       [attribute(first, 'google_storage_bucket.data', 'name'), permissions('gcp', 'objects')],
     ])
+  })
+
+  test('each broker may only decrypt, and only with the listed key', () => {
+    const role = 'roles/cloudkms.cryptoKeyDecrypter'
+    const members = column(grown, 'google_service_account.broker', 'member')
+    expect(instances(grown, 'google_kms_crypto_key_iam_member.kms')).toMatchObject(
+      members.map((member) => ({ crypto_key_id: KEY, role, member })),
+    )
+    const services = (state: State | undefined): unknown[] =>
+      column(state, 'google_project_service.required', 'service')
+    expect(services(grown)).toEqual(['cloudkms.googleapis.com', ...services(first)])
   })
 
   test('the bucket is private, keeps versions and never expires a current object', () => {

@@ -21,7 +21,11 @@ mock_data "aws_ec2_instance_type_offerings" {
 }
 
 mock_data "aws_ec2_instance_types" {
-  defaults = { instance_types = ["m7i.large"] }
+  defaults = { instance_types = ["m7i.xlarge"] }
+}
+
+mock_data "aws_ec2_instance_type" {
+  defaults = { ebs_performance_baseline_throughput = 156.25, ebs_performance_baseline_iops = 6000 }
 }
 
 mock_data "aws_ebs_volumes" {

@@ -1,6 +1,6 @@
 # refused: The aws provider uses eu-west-1, but region is eu-west-2
 # refused: volumes are too slow
-# refused: does not offer m7i.large in eu-west-1d
+# refused: does not offer m7i.xlarge in eu-west-1d
 # refused: Use a bucket_name of
 # refused: Set tls_secret_id to the complete ARN
 run "resources" {
