@@ -12,8 +12,8 @@ for library in cluster/isolate support/tools support/debian support/release; do 
 terraform_tools || skip_lane 'cannot install terraform'
 DEBIAN=$(debian_root systemd systemd-sysv dbus curl e2fsprogs) || skip_lane 'cannot build a Debian root'
 ARCHIVE=$(lane_release)
-# The cluster goes back to this commit, so move it on when a new format rules that out.
-OLDER_ARCHIVE=$(older_release 9de3aec8 0.0.9) || skip_lane 'cannot build an older release'
+# The cluster starts on this release and goes back to it, so move it on when a new format rules that out.
+OLDER_ARCHIVE=$(older_release 06f7a25 0.0.9) || skip_lane 'cannot build an older release'
 terraform_copy
 
 cgroups=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET) || skip_lane 'needs cgroup v2'
@@ -22,7 +22,10 @@ trap 'find "$CGROUP" -depth -type d -delete || true; lane_cleanup' EXIT
 export WORK DEBIAN ARCHIVE OLDER_ARCHIVE CGROUP PATH=$root/bin:$PATH CHECK_SECONDS=1800
 
 check_program plans bash "$lane_dir/plans.sh"
-check_program machines unshare --net --mount --pid --fork --mount-proc --kill-child bash "$lane_dir/story.sh" "$@"
+story=(unshare --net --mount --pid --fork --mount-proc --kill-child bash "$lane_dir/story.sh")
+mkdir "$WORK/new" && cp -r "$WORK/terraform" "$WORK/new"
+check_program 'a new cluster' env WORK="$WORK/new" "${story[@]}" --new
+check_program machines "${story[@]}" "$@"
 
 install_virtual_machine() {
   [ "$(uname -m)" = x86_64 ] || return

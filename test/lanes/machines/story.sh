@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
 # The life of one cluster, under load from librdkafka. run.sh starts it in new namespaces.
+# It begins on the older release. With --new, it only founds a cluster on the current one.
 # shellcheck source=test/lanes/machines/steps.sh
 source "$(dirname "$0")/steps.sh"
 [ "$$" = 1 ] && mkdir "$WORK/cluster" && cd "$WORK/cluster" || exit 1
 export STRATALOG_PROFILE=$PWD/secure/admin/profile.yaml
+SETTINGS='"num.partitions" = 7, "http.trusted.gateways" = "User:gateway"'
+ENCRYPTION='"encryption.key.file" = "master.keys", "encryption.bucket.enable" = false'
+KMS_CREDENTIALS='AWS_ACCESS_KEY_ID = "lane", AWS_SECRET_ACCESS_KEY = "lane"'
 
 machine() { bash "$here/machine.sh" "$@"; }
 on() { machine run "$@"; }
@@ -65,7 +69,7 @@ founding() {
   mkdir -m 777 "$WORK/bucket"
   # An encrypted cloud disk can start with random bytes.
   openssl enc -aes-128-ctr -K 00 -iv 00 -in <(head -c 8M /dev/zero) -out "$WORK/disk-2"
-  configure "$ARCHIVE"
+  configure "$1"
   secure_init --dir company --san=broker-{2,3,4}.lane.internal
   cat secure/ca.crt company/ca.crt | tee trusted.crt >secure/admin/ca.crt
   variable machine_command "\"bash $here/machine.sh\""
@@ -138,11 +142,35 @@ roll_to() {
   healthy
 }
 
+# A finalized feature level would reject the older release.
+trial() {
+  variable settings '{ "auto.feature.upgrade.enable" = false }'
+  roll_to "$ARCHIVE"
+}
+
 upgrade() {
-  variable settings '{ "num.partitions" = 7, "http.trusted.gateways" = "User:gateway" }'
+  variable settings "{ $SETTINGS }"
   roll_to "$ARCHIVE"
   stratalog topic create defaults
   prints 'defaults 7 3' stratalog topic list
+}
+
+# The KMS starts late, as a new permission does. It listens on each machine's loopback.
+master_key() {
+  local before arn=arn:aws:kms:here:1:key/1
+  before=$(runs 1 2 3)
+  echo "aws-kms://$arn?endpoint=http://127.0.0.1:4599 $(openssl rand -base64 32)" >master.keys
+  for id in 1 2 3; do cp master.keys "secure/broker-$id"; done
+  variable kms_key_ids "[\"$arn\"]"
+  variable environment "{ $KMS_CREDENTIALS }"
+  variable settings "{ $SETTINGS, $ENCRYPTION }"
+  apply
+  update_fails 1 'Cannot decrypt.*waits until the KMS decrypts'
+  [ "$(runs 1 2 3)" = "$before" ]
+  fails prints __stratalog_lock stratalog topic list
+  for id in 1 2 3 4; do nsenter --net="/run/netns/machine-$id" node "$here/kms.ts" 4599 >/dev/null 2>&1 & done
+  converge 1 2 3
+  for id in 1 2 3; do on "$id" test -f /var/lib/stratalog/data/keys.json; done
 }
 
 old_disk() {
@@ -199,10 +227,10 @@ failed_updates() {
   converge 1 2 3
   for id in 1 2 3; do on "$id" systemctl stop stratalog-update.timer; done
   before=$(runs 2)
-  apply -var 'settings={"num.partitions"="it'\''s many"}'
+  apply -var "settings={$ENCRYPTION, \"num.partitions\"=\"it's many\"}"
   update_fails 2 'settings are invalid'
   stratalog topic create single --partitions 6 --replicas 1
-  apply -var 'settings={"ssl.truststore.location"="missing.crt"}'
+  apply -var "settings={$ENCRYPTION, \"ssl.truststore.location\"=\"missing.crt\"}"
   update_fails 1 'can stop safely'
   stratalog topic delete single
   update_fails 1 'did not start'
@@ -239,7 +267,7 @@ certificates() {
   variable tls_secret_id '"certificate"'
   variable tls_ca_pem "<<PEM"$'\n'"$(cat company/ca.crt)"$'\nPEM'
   variable files '{ "note.txt" = "hello" }'
-  variable environment '{ NOTE = "a \"b\"" }'
+  variable environment "{ $KMS_CREDENTIALS, "'NOTE = "a \"b\"" }'
   apply
   update_fails 2 'tls_secret_id must hold'
   [ "$(runs 1 2 3)" = "$before" ]
@@ -293,13 +321,19 @@ verdict() {
   node --no-warnings "$here/verdict.ts"
 }
 
-step 'the start-up script founds a cluster' founding
+if [ "${1:-}" = --new ]; then
+  step 'the start-up script founds a cluster' founding "$ARCHIVE"
+  step 'systemd-analyze accepts the units' units
+  step "AWS's start-up script installs the Session Manager agent once" session_manager
+  step 'a second run restarts nothing' repetition
+  exit
+fi
+step 'the start-up script founds a cluster on the older release' founding "$OLDER_ARCHIVE"
 start_load
-step 'systemd-analyze accepts the units' units
-step "AWS's start-up script installs the Session Manager agent once" session_manager
-step 'a second run restarts nothing' repetition
-step 'an older release rolls out one broker at a time' roll_to "$OLDER_ARCHIVE"
+step 'a newer release rolls out with its feature level held back' trial
+step 'the older release returns one broker at a time' roll_to "$OLDER_ARCHIVE"
 step 'a newer release and new settings restart one broker at a time' upgrade
+step 'a master key rolls out only once the KMS decrypts it' master_key
 step 'replace-machines.sh gives a new machine the old disk' old_disk
 step 'a new machine with an empty disk rejoins' empty_disk
 if [ "${1:-}" = --long ]; then
