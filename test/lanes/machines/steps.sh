@@ -41,7 +41,8 @@ eventually() {
 
 # `variable NAME VALUE` holds for all later commands.
 variable() { echo "$1 = $2" >"$1.auto.tfvars"; }
-apply() { terraform apply -no-color -auto-approve "$@" >/dev/null; }
+# The modules tell plans apart by their time in seconds. Without a cloud, an apply can be faster.
+apply() { sleep 1 && terraform apply -no-color -auto-approve "$@" >/dev/null && sleep 1; }
 secure_init() { stratalog secure init --broker=broker-{1,2,3}.lane.internal "$@" >/dev/null; }
 
 # Makes the current folder a root module for the release $1.
