@@ -2,7 +2,13 @@
 // synthetic violation to prove that it can fail.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { cycleProblems, layerProblems, globalProblems, isProduction } from './tidy/layers.ts'
+import {
+  cycleProblems,
+  layerProblems,
+  globalProblems,
+  isProduction,
+  replicationProblems,
+} from './tidy/layers.ts'
 import {
   headerProblems,
   longFiles,
@@ -34,6 +40,10 @@ describe('the tree', () => {
       (name) => !imported.some((from) => from === name || from.startsWith(`${name}/`)),
     )
     expect(unused).toEqual([])
+  })
+
+  test('reaches leaders through Partition, and the replication core through Frozen', () => {
+    expect(replicationProblems(parsed)).toEqual([])
   })
 
   test('has no import cycles', () => {
@@ -105,6 +115,19 @@ describe('layerProblems()', () => {
     expect(
       problem('src/log/a.ts', "import { b } from '../base/b.ts'\nimport { c } from './c.ts'"),
     ).toBe('')
+  })
+})
+
+describe('replicationProblems()', () => {
+  test('refuses Leader outside its folder', () => {
+    const text = "import type { Leader } from '../replication/leader.ts'"
+    expect(replicationProblems(planted('src/broker/a.ts', text)).join()).toContain('use Partition')
+  })
+
+  test('refuses writable state outside the core', () => {
+    const text = "import type { Core } from './core/state.ts'\nlet a: Core\nlet b: Frozen<Core>"
+    const problems = replicationProblems(planted('src/replication/a.ts', text))
+    expect(problems).toEqual([expect.stringContaining('a.ts:2')])
   })
 })
 

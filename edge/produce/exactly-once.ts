@@ -14,7 +14,7 @@
 // A producer id is 2^52 plus 52 bits of a SHA-256, whereas brokers allocate ids from 0. The log
 // remembers a producer's last five requests. It evicts the producer after an idle period of
 // `producer.id.expiration.ms` (one day), or after 10,000 newer producers. An unknown producer may
-// start at any sequence.
+// start at any sequence, except for a few seconds after a failover or a rejected earlier request.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'

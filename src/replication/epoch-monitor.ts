@@ -10,9 +10,10 @@ import { losePatience, retry } from './core/events.ts'
 import { comparePositions } from './core/history.ts'
 import type { Promised } from './core/messages.ts'
 import { heldBy, wantsSettle } from './core/quorum.ts'
-import type { Core, Leadership } from './core/state.ts'
+import type { Core, Frozen, Leadership } from './core/state.ts'
 import type { Change, Placement, ReplicaHost } from './host.ts'
-import type { Leader, Refusal } from './leader.ts'
+import type { Leader } from './leader.ts'
+import type { Refusal } from './partition.ts'
 import { Watchdog } from './watchdog.ts'
 
 /** How long produce requests wait for an epoch to open. They block their connections meanwhile. */
@@ -45,7 +46,7 @@ const CUT_OFF: Refusal = {
 /** The replica that a monitor works for. */
 export interface Monitored {
   readonly host: ReplicaHost
-  readonly core: Core
+  readonly core: Frozen<Core>
   readonly placement: Placement
   /** The replicas that are known to have a damaged segment. This one may be among them. */
   readonly damaged: readonly number[]
@@ -53,7 +54,7 @@ export interface Monitored {
 
 /** Watches over one epoch of a leader. */
 export class EpochMonitor {
-  readonly lead: Leadership
+  readonly lead: Frozen<Leadership>
   readonly #replica: Monitored
   readonly #leader: Leader
   readonly #watchdog: Watchdog
@@ -71,7 +72,7 @@ export class EpochMonitor {
   #newerMark = Infinity
   #handover: { readonly change: Change; readonly untilMs: number } | null = null
 
-  constructor(replica: Monitored, leader: Leader, lead: Leadership) {
+  constructor(replica: Monitored, leader: Leader, lead: Frozen<Leadership>) {
     this.#replica = replica
     this.#leader = leader
     this.lead = lead

@@ -8,7 +8,7 @@ import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
 import { isOvertakenByPurge } from './core/purge.ts'
 import { sendRecords, sendStarts } from './core/sender.ts'
-import type { Core, Stream } from './core/state.ts'
+import type { Core, Frozen, Stream } from './core/state.ts'
 import type { ReplicaHost } from './host.ts'
 import type { Link, Source } from './transport/link.ts'
 import type { Sleeper } from './transport/pacing.ts'
@@ -26,7 +26,7 @@ const NO_PARTS: readonly Uint8Array[] = []
 /** The replica that a feed reads. */
 export interface FeedOrigin {
   readonly host: ReplicaHost
-  readonly core: Core
+  readonly core: Frozen<Core>
   readonly log: PartitionLog
   readonly reader: PartitionReader
   /** The high watermark that followers are told. */
@@ -35,7 +35,7 @@ export interface FeedOrigin {
 
 /** Sends one partition to one replica. */
 export class Feed implements Source, Sleeper {
-  readonly stream: Stream
+  readonly stream: Frozen<Stream>
   readonly #origin: FeedOrigin
   readonly #link: Link
   /** Whether the feed waits in the link's queue or for a read. */
@@ -49,7 +49,7 @@ export class Feed implements Source, Sleeper {
   #sentStarts = -1
   readonly #samples: { readonly end: number; readonly atMs: number }[] = []
 
-  constructor(origin: FeedOrigin, stream: Stream, link: Link) {
+  constructor(origin: FeedOrigin, stream: Frozen<Stream>, link: Link) {
     this.#origin = origin
     this.stream = stream
     this.#link = link

@@ -10,14 +10,13 @@ import type { LeaderEpoch, Offset } from '../base/units.ts'
 import { leaderEpoch, offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { LogStore } from '../log/store/log-store.ts'
-import type { Codec } from '../ports/compression.ts'
 import { recompress } from '../record/builder.ts'
 import * as header from '../record/header.ts'
 import type { RecordTools } from '../record/section.ts'
-import { type BatchRules, BatchVerdict, validateBatch } from '../record/validate.ts'
+import { BatchVerdict, validateBatch } from '../record/validate.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
 import { countMembers, heldBy } from './core/quorum.ts'
-import type { Core } from './core/state.ts'
+import type { Core, Frozen } from './core/state.ts'
 import type { ReplicaHost } from './host.ts'
 import type { PartitionView } from './partition-view.ts'
 import type {
@@ -27,7 +26,9 @@ import type {
   Partition,
   PartitionOffsets,
   ReadOutcome,
+  Refusal,
   TimestampHit,
+  TopicRules,
 } from './partition.ts'
 import { ConditionWaiters, Waiters } from './waiters.ts'
 
@@ -42,20 +43,6 @@ const DELETE_WAIT_MS = 10_000
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
-/** A topic's parsed settings. The leader sets `nowMs` and `produceVersion` for each append. */
-export interface TopicRules extends BatchRules {
-  /** The topic's `compression.type`. `producer` keeps the client's codec. */
-  readonly compression: Codec | 'producer'
-  /** Members that must confirm the leader before a read. 1 is the leader alone. */
-  readonly readQuorum: number
-}
-
-/** A reason to reject appends without trying them. */
-export interface Refusal {
-  readonly code: number
-  readonly message: string | null
-}
-
 const NOT_LEADER: Refusal = { code: ErrorCode.NOT_LEADER_OR_FOLLOWER, message: null }
 const NOT_OPEN: Refusal = {
   code: ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -65,7 +52,7 @@ const NOT_OPEN: Refusal = {
 /** The replica that leads. */
 export interface LeadingReplica {
   readonly host: ReplicaHost
-  readonly core: Core
+  readonly core: Frozen<Core>
   readonly view: PartitionView
   /** The leader has appended a batch. */
   appended(): void
@@ -83,12 +70,10 @@ export class Leader implements Partition {
   readonly log: PartitionLog
   readonly view: PartitionView
   leaderEpoch: LeaderEpoch = leaderEpoch(-1)
-  /** When this broker took the partition over, or -Infinity if no other can have led before. */
   readonly takeoverMs: number
-  /** Set while an epoch opens or leadership is handed over. Producers wait for it. */
   pending: Promise<void> | null = null
   readonly #replica: LeadingReplica
-  readonly #core: Core
+  readonly #core: Frozen<Core>
   readonly #store: LogStore
   readonly #tools: RecordTools
   #rules: Mutable<TopicRules>
@@ -123,21 +108,22 @@ export class Leader implements Partition {
     this.takeoverMs = hasPredecessor ? this.#store.clock.monotonicMs() : -Infinity
   }
 
-  /** Whether the epoch is open. Until then `offsets` may be lower than what clients have seen. */
   get isOpen(): boolean {
     return !this.#resigned && this.view.isOpen
   }
 
-  /** The partition's archive; null while its topic is not tiered. */
   get tier(): PartitionTier | null {
     return this.view.tier
+  }
+
+  countFetched(bytes: number): void {
+    this.view.countFetched(bytes)
   }
 
   get offsets(): PartitionOffsets {
     return this.view.offsets
   }
 
-  /** Exclusive end of the records that every future leader has, and that may thus be archived. */
   get archiveLimit(): Offset {
     const { copyset, isAvailable } = this.#core.state.assignment
     const held = isAvailable ? copyset.map((id) => heldBy(this.#core, id)) : []
@@ -284,7 +270,6 @@ export class Leader implements Partition {
     return this.#outcome
   }
 
-  /** Appends a batch built by the broker, such as group records, without validating it. */
   appendOwn(batch: Uint8Array): AppendOutcome {
     clearOutcome(this.#outcome)
     const refusal = this.#refusalFor(true)
@@ -309,11 +294,6 @@ export class Leader implements Partition {
     else this.#writeWaiters.add(end, Infinity, done)
   }
 
-  /**
-   * Resolves once all records acknowledged with acks=1 are readable. Returns null if they already
-   * are. An acks=1 response precedes the sync, so a lookup of the log end has to wait for that
-   * sync. The wait is bounded, and it is skipped if too few replicas are reachable.
-   */
   readable(): Promise<void> | null {
     const end = this.#leaderAckedEnd
     if (end <= this.#highWatermark || this.#resigned) return null
@@ -367,13 +347,6 @@ export class Leader implements Partition {
     this.view.wake()
   }
 
-  /**
-   * Checks with `read.quorum` members that no newer epoch has opened. A read that follows is
-   * linearizable. Returns null if no check is needed.
-   *
-   * A client whose position is beyond this log always causes a check. It may have read from a
-   * successor, and would skip or repeat records if it were told to reset its position.
-   */
   confirm(seenOffset = -1, seenEpoch = -1): Promise<boolean> | null {
     const core = this.#core
     const { epoch, copyset, write } = core.state.assignment
@@ -394,10 +367,6 @@ export class Leader implements Partition {
     return this.view.read(from, limits)
   }
 
-  readableBytes(from: Offset, isolation: Isolation): number {
-    return this.view.readableBytes(from, isolation)
-  }
-
   watch(wake: () => void): () => void {
     return this.view.watch(wake)
   }
@@ -408,6 +377,10 @@ export class Leader implements Partition {
 
   findMaxTimestamp(): Promise<TimestampHit | null> {
     return this.view.findMaxTimestamp()
+  }
+
+  epochAt(at: number): LeaderEpoch {
+    return this.view.epochAt(at)
   }
 
   endOfEpoch(epoch: LeaderEpoch): { readonly epoch: LeaderEpoch; readonly end: Offset } | null {

@@ -15,7 +15,7 @@ import type { LogStore } from '../log/store/log-store.ts'
 import type { RecordTools } from '../record/section.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
 import type { ColdLimits } from '../tier/read/cold-reader.ts'
-import type { ReplicaState } from './core/state.ts'
+import type { Frozen, ReplicaState } from './core/state.ts'
 import { hasRecords } from './empty-batches.ts'
 import type { ReplicaHost } from './host.ts'
 import type { TopicTraffic } from './metrics.ts'
@@ -44,7 +44,7 @@ export class PartitionView {
   readonly #store: LogStore
   readonly #tools: RecordTools
   readonly #reader: PartitionReader
-  readonly #state: ReplicaState
+  readonly #state: Frozen<ReplicaState>
   #watchers = new Set<() => void>()
   /** The state at the last `update`. */
   #seenHighWatermark = -1
@@ -55,7 +55,7 @@ export class PartitionView {
     host: ReplicaHost,
     log: PartitionLog,
     reader: PartitionReader,
-    state: ReplicaState,
+    state: Frozen<ReplicaState>,
     traffic: TopicTraffic,
   ) {
     this.traffic = traffic
@@ -200,6 +200,10 @@ export class PartitionView {
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from, asError(error).message)
   }
 
+  /**
+   * Counts the bytes readable from `from`, for `min_bytes`, without reading record data. The count
+   * is approximate below the write cache. It is 0 if no record follows.
+   */
   readableBytes(from: Offset, isolation: Isolation): number {
     if (from < this.log.logStart || from >= this.#highWatermark) return 0
     if (from < this.log.localStart && this.tier?.hasRecords(from) !== false) return ARCHIVED_BYTES

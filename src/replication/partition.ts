@@ -1,7 +1,25 @@
 // The interface between request handlers and a partition that this broker leads. An append is
 // acknowledged once the write quorum holds it. Reads and offset lookups stop at the high watermark.
-// The interface hides storage and replication, and leader.ts implements it.
+// The interface hides replication and every write to the log, and leader.ts implements it.
 import type { LeaderEpoch, Offset } from '../base/units.ts'
+import type { PartitionLog } from '../log/partition/partition-log.ts'
+import type { Codec } from '../ports/compression.ts'
+import type { BatchRules } from '../record/validate.ts'
+import type { PartitionTier } from '../tier/partition-tier.ts'
+
+/** A topic's parsed settings. The leader sets `nowMs` and `produceVersion` for each append. */
+export interface TopicRules extends BatchRules {
+  /** The topic's `compression.type`. `producer` keeps the client's codec. */
+  readonly compression: Codec | 'producer'
+  /** Members that must confirm the leader before a read. 1 is the leader alone. */
+  readonly readQuorum: number
+}
+
+/** A reason to reject appends without trying them. */
+export interface Refusal {
+  readonly code: number
+  readonly message: string | null
+}
 
 /** The offsets that clients see. Invariants: logStart ≤ lastStable ≤ highWatermark ≤ logEnd. */
 export interface PartitionOffsets {
@@ -87,14 +105,28 @@ export interface Partition {
   readonly offsets: PartitionOffsets
   /** Bytes in local segments, plus bytes not yet flushed to a segment. */
   readonly sizeBytes: number
+  readonly log: Pick<PartitionLog, 'identity' | 'logStart' | 'localStart' | 'settings' | 'state'>
+  /** Whether the epoch is open. Until then `offsets` may be lower than what clients have seen. */
+  readonly isOpen: boolean
+  /** Set while an epoch opens or leadership is handed over. Producers wait for it. */
+  readonly pending: Promise<void> | null
+  /** When this broker took the partition over, or -Infinity if no other can have led before. */
+  readonly takeoverMs: number
+  /** The partition's archive; null while its topic is not tiered. */
+  readonly tier: PartitionTier | null
+  /** Exclusive end of the records that every future leader has, and that may thus be archived. */
+  readonly archiveLimit: Offset
 
   /**
    * Validates, de-duplicates, assigns offsets and appends one record batch that came from a
    * client by a Produce request of version `produceVersion`. Synchronous: appends take effect in
    * call order. `batch` is stamped in place and copied before it returns. The outcome is reused by
-   * the next append to this partition.
+   * the next append to this partition. Without `needsQuorum`, missing replicas do not reject it.
+   * Request paths call it through `Admission`.
    */
-  append(batch: Uint8Array, produceVersion: number): AppendOutcome
+  append(batch: Uint8Array, produceVersion: number, needsQuorum?: boolean): AppendOutcome
+  /** Appends a batch built by the broker, such as group records, without validating it. */
+  appendOwn(batch: Uint8Array): AppendOutcome
   /**
    * Calls `done` with 0 once the high watermark reaches `end`. Calls it with REQUEST_TIMED_OUT
    * after the deadline, or with NOT_LEADER_OR_FOLLOWER if leadership is lost. The call may be
@@ -105,16 +137,27 @@ export interface Partition {
   appended(end: Offset, done: (code: number) => void): void
 
   /**
+   * Resolves once all records acknowledged with acks=1 are readable. Returns null if they already
+   * are. An acks=1 response precedes the sync, so a lookup of the log end has to wait for that
+   * sync. The wait is bounded, and it is skipped if too few replicas are reachable.
+   */
+  readable(): Promise<void> | null
+  /**
+   * Checks with `read.quorum` members that no newer epoch has opened. A read that follows is
+   * linearizable. Returns null if no check is needed.
+   *
+   * A client whose position is beyond this log always causes a check. It may have read from a
+   * successor, and would skip or repeat records if it were told to reset its position.
+   */
+  confirm(seenOffset?: number, seenEpoch?: number): Promise<boolean> | null
+  /**
    * Reads whole batches from the one that contains `from`, up to the bound of `isolation`, at most
    * `maxBytes` but at least one batch if `atLeastOne`. Synchronous when the bytes are in the write
    * cache; else a promise.
    */
   read(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome>
-  /**
-   * Counts the bytes readable from `from`, for `min_bytes`, without reading record data. The count
-   * is approximate below the write cache. It is 0 if no record follows.
-   */
-  readableBytes(from: Offset, isolation: Isolation): number
+  /** Counts bytes that a consumer has received. */
+  countFetched(bytes: number): void
   /**
    * Calls `wake` once when new records become readable, the log start moves or leadership is lost.
    * Returns a function that cancels the watch.
@@ -128,6 +171,8 @@ export interface Partition {
   findTimestamp(timestampMs: number, isolation: Isolation): Promise<TimestampHit | null>
   /** The first record that has the largest timestamp; null when the log is empty. */
   findMaxTimestamp(): Promise<TimestampHit | null>
+  /** The epoch of the record at `at`, or the current one at the end of the log. */
+  epochAt(at: number): LeaderEpoch
   /** Largest epoch at or below `epoch` and the exclusive end of its records; null when unknown. */
   endOfEpoch(epoch: LeaderEpoch): { readonly epoch: LeaderEpoch; readonly end: Offset } | null
   /**

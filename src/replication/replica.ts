@@ -12,12 +12,13 @@ import type { PartitionIdentity } from '../log/store/log-host.ts'
 import type { Cancel } from '../ports/clock.ts'
 import * as events from './core/events.ts'
 import type { Begin, Message } from './core/messages.ts'
-import type { Core } from './core/state.ts'
+import type { Core, Frozen } from './core/state.ts'
 import { hasStarted, initialState, streamTo } from './core/state.ts'
 import { EpochMonitor } from './epoch-monitor.ts'
 import { Feed } from './feed.ts'
 import type { Placement, ReplicaHost } from './host.ts'
-import { Leader, type TopicRules } from './leader.ts'
+import { Leader } from './leader.ts'
+import type { TopicRules } from './partition.ts'
 import { PartitionView } from './partition-view.ts'
 import { ReplicaLog } from './replica-log.ts'
 import type { LinkedEndpoint } from './transport/links.ts'
@@ -48,7 +49,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   readonly log: PartitionLog
   readonly reader: PartitionReader
   readonly view: PartitionView
-  readonly core: Core
+  readonly core: Frozen<Core>
   placement: Placement
   leader: Leader | undefined
   monitor: EpochMonitor | null = null
@@ -384,8 +385,7 @@ export class Replica implements LinkedEndpoint, LogListener {
         const fields = { topicId, partition, reason: asError(error).message }
         if (!this.#isFailing && !isClosed(error))
           this.host.telemetry.log('warn', 'cannot update a replica', fields)
-        // The log may still be the old one, whose committed prefix is unknown.
-        this.core.state.highWatermark = 0
+        events.fail(this.core)
         this.#cancelRetry = this.host.store.clock.after(RETRY_MS, () => this.#resume(false))
       },
     )
@@ -400,14 +400,11 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   /** Stops replicating and fails the waiting requests with `code`. The log stays open. */
   close(code: number): void {
-    const { state } = this.core
     this.isClosed = true
     this.#cancelRetry?.()
     this.log.listener = null
     this.host.links.remove(this)
-    state.lead = null
-    state.inbound = null
-    state.streams = []
+    events.stop(this.core)
     this.#feeds = []
     this.#endEpoch()
     this.#depose(code)

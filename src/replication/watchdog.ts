@@ -5,7 +5,7 @@
 // It counts ticks and not time, so a pause of this process does not look like a stall.
 import type { PartitionIdentity } from '../log/store/log-host.ts'
 import { retry } from './core/events.ts'
-import type { Core } from './core/state.ts'
+import type { Core, Frozen } from './core/state.ts'
 import { hasStarted, streamTo } from './core/state.ts'
 import { receivesLog } from './core/takeover.ts'
 import type { ReplicaHost, Stall } from './host.ts'
@@ -24,7 +24,7 @@ interface Wait {
 }
 
 /** The message that the leader needs next from replica `peer`, or null. */
-function awaitedFrom({ state, log }: Core, peer: number): Stall['awaits'] | null {
+function awaitedFrom({ state, log }: Frozen<Core>, peer: number): Stall['awaits'] | null {
   const { lead, assignment } = state
   if (lead === null || state.isBusy) return null
   if (lead.stage === 'sealing') {
@@ -42,11 +42,11 @@ function awaitedFrom({ state, log }: Core, peer: number): Stall['awaits'] | null
 /** Watches the other replicas during one epoch of a leader. */
 export class Watchdog {
   readonly #host: ReplicaHost
-  readonly #core: Core
+  readonly #core: Frozen<Core>
   readonly #identity: PartitionIdentity
   readonly #waits = new Map<number, Wait>()
 
-  constructor(host: ReplicaHost, core: Core, identity: PartitionIdentity) {
+  constructor(host: ReplicaHost, core: Frozen<Core>, identity: PartitionIdentity) {
     this.#host = host
     this.#core = core
     this.#identity = identity

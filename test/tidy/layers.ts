@@ -1,7 +1,8 @@
 // Layering rules. Tables define which folders may import each other, where each npm package is
 // allowed, and where runtime APIs (node:*, clocks, timers, randomness) may be used. An unlisted
 // folder is an error.
-import { globalUses, problemAt, type Parsed } from './tree.ts'
+import ts from 'typescript'
+import { globalUses, lineOf, problemAt, type Parsed } from './tree.ts'
 
 /** Layers of src/: a folder imports strictly lower layers, or itself. */
 const LAYERS: Readonly<Record<string, number>> = {
@@ -190,6 +191,34 @@ function packageProblem(from: string, specifier: string): string | null {
   return places.includes(from)
     ? null
     : `package ${name} may be imported only in ${places.join(', ')}; act through a port`
+}
+
+/** The types through which the replication core's state can be written. */
+const CORE_STATE = new Set(['Core', 'ReplicaState', 'Leadership', 'Stream', 'Inbound'])
+
+/** Finds code that bypasses the Partition interface, or that could write the core's state. */
+export function replicationProblems(files: readonly Parsed[]): string[] {
+  const problems: string[] = []
+  for (const { file, imports, tree } of files) {
+    if (!isProduction(file.path) || file.path.startsWith('src/replication/core/')) continue
+    const importOf = (path: string) => imports.find(({ target }) => target === path)
+    const leader = importOf('src/replication/leader.ts')
+    if (leader !== undefined && partOf(file.path) !== 'src/replication') {
+      problems.push(problemAt(file.path, leader.line, 'use Partition instead of Leader'))
+    }
+    const visit = (node: ts.Node): void => {
+      if (ts.isTypeReferenceNode(node)) {
+        const name = node.typeName.getText()
+        if (name === 'Frozen') return
+        if (CORE_STATE.has(name)) {
+          problems.push(problemAt(file.path, lineOf(tree, node), `use Frozen<${name}>`))
+        }
+      }
+      ts.forEachChild(node, visit)
+    }
+    if (importOf('src/replication/core/state.ts') !== undefined) visit(tree)
+  }
+  return problems
 }
 
 /** Finds globals that tie pure code to a runtime, a clock or randomness. */

@@ -8,7 +8,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { MiB, offset } from '../../base/units.ts'
 import type { OffsetsLog } from '../../group/options.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { Leader } from '../../replication/leader.ts'
+import type { Partition } from '../../replication/partition.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -48,7 +48,7 @@ export const offsetsLog = (
 })
 
 /** Picks the leader before waiting. A later one may have records that the caller has not loaded. */
-async function currentLeader(partitions: Partitions, index: number): Promise<Leader> {
+async function currentLeader(partitions: Partitions, index: number): Promise<Partition> {
   const leader = partitions.byName(OFFSETS_TOPIC)?.leaders[index]
   if (leader === undefined) throw notLeading(index)
   await leader.pending
@@ -56,7 +56,7 @@ async function currentLeader(partitions: Partitions, index: number): Promise<Lea
 }
 
 /** Waits briefly for the epoch to open. Until then the log may lack committed records. */
-async function openLeader(partitions: Partitions, index: number): Promise<Leader> {
+async function openLeader(partitions: Partitions, index: number): Promise<Partition> {
   const topic = partitions.byName(OFFSETS_TOPIC)
   if (topic === null) throw notLeading(index)
   const leader = await partitions.lead(topic, index)

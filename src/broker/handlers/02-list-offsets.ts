@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { findDuplicates } from '../../cluster/decision.ts'
-import type { Leader } from '../../replication/leader.ts'
+import type { Partition, TimestampHit } from '../../replication/partition.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   ListOffsetsPartition,
@@ -86,7 +86,7 @@ const failed = ({ partitionIndex }: ListOffsetsPartition, errorCode: number): Re
 })
 
 async function findOffset(
-  leader: Leader,
+  leader: Partition,
   query: ListOffsetsPartition,
   version: number,
   isolation: 0 | 1,
@@ -106,9 +106,9 @@ async function findOffset(
     errorCode: 0,
     timestamp: -1,
     offset,
-    leaderEpoch: offset < 0 ? -1 : leader.view.epochAt(offset),
+    leaderEpoch: offset < 0 ? -1 : leader.epochAt(offset),
   })
-  const atRecord = (hit: Awaited<ReturnType<Leader['findTimestamp']>>): Result => {
+  const atRecord = (hit: TimestampHit | null): Result => {
     if (hit === null) return at(-1)
     const { timestampMs, offset, leaderEpoch } = hit
     return { partitionIndex, errorCode: 0, timestamp: timestampMs, offset, leaderEpoch }

@@ -101,7 +101,7 @@ export interface ConnectionHost {
   readonly latency: { readonly produce: Histogram; readonly fetch: Histogram }
   readonly log: { readonly pressed: boolean; onRelief(run: () => void): void }
   readonly produce: {
-    /** Handles a Produce frame. Returns a promise if partitions must be opened first. */
+    /** Handles a Produce frame. Returns a promise if it must be delivered again after that. */
     handle(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null
   }
   readonly fetch: {

@@ -77,7 +77,7 @@ export class KafkaConnection implements ConnectionHandler {
   #done = false
   /** Coarse time of the last request, for the idle limit. */
   lastRequestMs: number
-  /** The next produce frame waits for its partitions to be opened. */
+  /** The next produce frame waits for its partitions to open, or for a check. */
   #opening = false
   /** Set by the first Produce request. Log backpressure pauses only producers. */
   #isProducer = false

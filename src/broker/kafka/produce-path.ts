@@ -5,20 +5,19 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
-import type { AppendOutcome } from '../../replication/partition.ts'
-import type { Leader } from '../../replication/leader.ts'
+import type { AppendOutcome, Partition } from '../../replication/partition.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Guard } from '../../security/acl/guard.ts'
 import { ProduceRequestCursor } from '../../wire/fast/produce-request.ts'
 import type { ProducedPartition, ProducedTopic } from '../../wire/fast/produce-response.ts'
 import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/produce-response.ts'
+import type { Admission } from '../append/admission.ts'
 import type { ProduceFrame, RequestSource } from './connection-host.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import type { ResponseSlot } from './response-queue.ts'
 import { perResource, type DeclaredApi } from '../handlers/shared/access-rule.ts'
 import { leaderEndpoints, type Reach } from './leader-endpoints.ts'
-import { ProducerOrder } from './producer-order.ts'
 
 /**
  * The Produce API. It is advertised from version 0 because older librdkafka otherwise disables
@@ -62,7 +61,7 @@ export class ProducePath {
   readonly #clock: Clock
   readonly #metrics: ProduceMetrics
   readonly #reach: Reach
-  readonly #order: ProducerOrder
+  readonly #admission: Admission
   readonly #cursor = new ProduceRequestCursor()
   /** Caches the last topic, since consecutive requests usually share it. */
   #lastTopic: TopicEntry | null = null
@@ -73,12 +72,13 @@ export class ProducePath {
     this.#clock = deps.clock
     this.#metrics = deps.metrics
     this.#reach = deps.reach
-    this.#order = new ProducerOrder(deps.clock)
+    this.#admission = deps.partitions.admission
   }
 
   /**
-   * Appends the frame's batches and returns null. If partitions must be opened first, returns a
-   * promise, and the caller redelivers the frame after it resolves.
+   * Appends the frame's batches and returns null. If a partition or a check is not ready, it
+   * appends nothing and returns a promise. The caller then runs no later frame, and delivers this
+   * one again after the promise resolves.
    */
   handle(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null {
     const cursor = this.#cursor
@@ -87,8 +87,8 @@ export class ProducePath {
     if (cursor.topicCount + cursor.partitionCount > PRODUCE_ENTRIES_MAX) {
       throw new FormatError('A produce request names too many partitions')
     }
-    const opening = this.#openAll(source, frame)
-    if (opening !== null) return opening
+    const preparing = this.#prepare(source, frame)
+    if (preparing !== null) return preparing
     this.#metrics.requests.value++
     this.#metrics.bytes.value += frame.end - frame.at
     source.meter?.throttleBytes('produce', frame.end - frame.at)
@@ -98,29 +98,37 @@ export class ProducePath {
     return null
   }
 
-  /** Waits for partitions that are closed or changing epochs. Returns null if there are none. */
-  #openAll(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null {
+  /** Waits for checks, and for partitions that are closed or changing epochs. Null if none wait. */
+  #prepare(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null {
     const cursor = this.#cursor
+    const hasChecks = this.#admission.checks.length > 0
     let missing: Promise<unknown>[] | null = null
     while (cursor.nextTopic()) {
       const topic = this.#topic(frame)
       while (cursor.nextPartition()) {
         if (topic === null) continue
         const leader = topic.leaders[cursor.partition]
-        const mustWait =
+        const mustOpen =
           leader === undefined
             ? this.#partitions.isClosed(topic, cursor.partition)
             : leader.pending !== null
-        if (!mustWait) continue
+        if (!mustOpen && !hasChecks) continue
         // A refused request must not open a partition, and a wait would reveal that it exists.
         const { authorizer } = this.#guard
         if (!authorizer.allows(source.identity, Operation.WRITE, ResourceType.TOPIC, topic.name))
           continue
-        missing ??= []
-        missing.push(this.#partitions.lead(topic, cursor.partition))
+        const waiting = mustOpen
+          ? this.#partitions.lead(topic, cursor.partition)
+          : leader && this.#admission.prepare(leader, this.#batch(frame))
+        if (waiting) (missing ??= []).push(waiting)
       }
     }
     return missing === null ? null : Promise.all(missing)
+  }
+
+  /** A view of the cursor's batch. It is empty if the records are null. */
+  #batch(frame: ProduceFrame): Uint8Array {
+    return frame.bytes.subarray(this.#cursor.recordsAt, this.#cursor.recordsEnd)
   }
 
   #topic(frame: ProduceFrame): TopicEntry | null {
@@ -163,52 +171,71 @@ export class ProducePath {
       : ErrorCode.TOPIC_AUTHORIZATION_FAILED
   }
 
+  /** Appends the cursor's batch, unless `denied` is an error code. */
+  #append(
+    frame: ProduceFrame,
+    topic: TopicEntry | null,
+    leader: Partition | undefined,
+    denied: number,
+  ): AppendOutcome {
+    const { acks, partition } = this.#cursor
+    const batch = this.#batch(frame)
+    const code = denied || this.#validate(frame, topic, leader)
+    return code !== 0 || leader === undefined
+      ? this.#admission.reject(partition, batch, code, null)
+      : this.#admission.append(leader, batch, frame.version, acks === -1)
+  }
+
+  /** Checks the request's fields for the cursor's batch. Returns an error code or 0. */
+  #validate(frame: ProduceFrame, topic: TopicEntry | null, leader: Partition | undefined): number {
+    const { acks, partition, recordsAt, version } = this.#cursor
+    if (acks < -1 || acks > 1) return ErrorCode.INVALID_REQUIRED_ACKS
+    if (topic === null) {
+      if (version >= FIRST_TOPIC_ID) return ErrorCode.UNKNOWN_TOPIC_ID
+      return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    }
+    if (leader === undefined) return this.#partitions.whyNotLed(topic.id, partition)
+    if (topic.name === AUDIT_TOPIC) return ErrorCode.INVALID_TOPIC_EXCEPTION
+    if (topic.internal && clientIdOf(frame) !== ADMIN_CLIENT) {
+      return ErrorCode.INVALID_TOPIC_EXCEPTION
+    }
+    if (recordsAt < 0) return ErrorCode.INVALID_RECORD
+    // No transaction can be open: transactional producers get no id from this broker.
+    return this.#cursor.transactionalIdAt >= 0 ? ErrorCode.INVALID_TXN_STATE : 0
+  }
+
   #appendSingle(source: RequestSource, frame: ProduceFrame): void {
     const cursor = this.#cursor
-    const { acks, timeoutMs } = cursor
     const refused = this.#authorizeTransaction(source)
     while (cursor.nextTopic()) {
       const topic = this.#topic(frame)
       const denied = refused || this.#authorizeTopic(source, frame, topic)
-      while (cursor.nextPartition()) {
-        const partition = cursor.partition
-        const leader = topic?.leaders[partition]
-        const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
-        const code = denied || this.#validate(frame, topic, leader, batch)
-        if (code !== 0 || leader === undefined || topic === null) {
-          this.#rejectSingle(source, frame, this.#error(source, topic, partition, code))
-          return
-        }
-        const outcome = leader.append(batch, frame.version, acks === -1)
-        if (outcome.code !== 0) {
-          this.#rejectSingle(source, frame, this.#rejection(source, topic, partition, outcome))
-          return
-        }
-        if (acks === 0) return
-        this.#acknowledge(source, frame, { topic, leader, outcome, partition, acks, timeoutMs })
+      if (!cursor.nextPartition()) continue
+      const leader = topic?.leaders[cursor.partition]
+      const outcome = this.#append(frame, topic, leader, denied)
+      if (outcome.code !== 0 || leader === undefined || topic === null) {
+        this.#rejectSingle(source, frame, this.#rejection(source, topic, cursor.partition, outcome))
+        return
       }
+      if (cursor.acks === 0) return
+      this.#acknowledge(source, frame, topic, leader, outcome)
     }
   }
 
   #acknowledge(
     source: RequestSource,
     frame: ProduceFrame,
-    to: {
-      readonly topic: TopicEntry
-      readonly leader: Leader
-      readonly outcome: AppendOutcome
-      readonly partition: number
-      readonly acks: number
-      readonly timeoutMs: number
-    },
+    topic: TopicEntry,
+    leader: Partition,
+    outcome: AppendOutcome,
   ): void {
-    const { topic, leader, outcome } = to
+    const { acks, timeoutMs, partition } = this.#cursor
     const slot = source.responses.take(frame.version, frame.correlationId)
     const key = frame.version >= FIRST_TOPIC_ID ? topic.idBytes : topic.nameBytes
     slot.source = key
     slot.start = 0
     slot.end = key.length
-    slot.partition = to.partition
+    slot.partition = partition
     slot.baseOffset = outcome.baseOffset
     slot.logAppendTimeMs = outcome.logAppendTimeMs
     slot.logStartOffset = leader.log.logStart
@@ -216,40 +243,11 @@ export class ProducePath {
     const done = (code: number): void => {
       if (source.closed) return
       if (code === 0) slot.state = 1
-      else this.#fillOne(source, slot, key, this.#error(source, topic, to.partition, code))
+      else this.#fillOne(source, slot, key, this.#error(source, topic, partition, code))
       source.responseReady()
     }
-    if (to.acks === 1) leader.appended(outcome.endOffset, done)
-    else leader.acknowledged(outcome.endOffset, this.#clock.monotonicMs() + to.timeoutMs, done)
-  }
-
-  /** Runs the checks that precede batch validation. Returns an error code or 0. */
-  #validate(
-    frame: ProduceFrame,
-    topic: TopicEntry | null,
-    leader: Leader | undefined,
-    batch: Uint8Array,
-  ): number {
-    const { acks, partition, recordsAt, version } = this.#cursor
-    if (acks < -1 || acks > 1) return ErrorCode.INVALID_REQUIRED_ACKS
-    if (topic === null) {
-      if (version >= FIRST_TOPIC_ID) return ErrorCode.UNKNOWN_TOPIC_ID
-      return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    }
-    if (leader === undefined) {
-      const described = this.#partitions.describe(topic.id, partition)
-      if (described === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-      const broken = this.#partitions.isBroken(topic.id, partition)
-      return broken ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER
-    }
-    if (topic.name === AUDIT_TOPIC) return ErrorCode.INVALID_TOPIC_EXCEPTION
-    if (topic.internal && clientIdOf(frame) !== ADMIN_CLIENT) {
-      return ErrorCode.INVALID_TOPIC_EXCEPTION
-    }
-    if (recordsAt < 0) return ErrorCode.INVALID_RECORD
-    // No transaction can be open: transactional producers get no id from this broker.
-    if (this.#cursor.transactionalIdAt >= 0) return ErrorCode.INVALID_TXN_STATE
-    return this.#order.overtakes(batch, leader) ? ErrorCode.NOT_ENOUGH_REPLICAS : 0
+    if (acks === 1) leader.appended(outcome.endOffset, done)
+    else leader.acknowledged(outcome.endOffset, this.#clock.monotonicMs() + timeoutMs, done)
   }
 
   /** An error result. It names the current leader if that is another broker. */
@@ -260,14 +258,15 @@ export class ProducePath {
     code: number,
   ): ProducedPartition {
     if (topic === null) return partitionError(index, code)
-    const result = partitionError(index, this.#order.codeFor(source.id, topic, index, code))
+    const shown = this.#admission.order.codeFor(source.id, topic, index, code)
+    const result = partitionError(index, shown)
     if (code !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return result
     const known = this.#partitions.describe(topic.id, index)
     if (known === undefined || known.leader < 0 || topic.leaders[index] !== undefined) return result
     return { ...result, currentLeader: { leaderId: known.leader, leaderEpoch: known.leaderEpoch } }
   }
 
-  /** The result of a batch that the leader rejected. */
+  /** The result of a batch that was not appended. */
   #rejection(
     source: RequestSource,
     topic: TopicEntry | null,
@@ -281,18 +280,10 @@ export class ProducePath {
     return { ...this.#error(source, topic, index, code), recordErrors, errorMessage: message }
   }
 
-  /** Remembers that the cursor's batch was rejected. */
-  #noteRejection(frame: ProduceFrame, code: number): void {
-    const { recordsAt, recordsEnd, partition } = this.#cursor
-    if (recordsAt < 0) return
-    this.#order.rejected(frame.bytes.subarray(recordsAt, recordsEnd), partition, code)
-  }
-
   /** Rejects a single-partition request. With acks=0 it closes the connection instead. */
   #rejectSingle(source: RequestSource, frame: ProduceFrame, partition: ProducedPartition): void {
     const { acks, topicAt, topicEnd } = this.#cursor
     this.#metrics.refused.value++
-    this.#noteRejection(frame, partition.errorCode)
     if (acks === 0) {
       source.closeAfterResponses()
       return
@@ -330,12 +321,7 @@ export class ProducePath {
     const refused = this.#authorizeTransaction(source)
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     const slot = acks === 0 ? null : source.responses.take(frame.version, frame.correlationId)
-    const topics: {
-      source: Uint8Array
-      start: number
-      end: number
-      partitions: ProducedPartition[]
-    }[] = []
+    const topics: ProducedTopic[] = []
     let left = partitionCount
     let failed = false
     const settle = (): void => {
@@ -354,24 +340,14 @@ export class ProducePath {
         const index = cursor.partition
         const at = partitions.length
         const leader = topic?.leaders[index]
-        const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
-        const code = denied || this.#validate(frame, topic, leader, batch)
-        if (code !== 0 || leader === undefined) {
-          partitions.push(this.#error(source, topic, index, code))
-          this.#noteRejection(frame, code)
-          failed = true
-          settle()
-          continue
-        }
-        const outcome = leader.append(batch, frame.version, acks === -1)
-        if (outcome.code !== 0) {
+        const outcome = this.#append(frame, topic, leader, denied)
+        if (outcome.code !== 0 || leader === undefined) {
           partitions.push(this.#rejection(source, topic, index, outcome))
-          this.#noteRejection(frame, outcome.code)
           failed = true
           settle()
           continue
         }
-        partitions.push(partitionResult(index, outcome, leader))
+        partitions.push(partitionResult(outcome, leader))
         const done = (ackCode: number): void => {
           if (ackCode !== 0) partitions[at] = this.#error(source, topic, index, ackCode)
           settle()
@@ -414,9 +390,9 @@ function partitionError(index: number, code: number): ProducedPartition {
   }
 }
 
-function partitionResult(index: number, outcome: AppendOutcome, leader: Leader): ProducedPartition {
+function partitionResult(outcome: AppendOutcome, leader: Partition): ProducedPartition {
   return {
-    index,
+    index: leader.index,
     errorCode: ErrorCode.NONE,
     baseOffset: outcome.baseOffset,
     logAppendTimeMs: outcome.logAppendTimeMs,

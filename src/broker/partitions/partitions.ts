@@ -18,9 +18,10 @@ import type { LogStore } from '../../log/store/log-store.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import { successorOf } from '../../replication/changes.ts'
 import type { Placement } from '../../replication/host.ts'
-import type { Leader } from '../../replication/leader.ts'
+import type { Partition } from '../../replication/partition.ts'
 import { Replica } from '../../replication/replica.ts'
 import { statusOf, type ReplicaStatus } from '../../replication/status.ts'
+import { Admission } from '../append/admission.ts'
 import { Backlog, SLICE_REPLICAS } from './backlog.ts'
 import { openLog } from './open-log.ts'
 import { isLedBy, isSoleReplica, placementOf } from './placement.ts'
@@ -55,13 +56,15 @@ export interface TopicEntry {
   /** Indexed by partition. Undefined until the partition is open. */
   readonly replicas: (Replica | undefined)[]
   /** Indexed by partition. Undefined unless the partition is open and led here. */
-  readonly leaders: (Leader | undefined)[]
+  readonly leaders: (Partition | undefined)[]
   /** Set when the topic is deleted. Holders must look it up again. */
   dead: boolean
 }
 
 /** The partitions that this broker holds. */
 export class Partitions {
+  /** Clients' batches reach the partitions through it. */
+  readonly admission: Admission
   readonly #deps: ReplicationDeps
   readonly #replication: Replication
   readonly #backlog: Backlog
@@ -80,6 +83,7 @@ export class Partitions {
 
   constructor(deps: ReplicationDeps) {
     this.#deps = deps
+    this.admission = new Admission(deps.store.clock)
     this.#replication = new Replication(
       deps,
       ({ topicId, index }) => this.#topics.get(topicId)?.replicas[index],
@@ -179,17 +183,17 @@ export class Partitions {
   }
 
   /** The leader if it is open. */
-  get(topicId: string, index: number): Leader | undefined {
+  get(topicId: string, index: number): Partition | undefined {
     return this.#topics.get(topicId)?.leaders[index]
   }
 
   /** All leaders whose logs are open. */
-  *open(): Generator<Leader> {
+  *open(): Generator<Partition> {
     for (const { leader } of this.replicas()) if (leader !== undefined) yield leader
   }
 
   /** The leaders that have an archive. The other partitions are not visited. */
-  *archived(): Generator<Leader> {
+  *archived(): Generator<Partition> {
     const { archived } = this.#replication
     for (const log of archived) {
       const leader = this.get(log.identity.topicId, log.identity.index)
@@ -235,12 +239,19 @@ export class Partitions {
    * Returns the leader after a bounded wait for its epoch to open. Returns undefined if the
    * partition is unknown, is led by another broker or fails to open.
    */
-  async lead(topic: TopicEntry, index: number): Promise<Leader | undefined> {
+  async lead(topic: TopicEntry, index: number): Promise<Partition | undefined> {
     this.#backlog.expedite(topic.replicas[index])
     if (this.isClosed(topic, index)) await this.#open(topic, index)
     await topic.leaders[index]?.pending
-    await topic.leaders[index]?.view.tierOpening
+    await topic.replicas[index]?.view.tierOpening
     return topic.leaders[index]
+  }
+
+  /** The error code for a partition that has no leader on this broker. */
+  whyNotLed(topicId: string, index: number): number {
+    if (this.describe(topicId, index) === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    if (this.isBroken(topicId, index)) return ErrorCode.KAFKA_STORAGE_ERROR
+    return ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
 
   /** Returns the local replica, opening its log if needed. */

@@ -3,7 +3,7 @@ import { MiB } from '../../base/units.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import type { LogSettings } from '../../log/store/log-host.ts'
-import type { TopicRules } from '../../replication/leader.ts'
+import type { TopicRules } from '../../replication/partition.ts'
 
 /** Lower bound of the limit on a produced batch's decompressed size. */
 const DECOMPRESSED_MIN = 64 * MiB

@@ -1,4 +1,4 @@
-// Appends batches for the in-process gateway. Validation, deduplication, backpressure and
+// Appends batches for the in-process gateway. Admission, backpressure and
 // acknowledgement match a Kafka client with acks=all. A failure after the leader accepts a batch
 // leaves the outcome unknown. An idempotent retry resolves it.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
@@ -8,8 +8,7 @@ import type { Counter } from '../../ports/telemetry.ts'
 import type { Appended, Call } from '../../ports/upstream.ts'
 import { HEADER_BYTES, producerId } from '../../record/header.ts'
 import { continuesNamedProducer } from '../../record/named-producers.ts'
-import type { Leader } from '../../replication/leader.ts'
-import type { AppendOutcome } from '../../replication/partition.ts'
+import type { AppendOutcome, Partition } from '../../replication/partition.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import { leaderOf } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
@@ -61,6 +60,8 @@ export class Appends {
   readonly #header = new Uint8Array(HEADER_BYTES)
   /** Callbacks waiting for the write quorum. */
   readonly #pending = new Set<(code: number) => void>()
+  /** For each partition, resolves when the last append that waited for a check may continue. */
+  readonly #turns = new WeakMap<Partition, Promise<void>>()
   #drained: () => void = () => undefined
 
   constructor(deps: AppendsDeps) {
@@ -77,7 +78,8 @@ export class Appends {
     const { partitions, clock, waits, metrics } = this.#deps
     const deadlineMs = clock.monotonicMs() + APPEND_MAX_MS
     const found = leaderOf(partitions, topic, index)
-    const leader = found instanceof Promise ? await found : found
+    const leader = found instanceof Promise ? await this.#opened(found, index, batch) : found
+    if (partitions.admission.checks.length > 0) await this.#turn(leader, batch)
     // Check again after each wait. Other waiters may have refilled the write cache.
     while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
     if (leader.pending !== null) await leader.pending
@@ -97,22 +99,42 @@ export class Appends {
     return { baseOffset, endOffset, isDuplicate }
   }
 
+  /** Waits for a partition to open. A failure holds back the producer's later batches. */
+  #opened(opening: Promise<Partition>, index: number, batch: Uint8Array): Promise<Partition> {
+    const { order } = this.#deps.partitions.admission
+    // The caller awaits `opening` itself. A derived promise would let later calls pass this one.
+    opening.catch((error: unknown) => {
+      if (error instanceof KafkaError) order.rejected(batch, index, error.code)
+    })
+    return opening
+  }
+
+  /** Waits for the checks of this batch and of earlier ones, so that calls append in order. */
+  #turn(leader: Partition, batch: Uint8Array): Promise<void> | undefined {
+    const earlier = this.#turns.get(leader)
+    const preparing = this.#deps.partitions.admission.prepare(leader, batch)
+    if (preparing === null) return earlier
+    const turn = preparing.then(() => earlier)
+    this.#turns.set(leader, turn)
+    return turn
+  }
+
   /**
    * Rejects an unknown producer while its earlier batches may be in the intake. The log would
    * accept this batch as the producer's first and then reject the earlier ones.
    */
-  #checkIntakeOrder({ log }: Leader, batch: Uint8Array): void {
+  #checkIntakeOrder({ log }: Partition, batch: Uint8Array): void {
     if (log.state.producers.has(producerId(batch, 0)) || !this.#deps.mayBeBehind()) return
     const text = 'Earlier records of this producer may still be in the intake: retry later'
     throw new OperatingError('retry', text)
   }
 
   /** Appends and restores the header. The leader modifies it, but a retry needs the original. */
-  #append(leader: Leader, batch: Uint8Array): AppendOutcome {
+  #append(leader: Partition, batch: Uint8Array): AppendOutcome {
     const header = this.#header
     const size = Math.min(HEADER_BYTES, batch.length)
     for (let i = 0; i < size; i++) header[i] = batch[i] as number
-    const outcome = leader.append(batch, PRODUCE_VERSION)
+    const outcome = this.#deps.partitions.admission.append(leader, batch, PRODUCE_VERSION, true)
     for (let i = 0; i < size; i++) batch[i] = header[i] as number
     return outcome
   }
@@ -132,7 +154,7 @@ export class Appends {
   }
 
   /** Resolves to 0 when the write quorum acknowledges, or to an error code. */
-  #acknowledged(leader: Leader, end: AppendOutcome['endOffset'], deadlineMs: number) {
+  #acknowledged(leader: Partition, end: AppendOutcome['endOffset'], deadlineMs: number) {
     return new Promise<number>((resolve) => {
       const done = (code: number): void => {
         if (!this.#pending.delete(done)) return

@@ -2,7 +2,7 @@
 // user-facing messages. Internal topics are reported as unknown.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import type { Leader } from '../../replication/leader.ts'
+import type { Partition } from '../../replication/partition.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 
 /** Whether `error` is a KafkaError with one of `codes`. */
@@ -38,7 +38,7 @@ export function leaderOf(
   partitions: Partitions,
   topic: TopicEntry,
   index: number,
-): Leader | Promise<Leader> {
+): Partition | Promise<Partition> {
   if (topic.dead) throw unknownTopic()
   const leader = topic.leaders[index]
   return leader?.isOpen === true ? leader : openLeader(partitions, topic, index)
@@ -48,7 +48,7 @@ export function leaderOf(
  * Checks that the leader's offsets include all that clients have seen: its epoch is open, and its
  * `read.quorum` agrees. Returns null if no wait is needed. Throws LEADER_NOT_AVAILABLE.
  */
-export function checkCurrent(leader: Leader): Promise<void> | null {
+export function checkCurrent(leader: Partition): Promise<void> | null {
   const check = (isCurrent: boolean): void => {
     if (isCurrent) return
     const text = 'The leader is waiting for other replicas: retry, and start any that are down'
@@ -62,15 +62,15 @@ async function openLeader(
   partitions: Partitions,
   topic: TopicEntry,
   index: number,
-): Promise<Leader> {
+): Promise<Partition> {
   const leader = await partitions.lead(topic, index)
   if (leader !== undefined) return leader
   if (topic.dead) throw unknownTopic()
-  if (partitions.describe(topic.id, index) === undefined) throw unknownPartition()
-  if (partitions.isBroken(topic.id, index)) {
+  const code = partitions.whyNotLed(topic.id, index)
+  if (code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw unknownPartition()
+  if (code === ErrorCode.KAFKA_STORAGE_ERROR) {
     const text = 'The files of this partition cannot be used: the log of the broker says why'
-    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, text)
+    throw new KafkaError(code, text)
   }
-  const text = 'This broker does not lead the partition: retry'
-  throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text)
+  throw new KafkaError(code, 'This broker does not lead the partition: retry')
 }

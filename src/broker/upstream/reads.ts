@@ -14,8 +14,7 @@ import {
   type Call,
   type ReadRequest,
 } from '../../ports/upstream.ts'
-import type { Leader } from '../../replication/leader.ts'
-import type { FetchLimits, ReadOutcome } from '../../replication/partition.ts'
+import type { FetchLimits, Partition, ReadOutcome } from '../../replication/partition.ts'
 import { attemptWithin } from '../../tier/store/attempt.ts'
 import type { ResponseMemory } from '../kafka/response-memory.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
@@ -39,7 +38,7 @@ export interface ReadsDeps {
 }
 
 /** Returns the partition's readable offset range. */
-export const boundsOf = ({ offsets }: Leader): Bounds => ({
+export const boundsOf = ({ offsets }: Partition): Bounds => ({
   start: offsets.logStart,
   end: offsets.highWatermark,
 })
@@ -90,7 +89,7 @@ export class Reads {
 
   /** Reads batches at or after `from`. Returns null if compaction removed them all. */
   async #batches(
-    leader: Leader,
+    leader: Partition,
     from: Offset,
     bytesMax: number,
     call: Call,
@@ -123,7 +122,7 @@ export class Reads {
       throw code === ErrorCode.OFFSET_OUT_OF_RANGE ? outOfRange(leader) : unreadable(code, why)
     }
     metrics.bytes.value += bytes
-    leader.view.countFetched(bytes)
+    leader.countFetched(bytes)
     const release = (): void => {
       read.release()
       memory.release(bytes)
@@ -132,7 +131,12 @@ export class Reads {
   }
 
   /** Reads from the archive within the caller's deadline. */
-  #archived(leader: Leader, from: Offset, limits: FetchLimits, call: Call): Promise<ReadOutcome> {
+  #archived(
+    leader: Partition,
+    from: Offset,
+    limits: FetchLimits,
+    call: Call,
+  ): Promise<ReadOutcome> {
     return withArchiveDeadline(this.#deps.clock, leader, call, async (signal) => {
       const read = await leader.read(from, { ...limits, signal })
       if (signal.aborted) read.release()
@@ -156,19 +160,19 @@ export class Reads {
   }
 }
 
-const emptyBatches = (leader: Leader, from: Offset): Batches => ({
+const emptyBatches = (leader: Partition, from: Offset): Batches => ({
   ...boundsOf(leader),
   parts: [],
   nextOffset: from,
   release: () => undefined,
 })
 
-function primeCursor(leader: Leader, at: Offset): void {
+function primeCursor(leader: Partition, at: Offset): void {
   const read = leader.read(at, { maxBytes: 0, atLeastOne: false, isolation: 0 })
   if (!(read instanceof Promise)) read.release()
 }
 
-function outOfRange(leader: Leader): KafkaError {
+function outOfRange(leader: Partition): KafkaError {
   const { start, end } = boundsOf(leader)
   const text = `Offsets from ${start} to ${end} are valid; the next record will have offset ${end}`
   return new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text)
@@ -183,7 +187,7 @@ const unreadable = (code: number, why = 'the log of the broker says why'): Kafka
  */
 export function withArchiveDeadline<T>(
   clock: Clock,
-  { tier }: Leader,
+  { tier }: Partition,
   { signal, deadlineMs = Infinity }: Call,
   operation: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {

@@ -59,11 +59,14 @@ export function receive(core: Core, from: number, message: Message): void {
     if (state.lead !== null) finishCopy(core, state.lead)
   } else if (message.epoch < epoch) {
     if (from !== leader && message.kind !== 'fenced') core.send(from, { kind: 'fenced', epoch })
-  } else if (message.kind === 'fenced' && state.lead !== null) {
-    state.lead = null
-    state.streams = []
-    state.inbound = null
-  }
+  } else if (message.kind === 'fenced' && state.lead !== null) stop(core)
+}
+
+/** The replica is fenced or closed. It stops leading, sending and receiving. */
+export function stop({ state }: Core): void {
+  state.lead = null
+  state.streams = []
+  state.inbound = null
 }
 
 function dispatch(core: Core, from: number, message: Message): void {
@@ -155,6 +158,11 @@ export function disconnect(core: Core, peer: number): void {
 export function progress(core: Core): void {
   if (core.state.lead === null) acknowledge(core)
   else advance(core)
+}
+
+/** The slow log operation has failed. The log may be the old one, of unknown committed prefix. */
+export function fail({ state }: Core): void {
+  state.highWatermark = 0
 }
 
 /** The slow log operation has finished. After a failure the replica starts over. */

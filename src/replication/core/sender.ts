@@ -15,7 +15,7 @@ export function beginStream(core: Core, to: number): void {
   assert(!state.isBusy, 'A log that is being rewritten is not streamed')
   const { end, localStart, purgedTo, cleanedTo } = log
   endStream(core, to)
-  state.streams.push({
+  const stream: Stream = {
     to,
     stage: 'begun',
     lastEpoch: -1,
@@ -24,7 +24,8 @@ export function beginStream(core: Core, to: number): void {
     ackedLogStart: 0,
     confirmed: 0,
     purgedTo,
-  })
+  }
+  state.streams = [...state.streams, stream]
   const { epoch } = state.assignment
   const lineage = log.lineage()
   core.send(to, { kind: 'begin', epoch, lineage, end, localStart, purgedTo, cleanedTo })

@@ -44,7 +44,7 @@ export interface Vote extends Promised {
 /** The state of the leader of the current epoch. */
 export interface Leadership {
   stage: Stage
-  votes: Vote[]
+  votes: readonly Vote[]
   /** The newest log among the votes. Null while sealing and after the start. */
   chosen: Vote | null
   /** Whether the seal had too few whole replicas. */
@@ -85,7 +85,7 @@ export interface ReplicaState {
   /** Exact on an open leader. Elsewhere it is a lower bound. */
   highWatermark: number
   lead: Leadership | null
-  streams: Stream[]
+  streams: readonly Stream[]
   inbound: Inbound | null
   /** Whether a slow log operation is running. The core does not use the log meanwhile. */
   isBusy: boolean
@@ -138,6 +138,9 @@ export interface Core {
   send(to: number, message: Message): void
 }
 
+/** `T` as code outside this folder holds it. Only the core's functions change the state. */
+export type Frozen<T> = { readonly [K in keyof T]: K extends 'log' | 'send' ? T[K] : Frozen<T[K]> }
+
 const UNASSIGNED: Assignment = {
   epoch: -1,
   leader: -1,
@@ -152,7 +155,7 @@ const UNASSIGNED: Assignment = {
 }
 
 /** The state after a start of the process, before the first assignment. */
-export const initialState = (self: number, highWatermark: number): ReplicaState => ({
+export const initialState = (self: number, highWatermark: number): Frozen<ReplicaState> => ({
   self,
   assignment: UNASSIGNED,
   highWatermark,
@@ -168,7 +171,10 @@ export const hasStarted = ({ lead }: ReplicaState): boolean =>
   lead !== null && (lead.stage === 'open' || lead.stage === 'starting')
 
 /** The stream to replica `to`, if there is one. */
-export function streamTo(state: ReplicaState, to: number): Stream | undefined {
+export function streamTo<S extends Frozen<Stream>>(
+  state: { readonly streams: readonly S[] },
+  to: number,
+): S | undefined {
   for (const stream of state.streams) if (stream.to === to) return stream
   return undefined
 }

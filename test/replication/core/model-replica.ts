@@ -30,7 +30,7 @@ export class ModelReplica implements Core {
 
   /** Equal replicas have equal encodings. The order of streams has no meaning. */
   encode(): string {
-    this.state.streams.sort((a, b) => a.to - b.to)
+    this.state.streams = this.state.streams.toSorted((a, b) => a.to - b.to)
     return JSON.stringify([this.state, this.log])
   }
 

@@ -45,7 +45,7 @@ function* backgroundWork({ cluster, image, lost, partitions, topics }: Run): Gen
   for (const { topic, index, name } of partitions) {
     if (topic.plan.storage !== 'tiered') continue
     for (const { broker } of cluster.running) {
-      const leader = broker.partitions?.get(topic.topicId, index)
+      const leader = broker.partitions?.byId(topic.topicId)?.replicas[index]?.leader
       if (leader === undefined) continue
       const archivedEnd = Math.max(leader.tier?.archivedEnd ?? 0, leader.log.logStart)
       if (archivedEnd < leader.log.active.base)

@@ -252,13 +252,7 @@ export class FetchTask {
     const refuse = (code: number): PartitionFetch =>
       partOf(target, null, code, null, this.#leaderFor(code, topic, target.partition))
     const replica = topic.replicas[target.partition]
-    if (replica === undefined) {
-      if (partitions.describe(topic.id, target.partition) === undefined) {
-        return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-      }
-      const broken = partitions.isBroken(topic.id, target.partition)
-      return refuse(broken ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    }
+    if (replica === undefined) return refuse(partitions.whyNotLed(topic.id, target.partition))
     const { view, leader, placement } = replica
     const { rack, isDebugging } = this.#limits
     const { currentLeaderEpoch: epoch, fetchOffset } = target

@@ -1,17 +1,18 @@
-// Keeps the pipelined batches of an idempotent producer in order when one of them fails with a
-// retriable error. The batches behind it get a retriable error too, in two cases.
+// An idempotent producer sends several batches without waiting. If batch 0 fails with a retriable
+// error, batch 1 is already on its way. Batch 1 must then fail with a retriable error too, so that
+// the producer sends both again in order. The partition alone gets this wrong in two ways:
 //
-// A partition accepts any sequence from a producer that it does not know. If it accepted the second
-// batch, the retry of the first would be out of order, which is fatal for most clients.
+// - It accepts any sequence from an unknown producer. It would store batch 1 and then reject the
+//   retry of batch 0, which is fatal for most clients. `overtakes` detects this case.
+// - It answers a known producer with OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then raises its epoch
+//   and resends the unacknowledged batches of all partitions, which duplicates the stored ones.
+//   `codeFor` replaces that error.
 //
-// A known producer's later batches leave a gap. librdkafka answers OUT_OF_ORDER_SEQUENCE_NUMBER by
-// raising its epoch and resending the unacknowledged batches of all partitions, which duplicates
-// the stored ones. It can also reach a new leader before it has requeued a batch that failed.
+// A new leader cannot know what its predecessor rejected, so a takeover counts as a failure.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Clock } from '../../ports/clock.ts'
 import * as header from '../../record/header.ts'
-import type { Leader } from '../../replication/leader.ts'
-import type { TopicEntry } from '../partitions/partitions.ts'
+import type { Partition } from '../../replication/partition.ts'
 
 /** How long the later batches of an unknown producer wait for the retry of the first. */
 const MEMORY_MS = 3000
@@ -33,16 +34,22 @@ const RETRIABLE: ReadonlySet<number> = new Set([
 const sequenceOf = (batch: Uint8Array): number =>
   batch.length < header.HEADER_BYTES ? header.NONE : header.baseSequence(batch, 0)
 
+/** A topic and the partitions of it that this broker leads. */
+interface LedTopic {
+  readonly id: string
+  readonly leaders: readonly (Partition | undefined)[]
+}
+
 /** The topic is not part of the key, because this broker may not know it yet. */
 const keyOf = (batch: Uint8Array, partition: number): string =>
   `${header.uncheckedProducerId(batch, 0)}/${partition}`
 
-/** The recent retriable failures of one broker's produce requests. */
+/** The recent retriable failures of one broker's appends. */
 export class ProducerOrder {
   readonly #clock: Clock
   /** For each producer and partition, the earliest batch that was recently rejected. */
   readonly #rejected = new Map<string, { readonly sequence: number; readonly atMs: number }>()
-  /** For each connection and partition, the gaps that are still excused under one leader. */
+  /** For each connection and partition, how many more gaps get a retriable error. */
   readonly #excused = new Map<string, { left: number; readonly takeoverMs: number }>()
 
   constructor(clock: Clock) {
@@ -53,7 +60,7 @@ export class ProducerOrder {
    * Whether `batch` is from an unknown producer and may overtake a batch that this broker or the
    * last leader rejected. It allocates nothing if the producer is known or not idempotent.
    */
-  overtakes(batch: Uint8Array, leader: Leader): boolean {
+  overtakes(batch: Uint8Array, leader: Partition): boolean {
     const sequence = sequenceOf(batch)
     if (sequence <= 0) return false
     const producerId = header.uncheckedProducerId(batch, 0)
@@ -73,8 +80,11 @@ export class ProducerOrder {
     this.#rejected.set(key, { sequence, atMs: this.#clock.monotonicMs() })
   }
 
-  /** Records that a batch failed with `code`, and returns the code for the response. */
-  codeFor(connection: number, topic: TopicEntry, partition: number, code: number): number {
+  /**
+   * Returns the code for a Kafka client whose batch failed with `code`. After a retriable error or
+   * a takeover, the connection's next IN_FLIGHT_MAX gaps are retriable. A later gap is real.
+   */
+  codeFor(connection: number, topic: LedTopic, partition: number, code: number): number {
     const isGap = code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     if (!isGap && !RETRIABLE.has(code)) return code
     const key = `${connection}/${topic.id}/${partition}`
