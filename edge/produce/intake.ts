@@ -8,6 +8,7 @@
 // sequence gap. `appendAfterDrain` retries request 2 until the broker has drained request 1.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import { backoffMs, sleep } from '../../src/flow/backoff.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
@@ -38,9 +39,9 @@ export interface IntakeDeps extends SectionSource {
 
 /** How long a request waits for brokers to drain its producer's earlier requests. */
 const DRAIN_WAIT_MS = 2_000
-const PAUSE_MS_MAX = 200
-/** The last pause of a request that has overtaken its predecessor. */
-const TURN_PAUSE_MS_MAX = 64
+const DRAIN_BACKOFF = { firstMs: 25, waitMsMax: 200 }
+/** The retries of a request that has overtaken its predecessor. */
+const TURN_BACKOFF = { firstMs: 2, waitMsMax: 64, attemptsMax: 7 }
 
 /** Whether a broker rejected records because of a sequence gap. */
 const isGap = (error: unknown): boolean =>
@@ -54,13 +55,13 @@ export async function appendInTurn<T>(
   clock: Pick<Clock, 'after'>,
   append: () => Promise<T>,
 ): Promise<T> {
-  for (let pauseMs = 2; ; pauseMs *= 2) {
+  for (let attempt = 1; ; attempt++) {
     try {
       return await append()
     } catch (error) {
-      if (!isGap(error) || pauseMs > TURN_PAUSE_MS_MAX) throw error
+      if (!isGap(error) || attempt === TURN_BACKOFF.attemptsMax) throw error
     }
-    await new Promise<void>((resolve) => clock.after(pauseMs, resolve))
+    await sleep(clock, backoffMs(attempt, TURN_BACKOFF))
   }
 }
 
@@ -91,7 +92,7 @@ export class Intake {
     const { inbox, clock } = this.#deps
     const startMs = clock.monotonicMs()
     let shouldRetry = true
-    for (let pauseMs = 25; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (let attempt = 1; ; attempt++) {
       try {
         return await append()
       } catch (error) {
@@ -102,7 +103,7 @@ export class Intake {
       }
       // An empty intake allows one last attempt, because the drain may have just finished.
       shouldRetry = await inbox.isWaiting(topicId)
-      if (shouldRetry) await new Promise<void>((resolve) => clock.after(pauseMs, resolve))
+      if (shouldRetry) await sleep(clock, backoffMs(attempt, DRAIN_BACKOFF))
     }
   }
 

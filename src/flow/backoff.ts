@@ -25,11 +25,11 @@ export interface BackoffContext {
   readonly signal?: AbortSignal
 }
 
-/** Returns a random delay below an exponentially growing bound. `failures` must be at least 1. */
+/** Returns a delay that doubles with each of `failures` ≥ 1. With `random`, a random part of it. */
 export const backoffMs = (
   failures: number,
   limits: Pick<BackoffLimits, 'firstMs' | 'waitMsMax'>,
-  random: () => number,
+  random: () => number = () => 1,
 ): number => {
   assert(failures >= 1, 'Backoff requires at least one failure')
   const bound = Math.min(limits.firstMs * 2 ** Math.min(failures - 1, 50), limits.waitMsMax)
@@ -37,7 +37,11 @@ export const backoffMs = (
 }
 
 /** Resolves `delayMs` from now, or throws the signal's reason as soon as it is aborted. */
-export const sleep = (clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> =>
+export const sleep = (
+  clock: Pick<Clock, 'after'>,
+  delayMs: number,
+  signal?: AbortSignal,
+): Promise<void> =>
   new Promise((resolve, reject) => {
     if (signal?.aborted === true) {
       reject(signal.reason as Error)

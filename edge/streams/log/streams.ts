@@ -6,6 +6,7 @@
 // deletion by name could hit a recreated topic.
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
+import { sleep } from '../../../src/flow/backoff.ts'
 import type { TopicInfo } from '../../../src/ports/upstream.ts'
 import type { NewEntry } from './entries.ts'
 import { ResponseMemory } from '../../response-memory.ts'
@@ -89,7 +90,7 @@ export class Streams {
       if (log !== null && !this.#isDead(log)) return log
       if (log !== null) await this.#clear(log)
       // This gateway may not have seen the topic's creation or deletion yet.
-      await this.#pause(GONE_POLL_MS)
+      await sleep(this.deps.clock, GONE_POLL_MS)
     }
     throw new OperatingError('retry', 'The previous stream is still being deleted: try again')
   }
@@ -207,9 +208,5 @@ export class Streams {
     const [oldest] = this.#cache.keys()
     if (this.#cache.size > CACHED_MAX && oldest !== undefined) this.#cache.delete(oldest)
     return log
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.deps.clock.after(ms, resolve))
   }
 }

@@ -6,6 +6,7 @@ import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { FairSet } from '../../base/fair-set.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
+import { sleep } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Address, Connection, ConnectionHandler, Listener } from '../../ports/network.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -281,7 +282,7 @@ export class KafkaListener implements ConnectionHost {
       let busy = false
       for (const connection of this.#connections.values()) busy ||= !connection.idle
       if (!busy) break
-      await new Promise<void>((resolve) => this.clock.after(20, resolve))
+      await sleep(this.clock, 20)
     }
     for (const connection of [...this.#connections.values()]) connection.destroy()
     await new Promise<void>((resolve) => this.clock.turn(resolve))

@@ -345,7 +345,7 @@ export class Partitions {
   async #pause(): Promise<void> {
     const { clock } = this.#deps.store
     if (clock.monotonicMs() - this.#pausedMs < OPENING_MS) return
-    await new Promise<void>((resolve) => void clock.after(0, resolve))
+    await sleep(clock, 0)
     this.#pausedMs = clock.monotonicMs()
   }
 

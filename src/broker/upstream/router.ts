@@ -10,6 +10,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
+import { backoffMs } from '../../flow/backoff.ts'
 import { isUnanswered, type CallOptions } from '../../peer/peers.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import { hasCode, unknownPartition, unknownTopic } from './partition-lookup.ts'
@@ -22,8 +23,7 @@ const OUTAGE_MS = 30_000
 /** Maximum number of remembered outages. A full table is cleared. */
 const OUTAGES_MAX = 10_000
 /** Bounds of the exponential backoff. A change of the leader ends it early. */
-const BACKOFF_MS_MIN = 5
-const BACKOFF_MS_MAX = 200
+const BACKOFF = { firstMs: 5, waitMsMax: 200 }
 /** Time for a replaced leader to report the outcome of a write. */
 const REPLACED_GRACE_MS = 500
 /** Time past the deadline in which the leader can still report its own cause. */
@@ -97,7 +97,7 @@ export class Router {
     const { kind, deadlineMs, signal } = operation
     let unknownOutcome: OperatingError | null = null
     let giveUpMs = Infinity
-    for (let backoffMs = BACKOFF_MS_MIN; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
+    for (let attempt = 1; ; attempt++) {
       const leader = this.#leaderOf(target)
       try {
         waits.check(signal)
@@ -121,7 +121,7 @@ export class Router {
         if (!mayRepeat || isAlone(image())) throw unknownOutcome ?? error
         const isOutage = this.#isOutage(this.#outageKey(target, kind), nowMs >= giveUpMs)
         if (isOutage || nowMs >= deadlineMs) throw unknownOutcome ?? error
-        const untilMs = Math.min(nowMs + backoffMs, giveUpMs, deadlineMs)
+        const untilMs = Math.min(nowMs + backoffMs(attempt, BACKOFF), giveUpMs, deadlineMs)
         await waits.until(untilMs, signal, (wake) => this.#onReplaced(target, leader, wake))
       }
     }

@@ -2,11 +2,11 @@
 // with exponential backoff until a deadline. All other errors are thrown immediately.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { backoffMs } from '../../flow/backoff.ts'
 
 /** The total time for which an operation is retried. */
 export const RETRY_MS = 30_000
-const BACKOFF_MS_MIN = 50
-const BACKOFF_MS_MAX = 1000
+const BACKOFF = { firstMs: 50, waitMsMax: 1000 }
 
 const retriable: ReadonlySet<number> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
@@ -60,14 +60,15 @@ export async function retrying<Result>(
   work: () => Promise<Result>,
 ): Promise<Result> {
   const deadline = performance.now() + RETRY_MS
-  for (let backoffMs = BACKOFF_MS_MIN; ; backoffMs = Math.min(backoffMs * 2, BACKOFF_MS_MAX)) {
+  for (let attempt = 1; ; attempt++) {
+    const waitMs = backoffMs(attempt, BACKOFF)
     try {
       return await work()
     } catch (error) {
       if (!isRetriable(error) || stopped.aborted) throw error
-      if (performance.now() + backoffMs > deadline) throw error
+      if (performance.now() + waitMs > deadline) throw error
     }
-    await pause(backoffMs, stopped)
+    await pause(waitMs, stopped)
   }
 }
 

@@ -7,7 +7,7 @@
 // the disks that they had at the founding, so a founder with a new disk has no vote.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
-import { sleep } from '../../flow/backoff.ts'
+import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Address } from '../../ports/network.ts'
 import type { AddressBook } from './address-book.ts'
@@ -19,8 +19,7 @@ import { HELLO } from './methods.ts'
 import { isMiss, reachesItself } from './reach.ts'
 import { VOTERS } from '../decide/voter-plan.ts'
 
-const RETRY_FIRST_MS = 10
-const RETRY_MS_MAX = 250
+const BACKOFF = { firstMs: 10, waitMsMax: 250 }
 /** Peers per round besides the voters and the configured ones. Later rounds take the next ones. */
 const OTHERS_PER_ROUND = 3
 /** Interval between the log lines of a broker that keeps waiting. */
@@ -79,7 +78,7 @@ export class Discovery {
   async enter(log: LogState, needsPeers: boolean): Promise<'accepted' | 'stale'> {
     const { clock, signal, options } = this.#context
     let remindMs = clock.monotonicMs() + 2 * options.sessionMs
-    for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+    for (let attempt = 1; ; attempt++) {
       const round = await this.greet(log)
       const { welcomes, errors } = round
       const member = welcomes.find(({ isMember }) => isMember)
@@ -111,7 +110,7 @@ export class Discovery {
         remindMs = clock.monotonicMs() + REMIND_MS
         this.#logWait(log, round)
       }
-      await sleep(clock, waitMs, signal)
+      await sleep(clock, backoffMs(attempt, BACKOFF), signal)
     }
   }
 

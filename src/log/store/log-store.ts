@@ -6,6 +6,7 @@
 //   running ──▶ failed (permanent, no further acknowledgements)        running ──▶ closed
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError, isClosed } from '../../base/errors.ts'
+import { sleep } from '../../flow/backoff.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
@@ -408,7 +409,7 @@ export class LogStore implements LogHost {
         if (attempt === 0)
           this.#telemetry.log('warn', 'truncation delayed', { error: String(error) })
       }
-      await new Promise<void>((resolve) => this.clock.after(RETRY_MS, resolve))
+      await sleep(this.clock, RETRY_MS)
       if (this.stopped || owner?.closed === true) {
         throw new OperatingError('closed', 'Cannot truncate a log: it is closed')
       }

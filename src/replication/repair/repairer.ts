@@ -9,7 +9,7 @@
 import { must } from '../../base/assert.ts'
 import { KafkaError, OperatingError, isClosed, isDamage } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
-import { sleep } from '../../flow/backoff.ts'
+import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { Copy, Wanted } from '../../log/repair/rebuild.ts'
 import { isValidCopy, rebuildSegment } from '../../log/repair/rebuild.ts'
 import { salvage } from '../../log/repair/salvage.ts'
@@ -24,8 +24,7 @@ import { COPY_BATCHES, NO_COPY, purgedToWith, readCopy, type CopyResponse } from
 /** Maximum concurrent repairs. A partition has at most one. */
 const REPAIRS_MAX = 2
 /** The delay after a failed repair. It doubles up to the maximum. */
-const RETRY_MS = 250
-const RETRY_MS_MAX = 8000
+const BACKOFF = { firstMs: 250, waitMsMax: 8000 }
 /** Compaction gets this many attempts' time to even out, before a whole log is copied. */
 const MIX_ATTEMPTS_MAX = 6
 const SEAL_CHECK_MS = 10
@@ -165,8 +164,7 @@ export class Repairer {
 
   #postpone({ path }: Damage, missing: Wanted | null): void {
     const failures = (this.#setbacks.get(path)?.failures ?? 0) + 1
-    const delayMs = Math.min(RETRY_MS * 2 ** (failures - 1), RETRY_MS_MAX)
-    const retryAtMs = this.#host.store.clock.monotonicMs() + delayMs
+    const retryAtMs = this.#host.store.clock.monotonicMs() + backoffMs(failures, BACKOFF)
     this.#setbacks.set(path, { failures, retryAtMs, missing })
   }
 }

@@ -5,6 +5,7 @@
 // In a cluster every broker writes the marker, so it survives the loss of any of them. Only one
 // broker deletes objects, and it reads the markers when it takes over.
 import { OperatingError } from '../../base/errors.ts'
+import { backoffMs } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -70,7 +71,7 @@ export class RemovedTopics {
 
   /** Runs a round every `checkMs`, with backoff after failures. The bucket must be claimed. */
   start(checkMs: number): void {
-    const pauseMs = Math.min(checkMs * 2 ** Math.min(this.#failures, 30), PAUSE_MS_MAX)
+    const pauseMs = backoffMs(this.#failures + 1, { firstMs: checkMs, waitMsMax: PAUSE_MS_MAX })
     this.#cancel = this.#deps.clock.after(Math.max(checkMs, pauseMs), () => {
       this.#running = this.#round()
         .then(() => this.#onSuccess())

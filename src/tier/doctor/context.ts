@@ -2,11 +2,12 @@
 // The checks bypass the hedging and other layers in ../store, so they observe the store's real
 // behaviour.
 import { OperatingError } from '../../base/errors.ts'
+import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore, StoreCall } from '../../ports/object-store.ts'
 
 const ATTEMPTS = 4
-const BACKOFF_MS = 250
+const BACKOFF = { firstMs: 500, waitMsMax: 2000 }
 const LIST_MS = 30_000
 /** Stops a listing whose pages never end. A probe writes far fewer keys. */
 const KEYS_MAX = 1_000
@@ -58,15 +59,9 @@ export async function withRetry<T>(
       const isBusy = error instanceof OperatingError && error.kind === 'retry'
       if (!isBusy || attempt === ATTEMPTS || context.stopped.aborted) throw error
     }
-    await pause(context.clock, BACKOFF_MS * 2 ** attempt)
+    await sleep(context.clock, backoffMs(attempt, BACKOFF))
   }
 }
-
-/** Resolves after `delayMs`. */
-export const pause = (clock: Clock, delayMs: number): Promise<void> =>
-  new Promise((resolve) => {
-    clock.after(delayMs, resolve)
-  })
 
 /** Lists the keys under `prefix` in the store's order, `limit` per page. */
 export async function listKeys(

@@ -1,8 +1,9 @@
 // Bucket checks for basic operations: whole and range reads, listings and clock skew. Also checks
 // two optional features: cleanup of incomplete uploads, and signed URLs.
 import { OperatingError } from '../../base/errors.ts'
+import { sleep } from '../../flow/backoff.ts'
 import type { Verdict } from './finding.ts'
-import { listKeys, withRetry, pause, type ProbeContext } from './context.ts'
+import { listKeys, withRetry, type ProbeContext } from './context.ts'
 
 const CALL_MS = 30_000
 const SIZE = 10_000
@@ -79,7 +80,7 @@ export async function checkList(context: ProbeContext): Promise<Verdict> {
       if (same(seen.toSorted(), wanted))
         return seen.length > 0 && !same(seen, wanted) ? -1 : waitedMs
       if (waitedMs > STALE_MS) return Infinity
-      await pause(clock, 200)
+      await sleep(clock, 200)
     }
   }
   const [first = '', ...rest] = keys

@@ -3,6 +3,7 @@
 // shows its result. Without a quorum it fails with REQUEST_TIMED_OUT.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../../base/errors.ts'
+import { backoffMs } from '../../../flow/backoff.ts'
 import type { CallOptions } from '../../../peer/peers.ts'
 import type { ControllerApi } from '../../controller-api.ts'
 import { CONTROLLER_METHODS } from '../../controller-api.ts'
@@ -14,8 +15,7 @@ import type { ControllerService, MethodName } from './controller-service.ts'
 import { decodeValues, encodeValues } from './plain-data.ts'
 import { correctRetried } from './retried-results.ts'
 
-const RETRY_FIRST_MS = 5
-const RETRY_MS_MAX = 250
+const BACKOFF = { firstMs: 5, waitMsMax: 250 }
 /**
  * A call fails after this many sessions without a controller, so clients get the reason in time.
  */
@@ -83,7 +83,8 @@ export class Forwarder {
     }
     this.#calls += 1
     try {
-      for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+      for (let number = 1; ; number++) {
+        const waitMs = backoffMs(number, BACKOFF)
         const controllerId = await this.#findController(deadlineMs)
         try {
           return await this.#attempt(attempt, controllerId, deadlineMs)
