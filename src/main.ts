@@ -23,7 +23,7 @@ import { Broker, type BrokerPorts } from './broker/broker.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
 import type { Restored } from './broker/tier/restore.ts'
-import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
+import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
 import { haltingClock } from './flow/halting.ts'
 import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
 import { Rounds } from './log/retention/rounds.ts'
@@ -129,7 +129,7 @@ async function assemble(
   const values = settings.broker
   const isNew = options.memory === true || !fs.existsSync(path.join(values.dataDir, 'meta.json'))
   if (foundingFault !== null && isNew) throw new UsageError(foundingFault)
-  const isClustered = values.peers.length > 0 || values.join.length > 0
+  const isClustered = namesCluster(values)
   const telemetry = createTelemetry({
     level: options.logLevel ?? 'warn',
     processMetrics: options.memory !== true,

@@ -264,8 +264,8 @@ export function parseMeta(value: object): DirectoryMeta {
     ...(hasProofs === true && { hasProofs }),
   }
   if (format !== FORMAT_CLUSTER && format !== FORMAT_ENCRYPTED) return meta
-  const isAlone = format === FORMAT_ENCRYPTED && member === undefined
-  if (isAlone) return { ...meta, stopFile: stopFile === true }
+  const neverJoined = format === FORMAT_ENCRYPTED && member === undefined
+  if (neverJoined) return { ...meta, stopFile: stopFile === true }
   return { ...meta, stopFile: stopFile === true, member: parseMemberState(member, NAME) }
 }
 

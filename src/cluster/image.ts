@@ -132,6 +132,11 @@ export class ClusterImage {
     return this.state.topics.size
   }
 
+  /** Whether at most one broker is registered, live or not. */
+  get isAlone(): boolean {
+    return this.state.brokers.size <= 1
+  }
+
   topicById(id: string): TopicImage | undefined {
     return this.state.topics.get(id)
   }

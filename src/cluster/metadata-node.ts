@@ -97,7 +97,8 @@ export class MetadataNode implements ControllerLog {
    * `corrupt` or `refused` if the directory is unusable.
    */
   static async open(deps: MetadataNodeDeps): Promise<MetadataNode> {
-    const node = new MetadataNode(deps, await openStoredLog({ ...deps, isAlone: true }), OFFLINE)
+    const log = await openStoredLog({ ...deps, isStandalone: true })
+    const node = new MetadataNode(deps, log, OFFLINE)
     await node.driver.start()
     return node
   }

@@ -295,3 +295,7 @@ export const brokerValues = (
     backfillBytesPerSecond: number('leader.replication.throttled.rate'),
   }
 }
+
+/** Whether `cluster.peers` or `cluster.join` names a broker, even if only this one. */
+export const namesCluster = ({ peers, join }: BrokerSettings): boolean =>
+  peers.length + join.length > 0

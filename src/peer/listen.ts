@@ -13,7 +13,7 @@ export interface ListenOptions {
   /** Whether the operator chose `listen`. */
   readonly isChosen: boolean
   /** Whether the broker is a cluster of one, so that no other broker depends on its address. */
-  readonly isAlone: boolean
+  readonly mayMove: boolean
   readonly hostName: string
 }
 
@@ -24,7 +24,7 @@ export interface ListenOptions {
 export async function listenInternal(
   peers: Pick<PeerNetwork, 'listen'>,
   telemetry: Telemetry,
-  { listen, advertised, isChosen, isAlone, hostName }: ListenOptions,
+  { listen, advertised, isChosen, mayMove, hostName }: ListenOptions,
 ): Promise<Address> {
   try {
     const { port } = await peers.listen(listen)
@@ -35,7 +35,7 @@ export async function listenInternal(
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error
     const reason = `${error.message} (--internal sets this address)`
-    if (!isAlone) throw new OperatingError(error.kind, reason, error)
+    if (!mayMove) throw new OperatingError(error.kind, reason, error)
     const bound = await peers.listen({ host: '127.0.0.1', port: 0 })
     if (isChosen) telemetry.log('warn', 'internal listener moved', { reason, port: bound.port })
     return bound

@@ -13,7 +13,7 @@ import type { Cancel } from '../ports/clock.ts'
 import * as events from './core/events.ts'
 import type { Begin, Message } from './core/messages.ts'
 import type { Core, Frozen } from './core/state.ts'
-import { hasStarted, initialState, streamTo } from './core/state.ts'
+import { hasOneReplica, hasStarted, initialState, streamTo } from './core/state.ts'
 import { EpochMonitor } from './epoch-monitor.ts'
 import { Feed } from './feed.ts'
 import type { Placement, ReplicaHost } from './host.ts'
@@ -98,9 +98,8 @@ export class Replica implements LinkedEndpoint, LogListener {
   }
 
   /** Whether the partition is open and has no other replica. It then has no timed duties. */
-  get #isAlone(): boolean {
-    const { copyset, learners } = this.placement
-    return copyset.length === 1 && learners.length === 0 && this.view.isOpen
+  get #servesUnreplicated(): boolean {
+    return hasOneReplica(this.placement) && this.view.isOpen
   }
 
   /** An empty replica stays empty while its broker is fenced. The next process relies on that. */
@@ -120,7 +119,7 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   /** Why this leader's writes do not commit and what to do, or null. */
   get blockage(): string | null {
-    return !this.#isTicking || this.#isAlone ? null : (this.monitor?.blockage ?? null)
+    return !this.#isTicking || this.#servesUnreplicated ? null : (this.monitor?.blockage ?? null)
   }
 
   /** Whether followers may serve consumers. They cannot provide what `read.quorum` asks for. */
@@ -163,7 +162,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   assign(placement: Placement): void {
     const declinedStreams = this.#declinesStreams
     this.placement = placement
-    this.log.isShared = placement.copyset.length + placement.learners.length > 1
+    this.log.isShared = !hasOneReplica(placement)
     if (this.log.isShared) {
       this.host.incomplete.lowerLevel(this.identity.topicId, this.log.settings.ackAfter)
     }
@@ -339,7 +338,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   /** Enforces deadlines, and stops the ticks once nothing is pending. */
   tick(nowMs: number): void {
     this.leader?.expire(nowMs)
-    if (!this.#isAlone && !this.isClosed) {
+    if (!this.#servesUnreplicated && !this.isClosed) {
       this.#isSampling = true
       this.monitor?.tick(nowMs)
       for (const feed of this.#feeds) feed.relieve(this.monitor?.isShortOfMembers === true)
@@ -350,7 +349,7 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   #rest(): void {
     if (this.leader?.hasWaiters === true || this.#feeds.some(({ isBehind }) => isBehind)) return
-    if (this.monitor?.isIdle === false && !this.#isAlone) return
+    if (this.monitor?.isIdle === false && !this.#servesUnreplicated) return
     this.#isTicking = false
     this.host.ticking.delete(this)
   }

@@ -61,7 +61,7 @@ export async function withRouting(
 
 function addRouting(headers: Headers, view: ClusterView, route: string): void {
   const image = view.image()
-  if (image.state.brokers.size <= 1) return
+  if (image.isAlone) return
   headers.set(ROUTING.cluster, image.clusterId)
   if (!view.hasLease) return headers.set(ROUTING.isolated, 'true')
   const [topic = '', index] = route.split('/')

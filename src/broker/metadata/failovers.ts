@@ -62,7 +62,7 @@ export class Failovers {
 
   /** Resolves when the dead brokers are fenced or the wait is over. Null for a single broker. */
   pending(): Promise<void> | null {
-    if (this.#image().state.brokers.size < 2) return null
+    if (this.#image().isAlone) return null
     return this.#awaitEvidence().then(() => this.#awaitFencing() ?? undefined)
   }
 

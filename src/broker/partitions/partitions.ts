@@ -17,6 +17,7 @@ import type { LogSettings, PartitionIdentity } from '../../log/store/log-host.ts
 import type { LogStore } from '../../log/store/log-store.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import { successorOf } from '../../replication/changes.ts'
+import { hasOneReplica } from '../../replication/core/state.ts'
 import type { Placement } from '../../replication/host.ts'
 import type { Partition } from '../../replication/partition.ts'
 import { Replica } from '../../replication/replica.ts'
@@ -105,7 +106,7 @@ export class Partitions {
     this.#replication.links.start(this.#deps.member.peers)
     this.#replication.repairer.start(this.#deps.member.peers)
     this.#linkBrokers()
-    if (this.image().brokers().length > 1 || this.#deps.incomplete.size > 0) {
+    if (!this.image().isAlone || this.#deps.incomplete.size > 0) {
       for (const { id: topicId, partitions } of this.image().allTopics()) {
         for (const index of partitions.keys()) this.#refresh({ topicId, index })
       }
@@ -450,9 +451,8 @@ export class Partitions {
       return replica.assign(placement)
     }
     if (this.isBroken(topicId, index)) return this.#abdicate(identity, placement)
-    const isAlone =
-      placement.copyset.length + placement.learners.length === 1 && placement.isSettled
-    if (!isAlone || this.#deps.incomplete.has(identity)) void this.#open(topic, index)
+    const opensOnUse = hasOneReplica(placement) && placement.isSettled
+    if (!opensOnUse || this.#deps.incomplete.has(identity)) void this.#open(topic, index)
   }
 
   /** Lets another member lead a partition whose local log cannot be opened. */

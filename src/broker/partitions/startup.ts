@@ -23,7 +23,7 @@ export interface StartupDeps {
 
 type MarkDeps = Omit<StartupDeps, 'store'>
 
-const isAlone = ({ image, settings }: MarkDeps): boolean =>
+const knowsOnlyItself = ({ image, settings }: MarkDeps): boolean =>
   image.brokers().every(({ id }) => id === settings.broker.nodeId)
 
 /** Removes the files of deleted topics and of partitions that have moved to other brokers. */
@@ -32,7 +32,7 @@ export async function removeOrphans(deps: StartupDeps): Promise<void> {
   for (const name of await store.disk.list('topics')) {
     const topicId = name.replace(/\/$/, '')
     if (image.topicById(topicId) === undefined) await store.removeTopic(topicId)
-    else if (!isAlone(deps)) {
+    else if (!knowsOnlyItself(deps)) {
       for (const entry of await store.disk.list(`topics/${topicId}`)) {
         const partition = /^\d+\/$/.test(entry)
           ? image.partition(topicId, parseInt(entry))
@@ -64,7 +64,7 @@ export class RestartMarks {
     const { image, settings } = this.#deps
     const known = image.broker(settings.broker.nodeId)?.incarnation ?? null
     // A lone broker has its metadata on the same disk, so the two cannot disagree.
-    const registered = isAlone(this.#deps) ? null : known
+    const registered = knowsOnlyItself(this.#deps) ? null : known
     this.#damage = await this.incomplete.load({ ...restart, registered })
     this.#isLogRebuilt = restart.isLogRebuilt
     if (restart.isLogRebuilt) this.#dropped.push({ hasSource: true })
@@ -107,7 +107,7 @@ export class RestartMarks {
     const { incomplete } = this
     const damage = this.#damage
     const marks: [PartitionIdentity, Mark][] = []
-    const held = isAlone(this.#deps) && incomplete.size === 0 ? [] : this.#held()
+    const held = knowsOnlyItself(this.#deps) && incomplete.size === 0 ? [] : this.#held()
     for (const { identity, topic, partition } of held) {
       const levels = [settings.topic(topic.configs).ackAfter, incomplete.levelOf(topic.id)]
       const isShared = holdersOf(partition).length > 1

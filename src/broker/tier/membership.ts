@@ -15,7 +15,7 @@ export interface TierMember {
 }
 
 /** Whether other brokers are registered, live or not. */
-export const hasPeers = (member: TierMember): boolean => member.image().state.brokers.size > 1
+export const hasPeers = (member: TierMember): boolean => !member.image().isAlone
 
 /** Whether this broker drains a topic's intake. Only the controller knows that a topic is gone. */
 export function drainsTopic(member: TierMember, topicId: string): boolean {

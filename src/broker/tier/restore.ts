@@ -284,7 +284,7 @@ async function writeMetadata(
     if (topic.name !== OFFSETS_TOPIC) empty.push(topic.name)
   }
   const records: MetadataRecord[] = []
-  const wasCluster = image.brokers().length > 1
+  const wasCluster = !image.isAlone
   for (const record of imageRecords(image)) {
     if (record.kind === 'config' && wasCluster && needsReplicas(record)) {
       const owner = image.topicById(record.ownerId)?.name ?? 'the brokers'

@@ -30,7 +30,6 @@ import type { GroupsDeps } from './groups.ts'
 import { checkCurrent, leaderOf, topicNamed, unknownTopic } from './partition-lookup.ts'
 import { Reads, boundsOf, withArchiveDeadline } from './reads.ts'
 import type { ReadsDeps } from './reads.ts'
-import { isAlone } from './router.ts'
 import { Waits } from './waits.ts'
 
 /** Dependencies of BrokerUpstream. */
@@ -84,7 +83,7 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
   #info(name: string): TopicInfo | null {
     const image = this.#deps.image()
     const info = infoOf(image, name, this.#deps.inherited())
-    return info === null || isAlone(image) ? info : { ...info, placement: placementOf(image, info) }
+    return info === null || image.isAlone ? info : { ...info, placement: placementOf(image, info) }
   }
 
   async createTopic(topic: NewTopicInfo, { signal }: Call = {}): Promise<TopicInfo> {
@@ -184,7 +183,7 @@ function infoOf(
   if (topic === undefined) return null
   const settings = { ...inherited, ...Object.fromEntries(topic.configs) }
   const info = { id: topic.id, name, partitions: topic.partitions.size, settings }
-  if (isAlone(image)) return info
+  if (image.isAlone) return info
   return { ...info, replicas: topic.partitions.get(0)?.replicas.length ?? 1 }
 }
 

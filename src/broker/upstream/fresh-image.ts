@@ -7,7 +7,6 @@ import { OperatingError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { hasCode } from './partition-lookup.ts'
-import { isAlone } from './router.ts'
 
 /** Time limit of one catch-up. It covers the election of a controller. */
 const CATCH_UP_MS = 3_500
@@ -34,7 +33,7 @@ export class FreshImage {
 
   /** Resolves once the image has all earlier changes. Throws `retry` without a controller. */
   async catchUp(): Promise<void> {
-    if (isAlone(this.#source.image())) return
+    if (this.#source.image().isAlone) return
     if (this.#next === null) {
       this.#next = this.#running.then(() => this.#request())
       this.#running = this.#next.catch(() => undefined)

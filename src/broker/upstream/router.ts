@@ -64,9 +64,6 @@ export interface RouterDeps {
   isCutOffFor(ms: number): boolean
 }
 
-/** Whether the cluster has only one broker. */
-export const isAlone = (image: ClusterImage): boolean => image.state.brokers.size <= 1
-
 /** Sends operations to partition leaders. */
 export class Router {
   readonly #deps: RouterDeps
@@ -118,7 +115,7 @@ export class Router {
         // A long poll can outlast several failovers, and each gets the full time.
         if (kind === 'query' && nowMs > giveUpMs + FAILOVER_MS / 2) giveUpMs = Infinity
         giveUpMs = Math.min(giveUpMs, nowMs + FAILOVER_MS)
-        if (!mayRepeat || isAlone(image())) throw unknownOutcome ?? error
+        if (!mayRepeat || image().isAlone) throw unknownOutcome ?? error
         const isOutage = this.#isOutage(this.#outageKey(target, kind), nowMs >= giveUpMs)
         if (isOutage || nowMs >= deadlineMs) throw unknownOutcome ?? error
         const untilMs = Math.min(nowMs + backoffMs(attempt, BACKOFF), giveUpMs, deadlineMs)

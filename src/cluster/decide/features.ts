@@ -119,10 +119,10 @@ export const withSecurityLevel = <Result>(
   const { name, level } = SECURITY_FEATURE
   if (entries.length === 0 || hasLevel(image, level)) return { entries, result }
   // A broker that has never joined a cluster registers no features. It runs this code itself.
-  const brokers = image.brokers()
-  const isAlone = brokers.length <= 1 && brokers.every(({ features }) => features.length === 0)
+  const neverJoined =
+    image.isAlone && image.brokers().every(({ features }) => features.length === 0)
   const manual = finalizesFeatures ? null : `finalize ${name} ${level} first`
-  const fault = isAlone ? null : (updateFault(image, SECURITY_FEATURE) ?? manual)
+  const fault = neverJoined ? null : (updateFault(image, SECURITY_FEATURE) ?? manual)
   if (fault === null) return { entries: [[SECURITY_FEATURE], ...entries], result }
   throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `Cannot store security metadata: ${fault}.`)
 }

@@ -28,7 +28,7 @@ export function withPinnedSettings(
       'ack.after',
       configs.get('write.caching')?.trim().toLowerCase() === 'true' ? 'memory' : 'fsync',
     ],
-    ...(image.state.brokers.size > 1 ? replicated : []),
+    ...(image.isAlone ? [] : replicated),
     ...configs,
   ])
   return pinned.size === configs.size ? configs : pinned

@@ -447,7 +447,7 @@ const validateNewPartitions = (
           `${request.count} would not be an increase.`
     return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
   }
-  if (topic.name === OFFSETS_TOPIC && image.state.brokers.size > 1) {
+  if (topic.name === OFFSETS_TOPIC && !image.isAlone) {
     return errorOutcome(
       ErrorCode.INVALID_PARTITIONS,
       `Cannot add partitions to ${OFFSETS_TOPIC} in a cluster of several brokers: ` +

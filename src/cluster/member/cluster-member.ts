@@ -289,15 +289,15 @@ export class ClusterMember {
     const { options, telemetry } = this.#context
     const book = this.#book
     let log = await this.#openLog()
-    const isAlone = !book.isClustered && options.listed.length + options.join.length === 0
-    await this.#listen(isAlone)
+    const expectsNoPeers = !book.isClustered && options.listed.length + options.join.length === 0
+    await this.#listen(expectsNoPeers)
     new Admission(this.#context, book, {
       controllerId: () => this.controllerId,
       hasForgotten: (hello) =>
         !hello.isRunning && this.#parts?.steward.isBehindAcknowledged(hello) === true,
       admit: (hello) => this.#parts?.steward.admit(hello),
     }).start()
-    if (isAlone) return log
+    if (expectsNoPeers) return log
     if (lastIndexOf(log) > 0 && options.forcedTerm === log.recovered.hardState.term) {
       telemetry.log('warn', 'forcing a quorum of this broker alone', {
         lastIndex: lastIndexOf(log),
@@ -340,17 +340,17 @@ export class ClusterMember {
       this.#parts?.quorum.handOver()
       return sleep(clock, DISK_FULL_RETRY_MS, signal)
     }
-    const isAlone = book.isMember && !book.isClustered
+    const isStandalone = book.isMember && !book.isClustered
     // A new log would know no topics, and the start would delete their files.
     if (
-      isAlone &&
+      isStandalone &&
       (await disk.list(RAFT_DIRECTORY)).length === 0 &&
       (await disk.list('topics')).length > 0
     )
       await this.#discardDamagedLog(new Error(`Cannot recover ${RAFT_DIRECTORY}: it is missing`))
     const onTornTail = (): Promise<void> => book.update({ isLogUnproven: true })
     const open = (): Promise<StoredLog> =>
-      openStoredLog({ disk, crypto, nodeId: options.nodeId, isAlone, awaitSpace, onTornTail })
+      openStoredLog({ disk, crypto, nodeId: options.nodeId, isStandalone, awaitSpace, onTornTail })
     const log = await open().catch(async (error: unknown) => {
       if (!isDamage(error)) throw error
       await this.#discardDamagedLog(asError(error))
@@ -373,7 +373,7 @@ export class ClusterMember {
     this.isLogRebuilt = true
   }
 
-  async #listen(isAlone: boolean): Promise<void> {
+  async #listen(mayMove: boolean): Promise<void> {
     const { options, telemetry } = this.#context
     let { listen } = options.listener
     const bind = async (address: Address): Promise<Address> => {
@@ -383,7 +383,7 @@ export class ClusterMember {
     }
     const advertised = await listenInternal({ listen: bind }, telemetry, {
       ...options.listener,
-      isAlone,
+      mayMove,
     })
     await this.#book.update({ listen, advertised })
   }

@@ -27,7 +27,7 @@ export interface MemberOptions {
   readonly key: Uint8Array | null
   readonly store: MemberStore
   readonly policy: ControllerPolicy
-  readonly listener: Omit<ListenOptions, 'isAlone'>
+  readonly listener: Omit<ListenOptions, 'mayMove'>
   /** The other brokers with which a new broker founds a cluster. */
   readonly listed: readonly PeerAddress[]
   /** Brokers of a running cluster. */

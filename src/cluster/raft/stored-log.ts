@@ -40,7 +40,7 @@ export interface StoredLog {
 export interface StoredLogOptions extends Omit<RaftStorageOptions, 'directory' | 'logFileBytes'> {
   readonly nodeId: number
   /** Whether a new log makes this broker the sole voter. */
-  readonly isAlone: boolean
+  readonly isStandalone: boolean
 }
 
 /** Opens or creates the log. Throws `corrupt` or `refused` if the directory is unusable. */
@@ -49,20 +49,20 @@ export async function openStoredLog(given: StoredLogOptions): Promise<StoredLog>
   const found = await RaftStorage.open(options)
   if (found !== null) {
     const owner = brokerIdOf(found.recovered.nodeId)
-    if (owner !== given.nodeId && !given.isAlone) {
+    if (owner !== given.nodeId && !given.isStandalone) {
       await found.storage.close()
       const reason = `it was copied from broker ${owner}`
       throw new OperatingError('corrupt', `Cannot recover ${RAFT_DIRECTORY}: ${reason}`)
     }
     const isUnused = lastIndexOf(found) === 0 && membersOf(found).voters.length === 0
-    if (!isUnused || !given.isAlone) return found
+    if (!isUnused || !given.isStandalone) return found
     // An earlier process tried in vain to join a cluster. Without its state the log is unformatted.
     await found.storage.close()
     await given.disk.remove(`${RAFT_DIRECTORY}/state`)
     await given.disk.syncDirectory(RAFT_DIRECTORY)
   }
   const self = { id: raftIdOf(given.nodeId), disk: randomUint32(given.crypto) }
-  const members = given.isAlone ? membership([self]) : NO_MEMBERS
+  const members = given.isStandalone ? membership([self]) : NO_MEMBERS
   await RaftStorage.format(options, { nodeId: self.id, diskId: self.disk, members })
   return must(await RaftStorage.open(options), 'A formatted log can be opened')
 }

@@ -3,7 +3,7 @@
 // own, and clients would write to unrelated logs. A broker refuses that only with a new data
 // directory, because an existing cluster must keep starting.
 import { isLoopback } from '../../peer/internal-listener.ts'
-import type { BrokerSettings } from '../broker-values.ts'
+import { namesCluster, type BrokerSettings } from '../broker-values.ts'
 import { listItems } from '../setting.ts'
 
 /** The settings as they were written, including the ignored ones. */
@@ -77,12 +77,10 @@ function sharedCoordinator(written: Written): string | null {
   return listItems(textOf(written, setting)).some(isRemote) ? setting : null
 }
 
-const isAlone = ({ peers, join }: BrokerSettings): boolean => peers.length + join.length === 0
-
 /** Returns why the broker must not found a cluster of its own, or null. */
 export function foundingFault(written: Written, values: BrokerSettings): string | null {
   // An empty cluster.peers states that the broker is meant to be alone.
-  if (!isAlone(values) || written.has('cluster.peers')) return null
+  if (namesCluster(values) || written.has('cluster.peers')) return null
   const reason = otherNodes(written, values.nodeId)
   return reason && `${reason}. For a cluster of this broker alone, add --set cluster.peers=`
 }
@@ -95,7 +93,7 @@ export function consequenceOf(
 ): string | null {
   const value = textOf(written, name)
   if (value === '') return null
-  if (name === sharedCoordinator(written) && isAlone(values)) {
+  if (name === sharedCoordinator(written) && !namesCluster(values)) {
     return `this broker forms a cluster of its own; if there are others, ${ANY_PEERS}`
   }
   if (name.endsWith('principal.builder.class') && value !== DEFAULT_BUILDER) {

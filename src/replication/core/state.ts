@@ -166,6 +166,10 @@ export const initialState = (self: number, highWatermark: number): Frozen<Replic
   staysWhole: false,
 })
 
+/** Whether no other broker receives the partition's log. */
+export const hasOneReplica = ({ copyset, learners }: Assignment): boolean =>
+  copyset.length + learners.length <= 1
+
 /** Whether the replica leads and has written the start of its epoch. */
 export const hasStarted = ({ lead }: ReplicaState): boolean =>
   lead !== null && (lead.stage === 'open' || lead.stage === 'starting')
