@@ -15,6 +15,7 @@ import { DIRECT_ALIGNMENT } from '../ports/disk.ts'
 import type { DiskFile } from '../ports/disk.ts'
 import { closeDescriptor } from './descriptors/reserve.ts'
 import { diskError, errnoOf } from './disk-error.ts'
+import { RUNTIME } from './runtime.ts'
 
 /** The maximum buffers per writev. Not every runtime respects IOV_MAX (1024 on Linux) itself. */
 const WRITEV_PARTS_MAX = 1000
@@ -26,7 +27,7 @@ const CALL_BYTES_MAX = 512 * MiB
 const GATHER_BYTES = 256 * KiB
 
 /** Deno's writev issues one write per buffer, 3 to 5 times slower than copying small parts. */
-const lacksWritev = 'Deno' in globalThis
+const lacksWritev = RUNTIME === 'deno'
 
 /** A scratch buffer for all files. Sharing is safe because `writeNow` is synchronous. */
 let gatherMemory = new Uint8Array(0)

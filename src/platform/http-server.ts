@@ -14,6 +14,7 @@ import { guard } from './http/guard.ts'
 import type { Fetch, HttpLimits, HttpServer } from './http/limits.ts'
 import { HTTP_LIMITS } from './http/limits.ts'
 import { serveOnNode } from './http/node.ts'
+import { RUNTIME } from './runtime.ts'
 import type { TlsEndpoint } from './tls/certificates.ts'
 
 export type { Fetch, HttpLimits, HttpPeer, HttpServer } from './http/limits.ts'
@@ -42,10 +43,8 @@ export async function serve(
   assert(limits.headersMs <= limits.requestMs, 'headersMs must not exceed requestMs')
   const { host, port, tls, release = () => Promise.resolve() } = options
   // Only Node enforces the body timeout itself.
-  const isDeno = 'Deno' in globalThis
-  const isBun = 'Bun' in globalThis
-  const guarded = guard(app.fetch, limits, isDeno || isBun)
-  const start = isDeno ? serveOnDeno : isBun ? serveOnBun : serveOnNode
+  const guarded = guard(app.fetch, limits, RUNTIME !== 'node')
+  const start = { node: serveOnNode, deno: serveOnDeno, bun: serveOnBun }[RUNTIME]
   try {
     const address = { host, port }
     const server = await (tls === undefined

@@ -3,6 +3,7 @@
 // binds both loopback addresses, because clients often try ::1 first [W15].
 import { OperatingError } from '../base/errors.ts'
 import type { Accept, Address, ClientTls, Listener, Network } from '../ports/network.ts'
+import { RUNTIME } from './runtime.ts'
 import { denoConnect, denoListen } from './sockets/deno-socket.ts'
 import { nodeConnect, nodeListen } from './sockets/node-socket.ts'
 
@@ -13,9 +14,8 @@ const LOCALHOST_TRIES = 10
 
 /** Creates the Network for the current runtime. With `tls`, its `connect` uses TLS. */
 export const createNetwork = (tls?: ClientTls): Network => {
-  const isDeno = 'Deno' in globalThis
-  const listen: Listen = isDeno ? denoListen : nodeListen
-  const connect: Network['connect'] = isDeno ? denoConnect : nodeConnect
+  const listen: Listen = RUNTIME === 'deno' ? denoListen : nodeListen
+  const connect: Network['connect'] = RUNTIME === 'deno' ? denoConnect : nodeConnect
   return {
     listen: onBothLoopbacks(listen),
     connect: tls === undefined ? connect : lazyTlsConnect(tls),

@@ -2,12 +2,13 @@
 // Files and sockets share the limit, so without a budget idle clients could use up the descriptors
 // that the log needs.
 import * as fs from 'node:fs'
+import { RUNTIME } from '../runtime.ts'
 
 /** The assumed limit if the system reports none. It is the most that macOS grants. */
 const UNKNOWN_LIMIT = 10_240
 
 /** The allowance for the runtime, standard streams, listeners, locks and object store requests. */
-const RUNTIME = 100
+const OVERHEAD = 100
 /** The allowance for briefly opened files. See reserve.ts. */
 const RESERVED = 32
 /** The allowance for journal files beyond `journal.files.max`. */
@@ -68,7 +69,7 @@ export function parseLimits(text: string): number | null {
 
 /** Reads the limit from Node's diagnostic report, which works without /proc. */
 function reportedLimit(): number | null {
-  if ('Deno' in globalThis || 'Bun' in globalThis || process.platform === 'win32') return null
+  if (RUNTIME !== 'node' || process.platform === 'win32') return null
   const report = process.report as typeof process.report & { excludeNetwork?: boolean }
   const before = report.excludeNetwork
   // Otherwise the report does a reverse DNS lookup for every peer.
@@ -89,7 +90,7 @@ function reportedLimit(): number | null {
  */
 export function shareDescriptors(limit: number, demand: DescriptorDemand): DescriptorShares {
   const { connectionsMax, httpMax, journalFilesMax } = demand
-  const fixed = RUNTIME + RESERVED + journalFilesMax + JOURNAL_EXTRA
+  const fixed = OVERHEAD + RESERVED + journalFilesMax + JOURNAL_EXTRA
   const rest = Math.max(Math.min(limit, LIMIT_MAX) - fixed, 0)
   const clients = rest - Math.max(Math.floor(rest / 8), SEGMENTS_MIN)
   // HTTP also gets the descriptors that `max.connections` leaves unused.

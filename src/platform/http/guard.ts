@@ -4,6 +4,7 @@
 //
 // A client that is still uploading loses the response if the connection closes. The guard therefore
 // discards a bounded amount of an oversized body before it responds.
+import { RUNTIME } from '../runtime.ts'
 import { waitAtMost, type Fetch, type HttpLimits } from './limits.ts'
 
 /** Wraps `fetch` with `limits`. If `timed` is true, it also enforces `requestMs` on bodies. */
@@ -46,7 +47,7 @@ async function withBody(
   const watched = watchBody(body, limits, timed)
   const { url, method, headers } = request
   // Deno aborts the signal even after a successful request, and discourages its use.
-  const signal = 'Deno' in globalThis ? null : request.signal
+  const signal = RUNTIME === 'deno' ? null : request.signal
   // The Fetch standard requires `duplex` for a stream body, but the type declarations omit it.
   const half = { duplex: 'half' }
   const init: RequestInit = { method, headers, signal, body: watched.stream, ...half }

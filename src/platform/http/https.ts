@@ -2,6 +2,7 @@
 // neither replace a certificate nor report a client's, so they serve only plain HTTP.
 import type { Socket } from 'node:net'
 import type { Address } from '../../ports/network.ts'
+import { RUNTIME } from '../runtime.ts'
 import { listenTls } from '../tls/acceptor.ts'
 import type { TlsEndpoint } from '../tls/certificates.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
@@ -28,7 +29,7 @@ export async function serveHttps(
     secured: (socket, certificate) => {
       certificates.set(socket, certificate)
       // Bun's node:http has no timeouts for a connection that it did not accept.
-      if ('Bun' in globalThis) socket.setTimeout(limits.idleMs, () => socket.destroy())
+      if (RUNTIME === 'bun') socket.setTimeout(limits.idleMs, () => socket.destroy())
       if (http.connections.size < limits.connectionsMax) http.server.emit('connection', socket)
       else socket.destroy()
     },

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net'
 import type { Address } from '../../ports/network.ts'
 import type { SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
+import { RUNTIME } from '../runtime.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
 import { readNodeBody } from './node-body.ts'
 import { NodeSockets, isWebSocketUpgrade } from './node-sockets.ts'
@@ -16,8 +17,6 @@ import { startStreaming } from './node-streaming.ts'
 const CHECK_MS = 1_000
 /** How often a closing server checks for idle connections. */
 const IDLE_CHECK_MS = 20
-/** Deno and Bun use this server for HTTPS. There the guard reads every body, to time it. */
-const IS_NODE = !('Deno' in globalThis || 'Bun' in globalThis)
 
 /** Serves `fetch` until `close`. */
 export async function serveOnNode(
@@ -58,7 +57,8 @@ export function createNodeServer(
           ...hooks,
           startStream: stream,
           whenSent,
-          readLargeBody: IS_NODE ? readBody : undefined,
+          // Deno and Bun use this server for HTTPS. There the guard reads every body, to time it.
+          readLargeBody: RUNTIME === 'node' ? readBody : undefined,
           remoteAddress,
           peerCertificate: certificateOf?.(incoming.socket),
         })

@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto'
 import * as https from 'node:https'
 import { Readable } from 'node:stream'
 import { UsageError } from '../../base/errors.ts'
+import { RUNTIME } from '../runtime.ts'
 
 /** Idle connections close before a server would, so no request is sent on a closing one. */
 const IDLE_MS = 4_000
@@ -35,7 +36,7 @@ export function trustingFetch(ca: string): TrustingFetch {
       close: () => own.client.close(),
     }
   }
-  if (!('Bun' in globalThis)) return nodeFetch(ca)
+  if (RUNTIME !== 'bun') return nodeFetch(ca)
   const own = { tls: { ca, allowPartialTrustChain: true } }
   return { fetch: (url, init) => fetch(url, { ...init, ...own }), close: () => undefined }
 }

@@ -4,6 +4,7 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 import { clearInterval, setInterval } from 'node:timers'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import { RUNTIME } from '../runtime.ts'
 
 /** The sampling interval of the event-loop delay. */
 const TICK_MS = 20
@@ -84,7 +85,7 @@ const COLLECTIONS: readonly (readonly [bit: number, kind: string])[] = [
 
 /** Records garbage collection pauses. Only Node reports them, so other runtimes omit the metric. */
 function watchCollections(telemetry: Telemetry): () => void {
-  if ('Deno' in globalThis || 'Bun' in globalThis) return () => undefined
+  if (RUNTIME !== 'node') return () => undefined
   const histogramOf = (kind: string): { observe(value: number): void } =>
     telemetry.histogram(
       'stratalog_gc_seconds',

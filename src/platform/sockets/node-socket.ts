@@ -16,6 +16,7 @@ import type {
   Listener,
 } from '../../ports/network.ts'
 import { addressText, connectError, listenError } from '../network-error.ts'
+import { RUNTIME } from '../runtime.ts'
 import { descriptorOf, writeDirectly } from './direct-write.ts'
 
 /** The maximum read size. Larger reads measured no faster, and 64 KiB was 10% slower. */
@@ -33,7 +34,7 @@ const KEEP_ALIVE_MS = 60_000
  */
 const LINGER_MS = 1000
 
-const isBun = 'Bun' in globalThis
+const isBun = RUNTIME === 'bun'
 
 let receiveMemory: Uint8Array | null = null
 const sharedMemory = (): Uint8Array => (receiveMemory ??= new Uint8Array(RECEIVE_BYTES))
@@ -178,7 +179,7 @@ const adoptTls = (socket: net.Socket): PreparedSocket => {
   const [memory, onBytes, next] = ['kBuffer', 'kBufferCb', 'kBufferGen'].map((name) =>
     symbols.find(({ description }) => description === name),
   )
-  const isUnread = !isBun && !('Deno' in globalThis) && socket.readableLength === 0
+  const isUnread = RUNTIME === 'node' && socket.readableLength === 0
   if (!isUnread || handle?.useUserBuffer === undefined || !memory || !onBytes || !next) {
     return { socket, receiver: null }
   }

@@ -9,12 +9,12 @@ import * as tls from 'node:tls'
 import { FairSet } from '../../base/fair-set.ts'
 import type { Address, Listener } from '../../ports/network.ts'
 import type { RejectionReporter } from '../../ports/tls.ts'
+import { RUNTIME } from '../runtime.ts'
 import { bindServer } from '../sockets/node-socket.ts'
 import { sendAlerts } from './alert.ts'
 import type { TlsEndpoint } from './certificates.ts'
 import { isPlaintext, serverFault } from './faults.ts'
 
-const IS_NODE = !('Deno' in globalThis || 'Bun' in globalThis)
 const HANDSHAKE_MS = 10_000
 /** The first byte of a TLS handshake record. */
 const HANDSHAKE_RECORD = 0x16
@@ -98,7 +98,7 @@ class Acceptor {
     this.#byHost.add(pending, host)
     socket.once('close', () => this.#forget(pending))
     // Node sizes a connection's TLS buffer by its first input. Peeking would shrink later reads.
-    if (IS_NODE && this.#service.plaintextResponse === undefined) {
+    if (RUNTIME === 'node' && this.#service.plaintextResponse === undefined) {
       this.#server().emit('connection', socket)
     } else socket.once('data', (bytes: Uint8Array) => this.#peek(pending, bytes))
   }
@@ -129,7 +129,7 @@ class Acceptor {
       requestCert: options.clients !== undefined,
       rejectUnauthorized: options.clients?.isRequired === true,
     })
-    if (IS_NODE && options.clients !== undefined) {
+    if (RUNTIME === 'node' && options.clients !== undefined) {
       trustPartialChains(server)
       sendAlerts(server, (socket) => this.#pending.get(nameOf(socket))?.socket)
     }

@@ -6,6 +6,7 @@ import * as tls from 'node:tls'
 import { OperatingError, UsageError } from '../../base/errors.ts'
 import type { Address, ClientTls, Network } from '../../ports/network.ts'
 import { connectError } from '../network-error.ts'
+import { RUNTIME } from '../runtime.ts'
 import { denoConnectTls } from '../sockets/deno-socket.ts'
 import { openTls, whenConnected } from '../sockets/node-socket.ts'
 import { clientFault } from './faults.ts'
@@ -40,8 +41,7 @@ export function tlsConnector(credentials: ClientTls): Network['connect'] {
     throw new UsageError('The CA file must hold a PEM certificate')
   }
   const trust = { ca, allowPartialTrustChain: ca !== undefined }
-  if (!('Deno' in globalThis))
-    return connectorOf(() => ({ ...own, ...trust, minVersion: 'TLSv1.2' }))
+  if (RUNTIME !== 'deno') return connectorOf(() => ({ ...own, ...trust, minVersion: 'TLSv1.2' }))
   // Deno's node:tls does not check the signature of an X.509 version 1 certificate.
   const options = { ...own, caCerts: ca === undefined ? [] : [ca] }
   return (address, open, signal) =>

@@ -5,6 +5,7 @@ import { constants } from 'node:crypto'
 import * as tls from 'node:tls'
 import { UsageError, asError } from '../../base/errors.ts'
 import type { ServerTls, TlsVersion } from '../../ports/tls.ts'
+import { RUNTIME } from '../runtime.ts'
 import type { Credentials } from './credentials.ts'
 
 /** OpenSSL's name of each suite by its IANA name, fastest first. */
@@ -24,7 +25,7 @@ const versionOf = (suite: string): TlsVersion => (suite.startsWith('TLS_') ? 'TL
 
 function protocolOptions(options: ServerTls): tls.SecureContextOptions {
   const { cipherSuites = [], versions = ['TLSv1.2', 'TLSv1.3'] } = options
-  if (cipherSuites.length > 0 && ('Deno' in globalThis || 'Bun' in globalThis)) {
+  if (cipherSuites.length > 0 && RUNTIME !== 'node') {
     throw new UsageError('Deno and Bun cannot enforce ssl.cipher.suites: unset it, or use Node')
   }
   const names = cipherSuites.length > 0 ? cipherSuites : [...SUITES.keys()]
@@ -48,7 +49,7 @@ export function contextOptions(
   { chain, key, trusted }: Credentials,
 ): tls.SecureContextOptions {
   // Deno resumes sessions across all listeners and reports each as verified, even a rejected one.
-  if (options.clients !== undefined && 'Deno' in globalThis) {
+  if (options.clients !== undefined && RUNTIME === 'deno') {
     throw new UsageError(
       `Deno cannot verify client certificates, as listener ${options.listener} requires: use ` +
         'Node or Bun, or authenticate clients with SASL and brokers with cluster.key.file',
