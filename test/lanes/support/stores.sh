@@ -1,27 +1,14 @@
 # Installs Ceph's RADOS gateway from Debian, and versitygw and fake-gcs-server from the Go module
 # proxy. Source this after lane.sh and call `install_stores`. Each install counts as a check and
 # puts the server on the PATH.
+source "$root/test/lanes/support/apt.sh"
 STORES=${XDG_CACHE_HOME:-$HOME/.cache}/stratalog-lanes/stores
 export STORES PATH="$root/node_modules/.bin:$STORES/bin:$PATH"
 
 VERSITYGW=github.com/versity/versitygw/cmd/versitygw@v1.8.0
 FAKE_GCS=github.com/fsouza/fake-gcs-server@v1.56.1
 
-install_ceph() {
-  if command -v radosgw && command -v ceph-mon && command -v ceph-osd; then return; fi
-  as_root=
-  if [ "$(id -u)" != 0 ]; then as_root='sudo -n'; fi
-  export DEBIAN_FRONTEND=noninteractive
-  $as_root apt-get update
-  $as_root apt-get install --yes --no-install-recommends radosgw ceph-mon ceph-osd
-}
-
-install_faketime() {
-  if command -v faketime; then return; fi
-  as_root=
-  if [ "$(id -u)" != 0 ]; then as_root='sudo -n'; fi
-  DEBIAN_FRONTEND=noninteractive $as_root apt-get install --yes --no-install-recommends faketime
-}
+install_faketime() { apt_tool faketime; }
 export -f install_faketime
 
 # Builds are cached per version.
@@ -33,8 +20,7 @@ install_go() {
 }
 
 install_stores() {
-  export -f install_ceph
-  check 'Ceph is installed' bash -euc install_ceph
+  check 'Ceph is installed' bash -euc 'apt_tool radosgw; apt_tool ceph-mon; apt_tool ceph-osd'
   install_go_stores
 }
 
