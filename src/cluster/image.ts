@@ -175,7 +175,7 @@ export class ClusterImage {
     return this.state.brokers.get(id)?.fenced === false
   }
 
-  /** A small cluster-wide value that brokers share, such as the bucket's incarnation. */
+  /** A small cluster-wide value that brokers share, such as the cluster's life in its bucket. */
   property(name: string): string | undefined {
     return this.brokerConfigs(PROPERTY_OWNER).get(name)
   }

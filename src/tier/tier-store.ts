@@ -103,7 +103,7 @@ export class ClaimedStore implements TierStore, Retryable {
 
   /**
    * Checks that this cluster still owns the bucket. Call it before any action that could harm a
-   * newer incarnation. If ownership is lost, archiving to this store stops, the reason is logged
+   * newer life. If ownership is lost, archiving to this store stops, the reason is logged
    * and the claim is retried with backoff. Other store errors propagate.
    */
   async confirm(): Promise<boolean> {

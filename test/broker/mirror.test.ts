@@ -166,7 +166,7 @@ describe('a topic in two stores', () => {
     expect(await list(topic, 'main,elsewhere')).toBe(ErrorCode.INVALID_CONFIG)
   })
 
-  test('is restored from the mirror, and the primary adopts the new incarnation', async () => {
+  test('is restored from the mirror, and the primary adopts the new life', async () => {
     const configs = { ...TIERED, 'tier.stores': 'main,cold' }
     const topic = await createTopic(client, { configs })
     await fill(topic, 0, 100)

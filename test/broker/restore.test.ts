@@ -1,5 +1,5 @@
 // Tests restoring a lost cluster from its bucket: topics, settings, group offsets and archived
-// records. A broker of the old incarnation must be fenced.
+// records. A broker of the old life must be fenced.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import type { Broker } from '../../src/broker/broker.ts'
@@ -111,7 +111,7 @@ describe('restoreCluster()', () => {
     await until(snapshots, (count) => count > 0)
     await new Promise((resolve) => setTimeout(resolve, 100))
 
-    // The disk is lost while the old incarnation is still running.
+    // The disk is lost while the old life is still running.
     const old = { broker, client }
     const disk = createMemoryDisk(1 << 30)
     const messages: string[] = []
@@ -142,7 +142,7 @@ describe('restoreCluster()', () => {
     const next = await produce(client, topic, batchOf(['on']))
     expect(next.baseOffset).toBe(2_000_000_000)
 
-    // The old incarnation can no longer archive.
+    // The old life can no longer archive.
     await old.client.close()
     await old.broker.close()
   })
@@ -162,7 +162,7 @@ describe('restoreCluster()', () => {
     await commit(client, 'done', plain, 2)
     await snapshotOf(topic, Object.keys(places).length + 1)
 
-    // The old incarnation keeps acknowledging records until it detects the takeover.
+    // The old life keeps acknowledging records until it detects the takeover.
     const old = { broker, client }
     const disk = createMemoryDisk(1 << 30)
     await restoreCluster(ports(disk), new Settings(SETTINGS), () => undefined)

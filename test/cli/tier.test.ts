@@ -228,7 +228,7 @@ describe('tier mirror', () => {
     expect(words.split('\n')).toEqual(expect.arrayContaining([odd, to]))
   })
 
-  test('preserves the data of a later incarnation in the target', async () => {
+  test('preserves the data of a later life in the target', async () => {
     expect(await mirror()).toMatchObject({ code: 1, err: expect.stringContaining('restored') })
     expect((await tier('verify', '--store', to)).code).toBe(0)
   })

@@ -1,6 +1,6 @@
-// Claims buckets for the cluster's incarnation. A single broker keeps the incarnation in a file of
-// its data directory. Several brokers agree on it through a property in the metadata, which then
-// overrides the file. See tier/bucket/claim.ts for the bucket's side.
+// Claims buckets for the cluster's current life; tier/bucket/claim.ts defines the term and has the
+// bucket's side. A single broker keeps the life in a file of its data directory. Several brokers
+// agree on it through a property in the metadata, which then overrides the file.
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { readFile, replaceFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -9,19 +9,19 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import {
   checkOwner,
   claimBucket,
-  newIncarnationId,
+  newLifeId,
   readOwner,
   type BucketOwner,
-  type LocalIncarnation,
+  type LocalLife,
 } from '../../tier/bucket/claim.ts'
 import { CLUSTER_KEY } from '../../tier/keys.ts'
 import { hasPeers, type TierMember } from './membership.ts'
 
-const INCARNATION_FILE = 'store-life'
-const INCARNATION_PROPERTY = 'tier.incarnation'
+const LIFE_FILE = 'store-life'
+const LIFE_PROPERTY = 'tier.incarnation'
 
-/** The cluster incarnation that a data directory belongs to. */
-type Incarnation = Pick<BucketOwner, 'life' | 'generation'>
+/** The cluster life that a data directory belongs to. */
+type Life = Pick<BucketOwner, 'life' | 'generation'>
 
 /** Dependencies of BucketClaims. */
 export interface BucketClaimsDeps {
@@ -34,7 +34,7 @@ export interface BucketClaimsDeps {
 /** Claims and confirms the buckets of one broker. */
 export class BucketClaims {
   readonly #deps: BucketClaimsDeps
-  #incarnation: Incarnation | null = null
+  #life: Life | null = null
   #claiming: Promise<unknown> = Promise.resolve()
 
   constructor(deps: BucketClaimsDeps) {
@@ -43,17 +43,17 @@ export class BucketClaims {
 
   /** The number of times the cluster has been restored, or null if not yet known. */
   get generation(): number | null {
-    return this.#incarnation?.generation ?? null
+    return this.#life?.generation ?? null
   }
 
   /**
-   * Publishes the incarnation that this broker had alone. It must precede the presence marker,
+   * Publishes the life that this broker had alone. It must precede the presence marker,
    * which lets other brokers claim. Throws `refused` if the bucket belongs to another cluster.
    */
   async prepareSharing(store: ObjectStore): Promise<void> {
     await this.#serially(async () => {
       await this.#load()
-      if (this.#incarnation !== null) await this.#agree(this.#incarnation)
+      if (this.#life !== null) await this.#agree(this.#life)
     })
     await this.#readOwner(store)
   }
@@ -63,17 +63,17 @@ export class BucketClaims {
     const { crypto, disk, member } = this.#deps
     return this.#serially(async () => {
       const saved = await this.#load()
-      if (this.#incarnation === null && hasPeers(member)) {
+      if (this.#life === null && hasPeers(member)) {
         const owner = await this.#readOwner(store)
-        await this.#agree(owner ?? { life: newIncarnationId(crypto), generation: 0 })
+        await this.#agree(owner ?? { life: newLifeId(crypto), generation: 0 })
       }
       const owner = await claimBucket(store, crypto, this.#own)
-      this.#incarnation = owner
-      if (owner.life !== saved?.life) await saveIncarnation(disk, owner)
+      this.#life = owner
+      if (owner.life !== saved?.life) await saveLife(disk, owner)
     })
   }
 
-  /** Throws `refused` if this incarnation no longer owns the bucket. */
+  /** Throws `refused` if this life no longer owns the bucket. */
   async confirm(store: ObjectStore): Promise<void> {
     const { url } = store.traits
     const owner = await readOwner(store)
@@ -86,27 +86,26 @@ export class BucketClaims {
     checkOwner(url, owner, this.#own)
   }
 
-  /** Runs one task at a time, because the first claim may determine the incarnation. */
+  /** Runs one task at a time, because the first claim may determine the life. */
   #serially(task: () => Promise<void>): Promise<void> {
     const run = this.#claiming.then(task)
     this.#claiming = run.catch(() => undefined)
     return run
   }
 
-  /** Updates the incarnation from the metadata or the file. Returns that of the file. */
-  async #load(): Promise<Incarnation | null> {
-    const saved = await readIncarnation(this.#deps.disk)
-    this.#incarnation = parse(this.#published) ?? this.#incarnation ?? saved
+  /** Updates the life from the metadata or the file. Returns that of the file. */
+  async #load(): Promise<Life | null> {
+    const saved = await readLife(this.#deps.disk)
+    this.#life = parse(this.#published) ?? this.#life ?? saved
     return saved
   }
 
-  /** Adopts the cluster's incarnation, which becomes `proposal` if there is none yet. */
-  async #agree(proposal: Incarnation): Promise<void> {
+  /** Adopts the cluster's life, which becomes `proposal` if there is none yet. */
+  async #agree(proposal: Life): Promise<void> {
     const { controller } = this.#deps.member
     try {
-      this.#incarnation = parse(
-        this.#published ??
-          (await controller.setProperty(INCARNATION_PROPERTY, null, format(proposal))),
+      this.#life = parse(
+        this.#published ?? (await controller.setProperty(LIFE_PROPERTY, null, format(proposal))),
       )
     } catch (error) {
       // The controller is away or this broker is stopping. Neither needs an operator.
@@ -115,10 +114,10 @@ export class BucketClaims {
   }
 
   get #published(): string | null {
-    return this.#deps.member.image().property(INCARNATION_PROPERTY) ?? null
+    return this.#deps.member.image().property(LIFE_PROPERTY) ?? null
   }
 
-  /** Reads the owner. Throws `refused` for another cluster or a later incarnation of this one. */
+  /** Reads the owner. Throws `refused` for another cluster or a later life of this one. */
   async #readOwner(store: ObjectStore): Promise<BucketOwner | null> {
     const owner = await readOwner(store)
     if (owner === null) return null
@@ -131,26 +130,26 @@ export class BucketClaims {
     return owner
   }
 
-  get #own(): LocalIncarnation {
-    const { life = null, generation = 0 } = this.#incarnation ?? {}
+  get #own(): LocalLife {
+    const { life = null, generation = 0 } = this.#life ?? {}
     return { clusterId: this.#deps.clusterId, life, generation }
   }
 }
 
-const format = ({ life, generation }: Incarnation): string => `${life} ${generation}`
+const format = ({ life, generation }: Life): string => `${life} ${generation}`
 
-function parse(text: string | null): Incarnation | null {
+function parse(text: string | null): Life | null {
   const [, life, generation = '0'] = /^([0-9a-f]{32})(?: (\d{1,5}))?$/.exec(text ?? '') ?? []
   return life === undefined ? null : { life, generation: Number(generation) }
 }
 
-async function readIncarnation(disk: Disk): Promise<Incarnation | null> {
-  if (!(await disk.list('')).includes(INCARNATION_FILE)) return null
-  return parse(new TextDecoder().decode(await readFile(disk, INCARNATION_FILE)))
+async function readLife(disk: Disk): Promise<Life | null> {
+  if (!(await disk.list('')).includes(LIFE_FILE)) return null
+  return parse(new TextDecoder().decode(await readFile(disk, LIFE_FILE)))
 }
 
-/** Durably records the data directory's incarnation. */
-export async function saveIncarnation(disk: Disk, incarnation: Incarnation): Promise<void> {
-  const bytes = new TextEncoder().encode(format(incarnation))
-  await replaceFile(disk, INCARNATION_FILE, bytes, { durable: true })
+/** Durably records the data directory's life. */
+export async function saveLife(disk: Disk, life: Life): Promise<void> {
+  const bytes = new TextEncoder().encode(format(life))
+  await replaceFile(disk, LIFE_FILE, bytes, { durable: true })
 }

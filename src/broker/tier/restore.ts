@@ -1,5 +1,5 @@
-// Rebuilds a data directory from a bucket as a new incarnation of the cluster. It first fences the
-// old incarnation. It then restores topics, settings and group offsets. Archived records stay in
+// Rebuilds a data directory from a bucket as a new life of the cluster. It first fences the
+// old life. It then restores topics, settings and group offsets. Archived records stay in
 // the bucket. The result is a single broker, however many the cluster had.
 //
 // Records that were acknowledged but not archived are lost, and their offsets are never reused.
@@ -43,7 +43,7 @@ import { DataDirectory } from '../data-directory.ts'
 import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import { Partitions } from '../partitions/partitions.ts'
-import { saveIncarnation } from './bucket-claims.ts'
+import { saveLife } from './bucket-claims.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 
 /** The ports that a restore needs. */
@@ -119,7 +119,7 @@ export async function restoreCluster(
   const ports = { ...given, disk: directory.disk }
   let isComplete = false
   try {
-    await saveIncarnation(disk, { life, generation })
+    await saveLife(disk, { life, generation })
     const found = await restorePartitions({ ...ports, generation }, image)
     const node = await MetadataNode.open({
       ...ports,
@@ -308,7 +308,7 @@ async function writeMetadata(
 const needsReplicas = ({ name, value }: MetadataRecord & { readonly kind: 'config' }): boolean =>
   REPLICA_COUNTS.has(name) && Number(value) > 1
 
-/** Adapts a metadata record to the new incarnation. Returns null to drop it. */
+/** Adapts a metadata record to the new life. Returns null to drop it. */
 function restoredRecord(
   record: MetadataRecord,
   ids: ReadonlyMap<string, string>,
@@ -330,7 +330,7 @@ function restoredRecord(
     case 'topic':
       return { ...record, topicId: idOf(record.topicId) }
     case 'config':
-      // Properties, such as the bucket's incarnation, belong to the old cluster.
+      // Properties, such as the bucket's life, belong to the old cluster.
       if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) return null
       return record.owner === 'topic' ? { ...record, ownerId: idOf(record.ownerId) } : record
     case 'partition':

@@ -1,5 +1,6 @@
-// Bucket ownership. `cluster.json` records which cluster, and which incarnation of it, writes to
-// the bucket. A restore starts a new incarnation and fences the brokers of the old one.
+// Bucket ownership. `cluster.json` records which cluster writes to the bucket, and in which life.
+// A life lasts from the cluster's creation, or from a restore, until the next restore. A new life
+// fences the brokers of the old one.
 //
 // The object is written create-only, so two clusters cannot share a prefix. Creating it a second
 // time tests whether the store honours conditional writes before any data depends on them.
@@ -7,7 +8,7 @@
 // It also names the master key of an encrypted bucket. A process without that key stops here,
 // before it can write plaintext or delete objects.
 //
-//   absent ──create──▶ claimed       another cluster or incarnation ──▶ refused
+//   absent ──create──▶ claimed       another cluster or life ──▶ refused
 import { crc32c } from '../../base/crc32c.ts'
 import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
@@ -19,16 +20,16 @@ import { CLUSTER_KEY } from '../keys.ts'
 /** The content of `cluster.json`. */
 export interface BucketOwner {
   readonly clusterId: string
-  /** The incarnation id: 32 random hex digits, generated at creation and at each restore. */
+  /** The life id: 32 random hex digits, generated at creation and at each restore. */
   readonly life: string
-  /** The number of times the cluster has been restored. It orders incarnations. */
+  /** The number of times the cluster has been restored. It orders lives. */
   readonly generation: number
   /** The master key of new objects. Null if encryption was turned off, absent if never on. */
   readonly keyId?: string | null
 }
 
-/** The local cluster's identity. `life` is null until the incarnation id is created or read. */
-export interface LocalIncarnation {
+/** The local cluster's identity. `life` is null until the life id is created or read. */
+export interface LocalLife {
   readonly clusterId: string
   readonly life: string | null
   readonly generation: number
@@ -37,8 +38,8 @@ export interface LocalIncarnation {
 /** Format 2 adds `keyId`. A bucket that was never encrypted keeps format 1. */
 const FORMAT = 2
 
-/** Generates an incarnation id. */
-export const newIncarnationId = (crypto: Crypto): string => hex(crypto.randomBytes(16))
+/** Generates a life id. */
+export const newLifeId = (crypto: Crypto): string => hex(crypto.randomBytes(16))
 
 /** Encodes `cluster.json`. */
 export function encodeOwner(owner: BucketOwner): Uint8Array {
@@ -115,16 +116,16 @@ export async function readOwner(store: ObjectStore): Promise<BucketOwner | null>
 
 /**
  * Claims the bucket, or confirms an existing claim, and returns the owner. A bucket of an earlier
- * incarnation of the same cluster is taken over. Throws `refused` if the bucket has any other owner
+ * life of the same cluster is taken over. Throws `refused` if the bucket has any other owner
  * or the store ignores conditional writes.
  */
 export async function claimBucket(
   store: ObjectStore,
   crypto: Crypto,
-  local: LocalIncarnation,
+  local: LocalLife,
 ): Promise<BucketOwner> {
   const { clusterId, generation } = local
-  const life = local.life ?? newIncarnationId(crypto)
+  const life = local.life ?? newLifeId(crypto)
   const absent = { condition: { kind: 'absent' } } as const
   const object = await store.get(CLUSTER_KEY)
   let owner = object === null ? null : ownerOf(store, object.bytes)
@@ -158,12 +159,12 @@ export async function claimBucket(
   return found
 }
 
-/** Whether the bucket belongs to an earlier incarnation of the same cluster. */
-const isEarlier = (owner: BucketOwner, local: LocalIncarnation): boolean =>
+/** Whether the bucket belongs to an earlier life of the same cluster. */
+const isEarlier = (owner: BucketOwner, local: LocalLife): boolean =>
   owner.clusterId === local.clusterId && local.life !== null && owner.generation < local.generation
 
-/** Throws `refused` unless `owner` matches the local cluster and incarnation. */
-export function checkOwner(url: string, owner: BucketOwner, local: LocalIncarnation): void {
+/** Throws `refused` unless `owner` matches the local cluster and life. */
+export function checkOwner(url: string, owner: BucketOwner, local: LocalLife): void {
   if (owner.clusterId !== local.clusterId) {
     throw new OperatingError(
       'refused',
@@ -181,7 +182,7 @@ export function checkOwner(url: string, owner: BucketOwner, local: LocalIncarnat
   }
 }
 
-/** Starts a new incarnation of the bucket's cluster, which fences the old one. */
+/** Starts a new life of the bucket's cluster, which fences the old one. */
 export async function takeOver(store: ObjectStore, crypto: Crypto): Promise<BucketOwner> {
   const found = await store.get(CLUSTER_KEY)
   if (found === null) {
@@ -192,7 +193,7 @@ export async function takeOver(store: ObjectStore, crypto: Crypto): Promise<Buck
     )
   }
   const before = ownerOf(store, found.bytes)
-  const owner = { ...before, life: newIncarnationId(crypto), generation: before.generation + 1 }
+  const owner = { ...before, life: newLifeId(crypto), generation: before.generation + 1 }
   const condition = { kind: 'match', token: found.token } as const
   const result = await store.put(CLUSTER_KEY, encodeOwner(owner), { condition })
   if (result.outcome === 'ok') return owner

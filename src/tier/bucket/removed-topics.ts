@@ -18,7 +18,7 @@ export interface RemovedTopicsDeps {
   readonly clock: Clock
   readonly telemetry: Pick<Telemetry, 'log'>
   background(name: string, work: Promise<void>): void
-  /** Whether this cluster still owns the bucket. A newer incarnation may still use the topic. */
+  /** Whether this cluster still owns the bucket. A newer life may still use the topic. */
   isOurs(): Promise<boolean>
   /** Whether this broker is the one that deletes objects. Defaults to true. */
   isResponsible?(): boolean

@@ -49,7 +49,7 @@ export interface RestoredPartition {
 }
 
 const PAGES_BYTES = 1 << 24
-/** Attempts before a restore gives up racing a leader of the old incarnation. */
+/** Attempts before a restore gives up racing a leader of the old life. */
 const ATTEMPTS_MAX = 8
 /** Limits that accept every stored producer, whatever the current settings. */
 const ANY_PRODUCERS: ProducerLimits = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }

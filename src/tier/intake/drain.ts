@@ -36,7 +36,7 @@ export interface DrainDeps {
   readonly others?: readonly ObjectStore[]
   readonly clock: Pick<Clock, 'wallMs'>
   readonly crypto: Pick<Crypto, 'crc32c'>
-  /** Whether this cluster still owns the bucket. If not, a newer incarnation drains it. */
+  /** Whether this cluster still owns the bucket. If not, a newer life drains it. */
   isOurs(): Promise<boolean>
   /** Whether this broker drains the topic. Defaults to true. Other objects count as left. */
   drains?(topicId: string): boolean

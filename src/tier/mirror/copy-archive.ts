@@ -35,7 +35,7 @@ const UPLOADS_MAX = 4
 
 /**
  * Copies the archive that `manifest` describes and calls `onProgress` after every step. Throws
- * `corrupt` if the source fails verification, and `fenced` if a newer leader or incarnation has
+ * `corrupt` if the source fails verification, and `fenced` if a newer leader or life has
  * written the target.
  */
 export async function copyArchive(

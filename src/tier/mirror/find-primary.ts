@@ -32,7 +32,7 @@ export async function findPrimary(
     const other = await replica.peek()
     if (other !== null) found.push({ replica, manifest: other })
   }
-  // Manifests of an earlier incarnation count only if the current one has none.
+  // Manifests of an earlier life count only if the current one has none.
   const candidates = found.some(isCurrent) ? found.filter(isCurrent) : found
   const primaries = candidates.filter((candidate) => !candidate.manifest.isCopy)
   const [primary, rival] = primaries

@@ -114,7 +114,7 @@ export class Mirror implements ScrubbedArchive {
 
   /** Collects orphans, except for objects that the primary references and the mirror will need. */
   async collectOrphans(keys: readonly string[]): Promise<number> {
-    // Catch up first, because the manifest may still belong to an earlier incarnation.
+    // Catch up first, because the manifest may still belong to an earlier life.
     if (!this.isCurrent) return 0
     const manifest = await this.#deps.primary().archive.confirm()
     const orphans: string[] = []

@@ -52,7 +52,7 @@ interface Candidate {
   entry: SegmentEntry | null
   end: Offset | null
   recordCount: number
-  /** Whether a manifest of the current incarnation references it. */
+  /** Whether a manifest of the current life references it. */
   readonly isReferenced: boolean
 }
 

@@ -76,7 +76,7 @@ export class PartitionArchive {
   }
 
   /**
-   * Whether a newer leader or incarnation wrote the last known manifest. If so, the archive may
+   * Whether a newer leader or life wrote the last known manifest. If so, the archive may
    * hold different records than this leader's log at the same offsets.
    */
   get isSuperseded(): boolean {

@@ -283,7 +283,7 @@ const scenarios: Record<string, () => Promise<string>> = {
     if (warningsOf(restored).length > 0) throw new Error(warningsOf(restored).join('\n'))
     await stopCleanly(old)
     await stopCleanly(restored)
-    return `"${warning}"; the new incarnation is intact`
+    return `"${warning}"; the new life is intact`
   },
 }
 

@@ -1,4 +1,4 @@
-// The first cluster to claim a bucket owns it. Only a later incarnation of it can take over.
+// The first cluster to claim a bucket owns it. Only a later life of it can take over.
 import { describe, expect, it } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { asError } from '../../../src/base/errors.ts'
@@ -34,7 +34,7 @@ describe('claimBucket()', () => {
     })
   })
 
-  it('rejects a bucket of another cluster or incarnation', async () => {
+  it('rejects a bucket of another cluster or life', async () => {
     const store = openMemoryStore()
     const owner = await claimBucket(store, crypto, MINE)
     const other = await claimBucket(store, crypto, { ...MINE, clusterId: 'other' }).catch(asError)
@@ -46,7 +46,7 @@ describe('claimBucket()', () => {
     })
   })
 
-  it('takes over a bucket of an earlier incarnation', async () => {
+  it('takes over a bucket of an earlier life', async () => {
     const [here, there] = [openMemoryStore(), openMemoryStore()]
     const old = await claimBucket(here, crypto, MINE)
     await claimBucket(there, crypto, old)

@@ -66,7 +66,7 @@ export class ChaosBroker implements Leading {
   #scrubber: Scrubber | null = null
   #life: BucketOwner | null = null
   #pauses = 0
-  /** The incarnation that this process belongs to. */
+  /** The life that this process belongs to. */
   era = 0
   /** Whether the partitions were restored elsewhere while this process led them. */
   isOutlived = false

@@ -27,7 +27,7 @@ export function produce(world: World, broker: ChaosBroker, led: Led, ghost = fal
   if (code !== 0) return
   const { truth } = partition
   if (ghost || partition.leader !== broker) {
-    // A leader of the old incarnation keeps acknowledging records after a restore.
+    // A leader of the old life keeps acknowledging records after a restore.
     leader.acknowledged(endOffset, Infinity, (outcome) => {
       if (outcome === 0 && broker.isOutlived) truth.named = Math.max(truth.named, endOffset)
     })

@@ -19,7 +19,7 @@ export class ReferenceModel {
   #batches: KnownBatch[] = []
   /** Exclusive end of the acknowledged offsets. */
   acked = 0
-  /** Exclusive end of the offsets acknowledged in any incarnation. They must never be reused. */
+  /** Exclusive end of the offsets acknowledged in any life. They must never be reused. */
   named = 0
   /** The highest acknowledged log start. */
   start = 0

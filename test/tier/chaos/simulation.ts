@@ -240,7 +240,7 @@ class Simulation {
     await this.#open(new ChaosBroker(world, image), false)
   }
 
-  /** Restores the partitions to an empty disk while the old incarnation keeps running. */
+  /** Restores the partitions to an empty disk while the old life keeps running. */
   async #restore(): Promise<void> {
     const { world } = this
     const { prng, scheduler } = world

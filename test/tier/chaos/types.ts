@@ -16,7 +16,7 @@ export interface ChaosPartition {
   /** The valid leader, if any. */
   leader: Leading | null
   epoch: number
-  /** Number of restores, which identifies the incarnation. */
+  /** Number of restores, which identifies the life. */
   era: number
 }
 
@@ -33,7 +33,7 @@ export interface Leading {
   readonly led: ReadonlyMap<ChaosPartition, Led>
   readonly clock: Clock
   readonly state: 'opening' | 'up' | 'closing' | 'dead'
-  /** The incarnation that this process belongs to. */
+  /** The life that this process belongs to. */
   readonly era: number
   /** The partition's log start in this process, or 0 if unknown. */
   startOf(partition: ChaosPartition): number

@@ -43,7 +43,7 @@ export class World {
   readonly counts: ChaosCounts
   readonly violations: string[] = []
   brokers = 0
-  /** Whether a restore is running. The next head with a newer epoch ends the old incarnation. */
+  /** Whether a restore is running. The next head with a newer epoch ends the old life. */
   restoring = false
   /** Whether fault injection has stopped. */
   calm = false
@@ -128,7 +128,7 @@ export class World {
     this.hash = hash >>> 0
   }
 
-  /** The highest durable log start among the processes of the current incarnation. */
+  /** The highest durable log start among the processes of the current life. */
   durableStart(partition: ChaosPartition): number {
     let start = partition.truth.durableStart
     for (const broker of this.running) {
@@ -159,7 +159,7 @@ export class World {
     const { truth } = partition
     if (before !== null && now.writerEpoch > before.writerEpoch) this.counts.fences++
     if (!this.restoring || now.writerEpoch <= partition.epoch) return
-    // The old incarnation ends here. Only its archived records survive.
+    // The old life ends here. Only its archived records survive.
     const gap = must(now.entries.at(-1), 'A gap ends what is restored')
     if (gap.recordCount > 0) this.violate('INV-22', `nothing is declared at ${gap.end}`)
     truth.restart(gap.base, now.logStart)
