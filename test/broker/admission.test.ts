@@ -4,6 +4,7 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { KafkaError } from '../../src/base/errors.ts'
 import type { AppendCheck } from '../../src/broker/append/admission.ts'
+import type { ClusterUpstream } from '../../src/broker/upstream/cluster-upstream.ts'
 import { scenario, type Scenario } from '../replication/scenario.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { Api, produceBody } from './requests.ts'
@@ -100,6 +101,19 @@ describe.each(Object.entries<Send>(ROUTES))('Through %s', (_, send) => {
     }),
   )
 })
+
+test(
+  'A new leader appends the batches of the intake at once, so that none passes another',
+  scenario({ replicas: [2] }, async (it, cluster) => {
+    await it.produce('other')
+    await it.moveTo([1])
+    const { local } = cluster.machine(1).broker.upstream as ClusterUpstream
+    const to = { topic: it.topic.name, partition: 0 }
+    const batches = [sequenced(5), batchOf('later')]
+    await Promise.all(batches.map((batch) => local.append(to, batch, { isFromIntake: true })))
+    expect(await it.values()).toEqual(['other', 'v5', 'later'])
+  }),
+)
 
 test(
   'A connection that waits for a check does not delay other clients of the partition',

@@ -48,9 +48,18 @@ export class Admission {
     return loading.length === 0 ? null : Promise.all(loading)
   }
 
-  /** Appends the batch unless a rule refuses it. See `Partition.append`. */
-  append(to: Partition, batch: Uint8Array, version: number, needsQuorum: boolean): AppendOutcome {
-    let refusal = this.order.overtakes(batch, to) ? OVERTAKES : null
+  /**
+   * Appends the batch unless a rule refuses it. See `Partition.append`. With `isInOrder` the caller
+   * guarantees that no earlier batch of the producer will follow.
+   */
+  append(
+    to: Partition,
+    batch: Uint8Array,
+    version: number,
+    needsQuorum: boolean,
+    isInOrder = false,
+  ): AppendOutcome {
+    let refusal = !isInOrder && this.order.overtakes(batch, to) ? OVERTAKES : null
     for (let i = 0; refusal === null && i < this.checks.length; i++) {
       refusal = (this.checks[i] as AppendCheck).refusal(to, batch)
     }

@@ -87,7 +87,7 @@ export class Appends {
     if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
     metrics.requests.value++
     metrics.bytes.value += batch.length
-    const outcome = this.#append(leader, batch)
+    const outcome = this.#append(leader, batch, isFromIntake)
     if (outcome.code !== 0) {
       metrics.refused.value++
       throw rejectionError(outcome)
@@ -130,11 +130,12 @@ export class Appends {
   }
 
   /** Appends and restores the header. The leader modifies it, but a retry needs the original. */
-  #append(leader: Partition, batch: Uint8Array): AppendOutcome {
+  #append(leader: Partition, batch: Uint8Array, isInOrder: boolean): AppendOutcome {
+    const { admission } = this.#deps.partitions
     const header = this.#header
     const size = Math.min(HEADER_BYTES, batch.length)
     for (let i = 0; i < size; i++) header[i] = batch[i] as number
-    const outcome = this.#deps.partitions.admission.append(leader, batch, PRODUCE_VERSION, true)
+    const outcome = admission.append(leader, batch, PRODUCE_VERSION, true, isInOrder)
     for (let i = 0; i < size; i++) batch[i] = header[i] as number
     return outcome
   }
