@@ -15,7 +15,7 @@ import { DIRECT_ALIGNMENT } from '../ports/disk.ts'
 import type { DiskFile } from '../ports/disk.ts'
 import { closeDescriptor } from './descriptors/reserve.ts'
 import { diskError, errnoOf } from './disk-error.ts'
-import { RUNTIME } from './runtime.ts'
+import { RUNTIME } from './process/runtime.ts'
 
 /** The maximum buffers per writev. Not every runtime respects IOV_MAX (1024 on Linux) itself. */
 const WRITEV_PARTS_MAX = 1000

@@ -14,7 +14,7 @@ import { guard } from './http/guard.ts'
 import type { Fetch, HttpLimits, HttpServer } from './http/limits.ts'
 import { HTTP_LIMITS } from './http/limits.ts'
 import { serveOnNode } from './http/node.ts'
-import { RUNTIME } from './runtime.ts'
+import { RUNTIME } from './process/runtime.ts'
 import type { TlsEndpoint } from './tls/certificates.ts'
 
 export type { Fetch, HttpLimits, HttpPeer, HttpServer } from './http/limits.ts'

@@ -3,7 +3,7 @@
 // binds both loopback addresses, because clients often try ::1 first [W15].
 import { OperatingError } from '../base/errors.ts'
 import type { Accept, Address, ClientTls, Listener, Network } from '../ports/network.ts'
-import { RUNTIME } from './runtime.ts'
+import { RUNTIME } from './process/runtime.ts'
 import { denoConnect, denoListen } from './sockets/deno-socket.ts'
 import { nodeConnect, nodeListen } from './sockets/node-socket.ts'
 

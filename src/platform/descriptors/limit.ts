@@ -2,7 +2,7 @@
 // Files and sockets share the limit, so without a budget idle clients could use up the descriptors
 // that the log needs.
 import * as fs from 'node:fs'
-import { RUNTIME } from '../runtime.ts'
+import { RUNTIME } from '../process/runtime.ts'
 
 /** The assumed limit if the system reports none. It is the most that macOS grants. */
 const UNKNOWN_LIMIT = 10_240

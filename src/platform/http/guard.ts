@@ -4,7 +4,7 @@
 //
 // A client that is still uploading loses the response if the connection closes. The guard therefore
 // discards a bounded amount of an oversized body before it responds.
-import { RUNTIME } from '../runtime.ts'
+import { RUNTIME } from '../process/runtime.ts'
 import { waitAtMost, type Fetch, type HttpLimits } from './limits.ts'
 
 /** Wraps `fetch` with `limits`. If `timed` is true, it also enforces `requestMs` on bodies. */

@@ -2,7 +2,7 @@
 // neither replace a certificate nor report a client's, so they serve only plain HTTP.
 import type { Socket } from 'node:net'
 import type { Address } from '../../ports/network.ts'
-import { RUNTIME } from '../runtime.ts'
+import { RUNTIME } from '../process/runtime.ts'
 import { listenTls } from '../tls/acceptor.ts'
 import type { TlsEndpoint } from '../tls/certificates.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'

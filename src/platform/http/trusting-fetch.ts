@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto'
 import * as https from 'node:https'
 import { Readable } from 'node:stream'
 import { UsageError } from '../../base/errors.ts'
-import { RUNTIME } from '../runtime.ts'
+import { RUNTIME } from '../process/runtime.ts'
 
 /** Idle connections close before a server would, so no request is sent on a closing one. */
 const IDLE_MS = 4_000

@@ -4,7 +4,7 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 import { clearInterval, setInterval } from 'node:timers'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import { RUNTIME } from '../runtime.ts'
+import { RUNTIME } from '../process/runtime.ts'
 
 /** The sampling interval of the event-loop delay. */
 const TICK_MS = 20

@@ -16,7 +16,7 @@ import type {
   Listener,
 } from '../../ports/network.ts'
 import { addressText, connectError, listenError } from '../network-error.ts'
-import { RUNTIME } from '../runtime.ts'
+import { RUNTIME } from '../process/runtime.ts'
 import { descriptorOf, writeDirectly } from './direct-write.ts'
 
 /** The maximum read size. Larger reads measured no faster, and 64 KiB was 10% slower. */

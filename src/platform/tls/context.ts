@@ -5,7 +5,7 @@ import { constants } from 'node:crypto'
 import * as tls from 'node:tls'
 import { UsageError, asError } from '../../base/errors.ts'
 import type { ServerTls, TlsVersion } from '../../ports/tls.ts'
-import { RUNTIME } from '../runtime.ts'
+import { RUNTIME } from '../process/runtime.ts'
 import type { Credentials } from './credentials.ts'
 
 /** OpenSSL's name of each suite by its IANA name, fastest first. */
