@@ -1,5 +1,11 @@
-// Loads a broker's optional services now. An import takes real time, which would change the order
-// of simulated events.
+// Loads a broker's optional services now. A later import would take real time, which would change
+// the order of simulated events.
+import * as audit from '../../src/broker/audit/broker-audit.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
+import * as tiering from '../../src/broker/tier/tiering.ts'
 
-await Promise.all(Object.values(OPTIONAL).map((load) => load()))
+const LOADED: typeof OPTIONAL = {
+  audit: () => Promise.resolve(audit),
+  tiering: () => Promise.resolve(tiering),
+}
+Object.assign(OPTIONAL, LOADED)
