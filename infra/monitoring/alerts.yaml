@@ -18,6 +18,16 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} cannot be scraped.
           runbook: docs/deploy/runbook.md#stratalogbrokerdown
+      # Service discovery drops a pending pod or a terminated machine, so it has no `up` series.
+      - alert: StratalogBrokerMissing
+        expr: |-
+          min by (cluster_name) (stratalog_health_problems{kind="broker-down"}) > 0
+          unless on (cluster_name) up{job="stratalog"} == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster lacks {{ $value }} of its brokers.
+          runbook: docs/deploy/runbook.md#stratalogbrokermissing
       - alert: StratalogBrokerNotReady
         expr: stratalog_broker_ready == 0
         for: 5m

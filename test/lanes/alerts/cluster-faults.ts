@@ -73,7 +73,7 @@ export class MainCluster {
   }
 
   /** Breaks the clients, then the brokers one by one, and last the gateway. */
-  async faults(alerts: Alerts): Promise<void> {
+  async faults(alerts: Alerts, withoutThird: Alerts): Promise<void> {
     const cluster = this.#cluster
     const [first, second, third] = this.#brokers
     await Promise.all([
@@ -88,7 +88,9 @@ export class MainCluster {
     await cluster.admin('topic create volatile --partitions 3 --config ack.after=memory')
     await cluster.admin('produce volatile', 'a\n')
     const oneDown = ['BrokerDown', 'BrokerFenced', 'UnderReplicated', 'PartitionsOffline']
-    await alerts.after(oneDown, () => third.stop())
+    await withoutThird.after(['BrokerMissing'], () => alerts.after(oneDown, () => third.stop()))
+    // A failing target raises BrokerDown alone.
+    await alerts.endAfter(['BrokerMissing'], () => undefined)
     const twoDown = ['NoController', 'WritesBlocked', 'AuditTopicBehind']
     await alerts.after([...twoDown, 'GatewayWithoutBrokers'], async () => {
       await first.stop()
@@ -103,5 +105,6 @@ export class MainCluster {
       alerts.after(['PossibleDataLoss'], () => this.#brokers.forEach((broker) => broker.launch())),
     ])
     await alerts.endAfter([...oneDown, ...twoDown, 'PossibleDataLoss'], () => undefined)
+    await withoutThird.endAfter(['BrokerMissing'], () => undefined)
   }
 }

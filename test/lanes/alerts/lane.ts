@@ -105,8 +105,18 @@ async function misnameJob(): Promise<void> {
   other.stop()
 }
 
+/** A second Prometheus has no target for broker 3, as if its pod were pending. */
+async function breakCluster(): Promise<void> {
+  const targets = ['127.0.0.1:9392', '127.0.0.1:9393']
+  const static_configs = [{ targets, labels: { cluster_name: 'main' } }]
+  const partial = await startPrometheus(9089, [{ ...shipped.scrape_configs[0], static_configs }])
+  await partial.awaitTargets(2)
+  await main.faults(new Alerts(prometheus, 'main'), new Alerts(partial, 'main'))
+  partial.stop()
+}
+
 const results = await Promise.allSettled([
-  ...(isChosen('cluster') ? [misnameJob(), main.faults(new Alerts(prometheus, 'main'))] : []),
+  ...(isChosen('cluster') ? [misnameJob(), breakCluster()] : []),
   ...scenarios.map(async ({ name, run, broker }) => {
     await run(broker, new Alerts(prometheus, name), proxy)
     await broker.server.stop()
