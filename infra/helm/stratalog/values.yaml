@@ -7,6 +7,9 @@ imagePullSecrets: []
 # Required. The bucket: s3://BUCKET?region=REGION, gs://BUCKET or az://ACCOUNT/CONTAINER.
 store: ''
 
+# Further buckets for brokers and gateways, as NAME=URL, such as cold=gs://BUCKET.
+mirrors: []
+
 # Required. The Secret with the folder broker-1 of `stratalog secure init`.
 secret: ''
 
@@ -47,6 +50,32 @@ brokers:
   nodeSelector: {}
   tolerations: []
   priorityClassName: ''
+
+# A Kafka listener for clients outside Kubernetes, with one Service for each broker.
+external:
+  enabled: false
+  # Required. The name that clients dial, such as kafka-{id}.example.com. {id} is the broker's id.
+  host: ''
+  # LoadBalancer, NodePort, or ClusterIP behind your own TCP proxy.
+  type: LoadBalancer
+  # With NodePort, this is the port of broker 1, and the other brokers take the next ones.
+  port: 9094
+  # SASL_SSL for passwords and tokens, or SSL for client certificates.
+  protocol: SASL_SSL
+  # A Secret with tls.crt and tls.key for these names. The default is the brokers' certificate.
+  tlsSecret: ''
+  # The annotations of each Service. They may contain {id}.
+  annotations: {}
+  # Required for the type LoadBalancer, and with networkPolicy.
+  sourceRanges: []
+
+# Limits the traffic to brokers and gateways. The lists hold `from` entries of a NetworkPolicy.
+networkPolicy:
+  enabled: false
+  # The sources that may use Kafka and HTTP. The default admits the pods of this namespace.
+  clients: [{ podSelector: {} }]
+  # The sources that may scrape metrics.
+  monitoring: []
 
 # Stateless HTTP gateways. They need the key gateway.password in the brokers' Secret.
 gateway:

@@ -8,25 +8,29 @@ import { join } from 'node:path'
 import { until } from '../cluster/brokers.ts'
 import { addressOf, CLIENTS } from '../cluster/network.ts'
 import { succeeds } from '../image/container.ts'
-import { exported } from '../image/image.ts'
+import { exported, run } from '../image/image.ts'
 
 /** The address of the API server and the bucket. */
 export const SERVER_HOST: string = addressOf(CLIENTS)
+/** The source of the kubelet's probes, which no NetworkPolicy blocks. */
+export const NODE_ADDRESS = '192.0.2.9'
 /** The API path of the release's namespace. */
 export const NAMESPACE = 'namespaces/streams'
+/** Whether to use the older StatefulSet controller, and to apply the chart as Helm 3 does. */
+export const isStock: boolean = process.argv.includes('--stock')
 
 const SERVER = `https://${SERVER_HOST}:6443`
 const TOKEN = randomUUID()
 /** Most nodes share a zone, so only a constraint spreads the brokers. */
 const ZONES = ['a', 'a', 'a', 'a', 'b', 'c']
 const CONTROLLERS =
-  'statefulset,deployment,replicaset,disruption,garbagecollector,serviceaccount,endpoint,' +
+  'deployment,replicaset,disruption,garbagecollector,serviceaccount,endpoint,' +
   'persistentvolume-binder,pvc-protection,root-ca-cert-publisher'
 
-/** Calls the core API as an administrator. Throws the server's message. */
+/** Calls the API as an administrator. A relative path is in the core group. Throws on failure. */
 export async function api<T>(method: string, path: string, body?: object): Promise<T> {
   const type = method === 'PATCH' ? 'merge-patch+json' : 'json'
-  const response = await fetch(`${SERVER}/api/v1/${path}`, {
+  const response = await fetch(new URL(path, `${SERVER}/api/v1/`), {
     method,
     headers: { authorization: `Bearer ${TOKEN}`, 'content-type': `application/${type}` },
     ...(body && { body: JSON.stringify(body) }),
@@ -45,6 +49,7 @@ export function daemon(directory: string, program: string, args: readonly string
 
 /** Resolves once Helm can install. */
 export async function startControlPlane(directory: string): Promise<void> {
+  await run('ip', 'address', 'add', `${NODE_ADDRESS}/24`, 'dev', 'eth0')
   const name = 'lane'
   const config = {
     clusters: [{ name, cluster: { server: SERVER, 'certificate-authority': 'api.crt' } }],
@@ -61,6 +66,7 @@ export async function startControlPlane(directory: string): Promise<void> {
     ...['--service-account-key-file=api.key', '--service-account-signing-key-file=api.key'],
     ...[`--service-account-issuer=${SERVER}`, '--service-cluster-ip-range=198.51.100.0/24'],
     ...['--authorization-mode=RBAC', '--disable-admission-plugins=TaintNodesByCondition'],
+    ...(isStock ? [] : ['--feature-gates=MaxUnavailableStatefulSet=true']),
   ])
   await until(
     'the API server',
@@ -70,9 +76,10 @@ export async function startControlPlane(directory: string): Promise<void> {
   daemon(directory, 'kube-scheduler', client)
   daemon(directory, 'kube-controller-manager', [
     ...client,
-    `--controllers=${CONTROLLERS}`,
+    `--controllers=${CONTROLLERS}${isStock ? ',statefulset' : ''}`,
     '--root-ca-file=api.crt',
   ])
+  if (!isStock) daemon(directory, 'statefulset', [])
   await api('POST', 'namespaces', {
     metadata: { name: 'streams', labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } },
   })

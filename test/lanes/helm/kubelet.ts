@@ -1,6 +1,6 @@
 // Stands in for the kubelet and the cluster's DNS. It runs scheduled pods, reports their readiness,
 // and stops deleted ones after their hook. Each pod gets a new address, which DNS learns late. A
-// container that exits by itself fails the lane.
+// container that exits by itself fails the lane, and one with an unknown image stays pending.
 import assert from 'node:assert/strict'
 import * as http from 'node:http'
 import * as https from 'node:https'
@@ -11,10 +11,12 @@ import type { Brokers } from '../cluster/brokers.ts'
 import { addressOf } from '../cluster/network.ts'
 import { type Container, publishNames, startContainer, unplug } from '../image/container.ts'
 import type { Image } from '../image/image.ts'
-import { api, NAMESPACE } from './control-plane.ts'
+import { api, NAMESPACE, NODE_ADDRESS } from './control-plane.ts'
 import type { Pod, PodContainer, Probe } from './pod.ts'
 import { createVolumes, environmentOf, expand } from './pod.ts'
+import { enforcePolicies } from './policy.ts'
 
+const IMAGE = 'stratalog:local'
 const POLL_MS = 500
 /** A pod that is not ready is probed at every poll, to catch a premature success. */
 const READY_PROBE_MS = 5000
@@ -28,6 +30,7 @@ interface Endpoints {
 /** A pod on a node. */
 export interface RunningPod {
   pod: Pod
+  readonly host: number
   container?: Container
   isReady: boolean
   isSignalled: boolean
@@ -45,7 +48,9 @@ function passes(host: number, { ports }: PodContainer, probe: Probe | undefined)
   const client = scheme === 'HTTPS' ? https : http
   return new Promise((resolve) => {
     client
-      .get(options, (response) => resolve(response.resume().statusCode === 200))
+      .get({ ...options, localAddress: NODE_ADDRESS }, (response) =>
+        resolve(response.resume().statusCode === 200),
+      )
       .on('error', () => resolve(false))
   })
 }
@@ -54,6 +59,8 @@ function passes(host: number, { ports }: PodContainer, probe: Probe | undefined)
 export class Kubelet {
   /** The pods by uid. */
   readonly pods: Map<string, RunningPod> = new Map()
+  /** Allows containers to exit by themselves. They are not restarted. */
+  allowsCrashes = false
   /** Runs between a pod's hook and its SIGTERM. */
   beforeSignal: (name: string) => Promise<unknown> = () => Promise.resolve()
   readonly #frame: Brokers
@@ -91,6 +98,7 @@ export class Kubelet {
         if (this.#seen.has(uid) || pod.spec.nodeName === undefined) continue
         void this.#runPod(pod, this.#seen.add(uid).size)
       }
+      await enforcePolicies([...this.pods.values()])
       setTimeout(publishNames, DNS_DELAY_MS, await this.#names())
     }
   }
@@ -113,25 +121,48 @@ export class Kubelet {
 
   async #runPod(pod: Pod, host: number): Promise<void> {
     const { name, uid } = pod.metadata
-    const path = `${NAMESPACE}/pods/${name}`
-    const running: RunningPod = { pod, isReady: false, isSignalled: false }
-    const report = async (isReady: boolean): Promise<void> => {
-      const conditions = [{ type: 'Ready', status: isReady ? 'True' : 'False' }]
-      const status = { phase: 'Running', podIP: addressOf(host), conditions }
-      await api('PATCH', `${path}/status`, { status })
-      this.#frame.note(`${name} at ${addressOf(host)} is ${isReady ? 'ready' : 'not ready'}`)
-      running.isReady = isReady
-    }
+    const running: RunningPod = { pod, host, isReady: false, isSignalled: false }
     this.pods.set(uid, running)
-    await report(false)
+    await this.#report(running, false)
+    if (pod.spec.containers[0].image === IMAGE) await this.#runContainers(running)
+    while (!running.pod.metadata.deletionTimestamp) await pause(POLL_MS)
+    await unplug(host)
+    await api('DELETE', `${NAMESPACE}/pods/${name}`, { gracePeriodSeconds: 0 })
+    this.pods.delete(uid)
+  }
+
+  async #report(running: RunningPod, isReady: boolean): Promise<void> {
+    const { pod, host, container, isSignalled } = running
+    const [{ name, image }] = pod.spec.containers
+    const isRunning = container !== undefined && !isSignalled
+    const status = {
+      phase: container === undefined ? 'Pending' : 'Running',
+      podIP: addressOf(host),
+      conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False' }],
+      containerStatuses: [{ name, image, state: isRunning ? { running: {} } : { waiting: {} } }],
+    }
+    await api('PATCH', `${NAMESPACE}/pods/${pod.metadata.name}/status`, { status })
+    const state = isReady ? 'ready' : 'not ready'
+    this.#frame.note(`${pod.metadata.name} at ${addressOf(host)} is ${state}`)
+    running.isReady = isReady
+  }
+
+  /** Resolves once the pod has stopped or crashed. */
+  async #runContainers(running: RunningPod): Promise<void> {
+    const { pod, host } = running
+    const { name } = pod.metadata
     const volumes = await createVolumes(pod, this.#frame.directory)
     for (const init of pod.spec.initContainers ?? [])
       assert.equal(await (await this.#start(pod, init, host, volumes)).exited, 0, name)
     const [main] = pod.spec.containers
     const container = await this.#start(pod, main, host, volumes)
     running.container = container
-    void container.exited.then((code) => assert(running.isSignalled, `${name} exited: ${code}`))
-    for (let dueMs = 0; !running.pod.metadata.deletionTimestamp;) {
+    void container.exited.then((code) => {
+      assert(running.isSignalled || this.allowsCrashes, `${name} exited: ${code}`)
+      running.isSignalled = true
+    })
+    await this.#report(running, false)
+    for (let dueMs = 0; !running.pod.metadata.deletionTimestamp && !running.isSignalled;) {
       await pause(POLL_MS)
       if (running.isReady && performance.now() < dueMs) continue
       dueMs = performance.now() + READY_PROBE_MS
@@ -139,19 +170,18 @@ export class Kubelet {
       const isReady = (await Promise.all(probes.map((one) => passes(host, main, one)))).every(
         Boolean,
       )
-      if (isReady !== running.isReady) await report(isReady)
+      if (isReady !== running.isReady) await this.#report(running, isReady)
     }
-    if (!running.isSignalled) await this.#stop(running, container)
-    await unplug(host)
-    await api('DELETE', path, { gracePeriodSeconds: 0 })
-    this.pods.delete(uid)
+    await (running.isSignalled ? this.#report(running, false) : this.#stop(running, container))
   }
 
   async #stop(running: RunningPod, container: Container): Promise<void> {
     const { spec, metadata } = running.pod
     const hook = spec.containers[0].lifecycle?.preStop.exec
-    if (hook) await container.exec(...hook.command)
-    await this.beforeSignal(metadata.name)
+    if (hook) {
+      await container.exec(...hook.command)
+      await this.beforeSignal(metadata.name)
+    }
     running.isSignalled = true
     container.signal('SIGTERM')
     const kill = setTimeout(

@@ -1,5 +1,15 @@
 # The remaining options. The lane only validates the objects that they render.
 imagePullSecrets: [{ name: registry }]
+mirrors: ['cold=gs://cold/log']
+external:
+  enabled: true
+  host: kafka-{id}.example.com
+  tlsSecret: outside
+  annotations: { external-dns.alpha.kubernetes.io/hostname: 'kafka-{id}.example.com' }
+  sourceRanges: [192.0.2.0/24]
+networkPolicy:
+  enabled: true
+  monitoring: [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]
 brokers:
   <<: &pod
     tlsSecret: tls

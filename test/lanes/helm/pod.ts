@@ -34,6 +34,8 @@ export interface Probe {
 
 /** A container of a pod. */
 export interface PodContainer {
+  readonly name: string
+  readonly image: string
   readonly command: string[]
   readonly args?: string[]
   readonly securityContext: { readOnlyRootFilesystem: boolean }

@@ -23,9 +23,21 @@ const REFUSALS = {
   'brokers.settings.ssl\\.key\\.password=x': /Pass it from a Secret/,
   'gateway.service.type=LoadBalancer': /Set gateway.service.sourceRanges/,
   'monitoring.enabled=true': /Set monitoring.secret/,
+  'mirrors={gs://cold}': /as NAME=URL/,
+  'mirrors={cold=file:///cold}': /as NAME=URL/,
+  'mirrors={a=gs://a,a=gs://b}': /must be unique/,
+  'mirrors={a=gs://a},brokers.settings.store\\.mirrors=b=gs://b': /Remove store.mirrors/,
+  'external.enabled=true': /Set external.host/,
+  'external.enabled=true,external.host=kafka': /an address of its own/,
+  'external.enabled=true,external.host=kafka-{id}:9094': /without a port/,
+  'external.enabled=true,external.host=kafka-{id}': /Set external.sourceRanges/,
+  'external.enabled=true,external.host=kafka,external.type=NodePort': /the node port of broker 1/,
+  'external.protocol=PLAINTEXT': /must be one of/,
+  'networkPolicy.enabled=true,monitoring.enabled=true,monitoring.secret=a': /block its scrapes/,
 }
 
-const render = (...flags: string[]): Promise<string> =>
+/** Renders the chart with further flags of Helm. */
+export const render = (...flags: string[]): Promise<string> =>
   run('helm', 'template', 'stratalog', ...CHART, ...flags)
 
 function validate(manifests: string): Promise<string> {
@@ -53,6 +65,8 @@ export async function checkRendering(): Promise<void> {
   const options = '--values=test/lanes/helm/options.yaml'
   const manifests = await render(options)
   await validate(manifests)
+  assert.match(manifests, /hostname":"kafka-3\.example\.com/)
+  await assert.rejects(render(options, '--set=brokers.settings.listeners=x'), /Remove listeners/)
   ok('the API server accepts every option')
   await assert.rejects(
     validate(manifests.replace('readinessProbe', 'readynessProbe')),

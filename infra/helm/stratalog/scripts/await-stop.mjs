@@ -1,5 +1,5 @@
-// Delays SIGTERM while another broker is out of sync. A StatefulSet with parallel pod management
-// deletes the next pod even if a pod with a lower ordinal is down.
+// Delays SIGTERM while another broker is out of sync. That protects against a pod that is deleted
+// by hand, and against a failure just after the rollout has deleted this pod.
 //
 // The wait ends if the broker cannot be reached by its name, because it then serves no client. That
 // covers a hung process and the deleted Service of an uninstalled release.

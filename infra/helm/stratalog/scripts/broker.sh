@@ -8,4 +8,10 @@ else
   set -- --join "$(echo "$FOUNDERS" | sed 's/[0-9]@//g')" "$@"
 fi
 if [ -f /run/zone/name ]; then set -- --rack "$(cat /run/zone/name)" "$@"; fi
+if [ -n "${EXTERNAL_HOST:-}" ]; then
+  host=$(echo "$EXTERNAL_HOST" | sed "s/{id}/$STRATALOG_NODE_ID/g")
+  port=$((EXTERNAL_PORT + EXTERNAL_PORT_STEP * (STRATALOG_NODE_ID - 1)))
+  STRATALOG_LISTENERS=$STRATALOG_LISTENERS,EXTERNAL://0.0.0.0:9094
+  STRATALOG_ADVERTISED_LISTENERS=$STRATALOG_ADVERTISED_LISTENERS,EXTERNAL://$host:$port
+fi
 exec stratalog start "$@"

@@ -48,6 +48,27 @@ securityContext:
   capabilities: { drop: [ALL] }
 {{- end }}
 
+{{/* The credentials for Kubernetes' API. */}}
+{{- define "stratalog.apiVolume" -}}
+- name: api
+  projected:
+    sources:
+      - serviceAccountToken: { path: token }
+      - configMap: { name: kube-root-ca.crt }
+{{- end }}
+
+{{/* The flags for the mirrors, which brokers and gateways share. */}}
+{{- define "stratalog.mirrors" -}}
+{{- range .Values.mirrors }}
+- {{ print "--mirror=" . | quote }}
+{{- end }}
+{{- end }}
+
+{{/* Pairs the rollout's pod with the StatefulSet of the same upgrade. */}}
+{{- define "stratalog.checksum" -}}
+{{ print .Chart.Version (toJson .Values) (.Files.Glob "scripts/*").AsConfig | sha256sum }}
+{{- end }}
+
 {{/* Continues a list or a map with the user's entries, if there are any. */}}
 {{- define "stratalog.more" -}}
 {{ with . }}{{ toYaml . }}{{ end }}

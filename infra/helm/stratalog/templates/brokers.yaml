@@ -4,6 +4,7 @@
 {{- $domain := include "stratalog.domain" . }}
 {{- $host := printf "$(POD_NAME).%s" $domain }}
 {{- $ca := ternary "/etc/stratalog/ca.crt" "/etc/tls/ca.crt" (empty $own.tlsSecret) }}
+{{- $external := .Values.external | default dict }}
 {{- $founders := list }}
 {{- range list 1 2 3 }}
   {{- $founders = append $founders (printf "%d@%s-%d.%s:9192" . $.Release.Name . $domain) }}
@@ -35,6 +36,7 @@ kind: StatefulSet
 metadata: {{- $metadata | nindent 2 }}
   annotations:
     stratalog/storage: {{ toJson $own.storage | quote }}
+    stratalog/checksum: {{ include "stratalog.checksum" . | quote }}
 spec:
   replicas: {{ $own.count }}
   serviceName: {{ .Release.Name }}
@@ -42,8 +44,8 @@ spec:
   ordinals: { start: 1 }
   # No broker becomes ready alone, so an ordered start would never finish.
   podManagementPolicy: Parallel
-  # With an explicit partition, a deleted pod always returns with the newest template.
-  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
+  # rollout.yaml replaces the pods. A rolling update could stop two brokers.
+  updateStrategy: { type: OnDelete }
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   selector:
     matchLabels: {{- $labels | nindent 6 }}
@@ -102,6 +104,17 @@ spec:
           command: [sh, /etc/scripts/broker.sh]
           args:
             - --config=/etc/stratalog/stratalog.yaml
+            {{- include "stratalog.mirrors" . | nindent 12 }}
+            {{- if $external.enabled }}
+            - --set=listener.security.protocol.map=SASL_SSL:SASL_SSL,SSL:SSL,EXTERNAL:{{ $external.protocol }}
+            {{- if eq $external.protocol "SSL" }}
+            - --set=listener.name.external.ssl.client.auth=required
+            {{- end }}
+            {{- if $external.tlsSecret }}
+            - --set=listener.name.external.ssl.keystore.location=/etc/external/tls.crt
+            - --set=listener.name.external.ssl.key.location=/etc/external/tls.key
+            {{- end }}
+            {{- end }}
             {{- range $name, $value := $own.settings }}
             {{- /* Without toJson, Helm prints large numbers with an exponent. */}}
             - {{ printf "--set=%s=%s" $name (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
@@ -121,6 +134,11 @@ spec:
             - { name: STRATALOG_INTERNAL_ADVERTISED, value: '{{ $host }}:9192' }
             - { name: STRATALOG_HTTP_LISTEN, value: '0.0.0.0:9392' }
             - { name: STRATALOG_HTTP_ADVERTISED, value: '{{ $host }}:9392' }
+            {{- if $external.enabled }}
+            - { name: EXTERNAL_HOST, value: {{ quote $external.host }} }
+            - { name: EXTERNAL_PORT, value: '{{ int $external.port }}' }
+            - { name: EXTERNAL_PORT_STEP, value: '{{ eq $external.type "NodePort" | ternary 1 0 }}' }
+            {{- end }}
             {{- if .Values.gateway.enabled }}
             - { name: STRATALOG_HTTP_TRUSTED_GATEWAYS, value: 'User:gateway' }
             {{- end }}
@@ -138,6 +156,9 @@ spec:
             - { name: internal, containerPort: 9192 }
             - { name: mtls, containerPort: 9292 }
             - { name: https, containerPort: 9392 }
+            {{- if $external.enabled }}
+            - { name: external, containerPort: 9094 }
+            {{- end }}
           # /healthz also passes during recovery and while the broker waits for its peers.
           startupProbe:
             httpGet: { scheme: HTTPS, port: https, path: /healthz }
@@ -166,6 +187,9 @@ spec:
             {{- if $own.tlsSecret }}
             - { name: tls, mountPath: /etc/tls, readOnly: true }
             {{- end }}
+            {{- if and $external.enabled $external.tlsSecret }}
+            - { name: external-tls, mountPath: /etc/external, readOnly: true }
+            {{- end }}
             {{- include "stratalog.more" $own.volumeMounts | nindent 12 }}
       volumes:
         - { name: secret, secret: { secretName: {{ quote .Values.secret }}, defaultMode: 0440 } }
@@ -175,11 +199,10 @@ spec:
         {{- with $own.tlsSecret }}
         - { name: tls, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
         {{- end }}
+        {{- if and $external.enabled $external.tlsSecret }}
+        - { name: external-tls, secret: { secretName: {{ quote $external.tlsSecret }}, defaultMode: 0440 } }
+        {{- end }}
         {{- if $own.zones.enabled }}
-        - name: api
-          projected:
-            sources:
-              - serviceAccountToken: { path: token }
-              - configMap: { name: kube-root-ca.crt }
+        {{- include "stratalog.apiVolume" . | nindent 8 }}
         {{- end }}
         {{- include "stratalog.more" $own.volumes | nindent 8 }}

@@ -37,6 +37,44 @@
 {{- if and $gateway.enabled (eq $gateway.service.type "LoadBalancer") (not $gateway.service.sourceRanges) }}
   {{- fail "Set gateway.service.sourceRanges to the networks that may reach the load balancer." }}
 {{- end }}
+{{- $stores := list "main" }}
+{{- range .Values.mirrors }}
+  {{- $name := regexFind "^[^=]*" . }}
+  {{- if or (has $name $stores) (not (regexMatch "^[a-z0-9][a-z0-9_-]{0,31}=(s3|gs|az)://[^/?]" .)) }}
+    {{- fail (printf "Write the mirror '%s' as NAME=URL, such as cold=gs://BUCKET. Each name must be unique and not 'main'." .) }}
+  {{- end }}
+  {{- $stores = append $stores $name }}
+{{- end }}
+{{- if and .Values.mirrors (hasKey $brokers.settings "store.mirrors") }}
+  {{- fail "Remove store.mirrors from brokers.settings. The value mirrors sets it." }}
+{{- end }}
+{{- $external := .Values.external | default dict }}
+{{- $policy := .Values.networkPolicy | default dict }}
+{{- /* --reuse-values keeps the defaults of the previous chart, which may lack these sections. */}}
+{{- if or (and $external.enabled (not (and $external.type $external.port $external.protocol))) (and $policy.enabled (not (hasKey $policy "clients"))) }}
+  {{- fail "The defaults of external or networkPolicy are missing. Use --reset-then-reuse-values instead of --reuse-values." }}
+{{- end }}
+{{- if $external.enabled }}
+  {{- $isNodePort := eq $external.type "NodePort" }}
+  {{- if not (regexMatch "^[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?$" (replace "{id}" "1" $external.host)) }}
+    {{- fail "Set external.host to the name that clients dial, without a port, such as kafka-{id}.example.com." }}
+  {{- end }}
+  {{- if not (or $isNodePort (contains "{id}" $external.host)) }}
+    {{- fail "Put {id} into external.host. Each broker needs an address of its own." }}
+  {{- end }}
+  {{- if and $isNodePort (eq (int $external.port) 9094) }}
+    {{- fail "Set external.port to the node port of broker 1, such as 30001. The other brokers take the next ports." }}
+  {{- end }}
+  {{- if and (not $external.sourceRanges) (or $policy.enabled (eq $external.type "LoadBalancer")) }}
+    {{- fail "Set external.sourceRanges to the networks that may reach the external listener." }}
+  {{- end }}
+  {{- range $name, $_ := pick $brokers.settings "listeners" "advertised.listeners" "listener.security.protocol.map" }}
+    {{- fail (printf "Remove %s from brokers.settings. The chart sets it for the external listener." $name) }}
+  {{- end }}
+{{- end }}
+{{- if and $policy.enabled .Values.monitoring.enabled (not $policy.monitoring) }}
+  {{- fail "Set networkPolicy.monitoring to the pods of Prometheus. The policy would block its scrapes." }}
+{{- end }}
 {{- if and .Values.monitoring.enabled (not .Values.monitoring.secret) }}
   {{- fail "Set monitoring.secret to a Secret with the username and password of a user who may describe the cluster." }}
 {{- end }}

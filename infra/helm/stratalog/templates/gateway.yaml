@@ -56,6 +56,7 @@ spec:
             - --metrics=0.0.0.0:9492
             - --brokers={{ join "," $brokers }}
             - {{ print "--store=" .Values.store | quote }}
+            {{- include "stratalog.mirrors" . | nindent 12 }}
             - --user=gateway
             - --password-file=/etc/stratalog/password
             - --tls-ca=/etc/stratalog/ca.crt

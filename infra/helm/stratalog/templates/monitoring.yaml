@@ -43,6 +43,26 @@ kind: PrometheusRule
 metadata: {{- include "stratalog.metadata" (list . "" "monitoring") | nindent 2 }}
     {{- include "stratalog.more" $own.labels | nindent 4 }}
 spec: {{- $alerts | nindent 2 }}
+---
+# The cluster cannot count a broker that has never started, so this rule compares with the chart.
+{{- $cluster := printf "%s/%s" .Release.Namespace .Release.Name }}
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata: {{- include "stratalog.metadata" (list . "-count" "monitoring") | nindent 2 }}
+    {{- include "stratalog.more" $own.labels | nindent 4 }}
+spec:
+  groups:
+    - name: stratalog-count
+      rules:
+        - alert: StratalogBrokerMissing
+          expr: |-
+            (count(up{job="stratalog", cluster_name="{{ $cluster }}"}) or vector(0)) < {{ int .Values.brokers.count }}
+            unless on () min(stratalog_health_problems{kind="broker-down", cluster_name="{{ $cluster }}"}) > 0
+          for: 5m
+          labels: { severity: critical, cluster_name: {{ quote $cluster }}, source: chart }
+          annotations:
+            summary: Prometheus finds {{ "{{ $value }}" }} of {{ int .Values.brokers.count }} brokers.
+            runbook: docs/deploy/runbook.md#stratalogbrokermissing
 {{- end }}
 {{- end }}
 {{- if $own.dashboards }}
