@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
+import { Client } from '../../src/cli/client/client.ts'
 import type { FakeCluster, FakePartition } from './fake-cluster.ts'
 import { startCluster } from './fake-handlers.ts'
 import { runCli } from './harness.ts'
@@ -49,6 +50,17 @@ test('produce retries at a leader that has not heard of the topic yet', async ()
   cluster.refusals.push(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   expect((await cli('produce orders --partition 1', 'a\n')).code).toBe(0)
   expect(second.end).toBe(1)
+})
+
+test('a request does not move to another broker after its client has closed', async () => {
+  const port = Number(/:(\d+)/.exec(cluster.bootstrap)?.[1])
+  const client = await Client.connect({ host: '127.0.0.1', port }, new AbortController().signal)
+  cluster.intercept = () => {
+    cluster.intercept = () => true
+    client.close()
+    return false
+  }
+  await expect(client.metadata([])).rejects.toMatchObject({ kind: 'closed' })
 })
 
 test('group list retries after losing a broker', async () => {

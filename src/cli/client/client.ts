@@ -54,6 +54,7 @@ export class Client {
   /** Cancels the connections that are still opening. A hung broker would delay the exit. */
   readonly #opening = new Set<AbortController>()
   #watchdog: NodeJS.Timeout | undefined
+  #isClosed = false
 
   private constructor(
     bootstrap: readonly HostPort[],
@@ -78,8 +79,14 @@ export class Client {
     return client
   }
 
-  /** Closes every connection; idempotent. */
+  /** Closes every connection for good; idempotent. */
   close(): void {
+    this.#isClosed = true
+    this.interrupt()
+  }
+
+  /** Fails the pending requests. Later ones reconnect, so a stopped command can clean up. */
+  interrupt(): void {
     for (const attempt of this.#opening) attempt.abort()
     clearInterval(this.#watchdog)
     for (const opening of this.#connections.values()) {
@@ -233,6 +240,8 @@ export class Client {
   }
 
   async #connection(address: HostPort): Promise<BrokerConnection> {
+    // A request that `close` has failed would reconnect, and keep the process alive.
+    if (this.#isClosed) throw new OperatingError('closed', 'The client is closed')
     const key = hostPortText(address)
     const cached = this.#connections.get(key)
     if (cached !== undefined) {

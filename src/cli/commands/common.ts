@@ -71,13 +71,13 @@ export async function withClient<Result>(
     wasThrottled = true
   }
   const client = await Client.connect(bootstrap, io.stopped, { ...security, onThrottle })
-  const close = (): void => client.close()
-  if (!options.handlesStop) io.stopped.addEventListener('abort', close, { once: true })
+  const interrupt = (): void => client.interrupt()
+  if (!options.handlesStop) io.stopped.addEventListener('abort', interrupt, { once: true })
   try {
     return await work(client)
   } finally {
-    io.stopped.removeEventListener('abort', close)
-    close()
+    io.stopped.removeEventListener('abort', interrupt)
+    client.close()
   }
 }
 
