@@ -4,7 +4,7 @@
 import { OperatingError } from '../base/errors.ts'
 import type { Cancel } from '../ports/clock.ts'
 import type { Address } from '../ports/network.ts'
-import type { Field, Input, Schema } from '../wire/schema.ts'
+import type { Input, Schema } from '../wire/schema.ts'
 
 /** A channel that carries links. */
 export type LinkChannel = 'raft' | 'replication'
@@ -52,25 +52,6 @@ export interface PeerMethod<Q, R> {
   readonly response: Schema<R>
   /** Defaults to `calls`. */
   readonly channel?: CallChannel
-}
-
-/** Defines a method with one flexible version, so a later release can add tagged fields. */
-export type MethodBuilder = <Q, R>(
-  key: number,
-  name: string,
-  request: readonly Field[],
-  response: readonly Field[],
-) => PeerMethod<Q, R>
-
-/** Returns the builder for the methods of one channel. */
-export function methodBuilder(channel: CallChannel): MethodBuilder {
-  const versions = { key: null, min: 0, max: 0, flexibleFrom: 0 }
-  return (key, name, request, response) => ({
-    key,
-    channel,
-    request: { ...versions, name: `${name}Request`, fields: request },
-    response: { ...versions, name: `${name}Response`, fields: response },
-  })
 }
 
 /** Serves a method. It owns the request's bytes. `signal` aborts when the caller has given up. */

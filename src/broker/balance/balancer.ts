@@ -14,7 +14,8 @@ import { brokerLoads, NO_LOAD, scaleOf } from '../../cluster/placement/load.ts'
 import { isEligible } from '../../cluster/placement/placer.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
-import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { statusOf } from '../../replication/status.ts'
@@ -34,8 +35,7 @@ const REPLICA_LOAD: readonly Field[] = [
   ['fetchRate', 'int64'],
 ]
 
-const LOAD_REPORT: PeerMethod<object, LoadReport> = methodBuilder('calls')(
-  42,
+const LOAD_REPORT: PeerMethod<object, LoadReport> = peerMethod(
   'LoadReport',
   [],
   [

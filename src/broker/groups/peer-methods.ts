@@ -1,11 +1,9 @@
 // The calls that a broker makes to the group coordinators of other brokers. Partitions are those of
 // `__consumer_offsets`. coordinators.ts has both sides.
 import type { KeyValue } from '../../group/records.ts'
-import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
 import type { Field } from '../../wire/schema.ts'
-
-const call = methodBuilder('calls')
-const forward = methodBuilder('forward')
 
 const recordFields: readonly Field[] = [
   ['key', 'bytes'],
@@ -16,17 +14,12 @@ const recordFields: readonly Field[] = [
 export const READ_GROUPS: PeerMethod<
   { readonly partition: number },
   { readonly records: readonly KeyValue[] | null }
-> = forward(
-  50,
+> = peerMethod(
   'ReadGroups',
   [['partition', 'int32']],
   [['records', '[]struct', { fields: recordFields, nullFrom: 0 }]],
 )
 
 /** Responds once the broker has loaded the partitions, or after a second. */
-export const AWAIT_GROUPS: PeerMethod<{ readonly partitions: readonly number[] }, object> = call(
-  51,
-  'AwaitGroups',
-  [['partitions', '[]int32']],
-  [],
-)
+export const AWAIT_GROUPS: PeerMethod<{ readonly partitions: readonly number[] }, object> =
+  peerMethod('AwaitGroups', [['partitions', '[]int32']], [])

@@ -12,7 +12,8 @@ import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { QuorumStatus } from '../../cluster/member/methods.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
-import { methodBuilder, type CallOptions, type PeerMethod } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { CallOptions, PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { diskFields, type DiskReport } from '../../wire/cluster-admin.ts'
 import type { Field } from '../../wire/schema.ts'
@@ -35,8 +36,6 @@ interface Report {
   readonly behind?: readonly number[]
 }
 
-const method = methodBuilder('calls')
-
 const EXCEPTION: readonly Field[] = [
   ['topicId', 'uuid'],
   ['index', 'int32'],
@@ -45,8 +44,7 @@ const EXCEPTION: readonly Field[] = [
   ['lagging', '[]int32'],
 ]
 
-const HEALTH_REPORT: PeerMethod<{ readonly isCareful: boolean }, Report> = method(
-  41,
+const HEALTH_REPORT: PeerMethod<{ readonly isCareful: boolean }, Report> = peerMethod(
   'HealthReport',
   [['isCareful', 'bool']],
   [
@@ -57,8 +55,7 @@ const HEALTH_REPORT: PeerMethod<{ readonly isCareful: boolean }, Report> = metho
 )
 
 /** The method that older brokers use in place of HealthReport. */
-const SYNC_REPORT: PeerMethod<object, { disk: number; behind: readonly number[] }> = method(
-  40,
+const SYNC_REPORT: PeerMethod<object, { disk: number; behind: readonly number[] }> = peerMethod(
   'SyncReport',
   [],
   [

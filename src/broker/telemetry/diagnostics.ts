@@ -4,7 +4,8 @@ import { OperatingError, asError } from '../../base/errors.ts'
 import { VERSION } from '../../base/version.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
-import { methodBuilder, type PeerMethod, type Peers } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod, Peers } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { MachineFacts } from '../../ports/machine.ts'
 import { BULK_BYTES, type Diagnostics, type LinkReport } from '../../wire/diagnostics.ts'
@@ -17,8 +18,7 @@ const SAMPLING_MS_MAX = 1000
 const CALL_MS_MAX = 3000
 
 /** Uses the channel of forwarded records, so that its payload does not delay heartbeats. */
-const PING: PeerMethod<{ readonly payload: Uint8Array }, object> = methodBuilder('forward')(
-  70,
+const PING: PeerMethod<{ readonly payload: Uint8Array }, object> = peerMethod(
   'Ping',
   [['payload', 'bytes']],
   [],

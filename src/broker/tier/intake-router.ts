@@ -2,7 +2,8 @@
 // A failed batch stays in the intake, and the next round appends it in order.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
-import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import { producerId } from '../../record/header.ts'
@@ -14,10 +15,7 @@ import { drainsTopic, hasPeers, type TierMember } from './membership.ts'
 /** Time limit of an append on another broker. */
 const CALL_MS = 10_000
 
-const method = methodBuilder('forward')
-
-const APPEND_INTAKE: PeerMethod<IntakeBatch & { readonly topicId: string }, Appended> = method(
-  52,
+const APPEND_INTAKE: PeerMethod<IntakeBatch & { readonly topicId: string }, Appended> = peerMethod(
   'AppendIntake',
   [
     ['topicId', 'uuid'],

@@ -1,11 +1,10 @@
 // The calls with which a broker forwards a gateway's operation to the leader of a partition or the
 // coordinator of a group. Durations travel instead of deadlines, because clocks differ.
-import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
 import type { Appended, GroupOffset, ReadRequest } from '../../ports/upstream.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { Target } from './router.ts'
-
-const method = methodBuilder('forward')
 
 interface Range {
   readonly start: number
@@ -28,8 +27,7 @@ const OFFSET: readonly Field[] = [
 ]
 
 /** Forwards `Upstream.append`. */
-export const APPEND: PeerMethod<Target & { readonly batch: Uint8Array }, Appended> = method(
-  60,
+export const APPEND: PeerMethod<Target & { readonly batch: Uint8Array }, Appended> = peerMethod(
   'ForwardAppend',
   [...TARGET, ['batch', 'bytes']],
   [
@@ -43,8 +41,7 @@ export const APPEND: PeerMethod<Target & { readonly batch: Uint8Array }, Appende
 export const READ: PeerMethod<
   Target & ReadRequest & { readonly leftMs: number },
   Range & { readonly nextOffset: number; readonly batches: Uint8Array }
-> = method(
-  61,
+> = peerMethod(
   'ForwardRead',
   [
     ...TARGET,
@@ -57,8 +54,7 @@ export const READ: PeerMethod<
 )
 
 /** Forwards `Upstream.bounds`. `localStart` is 0 if all records are on the leader's disk. */
-export const BOUNDS: PeerMethod<Target, Range & { readonly localStart: number }> = method(
-  62,
+export const BOUNDS: PeerMethod<Target, Range & { readonly localStart: number }> = peerMethod(
   'ForwardBounds',
   TARGET,
   [...RANGE, ['localStart', 'int64']],
@@ -68,8 +64,7 @@ export const BOUNDS: PeerMethod<Target, Range & { readonly localStart: number }>
 export const OFFSET_AT: PeerMethod<
   Target & { readonly timestampMs: number; readonly leftMs: number },
   { readonly offset: number }
-> = method(
-  63,
+> = peerMethod(
   'ForwardOffsetAt',
   [...TARGET, ['timestampMs', 'float64'], ['leftMs', 'float64']],
   [['offset', 'int64']],
@@ -79,8 +74,7 @@ export const OFFSET_AT: PeerMethod<
 export const GROUP_OFFSETS: PeerMethod<
   { readonly group: string; readonly topic: string | null },
   { readonly offsets: readonly GroupOffset[] }
-> = method(
-  64,
+> = peerMethod(
   'ForwardGroupOffsets',
   [
     ['group', 'string'],
@@ -93,8 +87,7 @@ export const GROUP_OFFSETS: PeerMethod<
 export const COMMIT_OFFSETS: PeerMethod<
   { readonly group: string; readonly offsets: readonly GroupOffset[] },
   object
-> = method(
-  65,
+> = peerMethod(
   'ForwardCommitOffsets',
   [
     ['group', 'string'],

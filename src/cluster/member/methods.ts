@@ -1,10 +1,9 @@
 // The calls between the members of a cluster, as schema tables. All are flexible, so a later
 // version can add tagged fields that this one skips.
-import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { BrokerProcess, Founder, PeerAddress } from './member-state.ts'
-
-const method = methodBuilder('calls')
 
 const PEER: readonly Field[] = [
   ['id', 'int32'],
@@ -58,8 +57,7 @@ export interface Welcome {
 }
 
 /** Introduces a broker. Throws DUPLICATE_BROKER_REGISTRATION if another process has its id. */
-export const HELLO: PeerMethod<Hello, Welcome> = method(
-  1,
+export const HELLO: PeerMethod<Hello, Welcome> = peerMethod(
   'Hello',
   [
     ['sender', 'struct', { fields: PROCESS }],
@@ -80,10 +78,10 @@ export const HELLO: PeerMethod<Hello, Welcome> = method(
 )
 
 /** Asks which process listens at an address. */
-export const IDENTIFY: PeerMethod<object, BrokerProcess> = method(2, 'Identify', [], PROCESS)
+export const IDENTIFY: PeerMethod<object, BrokerProcess> = peerMethod('Identify', [], PROCESS)
 
 /** Tells a voter the durable `run` of a registered process. */
-export const REPORT_RUN: PeerMethod<BrokerProcess, object> = method(6, 'ReportRun', PROCESS, [])
+export const REPORT_RUN: PeerMethod<BrokerProcess, object> = peerMethod('ReportRun', PROCESS, [])
 
 /** A call of a controller method. Its retries have the same `id`. */
 export interface ForwardRequest {
@@ -100,8 +98,7 @@ export interface ForwardResponse {
 }
 
 /** Calls the controller. Other brokers throw NOT_CONTROLLER. */
-export const FORWARD: PeerMethod<ForwardRequest, ForwardResponse> = method(
-  3,
+export const FORWARD: PeerMethod<ForwardRequest, ForwardResponse> = peerMethod(
   'Forward',
   [
     ['id', 'string'],
@@ -115,8 +112,7 @@ export const FORWARD: PeerMethod<ForwardRequest, ForwardResponse> = method(
 )
 
 /** Responds once the broker's image has reached a version. */
-export const AWAIT_IMAGE: PeerMethod<{ readonly version: number }, object> = method(
-  4,
+export const AWAIT_IMAGE: PeerMethod<{ readonly version: number }, object> = peerMethod(
   'AwaitImage',
   [['version', 'int64']],
   [],
@@ -141,8 +137,7 @@ export interface QuorumStatus {
 }
 
 /** Asks the controller for its view. Other brokers throw NOT_CONTROLLER. */
-export const QUORUM_STATUS: PeerMethod<object, QuorumStatus> = method(
-  5,
+export const QUORUM_STATUS: PeerMethod<object, QuorumStatus> = peerMethod(
   'QuorumStatus',
   [],
   [

@@ -9,7 +9,8 @@ import { KiB, MiB, offset } from '../../base/units.ts'
 import type { ScrubPace } from '../../flow/inspection.ts'
 import { DECOMPRESSED_MAX } from '../../log/compaction/filter.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
-import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
 import { RecordCursor } from '../../record/cursor.ts'
 import * as header from '../../record/header.ts'
 import { recordsSection } from '../../record/section.ts'
@@ -55,8 +56,7 @@ export interface Digest {
 }
 
 /** Brokers of earlier releases do not serve this method. */
-export const DIGEST_RANGE: PeerMethod<DigestRequest, Digest> = methodBuilder('forward')(
-  71,
+export const DIGEST_RANGE: PeerMethod<DigestRequest, Digest> = peerMethod(
   'DigestRange',
   [
     ['topicId', 'uuid'],

@@ -6,7 +6,8 @@ import { KiB, offset } from '../../base/units.ts'
 import type { Copy, Wanted } from '../../log/repair/rebuild.ts'
 import { limitBatches, salvage } from '../../log/repair/salvage.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
-import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
 import * as header from '../../record/header.ts'
 import { promiseOf } from '../core/receiver.ts'
 import type { Replica } from '../replica.ts'
@@ -35,8 +36,7 @@ export interface CopyResponse extends Copy, Purges {
 }
 
 /** Brokers of earlier releases do not serve this method. */
-export const COPY_BATCHES: PeerMethod<CopyRequest, CopyResponse> = methodBuilder('forward')(
-  45,
+export const COPY_BATCHES: PeerMethod<CopyRequest, CopyResponse> = peerMethod(
   'CopyBatches',
   [
     ['topicId', 'uuid'],
