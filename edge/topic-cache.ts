@@ -3,7 +3,7 @@
 // safe because brokers validate every append. An unknown-topic error invalidates the entry.
 import { ErrorCode } from '../src/base/error-codes.ts'
 import { KafkaError } from '../src/base/errors.ts'
-import { INTERNAL_TOPICS, validateTopicName } from '../src/cluster/topic-name.ts'
+import { isHiddenTopic, validateTopicName } from '../src/cluster/topic-name.ts'
 import type { Clock } from '../src/ports/clock.ts'
 import type { Call, TopicInfo, Upstream } from '../src/ports/upstream.ts'
 import { ProblemError, badRequest } from './problems.ts'
@@ -171,7 +171,7 @@ export function checkTopicName(name: string): void {
       "A topic name must have 1 to 249 letters, digits, '.', '_' or '-', and not be '.' or '..'.",
     )
   }
-  if (INTERNAL_TOPICS.has(name)) {
+  if (isHiddenTopic(name)) {
     throw new KafkaError(
       ErrorCode.TOPIC_AUTHORIZATION_FAILED,
       'This topic is internal: choose another one.',

@@ -6,7 +6,7 @@
 import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeSnapshot } from '../../src/cluster/snapshot.ts'
-import { INTERNAL_TOPICS } from '../../src/cluster/topic-name.ts'
+import { isHiddenTopic } from '../../src/cluster/topic-name.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { withDefaultDeadline, type TopicInfo } from '../../src/ports/upstream.ts'
 import { listSnapshots, newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
@@ -153,7 +153,7 @@ export class TopicDirectory {
     const topics = new Map<string, TopicInfo>()
     for (const name of image.topicNames()) {
       const topic = image.topicByName(name)
-      if (topic === undefined || INTERNAL_TOPICS.has(name)) continue
+      if (topic === undefined || isHiddenTopic(name)) continue
       const settings = Object.fromEntries(topic.configs)
       topics.set(name, { id: topic.id, name, partitions: topic.partitions.size, settings })
     }

@@ -3,7 +3,7 @@
 // Problem responses are thrown as the errors that caused them.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
-import { INTERNAL_TOPICS, validateTopicName } from '../../src/cluster/topic-name.ts'
+import { isHiddenTopic, validateTopicName } from '../../src/cluster/topic-name.ts'
 import type {
   Appended,
   Batches,
@@ -40,7 +40,7 @@ export class HttpUpstream implements Upstream {
   }
 
   async topic(name: string, call: Call = {}): Promise<TopicInfo | null> {
-    if (validateTopicName(name) !== null || INTERNAL_TOPICS.has(name)) return null
+    if (validateTopicName(name) !== null || isHiddenTopic(name)) return null
     return this.#topic({ method: 'GET', path: topicPath(name), call })
   }
 

@@ -1,17 +1,40 @@
-// Topic name rules, the same as Kafka's. Metric systems replace '.' with '_', so two names that
-// differ only in those characters would collide. The controller rejects the second such name.
+// Topic name rules, the same as Kafka's, and the table of internal topics. Metric systems replace
+// '.' with '_', so two names that differ only in those characters would collide. The controller
+// rejects the second such name.
 import { ErrorCode } from '../base/error-codes.ts'
 import { AUDIT_TOPIC } from '../security/audit/audit-event.ts'
 
 /** Maximum length of a topic name. */
 export const TOPIC_NAME_LENGTH_MAX = 249
 
-/** The topics that Kafka reports as internal. */
-export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
-  '__consumer_offsets',
-  '__transaction_state',
-  '__share_group_state',
+/** The topic that holds the offsets of groups. */
+export const OFFSETS_TOPIC = '__consumer_offsets'
+
+/**
+ * Every internal topic with its role. Kafka clients see them as internal, so pattern subscriptions
+ * skip them. Their durability ignores weak defaults (decide/internal-topics.ts).
+ *
+ *   coordinator  Hidden. Created on first use, compacted, and sized by `offsets.topic.*`.
+ *   reserved     Hidden. Kafka uses the name, and Stratalog does not create the topic.
+ *   audit        Readable by all clients. Only brokers create, change and write it.
+ */
+export const TOPIC_ROLES: ReadonlyMap<string, 'coordinator' | 'reserved' | 'audit'> = new Map([
+  [OFFSETS_TOPIC, 'coordinator'],
+  ['__transaction_state', 'reserved'],
+  ['__share_group_state', 'reserved'],
+  [AUDIT_TOPIC, 'audit'],
 ])
+
+/** Whether Kafka clients see a topic as internal. */
+export const isInternalTopic = (name: string): boolean => TOPIC_ROLES.has(name)
+
+/** Whether gateways report a topic as unknown, and Kafka producers may not write it. */
+export const isHiddenTopic = (name: string): boolean =>
+  isInternalTopic(name) && TOPIC_ROLES.get(name) !== 'audit'
+
+/** Whether the controller adds replicas to a topic up to `offsets.topic.replication.factor`. */
+export const growsWithCluster = (name: string): boolean =>
+  isInternalTopic(name) && TOPIC_ROLES.get(name) !== 'reserved'
 
 /** Kafka's own metadata topic: no client may create it. */
 export const METADATA_TOPIC = '__cluster_metadata'
@@ -37,13 +60,6 @@ export const validateTopicName = (name: string): string | null => {
 /** The name with each '.' replaced by '_'. Null if it has neither and so cannot collide. */
 export const collisionKey = (name: string): string | null =>
   name.includes('.') || name.includes('_') ? name.replaceAll('.', '_') : null
-
-/** The topic that holds the offsets of groups. */
-export const OFFSETS_TOPIC = '__consumer_offsets'
-
-/** Whether Kafka clients see a topic as internal. Pattern subscriptions then skip it. */
-export const isInternalTopic = (name: string): boolean =>
-  INTERNAL_TOPICS.has(name) || name === AUDIT_TOPIC
 
 /** The outcome of a client's attempt to create, write, change or delete the audit topic. */
 export const AUDIT_READ_ONLY: { readonly code: number; readonly message: string } = {

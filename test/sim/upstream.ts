@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
-import { INTERNAL_TOPICS, validateTopicName } from '../../src/cluster/topic-name.ts'
+import { isHiddenTopic, validateTopicName } from '../../src/cluster/topic-name.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type {
   Appended,
@@ -91,7 +91,7 @@ export class SimUpstream implements Upstream {
     if (this.#topics.has(name)) {
       throw new KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS, 'The topic exists')
     }
-    if (validateTopicName(name) !== null || INTERNAL_TOPICS.has(name)) {
+    if (validateTopicName(name) !== null || isHiddenTopic(name)) {
       throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, 'The name cannot be')
     }
     if (partitions < 1) throw new KafkaError(ErrorCode.INVALID_PARTITIONS, 'A topic has partitions')

@@ -1,9 +1,9 @@
-// Auto-creates user topics and the offsets topic in the background. Kafka clients get a retriable
-// error in the meantime, while gateways await the result. Concurrent requests for a topic share one
-// creation, and the number in flight is bounded.
+// Auto-creates user topics and coordinators' topics in the background. Kafka clients get a
+// retriable error in the meantime, while gateways await the result. Concurrent requests for a topic
+// share one creation, and the number in flight is bounded.
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
-import { INTERNAL_TOPICS, OFFSETS_TOPIC } from '../../cluster/topic-name.ts'
+import { OFFSETS_TOPIC, TOPIC_ROLES } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 
 export { OFFSETS_TOPIC }
@@ -29,13 +29,10 @@ export class TopicCreator {
     this.#deps = deps
   }
 
-  /**
-   * Starts creating the topics that are not already pending. Names must be valid. Internal topics
-   * other than the offsets topic are unused and are skipped.
-   */
+  /** Starts creating the topics that are neither pending nor reserved. Names must be valid. */
   create(names: readonly string[]): void {
     const wanted = names.filter(
-      (name) => !this.#pending.has(name) && (name === OFFSETS_TOPIC || !INTERNAL_TOPICS.has(name)),
+      (name) => !this.#pending.has(name) && TOPIC_ROLES.get(name) !== 'reserved',
     )
     const started = wanted.slice(0, Math.max(0, CREATIONS_MAX - this.#pending.size))
     if (started.length === 0) return
@@ -56,7 +53,7 @@ export class TopicCreator {
 
   #spec(name: string): NewTopic {
     const defaults = { name, partitions: -1, replicas: -1, assignments: [], configs: [] }
-    if (name !== OFFSETS_TOPIC) return defaults
+    if (TOPIC_ROLES.get(name) !== 'coordinator') return defaults
     const settings = this.#deps.settings()
     return {
       ...defaults,

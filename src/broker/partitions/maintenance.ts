@@ -2,7 +2,7 @@
 // yielding to clients. It then runs retention, compaction and the release of idle logs' resources.
 import type { Offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
+import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { CleanerTools } from '../../log/compaction/cleaner.ts'
@@ -104,7 +104,7 @@ function stampedTopics(image: ClusterImage, settings: Settings): ReadonlySet<str
   const stamped = new Set<string>()
   for (const { id, name, configs } of image.allTopics()) {
     const { timestampType } = settings.topic(configs)
-    if (INTERNAL_TOPICS.has(name) || timestampType === 'LogAppendTime') stamped.add(id)
+    if (isHiddenTopic(name) || timestampType === 'LogAppendTime') stamped.add(id)
   }
   return stamped
 }

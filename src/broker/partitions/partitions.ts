@@ -8,7 +8,7 @@ import { uuidBytes } from '../../base/bytes.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
+import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import { sleep } from '../../flow/backoff.ts'
@@ -168,7 +168,7 @@ export class Partitions {
         name: topic.name,
         nameBytes: utf8.encode(topic.name),
         idBytes: uuidBytes(topic.id),
-        internal: INTERNAL_TOPICS.has(topic.name),
+        internal: isHiddenTopic(topic.name),
         replicas: [],
         leaders: [],
         dead: false,

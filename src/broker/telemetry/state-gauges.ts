@@ -5,7 +5,7 @@
 // own offset, and Prometheus subtracts them to get the consumer lag.
 import { VERSION } from '../../base/version.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
+import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { GroupEntry } from '../../group/shard.ts'
 import type { Labels, Telemetry } from '../../ports/telemetry.ts'
@@ -105,7 +105,7 @@ function* topicSizes(partitions: Partitions): Series {
 
 function* highWatermarks(partitions: Partitions): Series {
   for (const { topic, index, isOpen, offsets } of partitions.open()) {
-    if (!isOpen || INTERNAL_TOPICS.has(topic)) continue
+    if (!isOpen || isHiddenTopic(topic)) continue
     yield [{ topic, partition: String(index) }, offsets.highWatermark]
   }
 }

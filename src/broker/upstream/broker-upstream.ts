@@ -6,7 +6,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
 import { errorOutcome, type Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { AUDIT_READ_ONLY, INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
+import { AUDIT_READ_ONLY, isHiddenTopic, validateTopicName } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 import type {
   Appended,
@@ -70,14 +70,14 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
   async topics({ signal }: Call = {}): Promise<readonly TopicInfo[]> {
     this.#waits.check(signal)
     const image = this.#deps.image()
-    const names = image.topicNames().filter((name) => !INTERNAL_TOPICS.has(name))
+    const names = image.topicNames().filter((name) => !isHiddenTopic(name))
     const inherited = this.#deps.inherited()
     return names.flatMap((name) => infoOf(image, name, inherited) ?? [])
   }
 
   async topic(name: string, { signal }: Call = {}): Promise<TopicInfo | null> {
     this.#waits.check(signal)
-    return INTERNAL_TOPICS.has(name) ? null : this.#info(name)
+    return isHiddenTopic(name) ? null : this.#info(name)
   }
 
   #info(name: string): TopicInfo | null {
@@ -197,7 +197,7 @@ const placementOf = (image: ClusterImage, { id, partitions }: TopicInfo): Placem
 /** Throws INVALID_TOPIC_EXCEPTION for the name of an internal topic. */
 export function rejectInternal(name: string): void {
   if (name === AUDIT_TOPIC) throw new KafkaError(AUDIT_READ_ONLY.code, AUDIT_READ_ONLY.message)
-  if (!INTERNAL_TOPICS.has(name)) return
+  if (!isHiddenTopic(name)) return
   const text = 'This name is reserved for an internal topic: choose another name'
   throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)
 }

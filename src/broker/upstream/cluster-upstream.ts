@@ -3,7 +3,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
+import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Peers } from '../../peer/peers.ts'
 import type { Cancel } from '../../ports/clock.ts'
@@ -228,7 +228,7 @@ export class ClusterUpstream implements Upstream {
 
   /** Returns the partition if the image has it. */
   #known({ topic: name, partition }: Place): Target | null {
-    const topic = INTERNAL_TOPICS.has(name) ? undefined : this.#deps.image().topicByName(name)
+    const topic = isHiddenTopic(name) ? undefined : this.#deps.image().topicByName(name)
     return topic?.partitions.has(partition) === true ? { topicId: topic.id, partition } : null
   }
 
@@ -236,7 +236,7 @@ export class ClusterUpstream implements Upstream {
   async #find({ topic: name, partition }: Place): Promise<Target> {
     await this.#fresh.catchUp()
     const topic = this.#deps.image().topicByName(name)
-    if (topic === undefined || INTERNAL_TOPICS.has(name)) throw unknownTopic()
+    if (topic === undefined || isHiddenTopic(name)) throw unknownTopic()
     return { topicId: topic.id, partition }
   }
 

@@ -3,7 +3,7 @@
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
+import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { commitOffsets, fetchOffsets } from '../../group/offset-service.ts'
 import type { FetchTopic } from '../../group/offset-service.ts'
@@ -63,7 +63,7 @@ export class Groups {
     const positions: GroupOffset[] = []
     for (const { topic: name, partitions } of topics) {
       for (const { partition, offset, metadata } of partitions) {
-        if (offset < 0 || INTERNAL_TOPICS.has(name)) continue
+        if (offset < 0 || isHiddenTopic(name)) continue
         positions.push({ topic: name, partition, offset, metadata })
       }
     }
@@ -97,7 +97,7 @@ export class Groups {
 
   #topic(name: string): TopicImage {
     const topic = this.#deps.image().topicByName(name)
-    if (topic === undefined || INTERNAL_TOPICS.has(name)) throw unknownTopic()
+    if (topic === undefined || isHiddenTopic(name)) throw unknownTopic()
     return topic
   }
 

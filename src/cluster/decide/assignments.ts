@@ -3,7 +3,6 @@
 // with the new copyset. The old replicas keep their data until that epoch is settled.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { OK, chunked, errorOutcome } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
@@ -12,7 +11,7 @@ import { leastBy } from '../placement/copysets.ts'
 import { isEligible, Placer } from '../placement/placer.ts'
 import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
-import { OFFSETS_TOPIC } from '../topic-name.ts'
+import { growsWithCluster } from '../topic-name.ts'
 import type { Located } from './epochs.ts'
 import { movableOf } from './movable.ts'
 import { validateAssignment } from './topics.ts'
@@ -228,10 +227,7 @@ export const setReplicationFactor = (
   if (conflict !== null) throw invalid(conflict)
   const { scatterWidth, offsetsReplicas } = policy.cluster()
   const eligible = image.brokers().filter(isEligible).length
-  if (
-    (name === OFFSETS_TOPIC || name === AUDIT_TOPIC) &&
-    factor < Math.min(offsetsReplicas, eligible)
-  ) {
+  if (growsWithCluster(name) && factor < Math.min(offsetsReplicas, eligible)) {
     throw invalid('the controller would add them again; lower offsets.topic.replication.factor')
   }
   const placer = new Placer(image, scatterWidth)

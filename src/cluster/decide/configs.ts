@@ -9,7 +9,7 @@ import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import { holdersOf, NO_CONFIGS, PROPERTY_OWNER } from '../image.ts'
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
-import { AUDIT_READ_ONLY, INTERNAL_TOPICS, validateTopicName } from '../topic-name.ts'
+import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
 import { withPinnedSettings } from './internal-topics.ts'
 
 /** Kafka's codes for config resource types. */
@@ -276,7 +276,7 @@ export const pinInternalTopics = (
   image: ClusterImage,
   policy: ControllerPolicy,
 ): MetadataRecord[] => {
-  const changes = [...INTERNAL_TOPICS, AUDIT_TOPIC]
+  const changes = [...TOPIC_ROLES.keys()]
     .filter((name) => {
       const configs = image.topicByName(name)?.configs
       return configs !== undefined && withPinnedSettings(image, policy, name, configs) !== configs

@@ -5,14 +5,13 @@
 //
 // A pass visits every partition. It is skipped while its inputs equal those of the last pass that
 // found nothing to do. The state here is only a cache and timers, so a new controller needs none.
-import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { ControllerPolicy, Decision } from '../decision.ts'
 import { chunked, imageWith } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
 import { isEligible, Placer } from '../placement/placer.ts'
 import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
-import { OFFSETS_TOPIC } from '../topic-name.ts'
+import { growsWithCluster } from '../topic-name.ts'
 import { pinInternalTopics } from './configs.ts'
 import { assignRecord, chosenPlan, grown, successorOf } from './assignments.ts'
 import { canPreferredLead, lacksQuorum, uncleanEpoch } from './elections.ts'
@@ -65,8 +64,7 @@ const repairAssignments = (
     // A partition without a leader cannot be copied, so it waits for its absent replicas.
     const isLed = hasLiveLeader(image, partition)
     const isLeaving = isLed ? isGone : isDraining
-    const isOwn = topic.name === OFFSETS_TOPIC || topic.name === AUDIT_TOPIC
-    const isShort = isLed && isOwn && partition.replicas.length < offsetsSize
+    const isShort = isLed && partition.replicas.length < offsetsSize && growsWithCluster(topic.name)
     const plan = { topic, partition, replicas: partition.replicas }
     if (isShort || plan.replicas.some(isLeaving)) {
       placer ??= new Placer(image, scatterWidth)
