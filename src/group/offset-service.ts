@@ -79,9 +79,9 @@ export function commitOffsets(
 ): Promise<readonly number[]> | readonly number[] {
   const { groupId, member, generation, items } = request
   const failAll = (code: number): readonly number[] => items.map(() => code)
-  const partition = coordinator.locate(groupId)
+  const partition = coordinator.runtime.locate(groupId)
   if (typeof partition === 'number') return failAll(partition)
-  if (partition.isFull) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  if (partition.writer.isFull) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   let entry: GroupEntry | null | undefined = partition.shard.get(groupId)
   if (entry === undefined) {
     if (generation >= 0) return failAll(request.unknownGroupCode)
@@ -110,11 +110,7 @@ export function commitOffsets(
   partition.refresh(entry)
   if (records.length === 0) return codes
   coordinator.counters.commits.value += records.length
-  return new Promise((resolve) => {
-    partition.whenDurable((writeCode) =>
-      resolve(writeCode === ErrorCode.NONE ? codes : failAll(writeCode)),
-    )
-  })
+  return partition.writer.durable().then((failure) => (failure === 0 ? codes : failAll(failure)))
 }
 
 /** Fetches a group's offsets for `topics`, or for all topics if null [O5, O6]. */
@@ -124,7 +120,7 @@ export function fetchOffsets(
   topics: readonly FetchTopic[] | null,
   requireStable: boolean,
 ): Promise<FetchReply> | FetchReply {
-  const partition = coordinator.locate(groupId)
+  const partition = coordinator.runtime.locate(groupId)
   if (typeof partition === 'number') return { code: partition, topics: [] }
   const offsets = partition.shard.get(groupId)?.offsets
   const found = (topics ?? allTopics(offsets)).map((requested) => ({
@@ -133,11 +129,7 @@ export function fetchOffsets(
       fetchPartition(offsets, requested, index, requireStable),
     ),
   }))
-  return new Promise((resolve) => {
-    partition.whenDurable((code) => {
-      resolve(code === ErrorCode.NONE ? { code, topics: found } : { code, topics: [] })
-    })
-  })
+  return partition.writer.durable().then((code) => ({ code, topics: code === 0 ? found : [] }))
 }
 
 /** Deletes offsets of unsubscribed topics. Resolves once the deletion is durable [G22]. */
@@ -147,13 +139,13 @@ export function deleteOffsets(
   partitions: readonly TopicPartition[],
 ): Promise<DeleteReply> | DeleteReply {
   if (groupId === '') return { code: ErrorCode.INVALID_GROUP_ID, codes: [] }
-  const partition = coordinator.locate(groupId)
+  const partition = coordinator.runtime.locate(groupId)
   if (typeof partition === 'number') return { code: partition, codes: [] }
   const entry = partition.shard.get(groupId)
   if (entry === undefined) return { code: ErrorCode.GROUP_ID_NOT_FOUND, codes: [] }
   const code = checkOffsetDelete(entry.group)
   if (code !== ErrorCode.NONE) return { code, codes: [] }
-  if (partition.isFull) return { code: ErrorCode.COORDINATOR_NOT_AVAILABLE, codes: [] }
+  if (partition.writer.isFull) return { code: ErrorCode.COORDINATOR_NOT_AVAILABLE, codes: [] }
   const records: GroupRecord[] = []
   const codes = partitions.map(({ topic, partition: index }) => {
     if (isSubscribed(entry.group, topic)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
@@ -170,11 +162,7 @@ export function deleteOffsets(
   }
   partition.write(records)
   partition.refresh(entry)
-  return new Promise((resolve) => {
-    partition.whenDurable((writeCode) =>
-      resolve({ code: writeCode, codes: writeCode === 0 ? codes : [] }),
-    )
-  })
+  return partition.writer.durable().then((code) => ({ code, codes: code === 0 ? codes : [] }))
 }
 
 function fetchPartition(

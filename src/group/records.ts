@@ -9,6 +9,7 @@ import { assert } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
+import type { KeyValue } from '../coordinator/batches.ts'
 import { decode, encode } from '../wire/codec.ts'
 import { groupMetadataKey, groupMetadataValue } from '../wire/messages/internal/group-metadata.ts'
 import { offsetCommitKey, offsetCommitValue } from '../wire/messages/internal/offset-commit.ts'
@@ -52,13 +53,6 @@ export function isNewer(record: GroupRecord, other: GroupRecord): boolean {
   assert(record.kind === 'offset' && other.kind === 'offset', 'Cannot compare different kinds')
   if (record.committed === null || other.committed === null) return record.committed !== null
   return record.committed.commitMs > other.committed.commitMs
-}
-
-/** An encoded record. */
-export interface KeyValue {
-  readonly key: Uint8Array
-  /** null for a tombstone. */
-  readonly value: Uint8Array | null
 }
 
 /** Maximum size of a string in a record. The length prefix is an int16. */

@@ -12,10 +12,13 @@ import type { GroupPorts } from './options.ts'
 import { isNewer } from './records.ts'
 import type { GroupRecord } from './records.ts'
 
+/** A group of any protocol. Each protocol has a folder with its state machine. */
+export type Group = ClassicGroup
+
 /** A group with its offsets. */
 export interface GroupEntry {
   readonly groupId: string
-  group: ClassicGroup
+  group: Group
   readonly offsets: GroupOffsets
   /** The group's last logged state, or null if the log has no group record. */
   stored: StoredGroup | null

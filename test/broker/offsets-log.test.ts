@@ -18,10 +18,10 @@ test('read() waits until it is settled whether the last append is part of the lo
   })
   const readAll = async (): Promise<number> => {
     let bytes = 0
-    for await (const chunk of offsets.read(0, 0)) bytes += chunk.length
+    for await (const chunk of offsets.read(0)) bytes += chunk.length
     return bytes
   }
-  const append = (): Promise<unknown> => harness.run(offsets.append(0, build(plainRecords(1))))
+  const append = (): Promise<unknown> => harness.run(offsets.append(0, build(plainRecords(1)), 0))
   await append()
   const one = await harness.run(readAll())
   expect(one).toBeGreaterThan(0)

@@ -39,7 +39,11 @@ describe.each([...pages])('%s', (page, text) => {
 })
 
 describe('the table of warnings in docs/operations.md', () => {
-  const source = files.flatMap(({ path, text }) => (isProduction(path) ? [text] : [])).join('\n')
+  const source = files
+    .flatMap(({ path, text }) => (isProduction(path) ? [text] : []))
+    .join('\n')
+    // The coordinator runtime puts its service's name before each event.
+    .replaceAll(/`\$\{name\}(\.[\w.-]+)`/g, "'group$1'")
   const [, table = ''] = pages.get('docs/operations.md')?.split('## Warnings and errors') ?? []
   const documented = captures(table, /^\|([^|]+)\|/gm).flatMap((cell) => captures(cell, /`(.+?)`/g))
 

@@ -114,10 +114,14 @@ describe('GroupCoordinator', () => {
     log.holdsReads = true
     await broker.lead()
     const resolved: string[] = []
-    void coordinator.awaitLoad(['g']).then(() => resolved.push('timed out'))
+    void coordinator.runtime
+      .awaitLoad([coordinator.runtime.partitionFor('g')])
+      .then(() => resolved.push('timed out'))
     await clock.pass(4_900)
     expect(resolved).toEqual([])
-    void coordinator.awaitLoad(['g']).then(() => resolved.push('loaded'))
+    void coordinator.runtime
+      .awaitLoad([coordinator.runtime.partitionFor('g')])
+      .then(() => resolved.push('loaded'))
     await clock.pass(200)
     expect(resolved).toEqual(['timed out'])
     log.release()
@@ -152,8 +156,8 @@ describe('GroupCoordinator', () => {
     const broker = new Broker()
     broker.log.holdsReads = true
     await broker.lead()
-    const index = broker.coordinator.partitionFor('g')
-    broker.coordinator.resign(index)
+    const index = broker.coordinator.runtime.partitionFor('g')
+    broker.coordinator.runtime.resign(index)
     broker.log.release()
     await broker.clock.settle()
     expect(broker.coordinator.heartbeat('g', nobody, 1)).toBe(E.NOT_COORDINATOR)
@@ -202,7 +206,7 @@ describe('GroupCoordinator', () => {
     const who = { memberId: leader?.memberId ?? '', instanceId: null }
     expect(await commit(first, commitRequest(42, { member: who, generation: 1 }))).toBe(0)
     const described = first.coordinator.describe('g')
-    for (let i = 0; i < PARTITIONS; i++) first.coordinator.resign(i)
+    for (let i = 0; i < PARTITIONS; i++) first.coordinator.runtime.resign(i)
     expect(first.coordinator.heartbeat('g', who, 1)).toBe(E.NOT_COORDINATOR)
 
     const second = await new Broker({}, { log: first.log, clock: first.clock }).lead()
@@ -276,23 +280,23 @@ describe('GroupCoordinator', () => {
   test('lead() keeps its groups in the next epoch and reloads after a skipped one', async () => {
     const broker = await new Broker().lead()
     const { coordinator, log, clock } = broker
-    const index = coordinator.partitionFor('g')
-    const loaded = coordinator.locate('g')
-    coordinator.lead(index, 1)
-    expect(coordinator.locate('g')).toBe(loaded)
+    const index = coordinator.runtime.partitionFor('g')
+    const loaded = coordinator.runtime.locate('g')
+    coordinator.runtime.lead(index, 1)
+    expect(coordinator.runtime.locate('g')).toBe(loaded)
     await commit(await new Broker({}, { log, clock }).lead(), commitRequest(7))
-    coordinator.lead(index, 3)
+    coordinator.runtime.lead(index, 3)
     await clock.settle()
     expect(offsetsOf(await fetch(broker))).toEqual([7])
   })
 
   test('opens a partition while another waits for its replicas', async () => {
     const broker = new Broker()
-    const index = broker.coordinator.partitionFor('g')
+    const index = broker.coordinator.runtime.partitionFor('g')
     broker.log.holdsReads = true
-    broker.coordinator.lead((index + 1) % PARTITIONS)
+    broker.coordinator.runtime.lead((index + 1) % PARTITIONS)
     broker.log.holdsReads = false
-    broker.coordinator.lead(index)
+    broker.coordinator.runtime.lead(index)
     await broker.clock.settle()
     expect(await commit(broker, commitRequest(1))).toBe(0)
   })
@@ -309,7 +313,7 @@ describe('GroupCoordinator', () => {
 
   test('tries again to load a log that could not be read', async () => {
     const broker = new Broker()
-    const index = broker.coordinator.partitionFor('g')
+    const index = broker.coordinator.runtime.partitionFor('g')
     broker.log.batches.set(index, [{ offset: 0, bytes: new Uint8Array(100) }])
     await broker.lead()
     expect(broker.telemetry.events).toContain('group.load-failed')
@@ -358,8 +362,8 @@ describe('GroupCoordinator', () => {
     await commit(broker, commitRequest(1, { groupId: 'b' }))
     expect(new Set(broker.coordinator.list() as object[])).toEqual(
       new Set([
-        { groupId: 'a', protocolType: 'consumer', state: 'Stable' },
-        { groupId: 'b', protocolType: '', state: 'Empty' },
+        { groupId: 'a', type: 'classic', protocolType: 'consumer', state: 'Stable' },
+        { groupId: 'b', type: 'classic', protocolType: '', state: 'Empty' },
       ]),
     )
     const states = broker.telemetry.gauges.get('stratalog_groups')?.() ?? []

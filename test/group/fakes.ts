@@ -3,8 +3,9 @@
 import { crc32c } from '../../src/base/crc32c.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { OperatingErrorKind } from '../../src/base/errors.ts'
+import type { CoordinatorLog } from '../../src/coordinator/options.ts'
 import { GroupCoordinator } from '../../src/group/coordinator.ts'
-import type { GroupLimits, OffsetsLog } from '../../src/group/options.ts'
+import type { GroupLimits } from '../../src/group/options.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
 import type { Counter, Labels, Telemetry } from '../../src/ports/telemetry.ts'
 import { recordCount } from '../../src/record/header.ts'
@@ -91,7 +92,7 @@ interface StoredBatch {
   readonly bytes: Uint8Array
 }
 
-export class MemoryLog implements OffsetsLog {
+export class MemoryLog implements CoordinatorLog {
   readonly batches = new Map<number, StoredBatch[]>()
   /** All batches of all partitions in the order in which they were written. */
   readonly history: (readonly [partition: number, batch: Uint8Array])[] = []
@@ -126,10 +127,10 @@ export class MemoryLog implements OffsetsLog {
     return new Promise((resolve) => this.#held.push(() => resolve({ offset })))
   }
 
-  async *read(partition: number, from: number): AsyncGenerator<Uint8Array, void, undefined> {
+  async *read(partition: number): AsyncGenerator<Uint8Array, void, undefined> {
     if (this.holdsReads) await new Promise<void>((resolve) => this.#held.push(resolve))
     const batches = [...(this.batches.get(partition) ?? [])]
-    for (const { offset, bytes } of batches) if (offset >= from) yield bytes
+    for (const { bytes } of batches) yield bytes
   }
 
   trim(partition: number, before: number): Promise<void> {
@@ -224,19 +225,19 @@ export class Broker {
         },
       },
     )
-    this.coordinator.resize(partitions)
+    this.coordinator.runtime.resize(partitions)
   }
 
   /** Leads every partition and waits until all are loaded. */
   async lead(): Promise<this> {
-    for (let i = 0; i < this.partitions; i++) this.coordinator.lead(i)
+    for (let i = 0; i < this.partitions; i++) this.coordinator.runtime.lead(i)
     await this.clock.settle()
     return this
   }
 
   /** All live state in a canonical order. */
   state(): string[] {
-    const records = this.coordinator.partitions().flatMap(({ shard }) => [...shard.records()])
+    const records = this.coordinator.runtime.states().flatMap(({ shard }) => [...shard.records()])
     return records.map((record) => JSON.stringify(record)).sort()
   }
 }

@@ -1,6 +1,6 @@
 // Tests that groups map to the same partitions as in Kafka.
 import { describe, expect, test } from 'vitest'
-import { javaHash, partitionFor } from '../../src/group/hash.ts'
+import { javaHash, partitionFor } from '../../src/coordinator/hash.ts'
 
 describe('partitionFor()', () => {
   // Hashes as Java's String.hashCode gives them, partitions as a broker of Apache Kafka chose them.

@@ -3,9 +3,9 @@
 import { describe, expect, test } from 'vitest'
 import { crc32c } from '../../src/base/crc32c.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import { packBatch } from '../../src/group/batches.ts'
+import { packBatch } from '../../src/coordinator/batches.ts'
 import type { StoredGroup } from '../../src/group/classic/types.ts'
-import { partitionFor } from '../../src/group/hash.ts'
+import { partitionFor } from '../../src/coordinator/hash.ts'
 import { encodeRecord } from '../../src/group/records.ts'
 import type { GroupRecord } from '../../src/group/records.ts'
 import { Broker, LIMITS, MemoryLog } from './fakes.ts'
@@ -62,8 +62,8 @@ const lead = (log: MemoryLog): Promise<Broker> =>
 
 /** Every group as `id generation offset,offset`, wherever it is served. */
 const served = (broker: Broker): string[] =>
-  broker.coordinator
-    .partitions()
+  broker.coordinator.runtime
+    .states()
     .flatMap(({ index, shard }) =>
       Array.from(shard.entries(), ({ groupId, group, offsets }) => {
         expect([groupId, index]).toEqual([groupId, home(groupId)])
@@ -152,7 +152,7 @@ describe('groups in the wrong partition', () => {
     await put(log, away('a'), offsetRecord('a', 7))
     log.holds = true
     const broker = await lead(log)
-    expect(broker.coordinator.locate('a')).toBe(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    expect(broker.coordinator.runtime.locate('a')).toBe(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     expect(broker.coordinator.list()).toBeTypeOf('number')
     log.release()
     await broker.clock.settle()
@@ -164,19 +164,18 @@ describe('groups in the wrong partition', () => {
     const log = new MemoryLog()
     await put(log, away('a'), groupRecord('a', 3), offsetRecord('a', 7))
     const broker = new Broker({ partitions: PARTITIONS, rewriteRecordsMin: 10 }, { log })
-    broker.coordinator.lead(away('a'))
+    broker.coordinator.runtime.lead(away('a'))
     await broker.clock.settle()
     expect(broker.telemetry.events).toContain('group.misplaced')
     expect(broker.coordinator.list()).toEqual([])
     // The log is rewritten and its old records are trimmed.
-    const [partition] = broker.coordinator.partitions()
+    const [partition] = broker.coordinator.runtime.states()
     for (let i = 0; i < 30; i++) {
-      const persisted = partition?.persist([offsetRecord('b', i)])
+      partition?.write([offsetRecord('b', i)])
       await broker.clock.settle()
-      await persisted
     }
     expect(broker.telemetry.events).toContain('group.log.trimmed')
-    broker.coordinator.lead(home('a'))
+    broker.coordinator.runtime.lead(home('a'))
     await broker.clock.settle()
     expect(broker.coordinator.describe('a')).toMatchObject({ generation: 3, state: 'Stable' })
     expect(served(await lead(log)).filter((text) => text.startsWith('a'))).toEqual(['a 3 7'])
@@ -190,7 +189,7 @@ describe('groups in the wrong partition', () => {
     log.batches.set(away('a'), [{ offset: 0, bytes: new Uint8Array(100) }])
     const broker = await lead(log)
     await broker.clock.pass(LIMITS.reloadDelayMs * 5)
-    expect(broker.coordinator.locate('a')).toBe(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    expect(broker.coordinator.runtime.locate('a')).toBe(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     await broker.clock.pass(LIMITS.reloadDelayMs * 5)
     expect(served(broker)).toEqual(['a 0 1,2'])
     log.batches.set(away('a'), whole)
@@ -203,8 +202,8 @@ describe('groups in the wrong partition', () => {
     const few = await new Broker({ partitions: 2 }, { log }).lead()
     const names = Array.from({ length: 9 }, (_, i) => `group ${String(i)}`)
     for (const name of names) await put(log, partitionFor(name, 2), offsetRecord(name, 4))
-    few.coordinator.resize(PARTITIONS)
-    for (let index = 0; index < PARTITIONS; index++) few.coordinator.lead(index)
+    few.coordinator.runtime.resize(PARTITIONS)
+    for (let index = 0; index < PARTITIONS; index++) few.coordinator.runtime.lead(index)
     await few.clock.settle()
     expect(served(few)).toEqual(names.map((name) => `${name} 0 4`))
   })

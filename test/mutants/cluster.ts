@@ -237,11 +237,7 @@ const GROUPS = {
     'if (read.bytes === 0) return',
     'if (read.nextOffset >= end) return',
   ),
-  'keep-groups-when-deposed': bug(
-    'groups',
-    'broker/groups/coordinators',
-    'else groups.resign(index)',
-  ),
+  'keep-groups-when-deposed': bug('groups', 'coordinator/runtime', 'else this.resign(index)'),
   'forget-generation': bug(
     'groups',
     'group/classic/rebalance',

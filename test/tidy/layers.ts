@@ -18,6 +18,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/security': 3,
   'src/tier': 4,
   'src/replication': 5,
+  'src/coordinator': 5,
   'src/cluster': 6,
   'src/group': 6,
   'src/txn': 6,

@@ -5,9 +5,8 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { sleep } from '../../flow/backoff.ts'
+import type { KeyValue } from '../../coordinator/batches.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
-import { encodeRecord, type KeyValue } from '../../group/records.ts'
 import type { PeerMethod, Peers } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Input } from '../../wire/schema.ts'
@@ -16,7 +15,6 @@ import { AWAIT_GROUPS, READ_GROUPS } from './peer-methods.ts'
 
 /** Time limit of a call to another coordinator. */
 const CALL_MS = 2_000
-const POLL_MS = 10
 
 /** Dependencies of Coordinators. */
 export interface CoordinatorsDeps {
@@ -49,18 +47,21 @@ export class Coordinators {
     groups.start()
     peers.handle(READ_GROUPS, ({ partition }) => ({ records: this.#records(partition) }))
     peers.handle(AWAIT_GROUPS, async ({ partitions }, _from, signal) => {
-      await this.#awaitPartitions(partitions, signal)
+      // The caller's metadata may be ahead, so NOT_COORDINATOR is pending too.
+      const isPending = (code: unknown): boolean =>
+        !signal.aborted &&
+        (code === ErrorCode.NOT_COORDINATOR || code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+      await groups.runtime.awaitLoad(partitions, isPending, CALL_MS / 2)
       return {}
     })
-    this.#follow(this.#deps.image())
+    groups.runtime.follow(this.#deps.image().topicByName(OFFSETS_TOPIC), peers.selfId)
   }
 
   /** Follows a change of the metadata. The partitions must have seen it first. */
-  onMetadata({ before, image, removedTopics }: ImageDelta): void {
-    const { groups } = this.#deps
+  onMetadata({ image, removedTopics }: ImageDelta): void {
+    const { groups, peers } = this.#deps
+    groups.runtime.follow(image.topicByName(OFFSETS_TOPIC), peers.selfId)
     const deleted = new Set(removedTopics.map(({ name }) => name))
-    if (deleted.has(OFFSETS_TOPIC)) groups.resize(0)
-    if (image.topicByName(OFFSETS_TOPIC) !== before.topicByName(OFFSETS_TOPIC)) this.#follow(image)
     if (deleted.size > 0) groups.topicsDeleted(deleted)
   }
 
@@ -71,11 +72,11 @@ export class Coordinators {
   /** Waits, for a few seconds at most, until the coordinators of these groups have loaded them. */
   async awaitLoad(groupIds: readonly string[]): Promise<void> {
     const { groups, peers } = this.#deps
-    const indexes = new Set(groupIds.map((groupId) => groups.partitionFor(groupId)))
+    const indexes = new Set(groupIds.map((groupId) => groups.runtime.partitionFor(groupId)))
     await Promise.all(
       Array.from(this.#byLeader(indexes), ([leader, partitions]) =>
         leader === peers.selfId
-          ? groups.awaitLoad(groupIds)
+          ? groups.runtime.awaitLoad(partitions)
           : this.#call(AWAIT_GROUPS, leader, { partitions }),
       ),
     )
@@ -100,32 +101,9 @@ export class Coordinators {
     return collected
   }
 
-  #follow(image: ClusterImage): void {
-    const { groups, peers } = this.#deps
-    const partitions = image.topicByName(OFFSETS_TOPIC)?.partitions
-    groups.resize(partitions?.size ?? 0)
-    for (const { index, leader, leaderEpoch } of partitions?.values() ?? []) {
-      if (leader === peers.selfId) groups.lead(index, leaderEpoch)
-      else groups.resign(index)
-    }
-  }
-
   #records(index: number): KeyValue[] | null {
-    const found = this.#deps.groups.partitionAt(index)
-    return typeof found === 'number' ? null : Array.from(found.shard.records(), encodeRecord)
-  }
-
-  /** Also waits through NOT_COORDINATOR, because the caller's metadata may be ahead. */
-  async #awaitPartitions(indexes: readonly number[], signal: AbortSignal): Promise<void> {
-    const { groups, clock } = this.#deps
-    const deadlineMs = clock.monotonicMs() + CALL_MS / 2
-    const isPending = (index: number): boolean => {
-      const found = groups.partitionAt(index)
-      return found === ErrorCode.NOT_COORDINATOR || found === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-    }
-    while (indexes.some(isPending) && !signal.aborted && clock.monotonicMs() < deadlineMs) {
-      await sleep(clock, POLL_MS)
-    }
+    const found = this.#deps.groups.runtime.at(index)
+    return typeof found === 'number' ? null : [...found.records()]
   }
 
   /** Groups partitions by their leader. Omits those without one. */

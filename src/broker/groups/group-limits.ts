@@ -1,11 +1,13 @@
 // Limits of the group coordinator. Some come from broker settings and the rest are fixed here.
 import type { Settings } from '../../config/settings.ts'
+import { COORDINATOR_LIMITS } from '../../coordinator/options.ts'
 import type { GroupLimits } from '../../group/options.ts'
 
 /** Returns the coordinator's limits and delays. */
 export function groupLimits(settings: Settings): GroupLimits {
   const values = settings.broker
   return {
+    ...COORDINATOR_LIMITS,
     membersMax: values.groupMembersMax,
     pendingJoinsMax: 100_000,
     initialDelayMs: values.groupInitialRebalanceDelayMs,
@@ -16,10 +18,6 @@ export function groupLimits(settings: Settings): GroupLimits {
     sessionTimeoutMaxMs: values.groupSessionMaxMs,
     offsetsRetentionMs: values.offsetsRetentionMs,
     expiryIntervalMs: values.offsetsRetentionCheckMs,
-    batchBytesMax: 1_000_000,
-    queuedRecordsMax: 100_000,
-    rewriteRecordsMin: 100_000,
-    reloadDelayMs: 1000,
     lateTimerMs: 1000,
   }
 }

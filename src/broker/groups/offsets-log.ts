@@ -6,7 +6,7 @@
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, offset } from '../../base/units.ts'
-import type { OffsetsLog } from '../../group/options.ts'
+import type { CoordinatorLog } from '../../coordinator/options.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Partition } from '../../replication/partition.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -17,7 +17,7 @@ import { concatBytes } from '../../base/bytes.ts'
 export interface OffsetsLogSettings {
   /** How long an append waits for its acknowledgement. */
   timeoutMs(): number
-  /** See OffsetsLog. */
+  /** See CoordinatorLog. */
   batchBytesMax(): number
 }
 
@@ -26,7 +26,7 @@ export const offsetsLog = (
   partitions: Partitions,
   clock: Clock,
   { timeoutMs, batchBytesMax }: OffsetsLogSettings,
-): OffsetsLog => ({
+): CoordinatorLog => ({
   batchBytesMax,
   append: async (index, batch) => {
     const leader = await currentLeader(partitions, index)
@@ -40,7 +40,7 @@ export const offsetsLog = (
     })
     return { offset: baseOffset }
   },
-  read: (index, from) => readAll(partitions, index, from),
+  read: (index) => readAll(partitions, index),
   trim: async (index, before) => {
     const leader = await currentLeader(partitions, index)
     await leader.deleteRecords(offset(before))
@@ -74,11 +74,7 @@ const toError = (code: number): OperatingError =>
     `Cannot append to ${OFFSETS_TOPIC}: ${errorName(code)}`,
   )
 
-async function* readAll(
-  partitions: Partitions,
-  index: number,
-  from: number,
-): AsyncGenerator<Uint8Array> {
+async function* readAll(partitions: Partitions, index: number): AsyncGenerator<Uint8Array> {
   const leader = await openLeader(partitions, index)
   const { highWatermark: end, logEnd } = leader.offsets
   if (end < logEnd) {
@@ -86,7 +82,7 @@ async function* readAll(
     // would see.
     throw new OperatingError('retry', `Cannot read ${OFFSETS_TOPIC}-${index} before it is settled`)
   }
-  let at = offset(Math.max(from, leader.offsets.logStart))
+  let at = leader.offsets.logStart
   while (at < end) {
     const read = await leader.read(at, { maxBytes: MiB, atLeastOne: true, isolation: 0 })
     try {

@@ -1,6 +1,6 @@
 // The calls that a broker makes to the group coordinators of other brokers. Partitions are those of
 // `__consumer_offsets`. coordinators.ts has both sides.
-import type { KeyValue } from '../../group/records.ts'
+import type { KeyValue } from '../../coordinator/batches.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Field } from '../../wire/schema.ts'

@@ -9,7 +9,7 @@
 // otherwise get COORDINATOR_LOAD_IN_PROGRESS, which KafkaJS passes on to the application.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { partitionFor } from '../../group/hash.ts'
+import { partitionFor } from '../../coordinator/hash.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Access, Denial } from '../../security/acl/guard.ts'
 import type {

@@ -7,7 +7,6 @@ import { VERSION } from '../../base/version.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
-import type { GroupEntry } from '../../group/shard.ts'
 import type { Labels, Telemetry } from '../../ports/telemetry.ts'
 import { statusOf } from '../../replication/status.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -110,16 +109,12 @@ function* highWatermarks(partitions: Partitions): Series {
   }
 }
 
-function* entriesOf(groups: GroupCoordinator): Iterable<GroupEntry> {
-  for (const { shard } of groups.partitions()) yield* shard.entries()
-}
-
 function* memberCounts(groups: GroupCoordinator): Series {
-  for (const { groupId, group } of entriesOf(groups)) yield [{ group: groupId }, group.memberCount]
+  for (const { groupId, group } of groups.entries()) yield [{ group: groupId }, group.memberCount]
 }
 
 function* committedOffsets(groups: GroupCoordinator): Series {
-  for (const { groupId: group, offsets } of entriesOf(groups)) {
+  for (const { groupId: group, offsets } of groups.entries()) {
     for (const [topic, committed] of offsets.topics()) {
       for (const [index, { offset }] of committed) {
         if (offset >= 0) yield [{ group, topic, partition: String(index) }, offset]

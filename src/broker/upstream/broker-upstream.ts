@@ -35,8 +35,8 @@ import { Waits } from './waits.ts'
 /** Dependencies of BrokerUpstream. */
 export interface BrokerUpstreamDeps
   extends
-    Pick<GroupsDeps, 'groups' | 'clock'>,
-    Pick<ReadsDeps, 'member' | 'memory' | 'partitions'> {
+    Pick<GroupsDeps, 'groups'>,
+    Pick<ReadsDeps, 'clock' | 'member' | 'memory' | 'partitions'> {
   readonly admin: TopicAdmin
   readonly creator: Pick<TopicCreator, 'createOne'>
   readonly produced: AppendsDeps['metrics']

@@ -243,7 +243,9 @@ export class ClusterUpstream implements Upstream {
   /** Returns the partition whose leader coordinates the group, or null if there is none yet. */
   #coordinating(group: string): Target | null {
     const topic = this.#deps.image().topicByName(OFFSETS_TOPIC)
-    return topic ? { topicId: topic.id, partition: this.#deps.groups.partitionFor(group) } : null
+    return topic
+      ? { topicId: topic.id, partition: this.#deps.groups.runtime.partitionFor(group) }
+      : null
   }
 
   async #createOffsetsTopic(group: string): Promise<Target> {

@@ -7,20 +7,13 @@ import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { commitOffsets, fetchOffsets } from '../../group/offset-service.ts'
 import type { FetchTopic } from '../../group/offset-service.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { GroupOffset } from '../../ports/upstream.ts'
 import { unknownPartition, unknownTopic } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 
-/** Maximum wait for the coordinator to load. */
-const LOADING_MAX_MS = 5_000
-/** Poll interval during that wait. */
-const POLL_MS = 20
-
 /** Dependencies of Groups. */
 export interface GroupsDeps {
   readonly groups: GroupCoordinator
-  readonly clock: Clock
   readonly waits: Waits
   image(): ClusterImage
 }
@@ -103,17 +96,16 @@ export class Groups {
 
   /** Waits until the group's coordinator is loaded here. Throws a KafkaError otherwise. */
   async #awaitCoordinator(group: string, signal: AbortSignal | undefined): Promise<void> {
-    const { groups, clock, waits } = this.#deps
-    const deadlineMs = clock.monotonicMs() + LOADING_MAX_MS
-    for (;;) {
+    const {
+      groups: { runtime },
+      waits,
+    } = this.#deps
+    const isPending = (code: unknown): boolean => {
       waits.check(signal)
-      const found = groups.locate(group)
-      if (typeof found !== 'number') return
-      const nowMs = clock.monotonicMs()
-      if (found !== ErrorCode.COORDINATOR_LOAD_IN_PROGRESS || nowMs >= deadlineMs) {
-        throw groupError(found)
-      }
-      await waits.until(nowMs + POLL_MS, signal, () => () => undefined)
+      return code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     }
+    await runtime.awaitLoad([runtime.partitionFor(group)], isPending)
+    const found = runtime.locate(group)
+    if (typeof found === 'number') throw groupError(found)
   }
 }

@@ -33,6 +33,7 @@ type Effects = readonly GroupEffect[]
 
 /** A classic group. Methods change state immediately and return effects to run in order. */
 export class ClassicGroup {
+  readonly type = 'classic'
   readonly #core: Rebalance
   readonly #limits: ClassicLimits
   readonly #replacements = new Map<number, Replacement>()

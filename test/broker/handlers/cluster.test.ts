@@ -12,7 +12,7 @@ import {
   OFFSETS_TOPIC,
   TopicCreator,
 } from '../../../src/broker/metadata/topic-creator.ts'
-import { partitionFor } from '../../../src/group/hash.ts'
+import { partitionFor } from '../../../src/coordinator/hash.ts'
 import type { Partitions } from '../../../src/broker/partitions/partitions.ts'
 import * as m10 from '../../../src/wire/messages/10-find-coordinator.ts'
 import * as m22 from '../../../src/wire/messages/22-init-producer-id.ts'

@@ -118,7 +118,9 @@ describe('JoinGroup', () => {
   test('version 0 takes the session timeout for its rebalance timeout', async () => {
     const { memberId } = await join(0)
     await sync(0, { groupId: 'g', memberId, generationId: 1 }, broker.clock)
-    const record = broker.coordinator.partitions().flatMap(({ shard }) => [...shard.records()])[0]
+    const record = broker.coordinator.runtime
+      .states()
+      .flatMap(({ shard }) => [...shard.records()])[0]
     expect(record).toMatchObject({
       group: { members: [{ rebalanceTimeoutMs: 10_000, clientHost: '/127.0.0.1' }] },
     })

@@ -98,7 +98,9 @@ describe('OffsetCommit', () => {
       topics: [{ name: 'orders', partitions }],
     }
     await commit(version, request, broker.clock)
-    const record = broker.coordinator.partitions().flatMap(({ shard }) => [...shard.records()])[0]
+    const record = broker.coordinator.runtime
+      .states()
+      .flatMap(({ shard }) => [...shard.records()])[0]
     const expireMs = broker.clock.wallMs() + 60_000
     expect(record).toMatchObject({ committed: { expireMs } })
   })
@@ -134,7 +136,7 @@ describe('OffsetFetch', () => {
   test.each(single)(
     'version %i reports a failed look-up, never offset 0 [O10] [G19]',
     async (version) => {
-      broker.coordinator.resign(broker.coordinator.partitionFor('g'))
+      broker.coordinator.runtime.resign(broker.coordinator.runtime.partitionFor('g'))
       const asked = [{ name: 'orders', partitionIndexes: [0] }]
       const reply = await fetch(version, { groupId: 'g', topics: asked }, broker.clock)
       if (version >= 2) expect(reply).toMatchObject({ errorCode: E.NOT_COORDINATOR, topics: [] })

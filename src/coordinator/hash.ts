@@ -1,5 +1,5 @@
-// Maps a group id to its `__consumer_offsets` partition. The hash is the same as Kafka's, so all
-// brokers and tools agree on the partition.
+// Maps a key, such as a group id, to its coordinator's partition. The hash is the same as Kafka's,
+// so all brokers and tools agree on the partition.
 
 /** Java's `String.hashCode` over UTF-16 code units, as a signed 32-bit number. */
 export function javaHash(text: string): number {
@@ -9,10 +9,10 @@ export function javaHash(text: string): number {
 }
 
 /**
- * Returns the group's partition in [0, partitions). Like Kafka's `Utils.abs`, it maps the hash -2³¹
+ * Returns the key's partition in [0, partitions). Like Kafka's `Utils.abs`, it maps the hash -2³¹
  * to 0, because that value has no 32-bit absolute value.
  */
-export function partitionFor(groupId: string, partitions: number): number {
-  const hash = javaHash(groupId)
+export function partitionFor(key: string, partitions: number): number {
+  const hash = javaHash(key)
   return hash === -0x80000000 ? 0 : Math.abs(hash) % partitions
 }

@@ -1,14 +1,22 @@
-// Packs coordinator records into batches for `__consumer_offsets` and unpacks them for replay.
+// Packs a coordinator's records into batches and unpacks them for replay.
 // Replay skips control batches and transactional batches. A transactional commit takes effect only
 // with its marker, and the coordinator does not track pending transactions.
+import { MiB } from '../base/units.ts'
 import { batchLength, isControl, isTransactional } from '../record/header.ts'
 import { buildBatch } from '../record/builder.ts'
 import type { NewRecord } from '../record/builder.ts'
 import { readBatch } from '../record/reader.ts'
 import type { RecordTools } from '../record/section.ts'
-import { decodeRecord } from './records.ts'
-import type { GroupRecord, KeyValue } from './records.ts'
 
+/** An encoded record. */
+export interface KeyValue {
+  readonly key: Uint8Array
+  /** null for a tombstone. */
+  readonly value: Uint8Array | null
+}
+
+/** Maximum decompressed batch size. Batches written by Kafka may be compressed. */
+const DECOMPRESSED_MAX = 128 * MiB
 /** Size of a batch header, and the maximum overhead per record, in bytes. */
 const BATCH_OVERHEAD = 61
 const RECORD_OVERHEAD = 32
@@ -45,24 +53,19 @@ export function packBatch(
   return { batch: buildBatch(packed, {}, tools), end }
 }
 
-/** Decodes the records in a chunk of whole batches. Throws FormatError on malformed input. */
+/** Yields the keyed records in a chunk of whole batches. Throws FormatError if it is malformed. */
 export function* unpackBatches(
   chunk: Uint8Array,
   compression: RecordTools['compression'],
-  decompressedMax: number,
-): Generator<GroupRecord, void, undefined> {
+): Generator<KeyValue, void, undefined> {
   for (let at = 0; at < chunk.length; at += batchLength(chunk, at)) {
-    const records = readBatch(chunk, at, { compression, decompressedMax })
+    const records = readBatch(chunk, at, { compression, decompressedMax: DECOMPRESSED_MAX })
     if (
       chunk.length - at >= BATCH_OVERHEAD &&
       (isControl(chunk, at) || isTransactional(chunk, at))
     ) {
       continue
     }
-    for (const { key, value } of records) {
-      if (key === null) continue
-      const record = decodeRecord(key, value)
-      if (record !== null) yield record
-    }
+    for (const { key, value } of records) if (key !== null) yield { key, value }
   }
 }
