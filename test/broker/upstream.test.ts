@@ -6,8 +6,8 @@ import { MiB } from '../../src/base/units.ts'
 import { must } from '../../src/base/assert.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import { ResponseMemory } from '../../src/broker/kafka/response-memory.ts'
-import { Reads } from '../../src/broker/upstream/reads.ts'
-import { Waits } from '../../src/broker/upstream/waits.ts'
+import { Reads } from '../../src/broker/cluster-log/reads.ts'
+import { Waits } from '../../src/broker/cluster-log/waits.ts'
 import { wholeBatches } from '../../src/record/whole-batches.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { createClock } from '../../src/platform/clock.ts'
@@ -94,8 +94,8 @@ describe('BrokerUpstream', () => {
     const partitions = must(broker.partitions, 'partitions')
     const metrics = { requests: { value: 0 }, bytes: { value: 0 } }
     const reads = new Reads({ member: broker.member, partitions, clock, waits, memory, metrics })
-    const topic = must(partitions.byName('orders'), 'topic')
-    const read = (from = 0) => reads.read(topic, 0, { from, bytesMax: MiB, waitMs: 0 }, undefined)
+    const target = { topicId: must(partitions.byName('orders'), 'topic').id, partition: 0 }
+    const read = (from = 0) => reads.read(target, { from, bytesMax: MiB, waitMs: 0 }, undefined)
     const held = [await read()]
     while (!memory.underPressure) held.push(await read())
     // A further read waits until an earlier one is released.

@@ -227,13 +227,13 @@ const TOPIC_SETTINGS = {
 const GROUPS = {
   'commit-before-replication': bug(
     'groups',
-    'broker/groups/offsets-log',
+    'broker/cluster-log/coordinator-log',
     'leader.acknowledged(endOffset,',
     'leader.acknowledged(0,',
   ),
   'load-without-last-segment': bug(
     'groups',
-    'broker/groups/offsets-log',
+    'broker/cluster-log/coordinator-log',
     'if (read.bytes === 0) return',
     'if (read.nextOffset >= end) return',
   ),

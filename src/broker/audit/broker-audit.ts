@@ -2,12 +2,13 @@
 import { KafkaError } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { Settings } from '../../config/settings.ts'
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import { AuditFiles } from '../../security/audit/audit-files.ts'
 import { AuditLog } from '../../security/audit/audit-log.ts'
 import { keyOf } from '../../security/audit/chain.ts'
+import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import type { BrokerPorts } from '../options.ts'
 import type { Service } from '../services/services.ts'
-import type { ClusterUpstream } from '../upstream/cluster-upstream.ts'
 import { Shipper } from './shipper.ts'
 
 /** The audit log of a running broker. */
@@ -16,9 +17,9 @@ export interface BrokerAudit {
   /** The service that copies the log to the topic. */
   shipping(
     controller: Pick<ControllerApi, 'ensureAuditTopic'>,
-    upstream: Pick<ClusterUpstream, 'appendAudit'>,
+    cluster: Pick<ClusterLog, 'append'>,
   ): Service
-  /** Call this after the upstream and the member have closed, which ends the calls in flight. */
+  /** Call this after ClusterLog and the member have closed, which ends the calls in flight. */
   close(): Promise<void>
 }
 
@@ -44,7 +45,7 @@ export async function openAudit(
   )
   return {
     log,
-    shipping: (controller, upstream) => ({
+    shipping: (controller, cluster) => ({
       start() {
         if (!read.boolean('audit.topic.enable')) return
         ports.telemetry.gauge(
@@ -63,7 +64,7 @@ export async function openAudit(
             if (code !== 0) throw new KafkaError(code, `Cannot create the topic: ${message ?? ''}`)
             hasTopic = true
           }
-          await upstream.appendAudit(batch)
+          await cluster.append({ topic: AUDIT_TOPIC, partition: 0 }, batch)
         })
       },
       leave: (isClean) => (isClean ? log.flush().then(() => shipper.stop()) : undefined),

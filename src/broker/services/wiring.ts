@@ -9,14 +9,13 @@ import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
 import { servedApis } from '../apis.ts'
 import { AutoBalancer } from '../balance/auto-balancer.ts'
 import { Balancer } from '../balance/balancer.ts'
+import { ClusterLog } from '../cluster-log/cluster-log.ts'
 import { kafkaListener } from '../components.ts'
 import { Coordinators, isDeletedTopic } from '../groups/coordinators.ts'
 import { groupLimits } from '../groups/group-limits.ts'
-import { offsetsLog } from '../groups/offsets-log.ts'
 import type { ApiDeps } from '../handlers/shared/api.ts'
 import { HealthProbes } from '../health/probes.ts'
 import { Dispatch } from '../kafka/dispatch.ts'
-import { ResponseMemory } from '../kafka/response-memory.ts'
 import { watchAddresses } from '../metadata/address-conflicts.ts'
 import { watchFailovers } from '../metadata/failovers.ts'
 import { ProducerIds } from '../metadata/producer-ids.ts'
@@ -26,9 +25,8 @@ import { Maintenance } from '../partitions/maintenance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
 import { createSecurity, type Security } from '../security/security.ts'
 import { serveDiagnostics } from '../telemetry/diagnostics.ts'
-import { forwardedMetric, pathMetrics, produceMetrics } from '../telemetry/path-metrics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
-import { ClusterUpstream } from '../upstream/cluster-upstream.ts'
+import { BrokerUpstream } from '../upstream/broker-upstream.ts'
 import type { Core } from './core.ts'
 
 /** The parts of a running broker. */
@@ -36,7 +34,7 @@ export interface Wired extends Core {
   /** The bound address of the Kafka listener. */
   readonly address: Address
   readonly security: Security
-  readonly upstream: ClusterUpstream
+  readonly upstream: BrokerUpstream
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
 }
@@ -57,17 +55,15 @@ export async function wire(core: Core): Promise<Wired> {
     background,
   })
   const { authentication, guard, quotas } = security
+  const mayBeBehind = (): boolean => tiering?.mayBeBehind ?? false
+  const log = new ClusterLog({ member, partitions, settings, clock, telemetry, mayBeBehind })
   const groups = new GroupCoordinator(groupLimits(settings), {
     clock,
     crypto,
     compression,
     telemetry,
     isDeleted: (topic, topicId) => isDeletedTopic(image(), topic, topicId),
-    log: offsetsLog(partitions, clock, {
-      timeoutMs: () => settings.broker.offsetsCommitTimeoutMs,
-      batchBytesMax: () =>
-        settings.topic(image().topicByName(OFFSETS_TOPIC)?.configs ?? new Map()).messageBytesMax,
-    }),
+    log: log.forCoordinator(OFFSETS_TOPIC),
   })
   const seriesMax = settings.broker.metricsSeriesMax
   registerStateGauges(telemetry, { partitions, groups, seriesMax })
@@ -78,18 +74,13 @@ export async function wire(core: Core): Promise<Wired> {
     brokerCount: () => image().state.brokers.size,
     background,
   })
-  const upstream = new ClusterUpstream({
-    member,
-    forwarded: forwardedMetric(telemetry),
-    partitions,
+  const upstream = new BrokerUpstream({
+    log,
+    peers,
     clock,
     admin: upstreamAdmin({ controller, settings, image }),
     creator,
     groups,
-    memory: new ResponseMemory(settings.broker.queuedResponseBytesMax),
-    produced: produceMetrics(telemetry),
-    fetched: pathMetrics(telemetry, 'fetch'),
-    mayBeBehind: () => tiering?.mayBeBehind ?? false,
     image,
     settings: () => settings.broker,
     inherited: () => settings.inheritedByTopics(),
@@ -137,16 +128,17 @@ export async function wire(core: Core): Promise<Wired> {
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
   services.add(coordinators)
   if (tiering !== null) {
-    const sources = { coordinators, security: security.http, upstream: upstream.local }
+    const sources = { coordinators, security: security.http, log }
     services.add(tiering.service(partitions, sources))
   }
   services.add(listener)
+  services.add(log)
   services.add(upstream)
   services.add({
     start: () => authentication.start(options.initialCredentials ?? []),
     close: () => authentication.close(),
   })
-  if (audit !== null) services.add(audit.shipping(controller, upstream))
+  if (audit !== null) services.add(audit.shipping(controller, log))
   services.add({ start: () => probes.start(telemetry) })
   services.add(scrubber)
   services.add(

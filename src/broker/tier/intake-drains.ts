@@ -8,6 +8,7 @@ import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import { Rounds } from '../../log/retention/rounds.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import type { Appended } from '../../ports/upstream.ts'
@@ -21,6 +22,7 @@ import { drainsTopic, hasPeers } from './membership.ts'
 /** Dependencies of IntakeDrains. */
 export interface IntakeDrainsDeps extends IntakeRouterDeps {
   readonly stores: readonly ClaimedStore[]
+  readonly clock: Clock
   readonly crypto: Crypto
   readonly telemetry: Telemetry
   readonly failureLog: FailureLog

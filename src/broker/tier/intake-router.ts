@@ -4,41 +4,35 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import { producerId } from '../../record/header.ts'
 import { isTransient } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
-import type { BrokerUpstream } from '../upstream/broker-upstream.ts'
+import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import { APPENDED, TARGET } from '../cluster-log/methods.ts'
+import { rejectInternal } from '../upstream/broker-upstream.ts'
 import { drainsTopic, hasPeers, type TierMember } from './membership.ts'
-
-/** Time limit of an append on another broker. */
-const CALL_MS = 10_000
 
 const APPEND_INTAKE: PeerMethod<IntakeBatch & { readonly topicId: string }, Appended> = peerMethod(
   'AppendIntake',
-  [
-    ['topicId', 'uuid'],
-    ['partition', 'int32'],
-    ['bytes', 'bytes'],
-  ],
-  [
-    ['baseOffset', 'int64'],
-    ['endOffset', 'int64'],
-    ['isDuplicate', 'bool'],
-  ],
+  [...TARGET, ['bytes', 'bytes']],
+  APPENDED,
 )
 
 /** Dependencies of IntakeRouter. */
 export interface IntakeRouterDeps {
   readonly member: TierMember
-  readonly clock: Clock
-  /** Appends to the partitions that this broker leads. */
-  readonly upstream: Pick<BrokerUpstream, 'append'>
+  readonly log: Pick<ClusterLog, 'route' | 'appendHere'>
 }
 
 const moved = (): OperatingError =>
   new OperatingError('retry', 'The leader of the partition has changed')
+
+const deleted = (): KafkaError =>
+  new KafkaError(
+    ErrorCode.UNKNOWN_TOPIC_ID,
+    'The topic has been deleted: send the records to another',
+  )
 
 /** Appends intake batches anywhere in the cluster. */
 export class IntakeRouter {
@@ -90,26 +84,29 @@ export class IntakeRouter {
     topicId: string,
     batch: IntakeBatch,
   ): Promise<Appended> {
-    const { member, clock } = this.#deps
+    const { member, log } = this.#deps
     for (const previous of earlier) {
       await previous?.catch((error: unknown) => {
         if (isTransient(error)) throw error
       })
     }
-    const { selfId } = member.peers
-    const leader = member.image().partition(topicId, batch.partition)?.leader ?? selfId
-    if (leader < 0 || !drainsTopic(member, topicId)) throw moved()
-    if (leader === selfId) return this.#appendHere(topicId, batch)
-    const deadlineMs = clock.monotonicMs() + CALL_MS
-    return member.peers.call(APPEND_INTAKE, leader, { topicId, ...batch }, { deadlineMs })
+    if (!drainsTopic(member, topicId)) throw moved()
+    if (member.image().topicById(topicId) === undefined) throw deleted()
+    return log.route(
+      { topicId, partition: batch.partition },
+      {},
+      {
+        kind: 'single attempt',
+        local: () => this.#appendHere(topicId, batch),
+        remote: (send) => send(APPEND_INTAKE, { topicId, ...batch }),
+      },
+    )
   }
 
-  #appendHere(topicId: string, { partition, bytes }: IntakeBatch): Promise<Appended> {
-    const topic = this.#deps.member.image().topicById(topicId)?.name
-    if (topic === undefined) {
-      const text = 'The topic has been deleted: send the records to another'
-      return Promise.reject(new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, text))
-    }
-    return this.#deps.upstream.append({ topic, partition }, bytes, { isFromIntake: true })
+  async #appendHere(topicId: string, { partition, bytes }: IntakeBatch): Promise<Appended> {
+    const topic = this.#deps.member.image().topicById(topicId)
+    if (topic === undefined) throw deleted()
+    rejectInternal(topic.name)
+    return this.#deps.log.appendHere({ topicId, partition }, bytes, { isFromIntake: true })
   }
 }

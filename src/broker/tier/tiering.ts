@@ -35,7 +35,7 @@ export type TieringPorts = Omit<
 
 /** The parts of a running broker that tiering uses. */
 export interface TieringSources extends SnapshotSources {
-  readonly upstream: IntakeDrainsDeps['upstream']
+  readonly log: IntakeDrainsDeps['log']
 }
 
 /** Owns all of a broker's object store activity. */
@@ -167,13 +167,12 @@ export class Tiering {
     )
     this.#scrubber.start()
     const { crypto } = this.#ports
-    const { upstream } = sources
     this.#intake = new IntakeDrains(
       {
         clock,
         crypto,
         telemetry,
-        upstream,
+        log: sources.log,
         background,
         stores: this.tier.stores,
         failureLog: this.tier.failureLog,

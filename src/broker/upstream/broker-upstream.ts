@@ -1,9 +1,9 @@
-// The operations of the Upstream port that one broker can serve by itself. It calls Admin and its
-// own partition leaders directly, without the Kafka protocol. A partition led by another broker
-// fails with NOT_LEADER_OR_FOLLOWER; cluster-upstream.ts routes around that.
+// Implements the Upstream port for a gateway in a broker's process. It is the gateway's policy
+// above ClusterLog and Admin: hidden topics are unknown, and no internal topic can be created,
+// written or deleted.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { errorOutcome, type Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { AUDIT_READ_ONLY, isHiddenTopic, validateTopicName } from '../../cluster/topic-name.ts'
@@ -13,6 +13,8 @@ import type {
   Batches,
   Bounds,
   Call,
+  GroupOffset,
+  GroupPosition,
   NewTopicInfo,
   Place,
   Placement,
@@ -22,49 +24,33 @@ import type {
 } from '../../ports/upstream.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { TopicAdmin } from '../admin/topics.ts'
-import type { TopicCreator } from '../metadata/topic-creator.ts'
-import { Appends } from './appends.ts'
-import type { AppendOptions, AppendsDeps } from './appends.ts'
-import { Groups } from './groups.ts'
-import type { GroupsDeps } from './groups.ts'
-import { checkCurrent, leaderOf, topicNamed, unknownTopic } from './partition-lookup.ts'
-import { Reads, boundsOf, withArchiveDeadline } from './reads.ts'
-import type { ReadsDeps } from './reads.ts'
-import { Waits } from './waits.ts'
+import { unknownTopic } from '../cluster-log/partition-lookup.ts'
+import type { Waits } from '../cluster-log/waits.ts'
+import { Groups, type GroupsDeps } from './groups.ts'
 
 /** Dependencies of BrokerUpstream. */
-export interface BrokerUpstreamDeps
-  extends
-    Pick<GroupsDeps, 'groups'>,
-    Pick<ReadsDeps, 'clock' | 'member' | 'memory' | 'partitions'> {
+export interface BrokerUpstreamDeps extends GroupsDeps {
   readonly admin: TopicAdmin
-  readonly creator: Pick<TopicCreator, 'createOne'>
-  readonly produced: AppendsDeps['metrics']
-  readonly fetched: ReadsDeps['metrics']
-  readonly mayBeBehind: AppendsDeps['mayBeBehind']
-  image(): ClusterImage
   settings(): BrokerSettings
   /** Returns the non-default settings that topics inherit from the broker. */
   inherited(): TopicInfo['settings']
 }
 
-/** The upstream over this broker's own partitions. */
-export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOffsets'> {
-  readonly groups: Groups
+/** The upstream over all brokers of the cluster. */
+export class BrokerUpstream implements Upstream {
   readonly #deps: BrokerUpstreamDeps
   readonly #waits: Waits
-  readonly #appends: Appends
-  readonly #reads: Reads
+  readonly #groups: Groups
 
   constructor(deps: BrokerUpstreamDeps) {
-    const { partitions, clock } = deps
-    const waits = new Waits(clock)
     this.#deps = deps
-    this.#waits = waits
-    const { produced: metrics, mayBeBehind } = deps
-    this.#appends = new Appends({ partitions, clock, waits, metrics, mayBeBehind })
-    this.#reads = new Reads({ ...deps, waits, metrics: deps.fetched })
-    this.groups = new Groups({ ...deps, waits })
+    this.#waits = deps.log.waits
+    this.#groups = new Groups(deps)
+  }
+
+  /** Accepts the calls of other brokers. */
+  start(): void {
+    this.#groups.start()
   }
 
   async topics({ signal }: Call = {}): Promise<readonly TopicInfo[]> {
@@ -75,7 +61,12 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
     return names.flatMap((name) => infoOf(image, name, inherited) ?? [])
   }
 
-  async topic(name: string, { signal }: Call = {}): Promise<TopicInfo | null> {
+  async topic(name: string, call?: Call): Promise<TopicInfo | null> {
+    if (this.#deps.image().topicByName(name) === undefined) await this.#deps.log.fresh.catchUp()
+    return this.#visible(name, call)
+  }
+
+  #visible(name: string, { signal }: Call = {}): TopicInfo | null {
     this.#waits.check(signal)
     return isHiddenTopic(name) ? null : this.#info(name)
   }
@@ -101,7 +92,7 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
 
   async autoCreateTopic(name: string, call?: Call): Promise<TopicInfo | null> {
     rejectInternal(name)
-    const existing = await this.topic(name, call)
+    const existing = this.#visible(name, call)
     const { creator, settings } = this.#deps
     if (existing !== null || !settings().autoCreatesTopics) return existing
     if (validateTopicName(name) !== null) {
@@ -115,7 +106,7 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
     }
     // A concurrent request may have created the topic.
     if (created.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throwIfFailed(created)
-    return this.topic(name, call)
+    return this.#visible(name, call)
   }
 
   async deleteTopic(name: string, { signal }: Call = {}): Promise<void> {
@@ -127,51 +118,39 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
     throwIfFailed(deleted)
   }
 
-  async append(to: Place, batch: Uint8Array, options: AppendOptions = {}): Promise<Appended> {
-    this.#waits.check(options.signal)
-    if (options.isChecked !== true) rejectInternal(to.topic)
-    const topic = topicNamed(this.#deps.partitions, to.topic)
-    return this.#appends.append(topic, to.partition, batch, options)
+  async append(to: Place, batch: Uint8Array, call?: Call): Promise<Appended> {
+    rejectInternal(to.topic)
+    return this.#deps.log.append(to, batch, call)
   }
 
-  async read(from: Place, request: ReadRequest, call: Call = {}): Promise<Batches> {
-    const topic = topicNamed(this.#deps.partitions, from.topic)
-    return this.#reads.read(topic, from.partition, request, call)
+  async read(from: Place, request: ReadRequest, call?: Call): Promise<Batches> {
+    return this.#deps.log.read(unlessHidden(from), request, call)
   }
 
-  async bounds(of: Place, { signal }: Call = {}): Promise<Bounds> {
-    this.#waits.check(signal)
-    const { partitions } = this.#deps
-    const leader = await leaderOf(partitions, topicNamed(partitions, of.topic), of.partition)
-    await leader.readable()
-    await checkCurrent(leader)
-    const { logStart, localStart } = leader.log
-    return { ...boundsOf(leader), ...(localStart > logStart && { localStart }) }
+  async bounds(of: Place, call?: Call): Promise<Bounds> {
+    return this.#deps.log.bounds(unlessHidden(of), call)
   }
 
-  async offsetAt(of: Place, timestampMs: number, call: Call = {}): Promise<number> {
-    this.#waits.check(call.signal)
-    const { partitions, clock } = this.#deps
-    const leader = await leaderOf(partitions, topicNamed(partitions, of.topic), of.partition)
-    await leader.readable()
-    await checkCurrent(leader)
-    try {
-      const found = await withArchiveDeadline(clock, leader, call, () =>
-        leader.findTimestamp(timestampMs, 0),
-      )
-      return found?.offset ?? leader.offsets.highWatermark
-    } catch (error) {
-      if (!(error instanceof OperatingError) || isClosed(error)) throw error
-      const text = `The archive of this partition cannot be searched now: ${error.message}`
-      throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, text)
-    }
+  async offsetAt(of: Place, timestampMs: number, call?: Call): Promise<number> {
+    return this.#deps.log.offsetAt(unlessHidden(of), timestampMs, call)
   }
 
-  /** Rejects new calls, wakes all waiters and drains appends in flight. Idempotent. */
-  async close(): Promise<void> {
-    this.#waits.close()
-    await this.#appends.close()
+  groupOffsets(
+    group: string,
+    topic: string | null,
+    call: Call = {},
+  ): Promise<readonly GroupPosition[]> {
+    return this.#groups.positions(group, topic, call)
   }
+
+  commitOffsets(group: string, offsets: readonly GroupOffset[], call: Call = {}): Promise<void> {
+    return this.#groups.commit(group, offsets, call)
+  }
+}
+
+function unlessHidden(place: Place): Place {
+  if (isHiddenTopic(place.topic)) throw unknownTopic()
+  return place
 }
 
 function infoOf(

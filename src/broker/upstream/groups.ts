@@ -1,20 +1,33 @@
-// Reads and commits group offsets for the in-process gateway. It calls the coordinator as a
-// non-member, like Kafka's admin tools. Calls wait while the coordinator is loading.
+// Reads and commits group offsets for the in-process gateway. It calls the group's coordinator, on
+// any broker, as a non-member, like Kafka's admin tools. Calls wait while the coordinator loads.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
-import { KafkaError } from '../../base/errors.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { isHiddenTopic } from '../../cluster/topic-name.ts'
+import { OFFSETS_TOPIC, isHiddenTopic } from '../../cluster/topic-name.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { commitOffsets, fetchOffsets } from '../../group/offset-service.ts'
 import type { FetchTopic } from '../../group/offset-service.ts'
-import type { GroupOffset } from '../../ports/upstream.ts'
-import { unknownPartition, unknownTopic } from './partition-lookup.ts'
-import type { Waits } from './waits.ts'
+import type { Peers } from '../../peer/peers.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { withDefaultDeadline } from '../../ports/upstream.ts'
+import type { Call, GroupOffset, GroupPosition } from '../../ports/upstream.ts'
+import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import { unknownPartition, unknownTopic, type Target } from '../cluster-log/partition-lookup.ts'
+import { COMMIT_OFFSETS, GROUP_OFFSETS } from '../groups/peer-methods.ts'
+import type { TopicCreator } from '../metadata/topic-creator.ts'
+
+/** Concurrency and total time of the lookups of end offsets for one group. */
+const END_LOOKUPS_MAX = 64
+const END_LOOKUP_MS = 2_000
 
 /** Dependencies of Groups. */
 export interface GroupsDeps {
+  readonly log: ClusterLog
   readonly groups: GroupCoordinator
-  readonly waits: Waits
+  readonly creator: Pick<TopicCreator, 'createOne'>
+  readonly peers: Pick<Peers, 'handle'>
+  readonly clock: Clock
   image(): ClusterImage
 }
 
@@ -35,7 +48,7 @@ const allPartitions = ({ name, id, partitions }: TopicImage): FetchTopic => {
   return { topic: name, topicId: id, partitions: [...partitions.keys()] }
 }
 
-/** Offsets of the groups that this broker coordinates. */
+/** The offsets of all groups of the cluster. */
 export class Groups {
   readonly #deps: GroupsDeps
 
@@ -43,8 +56,79 @@ export class Groups {
     this.#deps = deps
   }
 
-  /** Implements `Upstream.groupOffsets`, without the end offsets. */
-  async offsets(
+  /** Accepts the calls of other brokers. */
+  start(): void {
+    const { peers, log } = this.#deps
+    peers.handle(GROUP_OFFSETS, async ({ group, topic }, _, signal) => ({
+      offsets: await log.fresh.confirm(() => this.#offsetsHere(group, topic, signal)),
+    }))
+    peers.handle(COMMIT_OFFSETS, async ({ group, offsets }, _, signal) => {
+      await log.fresh.confirm(() => this.#commitHere(group, offsets, signal))
+      return {}
+    })
+  }
+
+  /** Implements `Upstream.groupOffsets`. */
+  async positions(group: string, topic: string | null, call: Call): Promise<GroupPosition[]> {
+    const { log, clock, image } = this.#deps
+    const query = withDefaultDeadline(call, clock.monotonicMs())
+    if (topic !== null) {
+      if (image().topicByName(topic) === undefined) await log.fresh.catchUp()
+      log.waits.check(call.signal)
+      this.#topic(topic)
+    }
+    const target = this.#coordinating(group) ?? (await this.#find(group))
+    // A read must not create the offsets topic.
+    if (target === null) return []
+    const offsets = await log.route(target, query, {
+      kind: 'query',
+      local: () => this.#offsetsHere(group, topic, call.signal),
+      remote: async (send) => (await send(GROUP_OFFSETS, { group, topic })).offsets,
+    })
+    const deadlineMs = Math.min(query.deadlineMs, clock.monotonicMs() + END_LOOKUP_MS)
+    const ends = new Map<GroupOffset, number>()
+    await forEachConcurrent(offsets, END_LOOKUPS_MAX, async (entry) => {
+      try {
+        ends.set(entry, (await log.bounds(entry, { ...call, deadlineMs })).end)
+      } catch (error) {
+        if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+      }
+    })
+    return offsets.map((entry) => ({ ...entry, end: ends.get(entry) ?? null }))
+  }
+
+  /** Implements `Upstream.commitOffsets`. */
+  async commit(group: string, offsets: readonly GroupOffset[], call: Call): Promise<void> {
+    const { log } = this.#deps
+    if (offsets.length === 0) return
+    await log.route<unknown>(this.#coordinating(group) ?? (await this.#createTopic(group)), call, {
+      kind: 'idempotent write',
+      local: () => log.fresh.confirm(() => this.#commitHere(group, offsets, call.signal)),
+      remote: (send) => send(COMMIT_OFFSETS, { group, offsets }),
+    })
+  }
+
+  /** Returns the partition whose leader coordinates the group, or null if there is none yet. */
+  #coordinating(group: string): Target | null {
+    const { groups, image } = this.#deps
+    const topic = image().topicByName(OFFSETS_TOPIC)
+    return topic ? { topicId: topic.id, partition: groups.runtime.partitionFor(group) } : null
+  }
+
+  async #find(group: string): Promise<Target | null> {
+    await this.#deps.log.fresh.catchUp()
+    return this.#coordinating(group)
+  }
+
+  async #createTopic(group: string): Promise<Target> {
+    const outcome = await this.#deps.creator.createOne(OFFSETS_TOPIC)
+    const target = this.#coordinating(group) ?? (await this.#find(group))
+    if (target !== null) return target
+    const text = `Cannot create the topic for offsets: ${outcome?.message ?? 'try again later'}`
+    throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text)
+  }
+
+  async #offsetsHere(
     group: string,
     topic: string | null,
     signal: AbortSignal | undefined,
@@ -65,8 +149,7 @@ export class Groups {
     )
   }
 
-  /** Implements `Upstream.commitOffsets`. */
-  async commit(
+  async #commitHere(
     groupId: string,
     offsets: readonly GroupOffset[],
     signal: AbortSignal | undefined,
@@ -96,12 +179,9 @@ export class Groups {
 
   /** Waits until the group's coordinator is loaded here. Throws a KafkaError otherwise. */
   async #awaitCoordinator(group: string, signal: AbortSignal | undefined): Promise<void> {
-    const {
-      groups: { runtime },
-      waits,
-    } = this.#deps
+    const { runtime } = this.#deps.groups
     const isPending = (code: unknown): boolean => {
-      waits.check(signal)
+      this.#deps.log.waits.check(signal)
       return code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
     }
     await runtime.awaitLoad([runtime.partitionFor(group)], isPending)

@@ -49,7 +49,7 @@ async function rig(): Promise<UpstreamRig> {
   return { upstream, stop, close }
 }
 
-upstreamContract('ClusterUpstream of a broker that leads nothing', rig)
+upstreamContract('BrokerUpstream of a broker that leads nothing', rig)
 
 upstreamContract('HttpUpstream over such a broker', async () => {
   const inner = await rig()

@@ -1,9 +1,15 @@
-// Looks up topics and partition leaders for the in-process gateway. Failures are KafkaErrors with
-// user-facing messages. Internal topics are reported as unknown.
+// Looks up the leaders on this broker for ClusterLog. Failures are KafkaErrors with user-facing
+// messages.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { Partition } from '../../replication/partition.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
+
+/** A partition. Unlike its name, a topic's id is never reused. */
+export interface Target {
+  readonly topicId: string
+  readonly partition: number
+}
 
 /** Whether `error` is a KafkaError with one of `codes`. */
 export const hasCode = (error: unknown, ...codes: readonly number[]): boolean =>
@@ -23,25 +29,15 @@ export const unknownPartition = (): KafkaError =>
     'The topic has no partition of this number: they are numbered from 0',
   )
 
-/** Returns the topic. Throws UNKNOWN_TOPIC_OR_PARTITION if it is unknown or internal. */
-export function topicNamed(partitions: Partitions, name: string): TopicEntry {
-  const topic = partitions.byName(name)
-  if (topic === null || topic.internal) throw unknownTopic()
-  return topic
-}
-
 /**
  * Returns a partition's leader, synchronously if it is open. Throws UNKNOWN_TOPIC_OR_PARTITION,
  * NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR.
  */
-export function leaderOf(
-  partitions: Partitions,
-  topic: TopicEntry,
-  index: number,
-): Partition | Promise<Partition> {
-  if (topic.dead) throw unknownTopic()
-  const leader = topic.leaders[index]
-  return leader?.isOpen === true ? leader : openLeader(partitions, topic, index)
+export function leaderOf(partitions: Partitions, target: Target): Partition | Promise<Partition> {
+  const topic = partitions.byId(target.topicId)
+  if (topic === null) throw unknownTopic()
+  const leader = topic.leaders[target.partition]
+  return leader?.isOpen === true ? leader : openLeader(partitions, topic, target.partition)
 }
 
 /**

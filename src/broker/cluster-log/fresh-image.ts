@@ -4,29 +4,22 @@
 // catches up with the metadata log before it sends either.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
+import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { hasCode } from './partition-lookup.ts'
 
 /** Time limit of one catch-up. It covers the election of a controller. */
 const CATCH_UP_MS = 3_500
 
-/** The part of the cluster membership that provides the image. */
-export interface ImageSource {
-  image(): ClusterImage
-  /** Resolves once the image has every change that was committed before the call. */
-  catchUp(deadlineMs: number): Promise<void>
-}
-
 /** Catches up on demand, with at most one request to the controller in flight. */
 export class FreshImage {
-  readonly #source: ImageSource
+  readonly #source: Pick<ClusterMember, 'image' | 'catchUp'>
   readonly #clock: Clock
   #running: Promise<unknown> = Promise.resolve()
   /** Shared by the callers that arrived after the running request began. */
   #next: Promise<void> | null = null
 
-  constructor(source: ImageSource, clock: Clock) {
+  constructor(source: Pick<ClusterMember, 'image' | 'catchUp'>, clock: Clock) {
     this.#source = source
     this.#clock = clock
   }

@@ -1,8 +1,8 @@
-// Reads whole batches for the in-process gateway, from the local log or the archive. A read at the
+// Reads whole batches for ClusterLog, from the local log or the archive. A read at the
 // end of the log waits for new records. These reads have their own memory budget, so slow HTTP
 // clients cannot starve Kafka consumers.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
 import type { Offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -17,8 +17,8 @@ import {
 import type { FetchLimits, Partition, ReadOutcome } from '../../replication/partition.ts'
 import { attemptWithin } from '../../tier/store/attempt.ts'
 import type { ResponseMemory } from '../kafka/response-memory.ts'
-import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
-import { checkCurrent, leaderOf } from './partition-lookup.ts'
+import type { Partitions } from '../partitions/partitions.ts'
+import { checkCurrent, leaderOf, type Target } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 import { wholeBatches } from '../../record/whole-batches.ts'
 
@@ -38,7 +38,7 @@ export interface ReadsDeps {
 }
 
 /** Returns the partition's readable offset range. */
-export const boundsOf = ({ offsets }: Partition): Bounds => ({
+const boundsOf = ({ offsets }: Partition): Bounds => ({
   start: offsets.logStart,
   end: offsets.highWatermark,
 })
@@ -53,8 +53,7 @@ export class Reads {
 
   /** Implements `Upstream.read`. Fails if the topic is deleted, even if its name is reused. */
   async read(
-    topic: TopicEntry,
-    index: number,
+    of: Target,
     request: ReadRequest,
     call: Call = {},
   ): Promise<Batches> {
@@ -65,7 +64,7 @@ export class Reads {
     const from = offset(request.from)
     for (;;) {
       waits.check(signal)
-      const found = leaderOf(partitions, topic, index)
+      const found = leaderOf(partitions, of)
       const leader = found instanceof Promise ? await found : found
       const checking = checkCurrent(leader)
       if (checking !== null) await checking
@@ -85,6 +84,37 @@ export class Reads {
       // New records may be going to another leader. The response makes a gateway look for it.
       if (!member.hasLease) deadlineMs = -Infinity
     }
+  }
+
+  /** Implements `Upstream.bounds`. */
+  async bounds(of: Target, call: Call): Promise<Bounds> {
+    const leader = await this.#current(of, call)
+    const { logStart, localStart } = leader.log
+    return { ...boundsOf(leader), ...(localStart > logStart && { localStart }) }
+  }
+
+  /** Implements `Upstream.offsetAt`. */
+  async offsetAt(of: Target, timeMs: number, call: Call): Promise<number> {
+    const leader = await this.#current(of, call)
+    try {
+      const found = await withArchiveDeadline(this.#deps.clock, leader, call, () =>
+        leader.findTimestamp(timeMs, 0),
+      )
+      return found?.offset ?? leader.offsets.highWatermark
+    } catch (error) {
+      if (!(error instanceof OperatingError) || isClosed(error)) throw error
+      const text = `The archive of this partition cannot be searched now: ${error.message}`
+      throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, text)
+    }
+  }
+
+  /** Returns the leader once its offsets include every acknowledged record. */
+  async #current(of: Target, { signal }: Call): Promise<Partition> {
+    this.#deps.waits.check(signal)
+    const leader = await leaderOf(this.#deps.partitions, of)
+    await leader.readable()
+    await checkCurrent(leader)
+    return leader
   }
 
   /** Reads batches at or after `from`. Returns null if compaction removed them all. */
@@ -185,7 +215,7 @@ const unreadable = (code: number, why = 'the log of the broker says why'): Kafka
  * Runs an archive operation within the caller's deadline. On timeout, throws `retry` with the
  * archive's name.
  */
-export function withArchiveDeadline<T>(
+function withArchiveDeadline<T>(
   clock: Clock,
   { tier }: Partition,
   { signal, deadlineMs = Infinity }: Call,

@@ -1,10 +1,10 @@
-// Cancellable waits for the in-process gateway's calls. A wait ends on its event, its deadline, its
+// Cancellable waits for the calls of ClusterLog. A wait ends on its event, its deadline, its
 // abort signal or broker shutdown. The caller then checks its condition again. Timers and listeners
 // are removed in every case.
 import { OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 
-/** All waits of one upstream. */
+/** All waits of one ClusterLog. */
 export class Waits {
   readonly #clock: Clock
   readonly #wakes = new Set<() => void>()

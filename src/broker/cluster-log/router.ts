@@ -1,6 +1,6 @@
-// Runs a gateway's operation on the broker that leads its partition, and repeats it through a
-// failover. The metadata image names the leader. An operation travels at most one hop: a broker
-// that does not lead rejects it, and the origin tries again when its image changes.
+// Runs an operation on the broker that leads its partition, and repeats it through a failover.
+// The metadata image names the leader. An operation travels at most one hop: a broker that does
+// not lead rejects it, and the origin tries again when its image changes.
 //
 // A write whose outcome is unknown is repeated only if it is idempotent. From then on it ends in
 // success or in `fenced`, because a later rejection says nothing about the earlier attempt.
@@ -9,11 +9,15 @@
 // that a gateway can turn to the bucket at once.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
+import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import { backoffMs } from '../../flow/backoff.ts'
-import { isUnanswered, type CallOptions } from '../../peer/peers.ts'
+import { isUnanswered, type PeerMethod } from '../../peer/peers.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
-import { hasCode, unknownPartition, unknownTopic } from './partition-lookup.ts'
+import type { Counter } from '../../ports/telemetry.ts'
+import { QUERY_TIMEOUT_MS, type Call, type CallWithDeadline } from '../../ports/upstream.ts'
+import type { Input } from '../../wire/schema.ts'
+import { APPEND_MAX_MS } from './appends.ts'
+import { hasCode, unknownPartition, unknownTopic, type Target } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 
 /** How long an operation waits for a new leader. */
@@ -38,30 +42,33 @@ const MOVING: readonly number[] = [
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
 ]
 
-/** A partition. Unlike its name, a topic's id is never reused. */
-export interface Target {
-  readonly topicId: string
-  readonly partition: number
+/** The kinds of operations, with the time after which no attempt starts. */
+const TIMEOUTS_MS = {
+  query: QUERY_TIMEOUT_MS,
+  write: APPEND_MAX_MS,
+  'idempotent write': APPEND_MAX_MS,
+  /** A write that only its caller repeats. */
+  'single attempt': 10_000,
 }
 
 /** One operation, in its local and its forwarded form. */
 export interface Operation<T> {
-  readonly kind: 'query' | 'write' | 'idempotent write'
-  /** Monotonic time after which no attempt starts. */
-  readonly deadlineMs: number
-  readonly signal: AbortSignal | undefined
-  local(): Promise<T>
-  remote(leader: number, options: CallOptions): Promise<T>
+  readonly kind: keyof typeof TIMEOUTS_MS
+  local(target: Target): Promise<T>
+  /** `send` calls the leader. `leftMs` is the time until the deadline. */
+  remote(
+    send: <Q, R>(method: PeerMethod<Q, R>, request: Input<Q>) => Promise<R>,
+    target: Target & { readonly leftMs: number },
+  ): Promise<T>
 }
 
 /** Dependencies of Router. */
 export interface RouterDeps {
-  readonly selfId: number
+  readonly member: Pick<ClusterMember, 'peers' | 'image' | 'isCutOffFor'>
   readonly clock: Clock
   readonly waits: Waits
-  image(): ClusterImage
-  /** Whether this broker has been without a quorum for `ms`. It then learns of no new leader. */
-  isCutOffFor(ms: number): boolean
+  /** Counts the calls to other brokers. */
+  readonly forwarded: Counter
 }
 
 /** Sends operations to partition leaders. */
@@ -88,10 +95,13 @@ export class Router {
     await Promise.allSettled(this.#calls)
   }
 
-  /** Returns the result of the first successful attempt. */
-  async run<T>(target: Target, operation: Operation<T>): Promise<T> {
-    const { clock, waits, selfId, image } = this.#deps
-    const { kind, deadlineMs, signal } = operation
+  /** Returns the result of the first successful attempt. Only a query obeys `call.deadlineMs`. */
+  async run<T>(target: Target, call: Call, operation: Operation<T>): Promise<T> {
+    const { clock, waits, member } = this.#deps
+    const { selfId } = member.peers
+    const { kind } = operation
+    const { signal, deadlineMs: givenMs } = call
+    const deadlineMs = (kind === 'query' ? givenMs : null) ?? clock.monotonicMs() + TIMEOUTS_MS[kind]
     let unknownOutcome: OperatingError | null = null
     let giveUpMs = Infinity
     for (let attempt = 1; ; attempt++) {
@@ -99,10 +109,9 @@ export class Router {
       try {
         waits.check(signal)
         if (leader < 0) throw this.#leaderless(target)
-        const isLocal = leader === selfId
-        const result = await (isLocal
-          ? operation.local()
-          : this.#forward(target, leader, operation))
+        const result = await (leader === selfId
+          ? operation.local(target)
+          : this.#forward(target, leader, { ...call, deadlineMs }, operation))
         if (this.#outages.size > 0) this.#outages.delete(this.#outageKey(target, kind))
         return result
       } catch (error) {
@@ -115,7 +124,8 @@ export class Router {
         // A long poll can outlast several failovers, and each gets the full time.
         if (kind === 'query' && nowMs > giveUpMs + FAILOVER_MS / 2) giveUpMs = Infinity
         giveUpMs = Math.min(giveUpMs, nowMs + FAILOVER_MS)
-        if (!mayRepeat || image().isAlone) throw unknownOutcome ?? error
+        if (!mayRepeat || kind === 'single attempt') throw unknownOutcome ?? error
+ if (member.image().isAlone) throw unknownOutcome ?? error
         const isOutage = this.#isOutage(this.#outageKey(target, kind), nowMs >= giveUpMs)
         if (isOutage || nowMs >= deadlineMs) throw unknownOutcome ?? error
         const untilMs = Math.min(nowMs + backoffMs(attempt, BACKOFF), giveUpMs, deadlineMs)
@@ -128,7 +138,8 @@ export class Router {
   #isOutage(key: string, hasWaited: boolean): boolean {
     const nowMs = this.#deps.clock.monotonicMs()
     const isKnown = nowMs < (this.#outages.get(key) ?? -Infinity)
-    if (!hasWaited && !isKnown) return this.#deps.isCutOffFor(FAILOVER_MS)
+    // A broker without a quorum learns of no new leader.
+    if (!hasWaited && !isKnown) return this.#deps.member.isCutOffFor(FAILOVER_MS)
     if (!isKnown && this.#outages.size >= OUTAGES_MAX) this.#outages.clear()
     this.#outages.set(key, nowMs + OUTAGE_MS)
     return true
@@ -138,28 +149,30 @@ export class Router {
    * Identifies an outage. It ends with a new leader epoch or a returning replica. A leader may
    * serve queries and still reject writes, so each has its own.
    */
-  #outageKey({ topicId, partition }: Target, kind: Operation<unknown>['kind']): string {
-    const image = this.#deps.image()
+  #outageKey({ topicId, partition }: Target, kind: keyof typeof TIMEOUTS_MS): string {
+    const image = this.#deps.member.image()
     const state = image.partition(topicId, partition)
     const live = state?.copyset.filter((id) => image.isLive(id))
     return [topicId, partition, state?.leaderEpoch, live, kind === 'query'].join('/')
   }
 
   /** Makes one call. It ends early if the leader is replaced, because that leader may be hung. */
-  async #forward<T>(target: Target, leader: number, operation: Operation<T>): Promise<T> {
-    const { clock, waits } = this.#deps
-    const { kind, signal } = operation
+  async #forward<T>(target: Target, leader: number, { signal, deadlineMs }: CallWithDeadline, operation: Operation<T>): Promise<T> {
+    const { clock, waits, member, forwarded } = this.#deps
+    const { kind } = operation
     const attempt = new AbortController()
     const abort = (): void => attempt.abort()
     let cancelGrace: Cancel = () => undefined
     const unwatch = this.#onReplaced(target, leader, () => {
-      const isLast = kind === 'write' || (kind !== 'query' && waits.isClosed)
+      const isLast = kind === 'idempotent write' ? waits.isClosed : kind !== 'query'
       if (isLast) cancelGrace = clock.after(REPLACED_GRACE_MS, abort)
       else abort()
     })
     signal?.addEventListener('abort', abort)
-    const deadlineMs = operation.deadlineMs + RESPONSE_GRACE_MS
-    const call = operation.remote(leader, { deadlineMs, signal: attempt.signal })
+    const options = { deadlineMs: deadlineMs + RESPONSE_GRACE_MS, signal: attempt.signal }
+    const at = { ...target, leftMs: Math.max(0, deadlineMs - clock.monotonicMs()) }
+    forwarded.value++
+    const call = operation.remote((rpc, body) => member.peers.call(rpc, leader, body, options), at)
     this.#calls.add(call)
     try {
       return await call
@@ -185,11 +198,11 @@ export class Router {
   }
 
   #leaderOf({ topicId, partition }: Target): number {
-    return this.#deps.image().partition(topicId, partition)?.leader ?? -1
+    return this.#deps.member.image().partition(topicId, partition)?.leader ?? -1
   }
 
   #leaderless({ topicId, partition }: Target): KafkaError {
-    const topic = this.#deps.image().topicById(topicId)
+    const topic = this.#deps.member.image().topicById(topicId)
     if (topic === undefined) return unknownTopic()
     const copyset = topic.partitions.get(partition)?.copyset
     if (copyset === undefined) return unknownPartition()

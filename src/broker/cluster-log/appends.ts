@@ -1,4 +1,4 @@
-// Appends batches for the in-process gateway. Admission, backpressure and
+// Appends batches for ClusterLog. Admission, backpressure and
 // acknowledgement match a Kafka client with acks=all. A failure after the leader accepts a batch
 // leaves the outcome unknown. An idempotent retry resolves it.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
@@ -9,8 +9,8 @@ import type { Appended, Call } from '../../ports/upstream.ts'
 import { HEADER_BYTES, producerId } from '../../record/header.ts'
 import { continuesNamedProducer } from '../../record/named-producers.ts'
 import type { AppendOutcome, Partition } from '../../replication/partition.ts'
-import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
-import { leaderOf } from './partition-lookup.ts'
+import type { Partitions } from '../partitions/partitions.ts'
+import { leaderOf, type Target } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 
 /** Time limit for an append, including backpressure and the write quorum's acknowledgement. */
@@ -38,8 +38,6 @@ export interface AppendsDeps {
 export interface AppendOptions extends Call {
   /** Set by the intake drain, which already delivers batches in order. */
   readonly isFromIntake?: boolean
-  /** Set if the originating broker has checked that the topic may be written. */
-  readonly isChecked?: boolean
 }
 
 /** Fallback messages for errors that the leader does not explain. */
@@ -70,15 +68,15 @@ export class Appends {
 
   /** Appends one batch and leaves the caller's bytes unchanged. */
   async append(
-    topic: TopicEntry,
-    index: number,
+    to: Target,
     batch: Uint8Array,
     { signal, isFromIntake = false }: AppendOptions,
   ): Promise<Appended> {
     const { partitions, clock, waits, metrics } = this.#deps
     const deadlineMs = clock.monotonicMs() + APPEND_MAX_MS
-    const found = leaderOf(partitions, topic, index)
-    const leader = found instanceof Promise ? await this.#opened(found, index, batch) : found
+    waits.check(signal)
+    const found = leaderOf(partitions, to)
+    const leader = found instanceof Promise ? await this.#opened(found, to.partition, batch) : found
     if (partitions.admission.checks.length > 0) await this.#turn(leader, batch)
     // Check again after each wait. Other waiters may have refilled the write cache.
     while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)

@@ -1,0 +1,187 @@
+// The broker's own client of the cluster: it appends to and reads any partition. An operation runs
+// here or is forwarded to the leader, and it is repeated through a failover (router.ts). Internal
+// topics are included, so callers that act for a user apply their own policy first.
+//
+// Forwarded operations use only this broker's partitions. A request therefore cannot circle between
+// brokers whose images differ.
+import { concatBytes } from '../../base/bytes.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
+import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
+import type { CoordinatorLog } from '../../coordinator/options.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import { QUERY_TIMEOUT_MS } from '../../ports/upstream.ts'
+import type { Appended, Batches, Bounds, Call, Place, ReadRequest } from '../../ports/upstream.ts'
+import { isIdempotent } from '../../record/header.ts'
+import { ResponseMemory } from '../kafka/response-memory.ts'
+import { forwardedMetric, pathMetrics, produceMetrics } from '../telemetry/path-metrics.ts'
+import { Appends, type AppendOptions } from './appends.ts'
+import { coordinatorLog, type CoordinatorLogDeps } from './coordinator-log.ts'
+import { FreshImage } from './fresh-image.ts'
+import * as methods from './methods.ts'
+import { unknownTopic, type Target } from './partition-lookup.ts'
+import { Reads } from './reads.ts'
+import { Router, type Operation } from './router.ts'
+import { Waits } from './waits.ts'
+
+/** Maximum size of a forwarded read. The first batch may exceed it. */
+const READ_BYTES_MAX = 8 * MiB
+
+/** Dependencies of ClusterLog. */
+export interface ClusterLogDeps extends CoordinatorLogDeps {
+  readonly member: ClusterMember
+  readonly telemetry: Telemetry
+  /** Returns true if the intake may hold undrained records. */
+  readonly mayBeBehind: () => boolean
+}
+
+/** All partitions of the cluster, by topic id or name. Errors are those of the Upstream port. */
+export class ClusterLog {
+  /** Ends waits when the broker stops. */
+  readonly waits: Waits
+  readonly fresh: FreshImage
+  readonly #deps: ClusterLogDeps
+  readonly #appends: Appends
+  readonly #reads: Reads
+  readonly #router: Router
+
+  constructor(deps: ClusterLogDeps) {
+    const { clock, member, settings, telemetry } = deps
+    const waits = new Waits(clock)
+    const memory = new ResponseMemory(settings.broker.queuedResponseBytesMax)
+    this.#deps = deps
+    this.waits = waits
+    this.fresh = new FreshImage(member, clock)
+    this.#appends = new Appends({ ...deps, waits, metrics: produceMetrics(telemetry) })
+    this.#reads = new Reads({ ...deps, waits, memory, metrics: pathMetrics(telemetry, 'fetch') })
+    this.#router = new Router({ member, clock, waits, forwarded: forwardedMetric(telemetry) })
+  }
+
+  /** Accepts the calls of other brokers. */
+  start(): void {
+    const { peers } = this.#deps.member
+    peers.handle(methods.APPEND, (request, _, signal) =>
+      this.#appends.append(this.#askedFor(request), request.batch, { signal }),
+    )
+    peers.handle(methods.READ, async (request, _, signal) => {
+      const call = { signal, deadlineMs: this.#after(request.leftMs) }
+      const read = await this.#reads.read(this.#askedFor(request), request, call)
+      const batches = concatBytes(read.parts)
+      read.release()
+      return { ...read, batches }
+    })
+    peers.handle(methods.BOUNDS, (request, _, signal) =>
+      this.#reads.bounds(this.#askedFor(request), { signal }),
+    )
+    peers.handle(methods.OFFSET_AT, async (request, _, signal) => {
+      const call = { signal, deadlineMs: this.#after(request.leftMs) }
+      const of = this.#askedFor(request)
+      return { offset: await this.#reads.offsetAt(of, request.timestampMs, call) }
+    })
+  }
+
+  onMetadata(): void {
+    this.#router.changed()
+  }
+
+  /** Rejects new calls, wakes waiters and drains appends in flight. Coordinators' logs go on. */
+  async close(): Promise<void> {
+    this.waits.close()
+    await Promise.all([this.#router.drain(), this.#appends.close()])
+  }
+
+  /** Appends one batch like a producer with acks=all. See `Upstream.append`. */
+  append(to: Target | Place, batch: Uint8Array, call: Call = {}): Promise<Appended> {
+    return this.route(to, call, {
+      kind: isIdempotent(batch) ? 'idempotent write' : 'write',
+      local: (target) => this.appendHere(target, batch, call),
+      remote: (send, target) => send(methods.APPEND, { ...target, batch }),
+    })
+  }
+
+  /** Like `append`, but fails with NOT_LEADER_OR_FOLLOWER if another broker leads. */
+  appendHere(to: Target, batch: Uint8Array, options: AppendOptions): Promise<Appended> {
+    return this.#appends.append(to, batch, options)
+  }
+
+  /** Reads acknowledged batches. To follow a partition, read from `nextOffset` with a `waitMs`. */
+  async read(place: Target | Place, request: ReadRequest, call: Call = {}): Promise<Batches> {
+    const waitEndMs = this.#after(request.waitMs)
+    const timed = { ...call, deadlineMs: call.deadlineMs ?? waitEndMs + QUERY_TIMEOUT_MS }
+    const rest = (): ReadRequest => {
+ return { ...request, waitMs: Math.max(0, waitEndMs - this.#deps.clock.monotonicMs()) }
+}
+    const target = await this.#resolve(place)
+    return this.fresh.confirm(() =>
+      this.route(target, timed, {
+        kind: 'query',
+        local: () => this.#reads.read(target, rest(), call),
+        remote: async (send, at) => {
+          const bytesMax = Math.min(request.bytesMax, READ_BYTES_MAX)
+          const { batches, ...offsets } = await send(methods.READ, { ...rest(), ...at, bytesMax })
+          return {
+            ...offsets,
+            parts: batches.length > 0 ? [batches] : [],
+            release: () => undefined,
+          }
+        },
+      }),
+    )
+  }
+
+  /** Returns a partition's readable offset range. */
+  bounds(of: Target | Place, call: Call = {}): Promise<Bounds> {
+    return this.route(of, call, {
+      kind: 'query',
+      local: (target) => this.#reads.bounds(target, call),
+      remote: async (send, target) => {
+        const { start, end, localStart } = await send(methods.BOUNDS, target)
+        return { start, end, ...(localStart > start && { localStart }) }
+      },
+    })
+  }
+
+  /** Returns the offset of the first record at or after `timestampMs`, or else the end offset. */
+  offsetAt(of: Target | Place, timestampMs: number, call: Call = {}): Promise<number> {
+    return this.route(of, call, {
+      kind: 'query',
+      local: (at) => this.#reads.offsetAt(at, timestampMs, call),
+      remote: async (send, at) => (await send(methods.OFFSET_AT, { ...at, timestampMs })).offset,
+    })
+  }
+
+  /** The log of a coordinator's topic. It reaches only the partitions that this broker leads. */
+  forCoordinator(topic: string): CoordinatorLog {
+    return coordinatorLog(this.#deps, topic)
+  }
+
+  /** Runs any operation on a partition's leader, such as a request to a coordinator. */
+  async route<T>(where: Target | Place, call: Call, operation: Operation<T>): Promise<T> {
+    const found = this.#resolve(where)
+    return this.#router.run(found instanceof Promise ? await found : found, call, operation)
+  }
+
+  /** Finds a topic's id. Catches up first if the partition may just have been created. */
+  #resolve(where: Target | Place, isFresh = false): Target | Promise<Target> {
+    if (!('topic' in where)) return where
+    const { partition } = where
+    const topic = this.#deps.member.image().topicByName(where.topic)
+    if (!isFresh && topic?.partitions.has(partition) !== true) {
+      return this.fresh.catchUp().then(() => this.#resolve(where, true))
+    }
+    if (topic === undefined) throw unknownTopic()
+    return { topicId: topic.id, partition }
+  }
+
+  /** Checks the partition of a forwarded call. Either image may be older, so the origin retries. */
+  #askedFor(target: Target): Target {
+    if (this.#deps.partitions.describe(target.topicId, target.partition)) return target
+    const text = 'The leader does not know the partition yet: retry'
+    throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text)
+  }
+
+  #after(ms: number): number {
+    return this.#deps.clock.monotonicMs() + ms
+  }
+}
