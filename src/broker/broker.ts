@@ -15,7 +15,7 @@ import type { Security } from './security/security.ts'
 import { openCore } from './services/core.ts'
 import { Services } from './services/services.ts'
 import { createSupervisor, supervisedPorts } from './services/supervision.ts'
-import { wire, type Wired } from './services/wiring.ts'
+import { wire, type Shared, type Wired } from './services/wiring.ts'
 import { registerBrokerGauges } from './telemetry/state-gauges.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 
@@ -61,7 +61,7 @@ export class Broker {
   }
 
   /** Starts a broker and resolves once it serves clients. Cleans up and throws on failure. */
-  static async open(given: BrokerPorts, options: BrokerOptions): Promise<Broker> {
+  static async open(given: BrokerPorts, options: BrokerOptions, extend?: (shared: Shared) => void): Promise<Broker> {
     let member: ClusterMember | undefined
     const telemetry = withTopicNames(given.telemetry, (id) => member?.image().topicById(id)?.name)
     const supervisor = createSupervisor(telemetry)
@@ -79,7 +79,8 @@ export class Broker {
     })
     try {
       const onMember = (opening: ClusterMember): void => void (member = opening)
-      const parts = await wire(await openCore({ ports, options, supervisor, services, onMember }))
+      const core = await openCore({ ports, options, supervisor, services, onMember })
+      const parts = await wire(core, extend)
       if (supervisor.bug !== null) throw supervisor.bug
       return new Broker(parts)
     } catch (error) {

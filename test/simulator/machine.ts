@@ -9,6 +9,7 @@ import type { Prng } from '../../src/base/prng.ts'
 import { Broker } from '../../src/broker/broker.ts'
 import '../sim/preload.ts'
 import type { BrokerOptions, BrokerPorts } from '../../src/broker/broker.ts'
+import type { Shared } from '../../src/broker/services/wiring.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { diskEncryption, encryptsHarnesses } from '../log/encrypted/support.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
@@ -75,6 +76,8 @@ export class Machine {
   wrapStore = (store: ObjectStore): ObjectStore => store
   clockOptions: SimClockOptions = {}
   brokerOptions: Partial<BrokerOptions> = {}
+  /** Adds services to the broker. */
+  extend: (shared: Shared) => void = () => undefined
   /** The error that ended the last process, if any. */
   failure: Error | null = null
   readonly #world: World
@@ -148,7 +151,7 @@ export class Machine {
       ...this.brokerOptions,
     }
     try {
-      const opened = Broker.open(this.#ports(process), options)
+      const opened = Broker.open(this.#ports(process), options, this.extend)
       process.broker = (await Promise.race([opened, exited])) ?? null
       if (this.#process === process) this.#world.options.onStarted?.(this)
       if (process.abort.signal.aborted) await this.#close(process)

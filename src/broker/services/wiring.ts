@@ -39,8 +39,14 @@ export interface Wired extends Core {
   readonly admin: (access: Rights) => Admin
 }
 
-/** Resolves once the broker serves clients. */
-export async function wire(core: Core): Promise<Wired> {
+/** The parts on which a new service builds. */
+export interface Shared extends Core {
+  readonly log: ClusterLog
+  readonly creator: TopicCreator
+}
+
+/** Resolves once the broker serves clients. `extend` may add further services. */
+export async function wire(core: Core, extend?: (shared: Shared) => void): Promise<Wired> {
   const { ports, options, settings, services, supervisor } = core
   const { member, partitions, tiering, audit, fileChecks } = core
   const { clock, crypto, compression, telemetry } = ports
@@ -127,6 +133,7 @@ export async function wire(core: Core): Promise<Wired> {
 
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
   services.add(coordinators)
+  extend?.({ ...core, log, creator })
   if (tiering !== null) {
     const sources = { coordinators, security: security.http, log }
     services.add(tiering.service(partitions, sources))
