@@ -3,8 +3,6 @@
 import { listGroupsRequest, listGroupsResponse } from '../../wire/messages/16-list-groups.ts'
 import { defineAdminApi, type Api } from './shared/api.ts'
 
-const GROUP_TYPE = 'classic'
-
 function filterOf(names: readonly string[]): (name: string) => boolean {
   const wanted = new Set(names.map((name) => name.toLowerCase()))
   return (name) => wanted.size === 0 || wanted.has(name.toLowerCase())
@@ -20,9 +18,9 @@ export const listGroupsApi: Api = defineAdminApi({
   handle(admin, { statesFilter, typesFilter }) {
     const states = filterOf(statesFilter)
     const types = filterOf(typesFilter)
-    const groups = admin.groups.list().filter(({ state }) => states(state) && types(GROUP_TYPE))
+    const groups = admin.groups.list().filter(({ state, type }) => states(state) && types(type))
     return {
-      groups: groups.map((one) => ({ ...one, groupState: one.state, groupType: GROUP_TYPE })),
+      groups: groups.map((one) => ({ ...one, groupState: one.state, groupType: one.type })),
     }
   },
   failure: (_, { errorCode }) => ({ errorCode }),
