@@ -61,7 +61,11 @@ export class Broker {
   }
 
   /** Starts a broker and resolves once it serves clients. Cleans up and throws on failure. */
-  static async open(given: BrokerPorts, options: BrokerOptions, extend?: (shared: Shared) => void): Promise<Broker> {
+  static async open(
+    given: BrokerPorts,
+    options: BrokerOptions,
+    extend?: (shared: Shared) => void,
+  ): Promise<Broker> {
     let member: ClusterMember | undefined
     const telemetry = withTopicNames(given.telemetry, (id) => member?.image().topicById(id)?.name)
     const supervisor = createSupervisor(telemetry)

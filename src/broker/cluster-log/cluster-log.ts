@@ -110,8 +110,8 @@ export class ClusterLog {
     const waitEndMs = this.#after(request.waitMs)
     const timed = { ...call, deadlineMs: call.deadlineMs ?? waitEndMs + QUERY_TIMEOUT_MS }
     const rest = (): ReadRequest => {
- return { ...request, waitMs: Math.max(0, waitEndMs - this.#deps.clock.monotonicMs()) }
-}
+      return { ...request, waitMs: Math.max(0, waitEndMs - this.#deps.clock.monotonicMs()) }
+    }
     const target = await this.#resolve(place)
     return this.fresh.confirm(() =>
       this.route(target, timed, {

@@ -52,11 +52,7 @@ export class Reads {
   }
 
   /** Implements `Upstream.read`. Fails if the topic is deleted, even if its name is reused. */
-  async read(
-    of: Target,
-    request: ReadRequest,
-    call: Call = {},
-  ): Promise<Batches> {
+  async read(of: Target, request: ReadRequest, call: Call = {}): Promise<Batches> {
     const { partitions, clock, waits, metrics, member } = this.#deps
     const { signal } = call
     metrics.requests.value++

@@ -101,7 +101,8 @@ export class Router {
     const { selfId } = member.peers
     const { kind } = operation
     const { signal, deadlineMs: givenMs } = call
-    const deadlineMs = (kind === 'query' ? givenMs : null) ?? clock.monotonicMs() + TIMEOUTS_MS[kind]
+    const deadlineMs =
+      (kind === 'query' ? givenMs : null) ?? clock.monotonicMs() + TIMEOUTS_MS[kind]
     let unknownOutcome: OperatingError | null = null
     let giveUpMs = Infinity
     for (let attempt = 1; ; attempt++) {
@@ -125,7 +126,7 @@ export class Router {
         if (kind === 'query' && nowMs > giveUpMs + FAILOVER_MS / 2) giveUpMs = Infinity
         giveUpMs = Math.min(giveUpMs, nowMs + FAILOVER_MS)
         if (!mayRepeat || kind === 'single attempt') throw unknownOutcome ?? error
- if (member.image().isAlone) throw unknownOutcome ?? error
+        if (member.image().isAlone) throw unknownOutcome ?? error
         const isOutage = this.#isOutage(this.#outageKey(target, kind), nowMs >= giveUpMs)
         if (isOutage || nowMs >= deadlineMs) throw unknownOutcome ?? error
         const untilMs = Math.min(nowMs + backoffMs(attempt, BACKOFF), giveUpMs, deadlineMs)
@@ -157,7 +158,12 @@ export class Router {
   }
 
   /** Makes one call. It ends early if the leader is replaced, because that leader may be hung. */
-  async #forward<T>(target: Target, leader: number, { signal, deadlineMs }: CallWithDeadline, operation: Operation<T>): Promise<T> {
+  async #forward<T>(
+    target: Target,
+    leader: number,
+    { signal, deadlineMs }: CallWithDeadline,
+    operation: Operation<T>,
+  ): Promise<T> {
     const { clock, waits, member, forwarded } = this.#deps
     const { kind } = operation
     const attempt = new AbortController()
