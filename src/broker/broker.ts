@@ -38,6 +38,7 @@ export class Broker {
   readonly member: ClusterMember
   readonly store: LogStore
   readonly partitions: Partitions
+  readonly log: Wired['log']
   readonly security: Security
   readonly probes: HealthProbes
   /** The upstream for a gateway in the same process. */
@@ -53,6 +54,7 @@ export class Broker {
     this.member = parts.member
     this.store = parts.partitions.store
     this.partitions = parts.partitions
+    this.log = parts.log
     this.security = parts.security
     this.probes = parts.probes
     this.upstream = parts.upstream

@@ -4,7 +4,6 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { KafkaError } from '../../src/base/errors.ts'
 import type { AppendCheck } from '../../src/broker/append/admission.ts'
-import type { ClusterUpstream } from '../../src/broker/upstream/cluster-upstream.ts'
 import { scenario, type Scenario } from '../replication/scenario.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { Api, produceBody } from './requests.ts'
@@ -107,10 +106,10 @@ test(
   scenario({ replicas: [2] }, async (it, cluster) => {
     await it.produce('other')
     await it.moveTo([1])
-    const { local } = cluster.machine(1).broker.upstream as ClusterUpstream
-    const to = { topic: it.topic.name, partition: 0 }
+    const { log } = cluster.machine(1).broker
+    const to = { topicId: it.topic.topicId, partition: 0 }
     const batches = [sequenced(5), batchOf('later')]
-    await Promise.all(batches.map((batch) => local.append(to, batch, { isFromIntake: true })))
+    await Promise.all(batches.map((batch) => log.appendHere(to, batch, { isFromIntake: true })))
     expect(await it.values()).toEqual(['other', 'v5', 'later'])
   }),
 )

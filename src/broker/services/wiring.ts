@@ -30,7 +30,7 @@ import { BrokerUpstream } from '../upstream/broker-upstream.ts'
 import type { Core } from './core.ts'
 
 /** The parts of a running broker. */
-export interface Wired extends Core {
+export interface Wired extends Shared {
   /** The bound address of the Kafka listener. */
   readonly address: Address
   readonly security: Security
@@ -169,5 +169,6 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   watchAddresses(member, settings, telemetry)
   await services.start()
   listener.serve()
-  return { ...core, address, security, upstream, probes, admin: (access) => adminFor(deps, access) }
+  const admin = (access: Rights): Admin => adminFor(deps, access)
+  return { ...core, log, creator, address, security, upstream, probes, admin }
 }
