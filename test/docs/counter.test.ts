@@ -35,12 +35,13 @@ test('a counter keeps its count through a kill, a network partition and a power 
     let leader = -1
     /** Tries each running broker until one counts. */
     const increment = async (): Promise<number> => {
-      for (; ; await c.sleep(100)) {
+      for (;;) {
         for (const { id } of c.running) {
           const count = await incrementAt(id)
           leader = id
           if (count !== null) return count
         }
+        await c.sleep(100)
       }
     }
 
