@@ -88,6 +88,10 @@ export default defineConfig(
             "[object.name='Uint8Array'][property.name='from']",
           message: 'Copy with new Uint8Array(bytes). Uint8Array.from is five times slower.',
         },
+        {
+          selector: 'ObjectExpression > SpreadElement > ObjectExpression',
+          message: 'List the properties. A spread of a literal hides them from the type checker.',
+        },
       ],
     },
   },

@@ -299,7 +299,9 @@ function servingApp(
   const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
   const gateway = createGateway({ ...gatewayDeps, ...guard?.gateway })
   const sweeps = {
-    ...{ name: 'sweep streams', everyMs: SWEEP_MS, pauseMs: 1 },
+    name: 'sweep streams',
+    everyMs: SWEEP_MS,
+    pauseMs: 1,
     background: (name: string, work: Promise<void>): void => supervisor.watch(name, work),
   }
   const sweeper = new Rounds(ports.clock, sweeps, async () => {
@@ -336,7 +338,9 @@ async function openTls(
   const { openBrokerTls } = await import('./platform/tls/networks.ts')
   const clock = createClock()
   return openBrokerTls(plan, {
-    ...{ telemetry, clock, reporter: new RejectionLog(telemetry, clock) },
+    telemetry,
+    clock,
+    reporter: new RejectionLog(telemetry, clock),
     hasClusterKey: broker.clusterKeyFile !== null,
     advertised: advertisedAddresses(broker, (name) => read.text(name) !== null).map(withHostName),
   })

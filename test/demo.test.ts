@@ -6,7 +6,8 @@ import { expect, it } from 'vitest'
 it('npm run demo completes every step', { timeout: 180_000 }, () => {
   const cwd = fileURLToPath(new URL('..', import.meta.url))
   const { status, stdout } = spawnSync('npm', ['run', '--silent', 'demo'], {
-    ...{ cwd, encoding: 'utf8' },
+    cwd,
+    encoding: 'utf8',
   })
   expect(stdout).not.toContain('FAILED')
   expect(stdout).toContain('550 records, each once and in order')

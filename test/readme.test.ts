@@ -45,8 +45,12 @@ describe('the manual', () => {
       const words = [command, ...second.trim().split(' ').filter(Boolean), '--help']
       const unused = () => Promise.reject(new Error('help starts nothing'))
       const services = {
-        ...{ startBroker: unused, explainConfig: unused, recordTools: unused, decoders: unused },
-        ...{ tier: unused, gateway: unused },
+        startBroker: unused,
+        explainConfig: unused,
+        recordTools: unused,
+        decoders: unused,
+        tier: unused,
+        gateway: unused,
       }
       const { code, out } = await runCli(words, { services })
       expect(code, words.join(' ')).toBe(0)
@@ -161,7 +165,10 @@ async function startBroker(
   env: Record<string, string>,
 ): Promise<Broker> {
   const shell = spawn('sh', ['-c', command], {
-    ...{ cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] },
+    cwd,
+    env,
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
   }) as ChildProcess
   let out = ''
   let err = ''

@@ -56,7 +56,9 @@ function parseAddress(url: string): RedisAddress {
   try {
     if (host === undefined || Number(port) > 65_535) throw new URIError()
     return {
-      ...{ host: host.replace(/^\[|\]$/g, ''), port: Number(port), db: Number(db) },
+      host: host.replace(/^\[|\]$/g, ''),
+      port: Number(port),
+      db: Number(db),
       ...(username && { username: decodeURIComponent(username) }),
       ...(password && { password: decodeURIComponent(password) }),
       ...(tls && { tls: {} }),

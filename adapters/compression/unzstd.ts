@@ -31,18 +31,21 @@ const twos = (count: number): number[] => Array<number>(count).fill(2)
 const rare = (count: number): number[] => Array<number>(count).fill(-1)
 
 const LITERALS: Code = {
-  ...{ accuracyMax: 9, symbolMax: 35 },
+  accuracyMax: 9,
+  symbolMax: 35,
   predefined: fseTable(
     [4, 3, ...twos(11), ...ones(3), ...twos(9), 3, 2, ...ones(5), ...rare(4)],
     6,
   ),
 }
 const OFFSETS: Code = {
-  ...{ accuracyMax: 8, symbolMax: 31 },
+  accuracyMax: 8,
+  symbolMax: 31,
   predefined: fseTable([...ones(6), ...twos(3), ...ones(15), ...rare(5)], 5),
 }
 const MATCHES: Code = {
-  ...{ accuracyMax: 9, symbolMax: 52 },
+  accuracyMax: 9,
+  symbolMax: 52,
   predefined: fseTable([1, 4, 3, ...twos(6), ...ones(37), ...rare(7)], 6),
 }
 

@@ -82,7 +82,11 @@ function awsKey(name: string, endpoint: string | undefined): KmsKey | null {
       const body = JSON.stringify({ KeyId, [member]: base64(bytes) })
       const signed = await new AwsV4Signer({
         ...(await credentials.aws(region)),
-        ...{ url, body, region, method: 'POST', service: 'kms' },
+        url,
+        body,
+        region,
+        method: 'POST',
+        service: 'kms',
         headers: {
           'content-type': 'application/x-amz-json-1.1',
           'x-amz-target': `TrentService.${action}`,

@@ -95,7 +95,8 @@ function sdkApi({ account, container, endpoint, credentials }: AzureLocation): A
     put: async (key, bytes, { md5, conditions }, abortSignal) => {
       const { etag } = await mapErrors(
         blob(key).upload(bytes, bytes.length, {
-          ...{ abortSignal, conditions: headersOf(conditions) },
+          abortSignal,
+          conditions: headersOf(conditions),
           ...(md5 && { transactionalContentMD5: md5 }),
         }),
       )

@@ -52,7 +52,11 @@ class FetchApi implements S3Api {
     const { accessKeyId, secretAccessKey, sessionToken, region, bucket } = options
     this.#session = new Session(() => Promise.resolve(options))
     this.#client = new AwsClient({
-      ...{ accessKeyId, secretAccessKey, region, service: 's3', retries: 0 },
+      accessKeyId,
+      secretAccessKey,
+      region,
+      service: 's3',
+      retries: 0,
       ...(sessionToken === undefined ? {} : { sessionToken }),
     })
     this.#base =
@@ -100,7 +104,9 @@ class FetchApi implements S3Api {
   ): ReturnType<S3Api['list']> {
     const { prefix, cursor, limit } = listing
     const query = {
-      ...{ 'list-type': 2, 'max-keys': limit, prefix },
+      'list-type': 2,
+      'max-keys': limit,
+      prefix,
       ...(cursor === undefined ? {} : { 'continuation-token': cursor }),
     }
     const root = await this.#requestXml(

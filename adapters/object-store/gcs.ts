@@ -132,7 +132,10 @@ class SdkApi implements GcsApi {
     const fields = 'items(name,size,generation,updated),nextPageToken'
     const [files, next] = await this.#callSdk(signal, () =>
       this.#bucket.getFiles({
-        ...{ prefix, fields, maxResults: limit, autoPaginate: false },
+        prefix,
+        fields,
+        maxResults: limit,
+        autoPaginate: false,
         ...(cursor !== undefined && { pageToken: cursor }),
       }),
     )
@@ -229,7 +232,9 @@ const preconditions = (
 function objectOf(file: File): GcsObject {
   const { size, generation, updated, crc32c } = file.metadata
   return {
-    ...{ name: file.name, size: size ?? 0, generation: generation ?? '' },
+    name: file.name,
+    size: size ?? 0,
+    generation: generation ?? '',
     ...(updated !== undefined && { updated }),
     ...(crc32c !== undefined && { crc32c }),
   }

@@ -190,7 +190,8 @@ function sdkApi(client: S3Client, bucket: string, checksums: PartChecksums): S3A
     },
     completeUpload: async ({ key, uploadId }, parts, { ifNoneMatch, ifMatch }, abortSignal) => {
       const Parts = parts.map(({ number, etag, crc32c }) => ({
-        ...{ PartNumber: number, ETag: `"${etag}"` },
+        PartNumber: number,
+        ETag: `"${etag}"`,
         ...(crc32c !== undefined && { ChecksumCRC32C: crc32c }),
       }))
       const command = new CompleteMultipartUploadCommand({

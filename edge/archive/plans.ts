@@ -94,7 +94,11 @@ export async function handlePlan(
   const keys = await Promise.all(parts.map(({ entry }) => archive.dataKeyOf(identity, entry)))
   const { from: fromOffset, to: toOffset, isCut } = range
   const plan = {
-    ...{ topic: name, partition, fromOffset, toOffset, isCut },
+    topic: name,
+    partition,
+    fromOffset,
+    toOffset,
+    isCut,
     expiresAt: Math.min(
       requestedExpiryMs,
       ...urls.map((url) => expiryOf(url) ?? requestedExpiryMs),
@@ -172,8 +176,13 @@ function partOf(entry: SegmentEntry, fromOffset: number, toOffset: number): Part
   const first = blocks.floor(fromOffset - objectBase)
   const batchesTo = blocks.startAfter(blocks.floor(toOffset - 1 - objectBase), dataLength)
   return {
-    ...{ entry, fromOffset, toOffset, first, end: Math.ceil(batchesTo / BLOCK_BYTES) },
-    ...{ batchesFrom: blocks.startAt(first), batchesTo },
+    entry,
+    fromOffset,
+    toOffset,
+    first,
+    end: Math.ceil(batchesTo / BLOCK_BYTES),
+    batchesFrom: blocks.startAt(first),
+    batchesTo,
   }
 }
 
@@ -192,13 +201,13 @@ function partToJson(
         }
   const hashes = Array.from({ length: end - first }, (_, i) => hex(entry.blocks.hashAt(first + i)))
   return {
-    ...{
-      range: `bytes=${stored.from}-${stored.to - 1}`,
-      bytes: stored.to - stored.from,
-      ...offsets,
-    },
+    range: `bytes=${stored.from}-${stored.to - 1}`,
+    bytes: stored.to - stored.from,
+    ...offsets,
     ...(dataKey && { encryption: { key: toBase64(dataKey), plainBytes: to - from } }),
-    ...{ batchesFrom: batchesFrom - from, batchesTo: batchesTo - from, sha256: hashes },
+    batchesFrom: batchesFrom - from,
+    batchesTo: batchesTo - from,
+    sha256: hashes,
   }
 }
 

@@ -148,7 +148,9 @@ async function authenticate(
   if (!isAccepted) {
     policy?.audit.record({
       identity: anonymousIdentity({ host: credentials.host, listener: HTTP_LISTENER }),
-      ...{ action: 'Authenticate', resource: null, outcome: 'refused' },
+      action: 'Authenticate',
+      resource: null,
+      outcome: 'refused',
       detail: 'invalid or revoked key, token or link',
     })
     throw rejection()

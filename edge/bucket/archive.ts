@@ -277,8 +277,12 @@ export class Archive {
     const getManifest = (): Promise<Manifest> => Promise.resolve(manifest)
     return new ColdReader(
       {
-        ...{ store: this.#storeFor(manifest, call), blocks, pages: this.#pages, readsAhead: false },
-        ...{ manifest: getManifest, refresh: getManifest },
+        store: this.#storeFor(manifest, call),
+        blocks,
+        pages: this.#pages,
+        readsAhead: false,
+        manifest: getManifest,
+        refresh: getManifest,
       },
       manifest,
     )

@@ -37,9 +37,20 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
   const background = (work: Promise<void>): void =>
     void work.catch((error: unknown) => failed(error, 'GET', '/brokers'))
   const deps = standaloneDeps({
-    ...{ ...ports, store, mirrors, brokers, fetch, auth, limits: GATEWAY_LIMITS, failed },
-    ...{ cacheBytes: 64 * MiB, isLocal: isOpen && open !== true },
-    ...{ ...security.toBrokers, allowsAnonymous: auth === null && open === true, log, background },
+    ...ports,
+    store,
+    mirrors,
+    brokers,
+    fetch,
+    auth,
+    limits: GATEWAY_LIMITS,
+    failed,
+    cacheBytes: 64 * MiB,
+    isLocal: isOpen && open !== true,
+    ...security.toBrokers,
+    allowsAnonymous: auth === null && open === true,
+    log,
+    background,
     ...(options.discovery !== false && { discovery: { probesMax: 16, background } }),
     keyring: options.keyring ?? null,
     sharedBlocks: shared?.blocks ?? null,

@@ -79,8 +79,12 @@ export class Logins {
 
 async function ask(brokers: Pick<Brokers, 'send'>, request: LoginRequest): Promise<Login | null> {
   const { body } = await brokers.send({
-    ...{ method: 'POST', path: GATEWAY_PATHS.logins, type: JSON_TYPE },
-    ...{ body: JSON.stringify(request), isIdempotent: true, call: {} },
+    method: 'POST',
+    path: GATEWAY_PATHS.logins,
+    type: JSON_TYPE,
+    body: JSON.stringify(request),
+    isIdempotent: true,
+    call: {},
   })
   const result = parseMessage(LOGIN_RESULT, body)
   if (result === null) throw invalidResponse(false)

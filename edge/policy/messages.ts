@@ -43,8 +43,13 @@ export const POLICY: z.ZodMiniType<PolicyDocument> = z.object({
   isAudited: flag,
   acls: z.array(
     z.object({
-      ...{ resourceType: code, resourceName: text, patternType: code },
-      ...{ principal: text, host: text, operation: code, permission: code },
+      resourceType: code,
+      resourceName: text,
+      patternType: code,
+      principal: text,
+      host: text,
+      operation: code,
+      permission: code,
     }),
   ),
   roleMembers: z.array(z.object({ role: text, principal: text })),
@@ -74,8 +79,11 @@ export const EVENTS: z.ZodMiniType<readonly CountedEvent[]> = z
   .array(
     z.object({
       identity: z.object({
-        ...{ principal: text, host: text, listener: text },
-        ...{ mechanism: text, tokenId: z.nullable(text) },
+        principal: text,
+        host: text,
+        listener: text,
+        mechanism: text,
+        tokenId: z.nullable(text),
       }),
       action: text,
       resource: z.nullable(text),
@@ -89,9 +97,13 @@ export const EVENTS: z.ZodMiniType<readonly CountedEvent[]> = z
 
 const ASSERTION: z.ZodMiniType<Assertion> = z.object({
   principal: z.object({
-    ...{ name: text, user: text.check(z.startsWith('User:')), mechanism: text },
-    ...{ grants: z.nullable(grants), scope: z.exactOptional(grants) },
-    ...{ stamp: z.exactOptional(ends.stamp), expiresAtMs: z.exactOptional(ends.expiresAtMs) },
+    name: text,
+    user: text.check(z.startsWith('User:')),
+    mechanism: text,
+    grants: z.nullable(grants),
+    scope: z.exactOptional(grants),
+    stamp: z.exactOptional(ends.stamp),
+    expiresAtMs: z.exactOptional(ends.expiresAtMs),
   }),
   host: text,
   clientId: text,

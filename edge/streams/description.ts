@@ -27,12 +27,14 @@ const LIFETIME = {
   'Stream-Expires-At': 'Expiry time',
 }
 const APPENDED = {
-  ...{ ...NEXT, ...IS_CLOSED },
+  ...NEXT,
+  ...IS_CLOSED,
   'Producer-Epoch': 'The epoch of the request',
   'Producer-Seq': 'The last appended sequence number',
 }
 const READ = {
-  ...{ ...NEXT, ...IS_CLOSED },
+  ...NEXT,
+  ...IS_CLOSED,
   'Stream-Up-To-Date': 'true if the response reaches the current end',
   'Stream-Cursor': 'Cursor for the next live read',
 }

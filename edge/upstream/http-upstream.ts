@@ -114,7 +114,8 @@ export class HttpUpstream implements Upstream {
     const response = await this.#brokers.send({ method: 'GET', path, place, call })
     const { start, end, localStart, isArchiveEnd } = jsonOf(response)
     return {
-      ...{ start: unsignedOf(start), end: unsignedOf(end) },
+      start: unsignedOf(start),
+      end: unsignedOf(end),
       ...(localStart !== undefined && { localStart: unsignedOf(localStart) }),
       ...(isArchiveEnd === true && { isArchiveEnd }),
     }

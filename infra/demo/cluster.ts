@@ -110,7 +110,11 @@ async function run(): Promise<void> {
   await Promise.all(starts)
   const note = (...parts: unknown[]): void => void writeSync(log, `${JSON.stringify(parts)}\n`)
   await startGateway({
-    ...{ http: { host: HOST, port: gatewayPort }, store, auth: null, cache: null, environment: {} },
+    http: { host: HOST, port: gatewayPort },
+    store,
+    auth: null,
+    cache: null,
+    environment: {},
     brokers: members.map(({ http }) => `http://${HOST}:${http}`),
     log: note,
     failed: (error, method, path) => note(method, path, String(error)),

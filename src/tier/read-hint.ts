@@ -51,8 +51,10 @@ export const hintKey = (crypto: Pick<Crypto, 'sha256'>, topic: string, partition
 export function hintOf(manifest: Manifest): ReadHint {
   const { length } = partitionPrefix(manifest)
   const pages = manifest.pages.map((ref) => ({
-    ...{ key: pageKey(manifest, ref).substring(length), end: ref.end },
-    ...{ dataLength: 0, blockOffsets: [] },
+    key: pageKey(manifest, ref).substring(length),
+    end: ref.end,
+    dataLength: 0,
+    blockOffsets: [],
   }))
   const segments = manifest.entries.map((entry) => {
     const { end, dataLength, objectBase, blocks } = entry

@@ -104,7 +104,9 @@ describe('openObjectStore()', () => {
 describe('parseConnectionString()', () => {
   it('reads accounts, keys, signatures and endpoints', () => {
     expect(parseConnectionString('AccountName=a;AccountKey=b2s=;')).toEqual({
-      ...{ account: 'a', key: 'b2s=', endpoint: 'https://a.blob.core.windows.net' },
+      account: 'a',
+      key: 'b2s=',
+      endpoint: 'https://a.blob.core.windows.net',
     })
     const sas = 'BlobEndpoint=http://h/a;SharedAccessSignature=?sv=1&sig=x%3D'
     expect(parseConnectionString(sas)).toEqual({ endpoint: 'http://h/a', sas: 'sv=1&sig=x%3D' })

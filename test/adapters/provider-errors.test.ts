@@ -150,10 +150,15 @@ const R2: readonly Row[] = [
 
 const keys = { accessKeyId: 'a', secretAccessKey: 's' }
 const s3 = (): { bucket: string; region: string; endpoint: string } => ({
-  ...{ bucket: 'bucket', region: 'us-east-1', endpoint },
+  bucket: 'bucket',
+  region: 'us-east-1',
+  endpoint,
 })
 const azure = (): Parameters<typeof openAzureStore>[0] => ({
-  ...{ account: 'a', container: 'c', endpoint, credentials: { kind: 'sas', sas: 'sig=x' } },
+  account: 'a',
+  container: 'c',
+  endpoint,
+  credentials: { kind: 'sas', sas: 'sig=x' },
 })
 
 describe.each([

@@ -30,8 +30,13 @@ describe('openS3Store()', () => {
       },
     })
     const store = await openS3Store({
-      ...{ bucket: 'bucket', region: 'us-east-1', pathStyle: true },
-      ...{ endpoint: fake.endpoint, credentials: KEYS, partBytes: 5 * MiB, partsAtOnce: 2 },
+      bucket: 'bucket',
+      region: 'us-east-1',
+      pathStyle: true,
+      endpoint: fake.endpoint,
+      credentials: KEYS,
+      partBytes: 5 * MiB,
+      partsAtOnce: 2,
     })
     const body = patterned(15 * MiB - 9, 3)
     const source = {

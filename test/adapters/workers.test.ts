@@ -22,7 +22,9 @@ describe('the stores for Workers', () => {
       const endpoint = searchParams.get('endpoint') ?? ''
       const key = server.environment['AZURE_STORAGE_KEY'] ?? ''
       const options = {
-        ...{ account, container: 'container', endpoint },
+        account,
+        container: 'container',
+        endpoint,
         credentials: { kind: 'key', account, key },
       }
       expect(await runInWorkerd({ kind: 'azure', options })).toEqual(workerSteps(true))

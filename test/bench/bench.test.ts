@@ -50,7 +50,9 @@ describe('the load generator', () => {
 
 test('comparisonLines() shows a worse median as a ratio below 100 %', () => {
   const report = (rate: number, ms: number) => ({
-    ...{ name: 'row', title: '', figures: {} },
+    name: 'row',
+    title: '',
+    figures: {},
     checks: [atLeast('rate', rate, 0, '/s'), atMost('time', ms, 0, 'ms')],
   })
   const ours = [report(1, 40), report(90, 20), report(500, 1)]

@@ -48,17 +48,25 @@ const produce = (
 export const CORE: readonly ProduceRow[] = [
   produce('one-write', '16 KiB, 1 × 8', ONE, { ofBare: 0.7, timesKafka: 5.5, p99OfKafka: 0.5 }),
   produce('sixteen-write', '16 KiB, 16 × 4', SIXTEEN, {
-    ...{ ofBare: 0.7, timesKafka: 3, p99OfKafka: 0.25 },
+    ofBare: 0.7,
+    timesKafka: 3,
+    p99OfKafka: 0.25,
   }),
   produce('spread-write', '16 KiB, 64 × 4 over 16 partitions', SPREAD, {
-    ...{ ofBare: 0.7, timesKafka: 2, p99OfKafka: 0.5 },
+    ofBare: 0.7,
+    timesKafka: 2,
+    p99OfKafka: 0.5,
   }),
   produce('one-fsync', '16 KiB, 1 × 8', ONE, { ofBare: 0.7, timesKafka: 5, p99OfKafka: 0.5 }),
   produce('sixteen-fsync', '16 KiB, 16 × 4', SIXTEEN, {
-    ...{ ofBare: 0.7, timesKafka: 12, p99OfKafka: 0.5 },
+    ofBare: 0.7,
+    timesKafka: 12,
+    p99OfKafka: 0.5,
   }),
   produce('spread-fsync', '16 KiB, 64 × 4 over 16 partitions', SPREAD, {
-    ...{ ofBare: 0.7, timesKafka: 5.5, p99OfKafka: 0.5 },
+    ofBare: 0.7,
+    timesKafka: 5.5,
+    p99OfKafka: 0.5,
   }),
 ]
 

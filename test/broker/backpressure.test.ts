@@ -50,16 +50,28 @@ interface Load {
 
 const LOADS: Readonly<Record<string, Load>> = {
   'many producers of batches near the limit': {
-    ...{ producers: 24, requests: 4, batchBytes: 950_000, partitions: 1 },
+    producers: 24,
+    requests: 4,
+    batchBytes: 950_000,
+    partitions: 1,
   },
   'batches that are larger than the cache': {
-    ...{ producers: 3, requests: 2, batchBytes: 20 * MiB, partitions: 1 },
+    producers: 3,
+    requests: 2,
+    batchBytes: 20 * MiB,
+    partitions: 1,
   },
   'requests whose batches are larger than the cache together': {
-    ...{ producers: 4, requests: 2, batchBytes: 1_000_000, partitions: 24 },
+    producers: 4,
+    requests: 2,
+    batchBytes: 1_000_000,
+    partitions: 24,
   },
   'many producers of small batches to many partitions': {
-    ...{ producers: 40, requests: 20, batchBytes: 30 * KiB, partitions: 8 },
+    producers: 40,
+    requests: 20,
+    batchBytes: 30 * KiB,
+    partitions: 8,
   },
 }
 

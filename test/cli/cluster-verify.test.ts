@@ -72,7 +72,8 @@ test('A damaged segment of a cluster is named, and a missing broker is not passe
   const { code, out } = await cli('cluster verify pair --json')
   expect(code).toBe(3)
   expect(JSON.parse(out)).toMatchObject({
-    ...{ brokers: 2, replicas: 2 },
+    brokers: 2,
+    replicas: 2,
     damage: [{ broker: 2, topic: 'pair', partition: 0, file }],
   })
   await brokers[1]?.close()

@@ -24,8 +24,12 @@ test('planCores() keeps core 0 in place, and gives the others the next ports', (
   expect(coresOf('data.dir=/d')).toMatchObject([
     { nodeId: 1, dataDir: '/d', storeUrl, listeners: [{ port: 9092 }], join: [] },
     {
-      ...{ nodeId: 1001, dataDir: '/d/core-1', storeUrl, listeners: [{ port: 9093 }] },
-      ...{ httpListen: { port: 8081 }, join: [{ port: 9192 }] },
+      nodeId: 1001,
+      dataDir: '/d/core-1',
+      storeUrl,
+      listeners: [{ port: 9093 }],
+      httpListen: { port: 8081 },
+      join: [{ port: 9192 }],
     },
   ])
 })
@@ -35,8 +39,11 @@ test('planCores() steps over adjacent ports, and only core 0 founds the cluster'
   expect(coresOf(...flags, 'advertised.listeners=PLAINTEXT://out:7000')).toMatchObject([
     { peers: [{ id: 1 }, { id: 2 }] },
     {
-      ...{ nodeId: 1002, peers: [], join: [{ host: 'b', port: 9093 }] },
-      ...{ listeners: [{ port: 9094 }], advertisedListeners: [{ host: 'out', port: 7002 }] },
+      nodeId: 1002,
+      peers: [],
+      join: [{ host: 'b', port: 9093 }],
+      listeners: [{ port: 9094 }],
+      advertisedListeners: [{ host: 'out', port: 7002 }],
       internal: { advertised: { host: 'b', port: 9095 } },
     },
   ])

@@ -87,8 +87,15 @@ describe('start', () => {
 
 test('config explain filters settings by prefix', async () => {
   const row = (name: string): ExplainedSetting => ({
-    ...{ name, value: '1', source: 'flag', default: '0', type: 'int', dynamic: false },
-    ...{ environment: `STRATALOG_${name}`, doc: 'what it means', noEffect: null },
+    name,
+    value: '1',
+    source: 'flag',
+    default: '0',
+    type: 'int',
+    dynamic: false,
+    environment: `STRATALOG_${name}`,
+    doc: 'what it means',
+    noEffect: null,
   })
   const services = { explainConfig: () => Promise.resolve([row('log.a'), row('net.b')]) }
   const { out } = await runCli(['config', 'explain', 'log', '--json'], { services })

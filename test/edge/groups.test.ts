@@ -28,7 +28,9 @@ describe('with Kafka clients', () => {
     const lines = { 'content-type': 'application/x-ndjson' }
     const body = 'a\nb\nc'
     await fetch(`${url}/v1/topics/orders/records?partition=1`, {
-      ...{ method: 'POST', headers: lines, body },
+      method: 'POST',
+      headers: lines,
+      body,
     })
   })
   afterAll(() => broker.close())

@@ -61,7 +61,8 @@ async function open(partitions = 1): Promise<Stage> {
   const failed = (error: unknown): void => expect(error).toBeUndefined()
   const app = createGateway({ ...ports, upstream, inbox, limits: GATEWAY_LIMITS, failed })
   const drain = new Drain({
-    ...{ ...ports, store },
+    ...ports,
+    store,
     isOurs: () => Promise.resolve(true),
     append: (topicId, { partition, bytes }) => {
       expect(topicId).toBe(id)

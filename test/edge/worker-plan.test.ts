@@ -34,10 +34,19 @@ function openWorker(broker: TestGateway | null, store: ObjectStore | null = null
   const { clock, crypto, compression } = ports
   const app = createGateway(
     standaloneDeps({
-      ...{ log: () => undefined, background: () => undefined },
-      ...{ clock, crypto, compression, fetch, auth: null, limits: GATEWAY_LIMITS },
-      ...{ store: store && plan.counted(store), brokers: ['http://broker'], cacheBytes: 1 << 20 },
-      ...{ isolated: true, failed: (error) => expect.soft(error).toBeUndefined() },
+      log: () => undefined,
+      background: () => undefined,
+      clock,
+      crypto,
+      compression,
+      fetch,
+      auth: null,
+      limits: GATEWAY_LIMITS,
+      store: store && plan.counted(store),
+      brokers: ['http://broker'],
+      cacheBytes: 1 << 20,
+      isolated: true,
+      failed: (error) => expect.soft(error).toBeUndefined(),
     }),
   )
   const ask = async (path: string, init?: RequestInit): Promise<Response> => {
@@ -67,7 +76,9 @@ const oneEach = (partitions: number): string =>
   JSON.stringify(Array.from({ length: partitions }, (_, partition) => ({ partition, value: 'v' })))
 
 const produce = (records: string, headers = {}): RequestInit => ({
-  ...{ method: 'POST', body: records, headers: { ...JSON_BODY, ...headers } },
+  method: 'POST',
+  body: records,
+  headers: { ...JSON_BODY, ...headers },
 })
 
 describe('a Worker with brokers', () => {

@@ -29,7 +29,8 @@ export class WorkerPlan {
   /** Wraps a store so that each operation counts as a subrequest. */
   counted(store: ObjectStore): ObjectStore {
     return {
-      ...{ traits: store.traits, close: () => store.close() },
+      traits: store.traits,
+      close: () => store.close(),
       put: (...args) => this.#send(() => store.put(...args)),
       get: (...args) => this.#send(() => store.get(...args)),
       head: (...args) => this.#send(() => store.head(...args)),

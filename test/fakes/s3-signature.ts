@@ -40,7 +40,10 @@ async function isSignedRequest(
   const signed = names.split(';').filter((name) => name !== 'host')
   const signer = new AwsV4Signer({
     ...keys,
-    ...{ method, region, service: 's3', allHeaders: true },
+    method,
+    region,
+    service: 's3',
+    allHeaders: true,
     url: url.href,
     datetime: String(headers['x-amz-date']),
     headers: Object.fromEntries(signed.map((name) => [name, String(headers[name])])),

@@ -11,7 +11,11 @@ async function commit(broker: Broker, groupId: string, metadata: string): Promis
   const item = { topic: 't', partition: 0, topicId: null, offset: 1, leaderEpoch: -1, metadata }
   const answer = Promise.resolve(
     commitOffsets(broker.coordinator, {
-      ...{ groupId, member: nobody, generation: -1, retentionMs: -1, items: [item] },
+      groupId,
+      member: nobody,
+      generation: -1,
+      retentionMs: -1,
+      items: [item],
       unknownGroupCode: E.ILLEGAL_GENERATION,
     }),
   )
@@ -51,9 +55,15 @@ describe('names are as long as a record can hold', () => {
     expect(await commit(broker, groupId, '')).toBe(code)
     const join = Promise.resolve(
       broker.coordinator.join(groupId, {
-        ...{ ...nobody, clientId: 'c', clientHost: '/h', protocolType: 'consumer' },
-        ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, protocols: protocols('range') },
-        ...{ memberIdRequired: false, canSkipAssignment: true },
+        ...nobody,
+        clientId: 'c',
+        clientHost: '/h',
+        protocolType: 'consumer',
+        sessionTimeoutMs: 10_000,
+        rebalanceTimeoutMs: 10_000,
+        protocols: protocols('range'),
+        memberIdRequired: false,
+        canSkipAssignment: true,
       }),
     )
     await broker.clock.pass(0)
@@ -69,16 +79,26 @@ describe('max.message.bytes of the offsets topic bounds the record of a group', 
     const who = { memberId: '', instanceId: 'i' }
     const joined = Promise.resolve(
       broker.coordinator.join('g', {
-        ...{ ...who, clientId: 'c', clientHost: '/h', protocolType: 'connect' },
-        ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, protocols: protocols('p') },
-        ...{ memberIdRequired: false, canSkipAssignment: true },
+        ...who,
+        clientId: 'c',
+        clientHost: '/h',
+        protocolType: 'connect',
+        sessionTimeoutMs: 10_000,
+        rebalanceTimeoutMs: 10_000,
+        protocols: protocols('p'),
+        memberIdRequired: false,
+        canSkipAssignment: true,
       }),
     )
     await broker.clock.pass(0)
     const { memberId, generation } = await joined
     const synced = Promise.resolve(
       broker.coordinator.sync('g', {
-        ...{ memberId, instanceId: 'i', generation, protocolType: null, protocol: null },
+        memberId,
+        instanceId: 'i',
+        generation,
+        protocolType: null,
+        protocol: null,
         assignments: new Map([[memberId, new Uint8Array(assignment)]]),
       }),
     )

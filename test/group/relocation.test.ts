@@ -29,7 +29,11 @@ const groupRecord = (groupId: string, generation: number, atMs = NOW): GroupReco
   const timeouts = { rebalanceTimeoutMs: 60_000, sessionTimeoutMs: 60_000 }
   const bytes = { subscription: new Uint8Array(3), assignment: new Uint8Array(4) }
   const group: StoredGroup = {
-    ...{ groupId, protocolType: 'connect', generation, protocol: 'p', leader: member.memberId },
+    groupId,
+    protocolType: 'connect',
+    generation,
+    protocol: 'p',
+    leader: member.memberId,
     stateTimestampMs: atMs,
     members: [{ ...member, clientHost: '/h', ...timeouts, ...bytes }],
   }

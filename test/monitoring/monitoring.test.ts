@@ -26,7 +26,10 @@ const get = (port: number | undefined, path: string, headers = {}): Promise<Resp
 
 const openGateway = (metricsPort: number): Promise<GatewayServer> =>
   startGateway({
-    ...{ store: null, auth: null, cache: null, environment: {} },
+    store: null,
+    auth: null,
+    cache: null,
+    environment: {},
     http: { host: '127.0.0.1', port: 0 },
     metrics: { address: { host: '127.0.0.1', port: metricsPort }, telemetry },
     brokers: [cluster.urlOf(1)],

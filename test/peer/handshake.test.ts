@@ -111,11 +111,19 @@ function side(nodeId: number, nonce: number) {
   const sent: Uint8Array[] = []
   const handshake = new Handshake({
     crypto: { ...createCrypto(), randomBytes: (count) => new Uint8Array(count).fill(nonce) },
-    ...{ key: Uint8Array.of(1), isDialer: nodeId === 1 },
+    key: Uint8Array.of(1),
+    isDialer: nodeId === 1,
     hello: () => ({
-      ...{ versionMin: 0, versionMax: 0, nodeId, expectedId: -1 },
-      ...{ clusterId: 'c', channel: 'raft', wallMs: 0 },
-      ...{ incarnation: '', brokerEpoch: -1, yourEpoch: -1 },
+      versionMin: 0,
+      versionMax: 0,
+      nodeId,
+      expectedId: -1,
+      clusterId: 'c',
+      channel: 'raft',
+      wallMs: 0,
+      incarnation: '',
+      brokerEpoch: -1,
+      yourEpoch: -1,
     }),
     send: (frame) => void sent.push(frame),
   })

@@ -16,7 +16,11 @@ interface Body {
 }
 
 const body: Schema<Body> = {
-  ...{ name: 'Body', key: null, min: 0, max: 0, flexibleFrom: 0 },
+  name: 'Body',
+  key: null,
+  min: 0,
+  max: 0,
+  flexibleFrom: 0,
   fields: [['bytes', 'bytes']],
 }
 
@@ -69,7 +73,11 @@ export class Rig {
     const clock = new SimClock(this.scheduler)
     const lines: string[] = []
     const peers = new PeerNetwork({
-      ...{ clock, addressOf, selfId: id, key: Uint8Array.of(1), clusterId: () => 'ours' },
+      clock,
+      addressOf,
+      selfId: id,
+      key: Uint8Array.of(1),
+      clusterId: () => 'ours',
       network: this.network.host(`b${id}`),
       crypto: simCrypto(this.prng, createCrypto()),
       telemetry: loggingTo(lines),

@@ -25,7 +25,9 @@ const file = (name: string): TlsSource => ({ setting: name, path: `${process.arg
 
 async function secured(name: string): Promise<Network> {
   const options = {
-    ...{ listener: 'internal', keystore: file(`${name}.crt`), key: file(`${name}.key`) },
+    listener: 'internal',
+    keystore: file(`${name}.crt`),
+    key: file(`${name}.key`),
     clients: { truststore: file('ca.crt'), isRequired: true },
     handshakeMs: 3000,
   }
@@ -35,8 +37,13 @@ async function secured(name: string): Promise<Network> {
 
 async function start(network: Network): Promise<PeerNetwork> {
   const peers = new PeerNetwork({
-    ...{ network, clock, crypto: createCrypto(), telemetry: loggingTo([]) },
-    ...{ selfId: started.length, key: null, clusterId: () => null },
+    network,
+    clock,
+    crypto: createCrypto(),
+    telemetry: loggingTo([]),
+    selfId: started.length,
+    key: null,
+    clusterId: () => null,
     addressOf: (id) => addresses.get(id) ?? null,
   })
   started.push(peers)

@@ -22,7 +22,9 @@ export const openOverFetch: OpenStore = async (url, environment) => {
     return prefixed(store, below(rest))
   }
   const store = openFetchS3Store({
-    ...{ bucket: host, endpoint, region: searchParams.get('region') ?? '' },
+    bucket: host,
+    endpoint,
+    region: searchParams.get('region') ?? '',
     accessKeyId: environment['AWS_ACCESS_KEY_ID'] ?? '',
     secretAccessKey: environment['AWS_SECRET_ACCESS_KEY'] ?? '',
   })

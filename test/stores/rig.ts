@@ -7,7 +7,9 @@ import { startTamperer, type Tamperer } from './tamper.ts'
 import { startStoreServer, type StoreServer, type StoreServerName } from './server.ts'
 
 const VERSITY: Omit<StoreRig, 'open' | 'close'> = {
-  ...{ joinsConditionally: true, tokensAlwaysChange: false, signed: 'checked' },
+  joinsConditionally: true,
+  tokensAlwaysChange: false,
+  signed: 'checked',
   foldersAreFiles: true,
 }
 
@@ -16,11 +18,15 @@ const KNOWN: Readonly<Record<StoreServerName, Omit<StoreRig, 'open' | 'close'>>>
   azurite: { joinsConditionally: true, tokensAlwaysChange: true, signed: 'checked' },
   'fake-s3': { joinsConditionally: true, tokensAlwaysChange: false, signed: 'checked' },
   'fake-gcs-server': {
-    ...{ joinsConditionally: true, tokensAlwaysChange: true, signed: 'unchecked' },
+    joinsConditionally: true,
+    tokensAlwaysChange: true,
+    signed: 'unchecked',
     tellsBucketWhenRead: false,
   },
   rgw: {
-    ...{ joinsConditionally: false, tokensAlwaysChange: false, signed: 'checked' },
+    joinsConditionally: false,
+    tokensAlwaysChange: false,
+    signed: 'checked',
     swapsMayBeBusy: true,
   },
   versitygw: VERSITY,

@@ -24,7 +24,11 @@ it('merges every partition in turn without blocking other stores', async () => {
         name,
         store: bucketOf(`sim://${name}`).connect(),
       })),
-      ...{ clock, disk, crypto: seeded(1), telemetry: new Instruments(), cache: null },
+      clock,
+      disk,
+      crypto: seeded(1),
+      telemetry: new Instruments(),
+      cache: null,
       claim: () => Promise.resolve(),
       confirm: () => Promise.resolve(),
       generation: () => 0,
@@ -45,8 +49,13 @@ it('merges every partition in turn without blocking other stores', async () => {
       return { segments: 0, bytes: 0 }
     }
     const task = (isSerial: boolean): TierTask => ({
-      ...{ tier: fake as PartitionTier, tierStore: at, isSerial },
-      ...{ isGone: false, isUnwritten: false, isPrimary: true, hasWork: () => true },
+      tier: fake as PartitionTier,
+      tierStore: at,
+      isSerial,
+      isGone: false,
+      isUnwritten: false,
+      isPrimary: true,
+      hasWork: () => true,
       step: () => step(isSerial ? merges : uploads),
     })
     const fake: Partial<PartitionTier> = { log, tasks: () => tasks }

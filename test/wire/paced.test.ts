@@ -9,7 +9,8 @@ import { encodeBytes } from './support.ts'
 const configs = Array.from({ length: 30 }, (_, i) => ({ name: `setting-${i}`, value: `${i}` }))
 const created = (count: number) => ({
   topics: Array.from({ length: count }, (_, i) => ({
-    ...{ name: `t-${i}`, topicId: '00000000-0000-4000-8000-0000000000aa' },
+    name: `t-${i}`,
+    topicId: '00000000-0000-4000-8000-0000000000aa',
     configs: i % 7 === 0 ? configs.map((one) => ({ ...one })) : configs,
   })),
 })

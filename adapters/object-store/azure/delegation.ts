@@ -55,7 +55,9 @@ export class Delegation {
     const { account, container } = this.#location
     const query = generateBlobSASQueryParameters(
       {
-        ...{ containerName: container, blobName: key, version: SAS_VERSION },
+        containerName: container,
+        blobName: key,
+        version: SAS_VERSION,
         permissions: BlobSASPermissions.parse('r'),
         expiresOn: new Date(Math.min(wantedMs, expiresMs)),
         protocol: url.startsWith('https:') ? SASProtocol.Https : SASProtocol.HttpsAndHttp,

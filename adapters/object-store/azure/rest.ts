@@ -88,7 +88,9 @@ export function restApi({ http, md5 }: AzureRestDeps, location: AzureLocation): 
     },
     list: async ({ prefix, cursor, limit }, signal) => {
       const query = queryOf({
-        ...{ restype: 'container', comp: 'list', maxresults: limit },
+        restype: 'container',
+        comp: 'list',
+        maxresults: limit,
         ...(prefix === '' ? {} : { prefix }),
         ...(cursor === undefined ? {} : { marker: cursor }),
       })

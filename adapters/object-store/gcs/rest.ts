@@ -71,7 +71,9 @@ export function restApi(deps: GcsRestDeps, location: GcsLocation): GcsApi {
     },
     list: async ({ prefix, cursor, limit }, signal) => {
       const query = queryOf({
-        ...{ prefix, maxResults: limit, fields: `items(${FIELDS}),nextPageToken` },
+        prefix,
+        maxResults: limit,
+        fields: `items(${FIELDS}),nextPageToken`,
         ...(cursor === undefined ? {} : { pageToken: cursor }),
       })
       const url = `${objects}?${query}`

@@ -10,7 +10,10 @@ export function fetchHttp(): Http {
     send: async (request, signal) => {
       const { method, url, headers } = request
       const response = await fetch(url, {
-        ...{ method, headers, signal, redirect: 'manual' },
+        method,
+        headers,
+        signal,
+        redirect: 'manual',
         ...(request.body === undefined ? {} : { body: concatBody(request.body) }),
       })
       const bytes = new Uint8Array(await response.arrayBuffer())

@@ -109,7 +109,9 @@ export class Producer {
     const { promise, resolve, reject } = Promise.withResolvers<Sent>()
     const release = (): void => this.#release(promise, bytes)
     const pendingAt = (partition: number): Pending => ({
-      ...{ timestampMs, fields, bytes },
+      timestampMs,
+      fields,
+      bytes,
       stored: (batch, index) => {
         release()
         resolve(sentOf(batch, partition, index))

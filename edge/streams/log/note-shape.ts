@@ -9,7 +9,10 @@ const mark = z.tuple([text, z.number(), z.number()])
 
 const CREATED = z.object({
   is: z.literal('created'),
-  ...{ path: text, type: text, ttl: z.nullable(time), expires: z.nullable(text) },
+  path: text,
+  type: text,
+  ttl: z.nullable(time),
+  expires: z.nullable(text),
   fork: z.nullable(z.object({ path: text, at: z.number(), sub: z.number() })),
   source: z.nullable(text),
   base: count,
@@ -20,7 +23,9 @@ const SUMMARY = z.object({
   created: z.nullable(CREATED),
   tail: count,
   closed: z.nullable(z.object({ by: z.nullable(mark) })),
-  ...{ deletedMs: z.nullable(time), touchedMs: time, seq: z.nullable(text) },
+  deletedMs: z.nullable(time),
+  touchedMs: time,
+  seq: z.nullable(text),
   producers: z.array(z.tuple([text, z.number(), z.number(), count])),
   forks: z.array(z.tuple([text, time])),
 })

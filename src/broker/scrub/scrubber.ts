@@ -152,7 +152,9 @@ export class Scrubber {
     // A broker that restarts often must not always stop before the same replicas.
     const first = all.length === 0 ? 0 : this.#random() % all.length
     const scrub = new Scrub(this.#deps, {
-      ...{ isUrgent, signal, pace: this.#throttle.paceOf(signal, isUrgent) },
+      isUrgent,
+      signal,
+      pace: this.#throttle.paceOf(signal, isUrgent),
       replicas: [...all.slice(first), ...all.slice(0, first)],
       includesSharedFiles: topic === null,
       compared: (partition, isUndecided) => {

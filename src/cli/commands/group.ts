@@ -98,8 +98,10 @@ function resetCommand(io: Io): Command {
             .map((at) => [at.partition, at.offset]),
         )
         const rows = after.map(({ topic, partition, offset }) => ({
-          ...{ topic, partition },
-          ...{ before: old.get(partition) ?? null, after: offset },
+          topic,
+          partition,
+          before: old.get(partition) ?? null,
+          after: offset,
         }))
         await printRows(io, rows, { json: flags.json === true, empty: 'nothing to reset' })
       })

@@ -92,8 +92,10 @@ function headRows(crypto: Crypto, bytes: Uint8Array): DumpRow[] {
     { what: 'manifest', ...rest },
     ...lineage.map(({ epoch, start }) => ({ what: 'epoch', epoch, start })),
     ...pages.map((page) => ({
-      ...{ what: 'page', ...page },
-      ...{ minTimestamp: timeOf(page.minTimestamp), maxTimestamp: timeOf(page.maxTimestamp) },
+      what: 'page',
+      ...page,
+      minTimestamp: timeOf(page.minTimestamp),
+      maxTimestamp: timeOf(page.maxTimestamp),
     })),
     ...entries.map(segmentRow),
   ]

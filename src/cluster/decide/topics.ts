@@ -49,8 +49,13 @@ export interface CreatedTopic extends Outcome {
 
 /** Builds the error result for a topic. */
 export const notCreated = (name: string, { code, message }: Outcome): CreatedTopic => ({
-  ...{ name, code, message },
-  ...{ topicId: '', partitions: -1, replicas: -1, configs: [] },
+  name,
+  code,
+  message,
+  topicId: '',
+  partitions: -1,
+  replicas: -1,
+  configs: [],
 })
 
 /** A topic named by id or by name; exactly one of them is not null. */

@@ -55,11 +55,16 @@ export function advertisedAddresses(
   return [
     ...kafka,
     {
-      ...{ kind: 'http', listener: 'http', ...advertisedHttp(values), bound: httpListen },
+      kind: 'http',
+      listener: 'http',
+      ...advertisedHttp(values),
+      bound: httpListen,
       source: isSet(OVERRIDES.http) ? OVERRIDES.http : 'http.listen',
     },
     {
-      ...{ kind: 'internal', listener: 'internal', bound: internal.listen },
+      kind: 'internal',
+      listener: 'internal',
+      bound: internal.listen,
       host: internal.advertised.host,
       port: internal.advertised.port || internal.listen.port,
       source: isSet(OVERRIDES.internal) ? OVERRIDES.internal : listed,

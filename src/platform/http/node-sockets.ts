@@ -37,11 +37,16 @@ export class NodeSockets {
   readonly #timer: ReturnType<typeof setInterval>
 
   constructor(server: Server, limits: HttpLimits, handle: UpgradeHandler) {
-    this.#sockets = new WebSocketServer({
-      ...{ noServer: true, perMessageDeflate: false, autoPong: false },
-      ...{ maxPayload: SOCKET_MESSAGE_BYTES_MAX, maxFragments: FRAGMENTS_MAX },
-      ...{ closeTimeout: limits.graceMs },
-    })
+    // The type declarations of ws lack `closeTimeout`.
+    const options = {
+      noServer: true,
+      perMessageDeflate: false,
+      autoPong: false,
+      maxPayload: SOCKET_MESSAGE_BYTES_MAX,
+      maxFragments: FRAGMENTS_MAX,
+      closeTimeout: limits.graceMs,
+    }
+    this.#sockets = new WebSocketServer(options)
     // Without this listener, ws would send its own error response.
     this.#sockets.on('wsClientError', () => undefined)
     this.#timer = setInterval(() => this.#pingClients(), limits.idleMs / 2).unref()

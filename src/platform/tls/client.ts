@@ -57,7 +57,10 @@ export function connectorOf(
 ): Network['connect'] {
   return async ({ host, port }, open, signal) => {
     const socket = tls.connect({
-      ...{ ...context(), host, port, rejectUnauthorized: true },
+      ...context(),
+      host,
+      port,
+      rejectUnauthorized: true,
       ...(isIP(host) === 0 && { servername: host }),
     })
     const failure = (error: unknown): Error => failureOf({ host, port }, error, advice)

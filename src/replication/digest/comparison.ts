@@ -109,8 +109,14 @@ class Comparison {
   async #ask(id: number, fields: Partial<DigestRequest>): Promise<Member> {
     const digest = await this.#call(id, {
       ...this.#replica.identity,
-      ...{ epoch: this.#epoch, from: 0, to: 0, bytesMax: DIGEST_BYTES_MAX, isDetailed: false },
-      ...{ isUrgent: this.#options.isUrgent, outvoted: [], ...fields },
+      epoch: this.#epoch,
+      from: 0,
+      to: 0,
+      bytesMax: DIGEST_BYTES_MAX,
+      isDetailed: false,
+      isUrgent: this.#options.isUrgent,
+      outvoted: [],
+      ...fields,
     })
     this.#options.signal.throwIfAborted()
     // A range that retention has deleted meanwhile needs no comparison.

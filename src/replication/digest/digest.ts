@@ -83,8 +83,14 @@ export const DIGEST_RANGE: PeerMethod<DigestRequest, Digest> = peerMethod(
 
 /** The response of a replica that cannot take part. */
 export const NO_DIGEST: Digest = {
-  ...{ start: 0, end: 0, to: -1, crc: 0, mayBeCompacted: false },
-  ...{ offsets: [], fingerprints: [], paths: [] },
+  start: 0,
+  end: 0,
+  to: -1,
+  crc: 0,
+  mayBeCompacted: false,
+  offsets: [],
+  fingerprints: [],
+  paths: [],
 }
 
 /** Responds to a request. It reads what a consumer would get. */

@@ -230,7 +230,9 @@ export class Scrubber {
     this.#deps.telemetry.log('error', 'archive is damaged', {
       archive: archive.name,
       ...(parsed?.kind === 'segment' && { offset: parsed.name.base }),
-      ...{ fault, key, text },
+      fault,
+      key,
+      text,
     })
   }
 

@@ -140,7 +140,10 @@ export class ManifestRecovery {
     const old = before ?? { ...emptyManifest(owner, owner.topicName), nonce: '' }
     const next = {
       ...old,
-      ...{ pages: [], entries, writerEpoch, generation: this.#generation },
+      pages: [],
+      entries,
+      writerEpoch,
+      generation: this.#generation,
       // A running leader rejects a sequence below the last one it saw. Writes increment the
       // sequence by one, so the current time exceeds every earlier value.
       sequence: Math.max(old.sequence, nowMs) + 1,

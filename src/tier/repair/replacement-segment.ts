@@ -72,7 +72,10 @@ export async function buildReplacementSegment(
   batches.finish()
   const producers = trailer?.producers ?? fallback.producersBefore ?? new Producers(NO_PRODUCERS)
   const sealed = sealTrailer(tools.crypto, {
-    ...{ builder, aborted, lineage, producers },
+    builder,
+    aborted,
+    lineage,
+    producers,
     ...(isCompacted && { compacted: trailer.footer }),
   })
   return new SplicedFile(object.path, [...splices, new Uint8Array(sealed)], object)
@@ -118,8 +121,13 @@ function* gapBatches(
     if (lastOffset > at) yield empty(at, lastOffset)
     yield endTransactionMarker(
       {
-        ...{ outcome: 'abort', coordinatorEpoch: 0, producerId, producerEpoch: 0, timestampMs: -1 },
-        ...{ baseOffset: lastOffset, leaderEpoch: epochAt(lastOffset) },
+        outcome: 'abort',
+        coordinatorEpoch: 0,
+        producerId,
+        producerEpoch: 0,
+        timestampMs: -1,
+        baseOffset: lastOffset,
+        leaderEpoch: epochAt(lastOffset),
       },
       tools,
     )

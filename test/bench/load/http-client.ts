@@ -33,6 +33,8 @@ export async function loadHttp(
     mibPerS: result.mibPerS,
     p50Us: result.p50_us,
     p99Us: result.p99_us,
-    ...{ cpuMsPerMib: null, idleMib: null, loadedMib: null },
+    cpuMsPerMib: null,
+    idleMib: null,
+    loadedMib: null,
   }
 }

@@ -13,7 +13,10 @@ import type { Runtime } from '../targets/gateway.ts'
 const RECORDS = '/v1/topics/bench/records'
 
 const least = (what: string, value: number, limit: number, unit: string): Check => ({
-  ...{ what, value, limit, unit },
+  what,
+  value,
+  limit,
+  unit,
   bound: 'least',
 })
 

@@ -21,7 +21,9 @@ const figuresOf = (perSecond: number, latencies: { p50Us: number; p99Us: number 
   perSecond,
   mibPerS: (perSecond * RECORD_BYTES) / MiB,
   ...latencies,
-  ...{ cpuMsPerMib: null, idleMib: null, loadedMib: null },
+  cpuMsPerMib: null,
+  idleMib: null,
+  loadedMib: null,
 })
 
 async function produceWith(

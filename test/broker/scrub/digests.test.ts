@@ -87,7 +87,8 @@ test('Replicas agree whatever their segments, starts and compaction progress', (
     const write = async (from: number): Promise<void> => {
       for (let i = from; i < from + 20; i++) {
         const records = [0, 1, 2].map((j) => ({
-          ...{ key: `k${j === 0 ? i : (i + j) % 7}`, value: 'v'.repeat(60) },
+          key: `k${j === 0 ? i : (i + j) % 7}`,
+          value: 'v'.repeat(60),
           isTombstone: (i + j) % 5 === 0,
         }))
         const codec = i % 2 === 0 ? 'none' : 'lz4'

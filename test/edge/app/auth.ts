@@ -37,7 +37,9 @@ export const AUTH = {
   ],
   issuers: [
     {
-      ...{ issuer: ISSUER, audience: 'stratalog', algorithm: 'ES256' },
+      issuer: ISSUER,
+      audience: 'stratalog',
+      algorithm: 'ES256',
       keys: `http://127.0.0.1:${(issuer.address() as AddressInfo).port}/jwks`,
     },
   ],

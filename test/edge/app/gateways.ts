@@ -99,7 +99,10 @@ const authOf = ({ auth }: GatewayOptions): string => (auth === null ? 'open' : J
 const inWorkerd: Start = (options) => {
   const { store: STORE, environment, brokers } = options
   return startWorker({
-    ...{ ...environment, STORE, BROKERS: brokers.join(','), AUTH: authOf(options) },
+    ...environment,
+    STORE,
+    BROKERS: brokers.join(','),
+    AUTH: authOf(options),
   })
 }
 

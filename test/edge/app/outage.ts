@@ -21,7 +21,8 @@ const READ = `${HISTORY}/partitions/0/records`
 
 /** Broker settings that archive as early as possible. */
 export const EAGER = {
-  ...{ 'tier.check.interval.ms': '20', 'tier.snapshot.interval.ms': '20' },
+  'tier.check.interval.ms': '20',
+  'tier.snapshot.interval.ms': '20',
   'intake.check.interval.ms': '50',
 }
 

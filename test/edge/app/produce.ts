@@ -28,7 +28,9 @@ export const PRODUCE: Cases = {
   'records of JSON keep keys, headers, times and any bytes': async ({ open }) => {
     const topic = await open.topic()
     const record = {
-      ...{ key: 'ü', value: { base64: '/wD+' }, timestamp: 1_700_000_000_000 },
+      key: 'ü',
+      value: { base64: '/wD+' },
+      timestamp: 1_700_000_000_000,
       headers: [
         ['a', 'b'],
         ['a', null],

@@ -218,9 +218,19 @@ describe('a plan', () => {
       blocks.batch(0, 0, NOW)
       const [base, end] = [offset(i * 10), offset(i * 10 + 10)]
       return {
-        ...{ base, end, objectBase: base, epoch: leaderEpoch(0), nonce: '0123456789abcdef' },
-        ...{ objectBytes: 1200, dataLength: 1000, recordCount: 10, hasAborted: false, stable: end },
-        ...{ minTimestamp: NOW, maxTimestamp: NOW, root: new Uint8Array(32) },
+        base,
+        end,
+        objectBase: base,
+        epoch: leaderEpoch(0),
+        nonce: '0123456789abcdef',
+        objectBytes: 1200,
+        dataLength: 1000,
+        recordCount: 10,
+        hasAborted: false,
+        stable: end,
+        minTimestamp: NOW,
+        maxTimestamp: NOW,
+        root: new Uint8Array(32),
         blocks: blocks.finish(),
       }
     })

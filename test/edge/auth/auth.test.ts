@@ -60,7 +60,10 @@ const signed = (
 ): Promise<string> => {
   const now = Math.floor(Date.now() / 1000)
   const claims: JWTPayload = {
-    ...{ iss: ISSUER, aud: AUDIENCE, iat: now, exp: now + 600 },
+    iss: ISSUER,
+    aud: AUDIENCE,
+    iat: now,
+    exp: now + 600,
     ...CLAIMS,
     ...options.claims,
   }
@@ -124,11 +127,15 @@ beforeAll(async () => {
       [
         { issuer: ISSUER, audience: AUDIENCE, algorithm: 'ES256', keys: { keys: [jwk] } },
         {
-          ...{ issuer: 'https://rsa.example', audience: AUDIENCE, algorithm: 'RS256' },
+          issuer: 'https://rsa.example',
+          audience: AUDIENCE,
+          algorithm: 'RS256',
           keys: { keys: [rsaJwk] },
         },
         {
-          ...{ issuer: 'https://remote.example', audience: AUDIENCE, algorithm: 'ES256' },
+          issuer: 'https://remote.example',
+          audience: AUDIENCE,
+          algorithm: 'ES256',
           keys: 'https://remote.example/jwks',
         },
       ],

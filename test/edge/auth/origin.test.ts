@@ -66,9 +66,15 @@ it('DNS rebinding reads nothing unless the gateway is open', async () => {
     const settings = { 'network.unauthenticated.allow': String(isOpen) }
     const broker = await startBroker({ memory: true, settings })
     const gateway = await startGateway({
-      ...{ http: { host: '127.0.0.1', port: 0 }, open: isOpen, auth: null, cache: null },
-      ...{ store: null, brokers: [`http://127.0.0.1:${broker.http.port}`], environment: {} },
-      ...{ log: () => undefined, failed: (error) => expect(error).toBeUndefined() },
+      http: { host: '127.0.0.1', port: 0 },
+      open: isOpen,
+      auth: null,
+      cache: null,
+      store: null,
+      brokers: [`http://127.0.0.1:${broker.http.port}`],
+      environment: {},
+      log: () => undefined,
+      failed: (error) => expect(error).toBeUndefined(),
     })
     try {
       const status = isOpen ? 200 : 403

@@ -29,14 +29,19 @@ const open = (
 ): ArchiveUpstream =>
   new ArchiveUpstream(
     {
-      ...{ store: from, clock, crypto: createCrypto(), compression: createCompression() },
+      store: from,
+      clock,
+      crypto: createCrypto(),
+      compression: createCompression(),
       cache: blockMemory(32 << 20),
     },
     { ...ARCHIVE_UPSTREAM_LIMITS, ...limits },
   )
 const ORDERS = { topic: 'orders', partition: 0 }
 const ask = (from: number, bytesMax = 1): { from: number; bytesMax: number; waitMs: number } => ({
-  ...{ from, bytesMax, waitMs: 0 },
+  from,
+  bytesMax,
+  waitMs: 0,
 })
 
 describe('ArchiveUpstream', () => {
@@ -194,9 +199,16 @@ describe('a cold gateway', () => {
     const ports = { clock, crypto: createCrypto(), compression: createCompression() }
     const app = createGateway(
       standaloneDeps({
-        ...{ log: () => undefined, background: () => undefined },
-        ...{ ...ports, store: late, brokers: [], fetch, auth: null, cacheBytes: 1 << 20 },
-        ...{ limits: GATEWAY_LIMITS, failed: () => undefined },
+        log: () => undefined,
+        background: () => undefined,
+        ...ports,
+        store: late,
+        brokers: [],
+        fetch,
+        auth: null,
+        cacheBytes: 1 << 20,
+        limits: GATEWAY_LIMITS,
+        failed: () => undefined,
       }),
     )
     const answer = await app.request(`/v1/topics/orders/partitions/0/records?${query}&limit=1`)

@@ -68,8 +68,10 @@ function run(scenario: (scene: Scene) => Promise<void>, brokers = 1): Promise<vo
     await cluster.startAll()
     const failures: unknown[] = []
     const ports = {
-      ...{ clock: cluster.clock, crypto: simCrypto(cluster.prng.fork(), createCrypto()) },
-      ...{ compression: createCompression(), limits: GATEWAY_LIMITS },
+      clock: cluster.clock,
+      crypto: simCrypto(cluster.prng.fork(), createCrypto()),
+      compression: createCompression(),
+      limits: GATEWAY_LIMITS,
       failed: (error: unknown) => void failures.push(error),
     }
     const direct = createGateway({ ...ports, upstream: cluster.machine(1).broker.upstream })
@@ -96,8 +98,15 @@ function run(scenario: (scene: Scene) => Promise<void>, brokers = 1): Promise<vo
       }))
       const app = createGateway(
         standaloneDeps({
-          ...{ ...ports, store: first?.store ?? null, mirrors, brokers: [], fetch, auth: null },
-          ...{ cacheBytes: 1, log: () => undefined, background: () => undefined },
+          ...ports,
+          store: first?.store ?? null,
+          mirrors,
+          brokers: [],
+          fetch,
+          auth: null,
+          cacheBytes: 1,
+          log: () => undefined,
+          background: () => undefined,
         }),
       )
       return async (path, init) => app.request(path, init)

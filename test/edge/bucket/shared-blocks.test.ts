@@ -40,9 +40,17 @@ function shared(change: (block: Uint8Array) => Uint8Array | null): SharedBlocks 
 /** A new gateway that has loaded only the topic list. */
 async function gateway(over: Watched, sharedBlocks: SharedBlocks | null): Promise<Upstream> {
   const { upstream } = standaloneDeps({
-    ...{ log: () => undefined, background: () => undefined },
-    ...{ ...ports, store: over, brokers: [], fetch, limits: GATEWAY_LIMITS, sharedBlocks },
-    ...{ cacheBytes: 64 << 20, auth: null, failed: () => undefined },
+    log: () => undefined,
+    background: () => undefined,
+    ...ports,
+    store: over,
+    brokers: [],
+    fetch,
+    limits: GATEWAY_LIMITS,
+    sharedBlocks,
+    cacheBytes: 64 << 20,
+    auth: null,
+    failed: () => undefined,
   })
   await upstream.topics()
   over.requests.length = 0

@@ -37,11 +37,11 @@ function open({ BUCKET, S3 }: Environment): ArchiveUpstream {
   const { default: cache } = caches as unknown as { readonly default: WebCache }
   const shared = openWebBlocks(cache, 'http://worker/v1/blocks/', waitUntil)
   const ports = {
-    ...{ clock: createWebClock(), crypto: createWebCrypto() },
-    ...{
-      compression: createScriptCompression(),
-      cache: withSharedCache(blockMemory(16 << 20), shared, 'bucket'),
-    },
+    clock: createWebClock(),
+    crypto: createWebCrypto(),
+
+    compression: createScriptCompression(),
+    cache: withSharedCache(blockMemory(16 << 20), shared, 'bucket'),
   }
   if (BUCKET !== undefined) {
     return new ArchiveUpstream({ ...ports, store: openR2Store(counted(BUCKET), 'bucket') })

@@ -41,12 +41,17 @@ export async function openOutage(partitions = 1): Promise<Outage> {
     return init.method === 'POST' ? outage.around(url, send) : send()
   }
   const drain = new Drain({
-    ...{ ...deps, store, isOurs: () => Promise.resolve(true) },
+    ...deps,
+    store,
+    isOurs: () => Promise.resolve(true),
     append: (_, { partition, bytes }) => append({ topic: 't', partition }, bytes),
   })
   const options = { url: 'http://gateway', fetch }
   const outage: Outage = {
-    ...{ options, upstream, isDown: false, around: (_, send) => send() },
+    options,
+    upstream,
+    isDown: false,
+    around: (_, send) => send(),
     drain: () => drain.round(),
     stored: async (partition = 0) =>
       (await connect(options).read('t', partition)).records.map((record) => record.text()),

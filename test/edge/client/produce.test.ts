@@ -109,7 +109,8 @@ it('Produced.committed() waits for records accepted into the bucket', async () =
   expect(await log.receipt(taken.receipt ?? '')).toEqual({ state: 'pending' })
   const committed = taken.committed()
   const drain = new Drain({
-    ...{ ...deps, store },
+    ...deps,
+    store,
     isOurs: () => Promise.resolve(true),
     append: (_, { partition, bytes }) => upstream.append({ topic: 't', partition }, bytes),
   })

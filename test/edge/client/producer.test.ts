@@ -21,7 +21,8 @@ describe('Producer with a broker', () => {
     const bytes = Uint8Array.of(0, 255, 128)
     const keys = ['', 'a', 'ab', 'abc', 'abcd', 'grün ✓', bytes, 12, ...numbers(40)]
     const records = keys.map((key, i) => ({
-      ...{ key, timestamp: i % 2 === 0 ? 1_700_000_000_000 - i : '2026-01-01T00:00:00+01:00' },
+      key,
+      timestamp: i % 2 === 0 ? 1_700_000_000_000 - i : '2026-01-01T00:00:00+01:00',
       value: [null, bytes, { total: i }, 'x'.repeat(20_000)][i % 4] ?? null,
       headers:
         i % 3 === 0

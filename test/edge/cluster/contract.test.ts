@@ -55,7 +55,10 @@ upstreamContract('HttpUpstream over such a broker', async () => {
   const inner = await rig()
   const clock = createClock()
   const gateway = createGateway({
-    ...{ clock, crypto: createCrypto(), compression: createCompression(), limits: GATEWAY_LIMITS },
+    clock,
+    crypto: createCrypto(),
+    compression: createCompression(),
+    limits: GATEWAY_LIMITS,
     upstream: inner.upstream,
     failed: (error) => expect.soft(error).toBeUndefined(),
   })

@@ -98,15 +98,18 @@ export class Stage {
   standalone(options: Partial<StandaloneOptions> = {}): Http {
     const discovery = { probesMax: 4, background: (work: Promise<void>) => void work }
     const deps = standaloneDeps({
-      ...{ log: () => undefined, background: () => undefined },
-      ...{
-        ...this.#ports,
-        clock: this.cluster.clock,
-        store: null,
-        auth: null,
-        cacheBytes: 1 << 20,
-      },
-      ...{ brokers: ['http://b1:8080'], fetch: this.fetch, discovery, ...options },
+      log: () => undefined,
+      background: () => undefined,
+
+      ...this.#ports,
+      clock: this.cluster.clock,
+      store: null,
+      auth: null,
+      cacheBytes: 1 << 20,
+      brokers: ['http://b1:8080'],
+      fetch: this.fetch,
+      discovery,
+      ...options,
     })
     if (options.isolated !== true) deps.topology?.watch()
     const app = createGateway(deps)

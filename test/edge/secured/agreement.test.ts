@@ -29,7 +29,9 @@ async function installRules(stage: Stage, random: Prng): Promise<void> {
     const resourceType = pick(2, 2, 2, 2, 3, 3, 4)
     const resourceName = resourceType === 4 ? 'kafka-cluster' : pick(...NAMES, '*')
     return {
-      ...{ resourceType, resourceName, principal: pick(...principals) },
+      resourceType,
+      resourceName,
+      principal: pick(...principals),
       patternType: NAMES.includes(resourceName) ? pick(3, 4) : 3,
       host: pick('*', '*', '127.0.0.1', '192.0.2.1'),
       operation: pick(2, 2, 3, 3, 4, 5, 6, 7, 8, 10, 11),

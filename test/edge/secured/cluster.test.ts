@@ -83,7 +83,10 @@ it.each([true, false])(
       return () => undefined
     }
     const deps = {
-      ...{ ...ports, clusterId: 'c', member: broker.member, failureLog: { clear: vi.fn() } },
+      ...ports,
+      clusterId: 'c',
+      member: broker.member,
+      failureLog: { clear: vi.fn() },
       clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, after },
       stores: [{ name: 'main', store, claimed: true, confirm: () => Promise.resolve(true) }],
       background: (_: string, started: Promise<void>) => (work = started),

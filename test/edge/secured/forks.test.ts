@@ -30,8 +30,14 @@ it.each([
 
     const { id } = (await (await door(as, 'PUT /v1/topics/stream.own')).json()) as { id: string }
     const note: Created = {
-      ...{ is: 'created', path: 'own', type: 'text/plain', ttl: null, expires: null, fork: null },
-      ...{ source: 'stream.root', base: 1 },
+      is: 'created',
+      path: 'own',
+      type: 'text/plain',
+      ttl: null,
+      expires: null,
+      fork: null,
+      source: 'stream.root',
+      base: 1,
       pieces: [{ topic: topic as string, topicId: id, base: 0, end: 1, bytes: 0 }],
     }
     const records = recordsOf({ note, messages: [] }, Date.now(), { nonce: 'n', summary: -1 })

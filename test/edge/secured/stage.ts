@@ -177,7 +177,8 @@ export async function openStage(options: StageOptions) {
   const lines: Record<string, unknown>[] = []
   let skewMs = 0
   const clock = {
-    ...{ after: ports.clock.after.bind(ports.clock), turn: ports.clock.turn.bind(ports.clock) },
+    after: ports.clock.after.bind(ports.clock),
+    turn: ports.clock.turn.bind(ports.clock),
     monotonicMs: () => ports.clock.monotonicMs() + skewMs,
     wallMs: () => ports.clock.wallMs() + skewMs,
   }
@@ -189,13 +190,29 @@ export async function openStage(options: StageOptions) {
   }
   const client = await kafka('admin')
   return {
-    ...{ ...adminOf(client), client, kafka, broker, url, store, issuer, lines, write, settings },
+    ...adminOf(client),
+    client,
+    kafka,
+    broker,
+    url,
+    store,
+    issuer,
+    lines,
+    write,
+    settings,
     builtIn: doorAt(url),
     advance: (ms = REFRESH_MS): void => void (skewMs += ms),
     gateway(changes: Partial<StandaloneOptions> = {}, from: string | null = '127.0.0.1'): Door {
       const deps = standaloneDeps({
-        ...{ ...ports, clock, store, fetch, brokers: [url], limits: GATEWAY_LIMITS },
-        ...{ ...basic('gateway'), auth: parseAuthSettings('auth', auth), cacheBytes: 1 << 24 },
+        ...ports,
+        clock,
+        store,
+        fetch,
+        brokers: [url],
+        limits: GATEWAY_LIMITS,
+        ...basic('gateway'),
+        auth: parseAuthSettings('auth', auth),
+        cacheBytes: 1 << 24,
         log: (_, message, fields) => void lines.push({ message, ...fields }),
         background: (work) => void work.catch((error: unknown) => failures.push(error)),
         failed: (error) => failures.push(error),

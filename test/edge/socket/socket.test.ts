@@ -39,9 +39,13 @@ test('a WebSocket requires a read grant and an allowed origin', async () => {
   const streamSecret = 'a secret of more than 32 letters, for tests'
   const origins = ['https://app.example']
   const server = await startGateway({
-    ...{ http: { host: '127.0.0.1', port: 0 }, store: null, brokers: [broker.url] },
-    ...{ auth: parseAuthSettings('auth.yaml', { streamSecret, origins }), environment: {} },
-    ...{ cache: null, log: () => undefined },
+    http: { host: '127.0.0.1', port: 0 },
+    store: null,
+    brokers: [broker.url],
+    auth: parseAuthSettings('auth.yaml', { streamSecret, origins }),
+    environment: {},
+    cache: null,
+    log: () => undefined,
     failed: (error) => expect(error).toBeUndefined(),
   })
   onTestFinished(() => server.close())

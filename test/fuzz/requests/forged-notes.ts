@@ -11,12 +11,25 @@ export function forgedNote(values: Values, topicId: string, epoch: number): Uint
     values.prng.chance(0.8) ? usual : values.pick([null, 1.5, 1e30, values.integer(), 'x', []])
   const piece = { topic: any('plain'), topicId: any(topicId), base: any(0), end: any(2), bytes: 0 }
   const created = {
-    ...{ is: 'created', path: 's1', type: 'text/plain', ttl: any(null), expires: any(null) },
-    ...{ fork: null, source: any(null), base: any(2), pieces: any([piece]) },
+    is: 'created',
+    path: 's1',
+    type: 'text/plain',
+    ttl: any(null),
+    expires: any(null),
+    fork: null,
+    source: any(null),
+    base: any(2),
+    pieces: any([piece]),
   }
   const of = {
-    ...{ created: any(created), tail: any(1), closed: null, deletedMs: null, touchedMs: any(0) },
-    ...{ seq: null, producers: [[any('p'), 0, 0, 0]], forks: [[any('f'), 0]] },
+    created: any(created),
+    tail: any(1),
+    closed: null,
+    deletedMs: null,
+    touchedMs: any(0),
+    seq: null,
+    producers: [[any('p'), 0, 0, 0]],
+    forks: [[any('f'), 0]],
     ...values.pick([{}, { sequence: values.integer() }, { bytes: 1.5 }]),
   }
   const note = values.pick<object>([
@@ -30,6 +43,8 @@ export function forgedNote(values: Values, topicId: string, epoch: number): Uint
     { key: utf8('gateway'), value: utf8(`n ${values.pick(['0', '1', '2', values.numeral()])}`) },
   ]
   return build([{ timestampMs: Date.now(), key: null, value: utf8('1'), headers }], {
-    ...{ producerId: producerOf(topicId, createCrypto()), producerEpoch: epoch, baseSequence: 0 },
+    producerId: producerOf(topicId, createCrypto()),
+    producerEpoch: epoch,
+    baseSequence: 0,
   })
 }

@@ -130,13 +130,17 @@ class Run {
   async #createTopics(): Promise<void> {
     const { client, machines } = this.#cluster
     const topics = Object.entries(TOPICS).map(([name, configs]) => ({
-      ...{ name, numPartitions: 2, replicationFactor: machines.length },
+      name,
+      numPartitions: 2,
+      replicationFactor: machines.length,
       configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
     }))
     try {
       await client.call(1, Known.createTopics, 7, { timeoutMs: 1000, topics })
       const resources = [...topics, ...topics, ...topics].map(({ name }) => ({
-        ...{ resourceType: 2, resourceName: name, configs: [this.#values.setting(TOPIC_SETTINGS)] },
+        resourceType: 2,
+        resourceName: name,
+        configs: [this.#values.setting(TOPIC_SETTINGS)],
       }))
       for (const one of resources) {
         await client.call(1, Known.incrementalAlterConfigs, 1, { resources: [one] })

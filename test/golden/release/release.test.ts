@@ -109,7 +109,10 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
     golden = new Golden(name)
     const disk = createMemoryDisk(1 << 28)
     const ports = {
-      ...{ disk, store: await golden.bucket(), clock: golden.clock, crypto: createCrypto() },
+      disk,
+      store: await golden.bucket(),
+      clock: golden.clock,
+      crypto: createCrypto(),
       compression: createCompression(),
       telemetry: createTelemetry({ level: 'error', processMetrics: false }),
     }

@@ -86,8 +86,12 @@ export async function join(client: Caller, groupId: string): Promise<string> {
   const joined = await until(
     () =>
       client.call(Api.joinGroup, 7, {
-        ...{ groupId, groupInstanceId, memberId: '', protocolType: 'connect' },
-        ...{ sessionTimeoutMs: SESSION_MS, rebalanceTimeoutMs: SESSION_MS },
+        groupId,
+        groupInstanceId,
+        memberId: '',
+        protocolType: 'connect',
+        sessionTimeoutMs: SESSION_MS,
+        rebalanceTimeoutMs: SESSION_MS,
         protocols: [{ name: 'default', metadata: utf8(`${groupId} offers`) }],
       }),
     ({ errorCode }) => errorCode === 0,
@@ -95,8 +99,13 @@ export async function join(client: Caller, groupId: string): Promise<string> {
   const { memberId, generationId } = joined
   const assignments = [{ memberId, assignment: utf8(`${groupId} works`) }]
   const synced = await client.call(Api.syncGroup, 5, {
-    ...{ groupId, generationId, memberId, groupInstanceId, assignments },
-    ...{ protocolType: 'connect', protocolName: 'default' },
+    groupId,
+    generationId,
+    memberId,
+    groupInstanceId,
+    assignments,
+    protocolType: 'connect',
+    protocolName: 'default',
   })
   if (synced.errorCode !== 0) throw new Error(`Not synchronised: ${String(synced.errorCode)}`)
   return memberId
@@ -171,7 +180,8 @@ export async function archived(client: Caller): Promise<void> {
   await until(
     () =>
       client.call(Api.listOffsets, 8, {
-        ...{ replicaId: -1, isolationLevel: 0 },
+        replicaId: -1,
+        isolationLevel: 0,
         topics: [{ name: 'tiered', partitions }],
       }),
     (response) => (response.topics[0]?.partitions[0]?.offset ?? 0) > 0,

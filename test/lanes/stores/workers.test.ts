@@ -10,7 +10,9 @@ it('openFetchS3Store() runs in workerd, on versitygw', async () => {
   try {
     const { host: bucket, searchParams } = new URL(server.url)
     const options = {
-      ...{ bucket, endpoint: searchParams.get('endpoint'), region: searchParams.get('region') },
+      bucket,
+      endpoint: searchParams.get('endpoint'),
+      region: searchParams.get('region'),
       accessKeyId: server.environment['AWS_ACCESS_KEY_ID'],
       secretAccessKey: server.environment['AWS_SECRET_ACCESS_KEY'],
     }

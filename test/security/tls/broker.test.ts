@@ -62,8 +62,10 @@ test('a certificate gives the principal, and records pass through TLS intact', a
   onTestFinished(() => second.close())
   const clientOf = async (name: string, retries = 0): Promise<Kafka> =>
     new Kafka({
-      ...{ brokers: [`${HOST}:${second.kafka.port}`], logLevel: logLevel.NOTHING },
-      ...{ retry: { retries }, connectionTimeout: 10_000 },
+      brokers: [`${HOST}:${second.kafka.port}`],
+      logLevel: logLevel.NOTHING,
+      retry: { retries },
+      connectionTimeout: 10_000,
       ssl: { ...(await issue(name, ca)), ca: ca.cert },
     })
   const kafka = await clientOf('app-ADMIN', 8)

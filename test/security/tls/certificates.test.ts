@@ -101,7 +101,9 @@ async function watched() {
   let nowMs = Date.now()
   let next = Promise.withResolvers<() => void>()
   const clock: Clock = {
-    ...{ wallMs: () => nowMs, monotonicMs: () => nowMs, turn: () => undefined },
+    wallMs: () => nowMs,
+    monotonicMs: () => nowMs,
+    turn: () => undefined,
     after: (_, run) => {
       next.resolve(run)
       return () => undefined

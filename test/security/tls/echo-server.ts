@@ -28,8 +28,11 @@ const telemetry: Telemetry = {
 }
 const { read } = new Settings(loadSettings({ flags: process.argv.slice(2) }).values)
 const tls = await openBrokerTls(must(tlsPlan(read), 'The arguments enable TLS'), {
-  ...{ telemetry, clock: createClock(), reporter: { rejected: print } },
-  ...{ hasClusterKey: false, advertised: [] },
+  telemetry,
+  clock: createClock(),
+  reporter: { rejected: print },
+  hasClusterKey: false,
+  advertised: [],
 })
 
 const echo: Accept = (connection) => ({

@@ -46,7 +46,10 @@ const read = async (url: string, at: number): Promise<string> =>
 
 const start = (name: string, store: string, keys = keyFile): Promise<RunningBroker> =>
   startBroker({
-    ...{ store, environment, logLevel: 'silent', dataDir: join(folder, name) },
+    store,
+    environment,
+    logLevel: 'silent',
+    dataDir: join(folder, name),
     kafka: { host: '127.0.0.1', port: 0 },
     http: { host: '127.0.0.1', port: 0 },
     settings: {
@@ -58,8 +61,15 @@ const start = (name: string, store: string, keys = keyFile): Promise<RunningBrok
 
 async function gateway(keyring: Keyring | null, brokers: string[] = []): Promise<string> {
   const server = await startGateway({
-    ...{ http: { host: '127.0.0.1', port: 0 }, store: s3.url, brokers, environment, keyring },
-    ...{ auth: null, cache: null, failed: () => undefined, log: () => undefined },
+    http: { host: '127.0.0.1', port: 0 },
+    store: s3.url,
+    brokers,
+    environment,
+    keyring,
+    auth: null,
+    cache: null,
+    failed: () => undefined,
+    log: () => undefined,
   })
   onTestFinished(() => server.close())
   return `http://127.0.0.1:${server.port}`
@@ -174,7 +184,10 @@ test('A gateway without the key writes nothing to the intake', async () => {
 test('A Worker reads, and writes only ciphertext to its cache and the intake', async () => {
   const cachePersist = join(folder, 'cache')
   const { miniflare, stop } = openMiniflare({
-    ...{ modules: true, script: (await bundle(WORKER.main)).code, cachePersist, cf: false },
+    modules: true,
+    script: (await bundle(WORKER.main)).code,
+    cachePersist,
+    cf: false,
     bindings: {
       ...environment,
       AUTH: 'open',

@@ -73,7 +73,9 @@ function bed(): Bed {
     },
     drain: (over = made.store) =>
       new Drain({
-        ...{ store: over, clock, crypto },
+        store: over,
+        clock,
+        crypto,
         isOurs: () => Promise.resolve(isOurs.value),
         append: (id, { bytes: batch }) => {
           if (id !== topicId) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, 'There is none')
@@ -103,7 +105,8 @@ function dying(store: ObjectStore, at: number, isAfter: boolean): ObjectStore {
     return result
   }
   return {
-    ...{ traits: store.traits, close: () => store.close() },
+    traits: store.traits,
+    close: () => store.close(),
     put: (key, body, options) => once(() => store.put(key, body, options)),
     get: (key, options) => once(() => store.get(key, options)),
     head: (key, call) => once(() => store.head(key, call)),
@@ -230,7 +233,9 @@ describe('Drain', () => {
     }
     await inbox.put(topicId, [batch(2)])
     const drain = new Drain({
-      ...{ store, clock: { wallMs: () => 1 }, crypto },
+      store,
+      clock: { wallMs: () => 1 },
+      crypto,
       isOurs: () => Promise.resolve(true),
       append: (id, { bytes }) => {
         if (id === stuck) return Promise.reject(new OperatingError('retry', 'Its disk is damaged'))
@@ -249,7 +254,8 @@ describe('Drain', () => {
     const receipt = await inbox.put(topicId, [batch(1, 0, 3), batch(2)])
     await drain().round()
     expect(await inbox.status(receipt)).toMatchObject({
-      ...{ state: 'rejected', code: ErrorCode.INVALID_PRODUCER_EPOCH },
+      state: 'rejected',
+      code: ErrorCode.INVALID_PRODUCER_EPOCH,
       why: 'The log refuses it; 3 other records of the request were appended',
     })
   })
@@ -258,7 +264,9 @@ describe('Drain', () => {
     const { store, inbox, log } = bed()
     let isAway = true
     const drain = new Drain({
-      ...{ store, clock: { wallMs: () => 1 }, crypto },
+      store,
+      clock: { wallMs: () => 1 },
+      crypto,
       isOurs: () => Promise.resolve(true),
       append: (_, { partition, bytes }) => {
         const large = new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, 'It is too large')

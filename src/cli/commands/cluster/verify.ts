@@ -105,8 +105,11 @@ async function report(io: Io, flags: ListingFlags, scrubs: readonly BrokerScrub[
   const placeOf = ({ topic, partition }: Pick<ScrubFinding, 'topic' | 'partition'>) =>
     topic === '' ? { topic: null, partition: null } : { topic, partition }
   const damage = findingsOf(scrubs).map(({ broker, path, state, reason, ...place }) => ({
-    ...{ broker: broker < 0 ? null : broker, ...placeOf(place) },
-    ...{ file: path === '' ? null : path, state, reason },
+    broker: broker < 0 ? null : broker,
+    ...placeOf(place),
+    file: path === '' ? null : path,
+    state,
+    reason,
   }))
   const skipped = scrubs.flatMap(({ broker, error, response }) =>
     (error === null
