@@ -1,9 +1,14 @@
 // Tests the life cycle of a broker's services, and that unused ones are not loaded.
 import { execFileSync } from 'node:child_process'
-import { describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
+import { Partitions } from '../../src/broker/partitions/partitions.ts'
+import { RestartMarks } from '../../src/broker/partitions/startup.ts'
+import { Scrubber } from '../../src/broker/scrub/scrubber.ts'
 import { Services, type Service } from '../../src/broker/services/services.ts'
+import { Tiering } from '../../src/broker/tier/tiering.ts'
 import type { ImageDelta } from '../../src/cluster/image-delta.ts'
 import { Supervisor } from '../../src/flow/supervisor.ts'
+import { startBroker } from '../../src/main.ts'
 import { createClock } from '../../src/platform/clock.ts'
 
 function open(overrides: Readonly<Record<string, Service>> = {}) {
@@ -64,6 +69,27 @@ describe('Services', () => {
 })
 
 describe('a broker', () => {
+  afterEach(() => vi.restoreAllMocks())
+
+  it('stops its scrubs before it hands its partitions over', async () => {
+    const broker = await startBroker({ memory: true, logLevel: 'silent' })
+    const stop = vi.spyOn(Scrubber.prototype, 'close')
+    const handOver = vi.spyOn(Partitions.prototype, 'leave')
+    await broker.close()
+    expect(stop).toHaveBeenCalledBefore(handOver)
+  })
+
+  it.each([
+    ['before', () => vi.spyOn(RestartMarks.prototype, 'save')],
+    ['after', () => vi.spyOn(Partitions.prototype, 'start')],
+  ])('closes the tier once if its start fails %s the partitions exist', async (_, step) => {
+    step().mockImplementation(() => Promise.reject(new Error('no')))
+    const close = vi.spyOn(Tiering.prototype, 'close')
+    const settings = { 'remote.log.storage.system.enable': 'true' }
+    await expect(startBroker({ memory: true, logLevel: 'silent', settings })).rejects.toThrow('no')
+    expect(close).toHaveBeenCalledOnce()
+  })
+
   it.each([
     [false, ''],
     [true, 'audit-log.ts,partition-tier.ts'],

@@ -86,6 +86,9 @@ export async function openCore(boot: Boot): Promise<Core> {
       : await (
           await OPTIONAL.tiering()
         ).Tiering.open({ ...ports, stores, member }, settings, directory.clusterId, supervisor)
+  // The tier closes before the partitions. A start may also fail before they exist.
+  let closing: Promise<void> | undefined
+  const tierEnd = services.add({ close: () => (closing ??= tiering?.close()) })
 
   const startup = { store, settings, telemetry, image }
   await removeOrphans(startup)
@@ -102,7 +105,7 @@ export async function openCore(boot: Boot): Promise<Core> {
     member,
   })
   services.add(partitions)
-  if (tiering !== null) services.add({ close: () => tiering.close() })
+  services.add(tierEnd)
   recovery.frozen = null
 
   const follow = (delta: ImageDelta): void => {

@@ -147,7 +147,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   })
   if (audit !== null) services.add(audit.shipping(controller, log))
   services.add({ start: () => probes.start(telemetry) })
-  services.add(scrubber)
+  // A scrub reads other brokers and starts repairs, which would compete with the handover.
+  services.add({ start: () => scrubber.start(), leave: () => scrubber.close() })
   services.add(
     new AutoBalancer({ member, settings, clock, telemetry, supervisor, balancer, probes }),
   )
