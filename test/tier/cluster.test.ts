@@ -160,11 +160,11 @@ describe('a shared bucket', () => {
   test('a new leader defers a named producer whose earlier records may be in the intake', () =>
     run(async (c) => {
       const topic = await c.client.createTopic('orders')
-      const append = async (name: number): Promise<unknown> => {
+      const append = async (name: number, baseSequence = 1): Promise<unknown> => {
         const producer = {
           producerId: NAMED_PRODUCER_ID_MIN + name,
           producerEpoch: 0,
-          baseSequence: 1,
+          baseSequence,
         }
         const batch = encodeBatch([{ key: 'k', value: 'v' }], c.clock.wallMs(), producer)
         const { upstream } = c.machine(await c.client.leaderOf(topic)).broker
@@ -174,8 +174,14 @@ describe('a shared bucket', () => {
       await append(1)
       c.machine(await c.client.leaderOf(topic)).kill()
       await expect(append(2)).rejects.toThrow('may still be in the intake')
-      await c.sleep(21_000)
+      await c.sleep(17_000)
+      // A gateway puts this deferred batch into the intake, so it holds back the next one.
+      await expect(append(3)).rejects.toThrow('may still be in the intake')
+      await c.sleep(4_000)
       await append(2)
+      await expect(append(3, 2)).rejects.toThrow('earlier batch')
+      await append(3)
+      await append(3, 2)
     }))
 
   test('a restore gives one broker that can grow again', () =>

@@ -12,10 +12,16 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Clock } from '../../ports/clock.ts'
 import * as header from '../../record/header.ts'
+import { NAMED_PRODUCER_ID_MIN } from '../../record/named-producers.ts'
 import type { Partition } from '../../replication/partition.ts'
 
 /** How long the later batches of an unknown producer wait for the retry of the first. */
 const MEMORY_MS = 3000
+/**
+ * The same for a named producer. A gateway may acknowledge its rejected batch from the intake, and
+ * the broker sees that only at its next poll. A later batch that passed would cost those records.
+ */
+const NAMED_MEMORY_MS = 20_000
 /** An idempotent producer has at most five batches of a partition in flight. */
 const IN_FLIGHT_MAX = 5
 /** Limit of each table. A full table is cleared. */
@@ -48,7 +54,7 @@ const keyOf = (batch: Uint8Array, partition: number): string =>
 export class ProducerOrder {
   readonly #clock: Clock
   /** For each producer and partition, the earliest batch that was recently rejected. */
-  readonly #rejected = new Map<string, { readonly sequence: number; readonly atMs: number }>()
+  readonly #rejected = new Map<string, { readonly sequence: number; readonly untilMs: number }>()
   /** For each connection and partition, how many more gaps get a retriable error. */
   readonly #excused = new Map<string, { left: number; readonly takeoverMs: number }>()
 
@@ -65,9 +71,8 @@ export class ProducerOrder {
     if (sequence <= 0) return false
     const producerId = header.uncheckedProducerId(batch, 0)
     if (producerId < 0 || leader.log.state.producers.has(producerId)) return false
-    return (
-      this.#isRecent(leader.takeoverMs) || this.#awaitsEarlier(keyOf(batch, leader.index), sequence)
-    )
+    const isNewLeader = leader.takeoverMs + MEMORY_MS >= this.#clock.monotonicMs()
+    return isNewLeader || this.#awaitsEarlier(keyOf(batch, leader.index), sequence)
   }
 
   /** Records that `batch` was rejected with `code` before its append. */
@@ -77,7 +82,9 @@ export class ProducerOrder {
     const key = keyOf(batch, partition)
     if (this.#awaitsEarlier(key, sequence)) return
     if (this.#rejected.size >= ENTRIES_MAX) this.#rejected.clear()
-    this.#rejected.set(key, { sequence, atMs: this.#clock.monotonicMs() })
+    const isNamed = header.uncheckedProducerId(batch, 0) >= NAMED_PRODUCER_ID_MIN
+    const untilMs = this.#clock.monotonicMs() + (isNamed ? NAMED_MEMORY_MS : MEMORY_MS)
+    this.#rejected.set(key, { sequence, untilMs })
   }
 
   /**
@@ -101,10 +108,7 @@ export class ProducerOrder {
 
   #awaitsEarlier(key: string, sequence: number): boolean {
     const earliest = this.#rejected.get(key)
-    return earliest !== undefined && earliest.sequence < sequence && this.#isRecent(earliest.atMs)
-  }
-
-  #isRecent(atMs: number): boolean {
-    return atMs >= this.#clock.monotonicMs() - MEMORY_MS
+    if (earliest === undefined || earliest.sequence >= sequence) return false
+    return earliest.untilMs >= this.#clock.monotonicMs()
   }
 }

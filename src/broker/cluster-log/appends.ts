@@ -74,37 +74,34 @@ export class Appends {
   ): Promise<Appended> {
     const { partitions, clock, waits, metrics } = this.#deps
     const deadlineMs = clock.monotonicMs() + APPEND_MAX_MS
-    waits.check(signal)
-    const found = leaderOf(partitions, to)
-    const leader = found instanceof Promise ? await this.#opened(found, to.partition, batch) : found
-    if (partitions.admission.checks.length > 0) await this.#turn(leader, batch)
-    // Check again after each wait. Other waiters may have refilled the write cache.
-    while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
-    if (leader.pending !== null) await leader.pending
-    waits.check(signal)
-    if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
-    metrics.requests.value++
-    metrics.bytes.value += batch.length
-    const outcome = this.#append(leader, batch, isFromIntake)
-    if (outcome.code !== 0) {
-      metrics.refused.value++
-      throw rejectionError(outcome)
+    try {
+      waits.check(signal)
+      const found = leaderOf(partitions, to)
+      const leader = found instanceof Promise ? await found : found
+      if (partitions.admission.checks.length > 0) await this.#turn(leader, batch)
+      // Check again after each wait. Other waiters may have refilled the write cache.
+      while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
+      if (leader.pending !== null) await leader.pending
+      waits.check(signal)
+      if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
+      metrics.requests.value++
+      metrics.bytes.value += batch.length
+      const outcome = this.#append(leader, batch, isFromIntake)
+      if (outcome.code !== 0) {
+        metrics.refused.value++
+        throw rejectionError(outcome)
+      }
+      // Copy the fields before awaiting, because the leader reuses the outcome object.
+      const { baseOffset, endOffset, isDuplicate } = outcome
+      const code = await this.#acknowledged(leader, endOffset, deadlineMs)
+      if (code !== 0) throw unacknowledgedError(code)
+      return { baseOffset, endOffset, isDuplicate }
+    } catch (error) {
+      // Any failure that invites a retry holds back the producer's later batches.
+      const code = error instanceof KafkaError ? error.code : ErrorCode.REQUEST_TIMED_OUT
+      partitions.admission.order.rejected(batch, to.partition, code)
+      throw error
     }
-    // Copy the fields before awaiting, because the leader reuses the outcome object.
-    const { baseOffset, endOffset, isDuplicate } = outcome
-    const code = await this.#acknowledged(leader, endOffset, deadlineMs)
-    if (code !== 0) throw unacknowledgedError(code)
-    return { baseOffset, endOffset, isDuplicate }
-  }
-
-  /** Waits for a partition to open. A failure holds back the producer's later batches. */
-  #opened(opening: Promise<Partition>, index: number, batch: Uint8Array): Promise<Partition> {
-    const { order } = this.#deps.partitions.admission
-    // The caller awaits `opening` itself. A derived promise would let later calls pass this one.
-    opening.catch((error: unknown) => {
-      if (error instanceof KafkaError) order.rejected(batch, index, error.code)
-    })
-    return opening
   }
 
   /** Waits for the checks of this batch and of earlier ones, so that calls append in order. */

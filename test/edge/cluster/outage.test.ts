@@ -100,3 +100,25 @@ describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
       expect((await write()).status).toBe(200)
     }))
 })
+
+test('A new producer keeps its first request, which a short outage sent to the intake', () =>
+  run(async (stage, cluster) => {
+    const configs = { 'min.insync.replicas': '2' }
+    await cluster.client.createTopic('pair', { replicas: [[1, 2]], configs })
+    const http = GATEWAYS['a gateway'](stage)
+    const send = (seq: number): Promise<Response> => {
+      const headers = { 'producer-id': 'new', 'producer-epoch': '0', 'producer-seq': String(seq) }
+      return http('/v1/topics/pair/records', { method: 'POST', headers, body: `v${seq}` })
+    }
+    // The leader has just found the intake empty, and looks again only after ten seconds.
+    await cluster.sleep(31_000)
+    cluster.machine(2).kill()
+    await cluster.sleep(300)
+    expect((await send(0)).status).toBe(202)
+    await cluster.startAll()
+    await cluster.sleep(3_500)
+    await send(1)
+    await cluster.sleep(15_000)
+    const read = await http('/v1/topics/pair/partitions/0/records?from=start')
+    expect(valuesOf(await read.text())).toEqual(['v0', 'v1'])
+  }))
