@@ -57,10 +57,20 @@ export class LogRecord {
   }
 }
 
-/** Encodes `records` as a request body. */
+const MEMBERS: readonly string[] = ['key', 'value', 'headers', 'partition', 'timestamp']
+
+/** Whether `record` is data or a list, which would be stored as a record without a value. */
+const isMistaken = (record: NewRecord): boolean =>
+  record.key === undefined &&
+  record.value === undefined &&
+  (typeof record !== 'object' || Object.keys(record).some((name) => !MEMBERS.includes(name)))
+
+/** Encodes `records` as a request body. Throws TypeError for data in place of a record. */
 export const bodyOf = (records: readonly NewRecord[]): string =>
   JSON.stringify(
-    records.map(({ key, value, headers = [], partition, timestamp }) => {
+    records.map((record) => {
+      if (isMistaken(record)) throw new TypeError('A record must have a key or a value')
+      const { key, value, headers = [], partition, timestamp } = record
       const pairs = Array.isArray(headers) ? headers : Object.entries(headers)
       return {
         key: toJson(key),

@@ -21,9 +21,12 @@ const HEADER_BYTES = 61
 const VARINT_BYTES_MAX = 8
 const CHECKSUM_FROM = 21
 
-/** Encodes a record with the bytes of its key. Throws TypeError for an invalid timestamp. */
+/** Encodes a record with the bytes of its key. Throws TypeError for an invalid record. */
 export function encodeRecord(record: NewRecord, key: Uint8Array | null): EncodedRecord {
   const { value, headers = [], timestamp = Date.now() } = record
+  // Data or a list in place of a record would be stored as a record without a value.
+  if (key === null && value === undefined)
+    throw new TypeError('A record must have a key or a value')
   const pairs = (Array.isArray(headers) ? headers : Object.entries(headers)) as [string, Data][]
   const parts = [key, bytesOfData(value), ...pairs.flatMap((pair) => pair.map(bytesOfData))]
   const size = parts.reduce((sum, part) => sum + VARINT_BYTES_MAX + (part?.length ?? 0), 0)

@@ -1,7 +1,8 @@
 // Tests the producer's batches, partitioners and pipeline, also over a network that delays, loses
 // and reorders requests.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { Producer, type ProducerOptions } from '../../../edge/client/client.ts'
+import { Producer, connect, type ProducerOptions } from '../../../edge/client/client.ts'
+import type { NewRecord } from '../../../edge/client/records.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { numbers, openOutage } from './outage.ts'
 import { openStage, type Stage } from './stage.ts'
@@ -16,6 +17,22 @@ describe('Producer with a broker', () => {
   afterAll(() => stage[Symbol.asyncDispose]())
   const open = (options: Partial<ProducerOptions> = {}) =>
     new Producer({ url: stage.proxy.url, ...options })
+
+  it.each([['text'], [12], [[{ value: 1 }]], [new Uint8Array(1)], [{ total: 12 }]])(
+    'refuses %j instead of storing a record without a value',
+    async (given) => {
+      const record = given as NewRecord
+      const message = 'A record must have a key or a value'
+      expect(() => open().send('refused', record)).toThrow(message)
+      const log = connect({ url: stage.proxy.url })
+      await expect(log.produce('refused', [record])).rejects.toThrow(message)
+    },
+  )
+
+  it('leaves Log.produce() its records of headers only', async () => {
+    const { ranges } = await stage.direct.produce('bare', [{ headers: { trace: 'a' } }, {}])
+    expect(ranges).toMatchObject([{ baseOffset: 0, endOffset: 2 }])
+  })
 
   it('stores records as Log.produce() does, in the same partitions', async () => {
     const bytes = Uint8Array.of(0, 255, 128)
@@ -206,7 +223,7 @@ describe('Producer', () => {
       fetch,
       partitioner: (_, { partitions }) => partitions - 1,
     })
-    expect(await producer.send('t', {})).toMatchObject({ partition: 2, offset: 0 })
+    expect(await producer.send('t', { value: null })).toMatchObject({ partition: 2, offset: 0 })
   })
 
   it.each([
