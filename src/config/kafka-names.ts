@@ -66,9 +66,16 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
     'use replication.mode to choose how many replicas must acknowledge a write',
     `replica.fetch.backoff.ms replica.fetch.max.bytes replica.fetch.min.bytes
      replica.fetch.response.max.bytes replica.fetch.wait.max.ms replica.lag.time.max.ms
-     replica.selector.class replica.socket.receive.buffer.bytes replica.socket.timeout.ms
+     replica.socket.receive.buffer.bytes replica.socket.timeout.ms
      leader.imbalance.per.broker.percentage unclean.leader.election.interval.ms
      eligible.leader.replicas.enable`,
+  ],
+  ['consumers with client.rack read from their rack without it', 'replica.selector.class'],
+  // Bitnami's chart and image write these into the broker's file. Kafka ignores them too.
+  ['the broker logs to standard error', 'logs.dir'],
+  [
+    'it is a setting of clients; the broker has message.max.bytes and fetch.max.bytes',
+    'max.request.size max.partition.fetch.bytes',
   ],
   [
     'delayed requests are removed at their deadline and need no purging',

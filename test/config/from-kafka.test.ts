@@ -75,6 +75,15 @@ describe("Kafka's server.properties", () => {
     expect(() => read('server.properties', text)).toThrow(message)
   })
 
+  test.each([
+    ['replica.selector.class', 'client.rack'],
+    ['max.request.size', 'message.max.bytes'],
+  ])('the warning about %s names %s', (name, replacement) => {
+    expect(read('server.properties', `${name}=1`).warnings).toEqual([
+      expect.stringContaining(replacement),
+    ])
+  })
+
   test('Kafka names are recognized in every source', () => {
     const environment = { STRATALOG_LOG_DIRS: 'a', STRATALOG_NUM_IO_THREADS: '4' }
     const { values, warnings } = loadSettings({ environment, flags: ['zookeeper.connect=x'] })

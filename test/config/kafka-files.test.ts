@@ -322,6 +322,10 @@ node.id=0
 process.roles=controller,broker
 controller.listener.names=CONTROLLER
 controller.quorum.bootstrap.servers=mq-0.mq:9093
+log.dir=/bitnami/kafka/data
+logs.dir=/opt/bitnami/kafka/logs
+max.request.size=1048576
+max.partition.fetch.bytes=1048576
 listeners=CLIENT://:9092,INTERNAL://:9094,CONTROLLER://:9093
 listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:SSL
 sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512
@@ -335,6 +339,7 @@ listener.name.client.scram-sha-512.sasl.jaas.config=ScramLoginModule required;
     const { read } = new Settings(values)
     expect([...jaasUsers(read, 'CLIENT').keys()]).toEqual(['app'])
     expect([...jaasUsers(read, 'INTERNAL').keys()]).toEqual(['peer', 'app'])
+    expect(values.get('data.dir')).toBe('/bitnami/kafka/data')
     expect(foundingFault).toBeNull()
   })
 
