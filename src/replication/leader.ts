@@ -9,8 +9,10 @@ import { isClosed } from '../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../base/units.ts'
 import { leaderEpoch, offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
+import type { ProducerMarker } from '../log/state/producers.ts'
 import type { LogStore } from '../log/store/log-store.ts'
 import { recompress } from '../record/builder.ts'
+import { endTransactionMarker } from '../record/control.ts'
 import * as header from '../record/header.ts'
 import type { RecordTools } from '../record/section.ts'
 import { BatchVerdict, validateBatch } from '../record/validate.ts'
@@ -277,6 +279,17 @@ export class Leader implements Partition {
     const { failure, stalled } = this.#store
     if (failure !== null || stalled) return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, null)
     return this.#accept(this.#appendToLog(batch, this.#store.clock.wallMs()))
+  }
+
+  appendMarker(marker: ProducerMarker, transactionVersion: number): AppendOutcome {
+    const code = this.isOpen ? this.log.state.producers.checkMarker(marker, transactionVersion) : 0
+    if (code !== 0) {
+      clearOutcome(this.#outcome)
+      return this.#reject(code, null)
+    }
+    const outcome = marker.commit ? 'commit' : 'abort'
+    const timestampMs = this.#store.clock.wallMs()
+    return this.appendOwn(endTransactionMarker({ ...marker, outcome, timestampMs }, this.#tools))
   }
 
   acknowledged(end: Offset, deadlineMs: number, done: (code: number) => void): void {

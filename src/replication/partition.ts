@@ -3,6 +3,7 @@
 // The interface hides replication and every write to the log, and leader.ts implements it.
 import type { LeaderEpoch, Offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
+import type { ProducerMarker } from '../log/state/producers.ts'
 import type { Codec } from '../ports/compression.ts'
 import type { BatchRules } from '../record/validate.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
@@ -127,6 +128,8 @@ export interface Partition {
   append(batch: Uint8Array, produceVersion: number, needsQuorum?: boolean): AppendOutcome
   /** Appends a batch built by the broker, such as group records, without validating it. */
   appendOwn(batch: Uint8Array): AppendOutcome
+  /** Ends a producer's transaction, unless a newer producer or coordinator has fenced it. */
+  appendMarker(marker: ProducerMarker, transactionVersion: number): AppendOutcome
   /**
    * Calls `done` with 0 once the high watermark reaches `end`. Calls it with REQUEST_TIMED_OUT
    * after the deadline, or with NOT_LEADER_OR_FOLLOWER if leadership is lost. The call may be
