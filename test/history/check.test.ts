@@ -1,11 +1,11 @@
 // Plants each anomaly in a short history, next to the similar histories that are legal.
 import { expect, test } from 'vitest'
-import { ANOMALIES, checkHistory } from './check.ts'
-import type { Anomaly } from './check.ts'
+import { ANOMALIES, type Anomaly } from './anomalies.ts'
+import { checkHistory } from './check.ts'
 import { History } from './history.ts'
 import type { Action, Operation, SeenRecord } from './history.ts'
 
-type Step = Action & Partial<Pick<Operation, 'client' | 'outcome' | 'completedAt'>>
+type Step = Action & Partial<Pick<Operation, 'client' | 'partition' | 'outcome' | 'completedAt'>>
 
 /** One letter per offset. A dot is a hole. */
 const recordsOf = (text: string): SeenRecord[] =>
@@ -37,6 +37,29 @@ const ABC = [send('a', 0), send('b', 1), send('c', 2)]
 const SAME_KEY = [send('a', 0, { key: 'k' }), send('b', 1, { key: 'k' })]
 const DELETED = [send('a', 0, { key: 'k' }), send('b', 1, { key: 'k', isTombstone: true })]
 
+const T = { transaction: 'T' }
+const U = { transaction: 'U' }
+const FAILED = { outcome: 'fail' }
+const end = (more: object = {}): Step => ({ kind: 'end', ...T, isCommit: true, ...more })
+const stable = (offset: number, writer?: string): Step => ({
+  kind: 'stable-offset',
+  group: 'g',
+  offset,
+  ...(writer !== undefined && { writer }),
+})
+const init = (client: string, more: object = {}): Step => ({ kind: 'init', client, ...more })
+const ABORT = end({ isCommit: false })
+const CALM: Step = { kind: 'calm', blockedMsMax: 1.6 }
+const STUCK = poll('', { stableEnd: 0 })
+/** Transaction T writes to two partitions, or writes a record and an offset. */
+const SPREAD = [send('a', 0, T), send('b', 0, { ...T, partition: 't-1' })]
+const finals = (first: string, second: string): Step[] => [
+  final(first),
+  { ...final(second), partition: 't-1' },
+]
+const COPY = [send('a', 0, T), commit(5, T)]
+const AB = [send('a', 0, T), send('b', 1, T), end()]
+
 function anomaliesOf(steps: readonly Step[]): string[] {
   const base = { client: 'c', partition: 't-0', outcome: 'ok' } as const
   const history = steps.map((step, i) => ({ ...base, invokedAt: i, completedAt: i + 0.5, ...step }))
@@ -67,10 +90,46 @@ const PLANTED: [Anomaly['kind'], string, Step[]][] = [
   ['lost-commit', 'an older offset', [commit(1), commit(2), committed(1)]],
   ['lost-commit', 'no offset', [commit(1), committed(-1)]],
   ['phantom-commit', 'a rejected commit', [commit(1, { outcome: 'fail' }), committed(1)]],
+  ['aborted-read', 'an aborted transaction', [send('a', 0, T), ABORT, final('a')]],
+  ['aborted-read', 'an abandoned transaction', [send('a', 0, T), poll('a'), final('')]],
+  ['aborted-read', 'a refused commit', [send('a', 0, T), end(FAILED), final('a')]],
+  ['aborted-read', 'a late commit', [send('a', 0, T), end(UNKNOWN), ABORT, final('a')]],
+  ['torn', 'an acknowledged commit', [...SPREAD, end(), ...finals('a', '')]],
+  ['torn', 'an unknown commit', [...SPREAD, end(UNKNOWN), ...finals('', 'b')]],
+  ['torn', 'an offset without its records', [...COPY, end(UNKNOWN), stable(5, 'T'), final('')]],
+  ['torn', 'two acknowledged outcomes', [send('a', 0, T), ABORT, end(), final('a')]],
+  ['lost-transaction', 'a retried commit', [...SPREAD, end(UNKNOWN), end(), ...finals('', '')]],
+  ['aborted-offset', 'an abort', [...COPY, ABORT, stable(5, 'T'), final('')]],
+  ['lost-offset', 'records alone', [...COPY, end(UNKNOWN), poll('a'), stable(-1), final('a')]],
+  ['lost-offset', 'an older one', [commit(1, T), end(), commit(2, U), end(U), stable(1, 'T')]],
+  ['phantom-commit', 'another offset', [commit(1, T), end(), stable(2, 'T')]],
+  ['premature-read', 'a record', [send('a', 0, T), poll('a'), end(), final('a')]],
+  ['premature-read', 'an offset', [commit(1, T), stable(1, 'T'), end()]],
+  ['inconsistent-offsets', 'an aborted record', [send('a', 0, T), send('b', 0), final('b')]],
+  ['skipped', 'a committed record', [...AB, poll('.b', { from: 0 }), final('ab')]],
+  ['non-monotonic-poll', 'a committed record', [...AB, poll('ab'), poll('a'), final('ab')]],
+  ['cycle', 'a read of an own record', [...AB, poll('ab', T), final('ab')]],
+  [
+    'cycle',
+    'two transactions',
+    [send('a', 0, T), send('b', 1, U), end(), end(U), poll('a', U), poll('.b', T), final('ab')],
+  ],
+  ['fenced-commit', 'an acknowledged commit', [init('c'), init('d'), end()]],
+  [
+    'fenced-commit',
+    'an unknown commit',
+    [init('c'), send('a', 0, T), init('d'), end(UNKNOWN), final('a')],
+  ],
+  ['blocked', 'a hanging transaction', [send('a', 0, T), CALM, STUCK, STUCK, final('')]],
 ]
 
 test.each(PLANTED)('checkHistory() reports %s for %s', (kind, _, steps) => {
   expect(anomaliesOf(steps)).toEqual([kind])
+})
+
+test('checkHistory() does not let an aborted record excuse the loss of its key', () => {
+  const steps = [send('a', 0, { key: 'k' }), send('b', 1, { ...T, key: 'k' }), ABORT, final('')]
+  expect(anomaliesOf(steps)).toEqual(['lost'])
 })
 
 test('Every anomaly has a planted history', () => {
@@ -91,6 +150,29 @@ test.each<[string, Step[]]>([
   ['a deposed leader', [watermark(5, 2), watermark(4, 1)]],
   ['a late commit', [commit(1, UNKNOWN), commit(2), committed(1)]],
   ['a concurrent commit', [commit(1), commit(2, SLOW), committed(1), committed(2)]],
+  ['an unknown commit that took effect', [...SPREAD, end(UNKNOWN), ...finals('a', 'b')]],
+  ['an unknown commit without effect', [...SPREAD, end(UNKNOWN), ...finals('', '')]],
+  ['a refused retry of a commit', [...SPREAD, end(UNKNOWN), end(FAILED), ...finals('a', 'b')]],
+  ['a read during a commit', [send('a', 0, T), end(SLOW), poll('a'), final('a')]],
+  [
+    'a poll that passes aborted records',
+    [send('a', 0, T), ABORT, send('b', 2), poll('..b', { from: 0 }), final('..b')],
+  ],
+  [
+    'a tombstone that may have committed',
+    [
+      send('a', 0, { key: 'k' }),
+      send('b', 1, { ...T, key: 'k', isTombstone: true }),
+      end(UNKNOWN),
+      final(''),
+    ],
+  ],
+  ['an old offset during a commit', [...COPY, end(SLOW), stable(-1), stable(5, 'T'), final('a')]],
+  ['a chain of reads', [...AB, poll('ab', U), send('c', 2, U), end(U), final('abc')]],
+  ['a commit that races with a successor', [init('c'), init('d', SLOW), end()]],
+  ['a retry after the successor', [init('c'), end(UNKNOWN), init('d'), end()]],
+  ['a reader that waits within the timeout', [send('a', 0, T), CALM, STUCK, final('')]],
+  ['a reader that waits for a new transaction', [CALM, STUCK, send('a', 0, T), STUCK, final('')]],
 ])('checkHistory() accepts %s', (_, steps) => {
   expect(anomaliesOf(steps)).toEqual([])
 })

@@ -1,54 +1,22 @@
-// Finds anomalies in a history. The definitions follow Jepsen's Kafka workload. Each partition is
-// checked by itself in O(n log n). The checker knows nothing about brokers or the simulator.
-import type { Action, Operation, SeenRecord, Send } from './history.ts'
-
-/** The anomalies, each with the invariant that it breaks. */
-export const ANOMALIES = {
-  /** An acknowledged or polled record is missing from the final read. */
-  lost: 'INV-20',
-  /** A partition with records has no final read, so losses would go unnoticed. */
-  unread: 'INV-80',
-  /** The final read has a value of a deleted key, and lacks the tombstone. */
-  resurrected: 'INV-21',
-  /** One value has two offsets. */
-  duplicate: 'INV-40',
-  /** One offset has two values. */
-  'inconsistent-offsets': 'INV-22',
-  /** A client read a value whose send failed. */
-  'aborted-read': 'INV-27',
-  /** A client read a value that was never sent. */
-  phantom: 'INV-33',
-  'non-monotonic-send': 'INV-40',
-  'non-monotonic-poll': 'INV-73',
-  /** A poll jumped over a record. */
-  skipped: 'INV-23',
-  /** A record precedes one that was visible before it was sent. */
-  'real-time-order': 'INV-24',
-  'watermark-regress': 'INV-30',
-  /** A group's offset is older than an acknowledged commit. */
-  'lost-commit': 'INV-50',
-  /** A group's offset was never committed. */
-  'phantom-commit': 'INV-50',
-} as const
-
-/** One finding of the checker. */
-export interface Anomaly {
-  readonly kind: keyof typeof ANOMALIES
-  readonly partition: string
-  readonly detail: string
-}
+// Finds anomalies in a history. transactions.ts first decides which transactions have committed.
+// Each partition is then checked by itself in O(n log n). The checker knows nothing about brokers
+// or the simulator.
+import { ANOMALIES, type Anomaly } from './anomalies.ts'
+import type { Operation, SeenRecord, Send } from './history.ts'
+import { countWhile, groupBy, isOk, ofKind } from './select.ts'
+import { Transactions } from './transactions.ts'
 
 type Report = (kind: Anomaly['kind'], detail: string) => void
-type OfKind<Kind> = Operation<Extract<Action, { kind: Kind }>>
 
 /** Returns all anomalies of `operations`, which may be in any order. */
 export function checkHistory(operations: readonly Operation[]): Anomaly[] {
-  const anomalies: Anomaly[] = []
-  for (const [partition, own] of groupBy(operations, (one) => one.partition)) {
+  const transactions = new Transactions(operations)
+  const anomalies = [...transactions.anomalies()]
+  for (const [partition, own] of groupBy(transactions.resolve(), (one) => one.partition)) {
     own.sort((a, b) => a.invokedAt - b.invokedAt)
     const report: Report = (kind, detail) => anomalies.push({ kind, partition, detail })
     const log = reconstructLog(own, report)
-    checkLosses(own, log, report)
+    checkLosses(own, log, transactions, report)
     checkTombstones(log, report)
     checkSends(log, report)
     checkPolls(own, log, report)
@@ -93,22 +61,33 @@ function reconstructLog(operations: readonly Operation[], report: Report): Log {
   const valueAt = new Map<number, string>()
   const entries = new Map<string, Entry>()
   const newestOfKey = new Map<string | undefined, number>()
+  const place = ({ offset, value }: SeenRecord): void => {
+    const other = valueAt.get(offset)
+    if (other === undefined) valueAt.set(offset, value)
+    else if (other !== value) report('inconsistent-offsets', `${other} and ${value} at ${offset}`)
+  }
+  const supersede = (key: string | undefined, offset: number): unknown =>
+    newestOfKey.set(key, Math.max(offset, newestOfKey.get(key) ?? -1))
   const observe = ({ offset, value }: SeenRecord, { completedAt, kind }: Operation): void => {
     const send = sends.get(value)
     if (send === undefined) return report('phantom', `${value} at ${offset}`)
     if (send.outcome === 'fail') return report('aborted-read', `${value} at ${offset}`)
-    newestOfKey.set(send.key, Math.max(offset, newestOfKey.get(send.key) ?? -1))
+    supersede(send.key, offset)
     const isExcused =
       send.invokedAt < lossAt && kind !== 'final-read' && final?.get(value) !== offset
     if (isExcused && send.invokedAt < reuseAt) return
-    const other = valueAt.get(offset)
-    if (other === undefined) valueAt.set(offset, value)
-    else if (other !== value) report('inconsistent-offsets', `${other} and ${value} at ${offset}`)
+    place({ offset, value })
     if (isExcused) return
     const entry = entries.get(value)
     if (entry === undefined) entries.set(value, { offset, value, send, seenAt: completedAt })
     else if (entry.offset === offset) entry.seenAt = Math.min(entry.seenAt, completedAt)
     else report('duplicate', `${value} at ${entry.offset} and ${offset}`)
+  }
+  for (const { transaction, outcome, offset, value, key, isTombstone } of sends.values()) {
+    if (transaction === undefined || outcome === 'ok' || offset === undefined) continue
+    // A record keeps its offset without a commit. A tombstone may commit and expire unseen.
+    place({ offset, value })
+    if (outcome === 'unknown' && isTombstone === true) supersede(key, offset)
   }
   for (const one of operations.filter(isOk)) {
     if (one.kind === 'send' && one.offset !== undefined) {
@@ -127,7 +106,12 @@ function reconstructLog(operations: readonly Operation[], report: Report): Log {
   }
 }
 
-function checkLosses(operations: readonly Operation[], log: Log, report: Report): void {
+function checkLosses(
+  operations: readonly Operation[],
+  log: Log,
+  transactions: Transactions,
+  report: Report,
+): void {
   const acknowledged = ofKind(operations, 'send').filter(isOk)
   if (log.final === null) {
     if (log.entries.length + acknowledged.length > 0) report('unread', 'no final read succeeded')
@@ -137,12 +121,13 @@ function checkLosses(operations: readonly Operation[], log: Log, report: Report)
   const start = Math.max(0, ...trims.map(({ offset }) => offset))
   for (const entry of log.entries) {
     if (entry.offset < start || log.final.has(entry.value) || log.isSuperseded(entry)) continue
-    report('lost', `${entry.value} at ${entry.offset}`)
+    report(transactions.lossOf(entry.send), `${entry.value} at ${entry.offset}`)
   }
   if (start > 0) return
-  for (const { offset, key, value, invokedAt } of acknowledged) {
+  for (const send of acknowledged) {
+    const { offset, key, value, invokedAt } = send
     const mustRemain = offset === undefined && key === undefined && invokedAt > log.lossAt
-    if (mustRemain && !log.final.has(value)) report('lost', value)
+    if (mustRemain && !log.final.has(value)) report(transactions.lossOf(send), value)
   }
 }
 
@@ -249,32 +234,4 @@ function checkCommits(operations: readonly Operation[], report: Report): void {
   }
 }
 
-const isOk = ({ outcome }: Operation): boolean => outcome === 'ok'
-
 const nameOf = ({ value, offset }: SeenRecord): string => `${value} at ${offset}`
-
-const ofKind = <Kind extends Action['kind']>(
-  all: readonly Operation[],
-  kind: Kind,
-): OfKind<Kind>[] => all.filter((one) => one.kind === kind) as OfKind<Kind>[]
-
-function groupBy<T, Key>(items: readonly T[], keyOf: (item: T) => Key): Map<Key, T[]> {
-  const groups = new Map<Key, T[]>()
-  for (const item of items) {
-    const group = groups.get(keyOf(item))
-    if (group === undefined) groups.set(keyOf(item), [item])
-    else group.push(item)
-  }
-  return groups
-}
-
-/** Returns the length of the prefix for which `holds` is true, by binary search. */
-function countWhile<T>(items: readonly T[], holds: (item: T) => boolean): number {
-  let [low, high] = [0, items.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (holds(items[middle] as T)) low = middle + 1
-    else high = middle
-  }
-  return low
-}

@@ -10,8 +10,14 @@ export interface SeenRecord {
   readonly value: string
 }
 
+/** An action that may belong to a transaction. */
+export interface Transactional {
+  /** The unique name of the transaction. The action takes effect only if that commits. */
+  readonly transaction?: string
+}
+
 /** Appends one record, including all retries. The sends of a client must keep their order. */
-export interface Send {
+export interface Send extends Transactional {
   readonly kind: 'send'
   readonly value: string
   /** Only in a compacted topic, where a later record with this key may remove this one. */
@@ -22,12 +28,14 @@ export interface Send {
   readonly offset?: number
 }
 
-/** Reads records. */
-export interface Poll {
+/** Reads records. In a history with transactions, every read is `read_committed`. */
+export interface Poll extends Transactional {
   readonly kind: 'poll'
   /** The requested offset. If absent, the poll continues the client's previous one. */
   readonly from?: number
   readonly records?: readonly SeenRecord[]
+  /** The last stable offset in the response. */
+  readonly stableEnd?: number
 }
 
 /** Reads the whole partition after all other operations. */
@@ -58,7 +66,7 @@ export interface DeclaredLoss {
 }
 
 /** Commits a group's offset. */
-export interface Commit {
+export interface Commit extends Transactional {
   readonly kind: 'commit'
   readonly group: string
   readonly offset: number
@@ -73,8 +81,48 @@ export interface Committed {
   readonly mayBeStale?: boolean
 }
 
+/** Reads, with `require_stable`, the offset of a group that commits only in transactions. */
+export interface StableOffset {
+  readonly kind: 'stable-offset'
+  readonly group: string
+  readonly offset?: number
+  /** The transaction that the offset's metadata names. It is absent before the first commit. */
+  readonly writer?: string
+}
+
+/** Starts a producer, which fences the earlier ones. `partition` is the transactional id. */
+export interface Init {
+  readonly kind: 'init'
+}
+
+/** One request to end a transaction. `client` and `partition` are those of the producer's Init. */
+export interface End {
+  readonly kind: 'end'
+  readonly transaction: string
+  readonly isCommit: boolean
+}
+
+/** Declares that the last fault has ended and the cluster has recovered. */
+export interface Calm {
+  readonly kind: 'calm'
+  /** The longest transaction timeout, plus the time that an abort may take. */
+  readonly blockedMsMax: number
+}
+
 /** The arguments and results of an operation. */
-export type Action = Send | Poll | FinalRead | Watermark | Trim | DeclaredLoss | Commit | Committed
+export type Action =
+  | Send
+  | Poll
+  | FinalRead
+  | Watermark
+  | Trim
+  | DeclaredLoss
+  | Commit
+  | Committed
+  | StableOffset
+  | Init
+  | End
+  | Calm
 
 /** An action with its client, times and outcome. */
 export type Operation<A extends Action = Action> = A & {
@@ -99,7 +147,7 @@ export class History {
   readonly #nowMs: () => number
   #time = 0
 
-  /** `nowMs` is a monotonic clock that starts near 0. It only helps to read the history. */
+  /** `nowMs` is a monotonic clock. Only the check for blocked readers needs it. */
   constructor(nowMs: () => number = () => 0) {
     this.#nowMs = nowMs
   }
