@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { asError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import type { AbortedSpan } from '../../../src/log/state/aborted.ts'
-import { AbortedLists } from '../../../src/tier/read/aborted.ts'
+import { AbortedCache, AbortedLists, stableEnd } from '../../../src/tier/read/aborted.ts'
 import { crypto, makeBatch } from '../../log/batches.ts'
 import { sealedFileOf } from '../upload/segments.ts'
 import { ArchiveBed } from './archive.ts'
@@ -54,6 +54,37 @@ describe('AbortedLists.collect()', () => {
       await bed.run(lists.collect(bed.manifest, offset(0), offset(40)))
     }
     expect(bed.asked.length).toBe(3)
+  })
+
+  it('reads no list beyond the last marker that matters, and shares a cache', async () => {
+    const bed = await filled()
+    const cache = new AbortedCache()
+    for (let i = 0; i < 2; i++) {
+      const lists = new AbortedLists(crypto, bed.reader, cache)
+      expect(await bed.run(lists.collect(bed.manifest, offset(10), offset(20)))).toEqual(SPANS[2])
+    }
+    expect(bed.asked.length).toBe(1)
+  })
+
+  it('lists a marker once if two objects have it', async () => {
+    const bed = await filled()
+    const [first] = bed.manifest.entries
+    if (first === undefined) throw new Error('The archive is empty')
+    const entries = [
+      { ...first, end: offset(9), stable: offset(0) },
+      { ...first, base: offset(9) },
+    ]
+    const lists = new AbortedLists(crypto, bed.reader)
+    const work = lists.collect({ ...bed.manifest, entries }, offset(0), offset(10))
+    expect(await bed.run(work)).toEqual(SPANS[0])
+  })
+
+  it('is complete up to the oldest transaction without an archived marker', async () => {
+    const { manifest } = await filled()
+    const entries = manifest.entries.slice(0, 2)
+    expect(stableEnd(manifest)).toBe(40)
+    expect(stableEnd({ ...manifest, entries })).toBe(12)
+    expect(stableEnd({ ...manifest, entries, logStart: offset(15) })).toBe(15)
   })
 
   it('detects a corrupt trailer', async () => {
