@@ -1,8 +1,9 @@
-// Packs a coordinator's records into batches and unpacks them for replay.
-// Replay skips control batches and transactional batches. A transactional commit takes effect only
-// with its marker, and the coordinator does not track pending transactions.
+// Packs a coordinator's records into batches and unpacks them for replay. A batch holds plain
+// records, the records of one producer's transaction, or the marker that ends a transaction.
 import { MiB } from '../base/units.ts'
-import { batchLength, isControl, isTransactional } from '../record/header.ts'
+import type { ProducerMarker } from '../log/state/producers.ts'
+import { readEndTransaction } from '../record/control.ts'
+import * as header from '../record/header.ts'
 import { buildBatch } from '../record/builder.ts'
 import type { NewRecord } from '../record/builder.ts'
 import { readBatch } from '../record/reader.ts'
@@ -14,6 +15,22 @@ export interface KeyValue {
   /** null for a tombstone. */
   readonly value: Uint8Array | null
 }
+
+/** The producer of a transaction. */
+export interface Producer {
+  readonly producerId: number
+  readonly producerEpoch: number
+}
+
+/** The end of a transaction. The transaction version selects the rule for its epoch. */
+export interface Marker extends ProducerMarker {
+  readonly transactionVersion: number
+}
+
+/** A replayed record or marker. `producerId` is -1 for a record outside a transaction. */
+export type LogEntry =
+  | (KeyValue & { readonly producerId: number })
+  | { readonly producerId: number; readonly commit: boolean }
 
 /** Maximum decompressed batch size. Batches written by Kafka may be compressed. */
 const DECOMPRESSED_MAX = 128 * MiB
@@ -32,7 +49,7 @@ export const fits = (record: KeyValue, bytesMax: number, tools: RecordTools): bo
 
 /**
  * Packs records into one batch of up to `bytesMax`, starting at index `from`. Always packs at least
- * one. `end` is the index of the first record left out.
+ * one. `end` is the index of the first record left out. With a producer the batch is transactional.
  */
 export function packBatch(
   records: readonly KeyValue[],
@@ -40,6 +57,7 @@ export function packBatch(
   bytesMax: number,
   wallMs: number,
   tools: RecordTools,
+  producer: Producer | null = null,
 ): { readonly batch: Uint8Array; readonly end: number } {
   const packed: NewRecord[] = []
   let bytes = BATCH_OVERHEAD
@@ -50,22 +68,24 @@ export function packBatch(
     if (bytes > bytesMax && end > from) break
     packed.push({ timestampMs: wallMs, key: record.key, value: record.value })
   }
-  return { batch: buildBatch(packed, {}, tools), end }
+  const options = producer === null ? {} : { ...producer, transactional: true }
+  return { batch: buildBatch(packed, options, tools), end }
 }
 
-/** Yields the keyed records in a chunk of whole batches. Throws FormatError if it is malformed. */
+/** Yields the keyed records and markers of whole batches. Throws FormatError if malformed. */
 export function* unpackBatches(
   chunk: Uint8Array,
   compression: RecordTools['compression'],
-): Generator<KeyValue, void, undefined> {
-  for (let at = 0; at < chunk.length; at += batchLength(chunk, at)) {
+): Generator<LogEntry, void, undefined> {
+  for (let at = 0; at < chunk.length; at += header.batchLength(chunk, at)) {
     const records = readBatch(chunk, at, { compression, decompressedMax: DECOMPRESSED_MAX })
-    if (
-      chunk.length - at >= BATCH_OVERHEAD &&
-      (isControl(chunk, at) || isTransactional(chunk, at))
-    ) {
-      continue
+    for (const { key, value } of records) {
+      if (key === null) continue
+      const producerId = header.isTransactional(chunk, at) ? header.producerId(chunk, at) : -1
+      if (header.isControl(chunk, at)) {
+        const end = readEndTransaction({ key, value })
+        if (end !== null) yield { producerId, commit: end.outcome === 'commit' }
+      } else yield { key, value, producerId }
     }
-    for (const { key, value } of records) if (key !== null) yield { key, value }
   }
 }

@@ -3,7 +3,7 @@
 import type { Clock } from '../ports/clock.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
 import type { RecordTools } from '../record/section.ts'
-import type { KeyValue } from './batches.ts'
+import type { KeyValue, Marker, Producer } from './batches.ts'
 
 /**
  * The in-memory state of one partition. A request changes it at once and appends the records of
@@ -12,8 +12,17 @@ import type { KeyValue } from './batches.ts'
 export interface StateMachine {
   /** Applies a record during a load. Its bytes are borrowed. Throws FormatError if malformed. */
   replay(record: KeyValue): void
+  /** Like `replay`, for a record that takes effect only if its transaction commits. */
+  replayPending?(record: KeyValue, producerId: number): void
+  /** Ends a producer's transaction during a load. */
+  replayMarker?(producerId: number, commit: boolean): void
   /** Yields the live state as records. The iteration is resumed after later changes. */
   records(): Iterator<KeyValue>
+  /**
+   * Replaces `records` in a rewrite. A key with a pending record must not be rewritten, because the
+   * copy would supersede that record. The iterator yields null to wait for the next marker.
+   */
+  settledRecords?(): Iterator<KeyValue | null>
   /** The approximate length of `records`. */
   readonly liveRecords: number
   /** Called after the last `replay`, with the duration of the load. */
@@ -34,6 +43,16 @@ export interface CoordinatorLog {
    * does not lead in `epoch`. A rejected batch may still be in the log.
    */
   append(partition: number, batch: Uint8Array, epoch: number): Promise<{ readonly offset: number }>
+  /** Like `append`, for a marker that `check` has admitted. */
+  appendMarker(
+    partition: number,
+    marker: Marker,
+    epoch: number,
+  ): Promise<{ readonly offset: number }>
+  /** Returns 0 if the appended batches do not fence a producer or a marker, else an error code. */
+  check(partition: number, write: Producer | Marker): number
+  /** Asks a write quorum whether this broker still leads in `epoch`. Resolves in bounded time. */
+  confirm(partition: number, epoch: number): Promise<boolean>
   /**
    * Reads the whole log as of the call, in chunks of whole batches. Each chunk is valid until the
    * next one is requested. Throws `fenced` while this broker's leader epoch is not open.
@@ -41,7 +60,7 @@ export interface CoordinatorLog {
   read(partition: number): AsyncIterable<Uint8Array>
   /** The topic's `max.message.bytes`. */
   batchBytesMax(): number
-  /** Allows the log to delete the records below offset `before`. */
+  /** Allows the log to delete the records below offset `before`, up to the last stable offset. */
   trim(partition: number, before: number): Promise<void>
 }
 

@@ -3,7 +3,8 @@
 // trims the log up to the first slice.
 //
 // The trim is safe because every key that was live at the start has a later record by the end: the
-// rewritten value, a newer value or a tombstone.
+// rewritten value, a newer value or a tombstone. A key in an open transaction is rewritten after
+// its marker, so the trim waits for the transactions that were open at the start.
 import type { KeyValue } from './batches.ts'
 import type { StateMachine } from './options.ts'
 import type { Writer } from './writer.ts'
@@ -26,6 +27,8 @@ export class Rewrite {
   /** Records in the log minus the writer's enqueued total. */
   #recordsBase = 0
   #isRunning = false
+  /** Continues a rewrite that waits for a marker. */
+  #resume: (() => void) | null = null
 
   constructor(options: RewriteOptions) {
     this.#options = options
@@ -50,6 +53,13 @@ export class Rewrite {
     if (superseded >= state.liveRecords && superseded >= recordsMin / 10) this.#start()
   }
 
+  /** Call this in the turn of each marker, before the next transaction can take the same keys. */
+  onMarker(): void {
+    const resume = this.#resume
+    this.#resume = null
+    resume?.()
+  }
+
   get #records(): number {
     return this.#recordsBase + this.#options.writer.enqueued
   }
@@ -63,23 +73,27 @@ export class Rewrite {
     writer.markNext((offset) => {
       firstOffset = offset
     })
-    this.#writeSlice(state.records(), () => {
+    this.#writeSlice(state.settledRecords?.() ?? state.records(), () => {
       this.#isRunning = false
       // Without live records no slice was written. The next rewrite trims the log.
       if (firstOffset !== -1) this.#options.trim(firstOffset)
     })
   }
 
-  #writeSlice(records: Iterator<KeyValue>, done: () => void): void {
+  #writeSlice(records: Iterator<KeyValue | null>, done: () => void): void {
     const { writer } = this.#options
+    const proceed = (): void => this.#writeSlice(records, done)
     const slice: KeyValue[] = []
-    while (slice.length < SLICE_RECORDS) {
-      const next = records.next()
-      if (next.done === true) break
-      slice.push(next.value)
+    let next = records.next()
+    while (next.done !== true && next.value !== null) {
+      if (slice.push(next.value) === SLICE_RECORDS) break
+      next = records.next()
     }
-    if (slice.length === 0) return done()
+    if (slice.length === 0 && next.done !== true) {
+      this.#resume = proceed
+      return
+    }
     writer.append(slice)
-    writer.whenDurable((code) => code === 0 && this.#writeSlice(records, done))
+    writer.whenDurable((code) => code === 0 && (slice.length === 0 ? done() : proceed()))
   }
 }

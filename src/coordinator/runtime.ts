@@ -143,6 +143,14 @@ export class CoordinatorRuntime<State extends StateMachine> {
     this.#openLoaded()
   }
 
+  /** Loads a led partition again, so that a migration can run before it opens. */
+  reopen(index: number): void {
+    const slot = this.#slots.get(index)
+    if (slot === undefined) return
+    this.#unload(index)
+    this.lead(index, slot.epoch)
+  }
+
   /** Unloads all partitions and fails pending requests. */
   close(): void {
     this.#isClosed = true
@@ -234,8 +242,10 @@ export class CoordinatorRuntime<State extends StateMachine> {
     try {
       for await (const chunk of log.read(slot.index)) {
         if (!isCurrent()) return
-        for (const record of unpackBatches(chunk, compression)) {
-          loaded.state.replay(record)
+        for (const entry of unpackBatches(chunk, compression)) {
+          if ('commit' in entry) loaded.state.replayMarker?.(entry.producerId, entry.commit)
+          else if (entry.producerId < 0) loaded.state.replay(entry)
+          else loaded.state.replayPending?.(entry, entry.producerId)
           loaded.rewrite.replayed()
         }
       }
@@ -256,8 +266,14 @@ export class CoordinatorRuntime<State extends StateMachine> {
     const writer: Writer = new Writer({
       ports,
       limits: this.#limits,
-      append: (batch) => ports.log.append(index, batch, slot.epoch),
+      append: (write) =>
+        write instanceof Uint8Array
+          ? ports.log.append(index, write, slot.epoch)
+          : ports.log.appendMarker(index, write, slot.epoch),
+      check: (write) => ports.log.check(index, write),
+      confirm: () => ports.log.confirm(index, slot.epoch),
       onFlush: () => rewrite.maybeStart(),
+      onMarker: () => rewrite.onMarker(),
       onFailure: (cause) => this.#onAppendFailed(slot, cause),
     })
     const state = this.#coordinator.create(writer, index)
@@ -293,10 +309,7 @@ export class CoordinatorRuntime<State extends StateMachine> {
     const serving = slots.filter(
       ({ index, loaded }) => loaded?.isOpen && migration.targets.has(index),
     )
-    for (const { index, epoch } of serving) {
-      this.#unload(index)
-      this.lead(index, epoch)
-    }
+    for (const { index } of serving) this.reopen(index)
     if (serving.length > 0) return true
     this.#isMigrating = true
     const finish = (): void => {

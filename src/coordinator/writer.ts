@@ -1,22 +1,26 @@
 // Batches a coordinator's writes to one partition. Records that arrive in the same turn, or while
-// an append is in flight, share a batch. Only one append is in flight at a time, so records are
-// logged and waiters are called in arrival order.
+// a flush is in flight, share the next flush. Plain records share a batch, and each transactional
+// write and marker has its own. Only one flush is in flight at a time, so records are logged and
+// waiters are called in arrival order.
 //
 // After a failed append the end of the log is unknown, and memory may be ahead of it. The runtime
 // then closes the writer and reloads the partition.
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
-import { packBatch, type KeyValue } from './batches.ts'
+import { packBatch, type KeyValue, type Marker, type Producer } from './batches.ts'
 import type { CoordinatorLimits, CoordinatorPorts } from './options.ts'
 
 /** Options of a writer. */
 export interface WriterOptions {
   readonly ports: CoordinatorPorts
   readonly limits: CoordinatorLimits
-  /** Appends one batch; see CoordinatorLog. */
-  readonly append: (batch: Uint8Array) => Promise<{ readonly offset: number }>
-  /** Called before each batch is packed. It may enqueue records. */
+  /** The operations of CoordinatorLog on this partition. */
+  readonly append: (write: Uint8Array | Marker) => Promise<{ readonly offset: number }>
+  readonly check: (write: Producer | Marker) => number
+  readonly confirm: () => Promise<boolean>
+  /** Called before each flush and after each enqueued marker. They may enqueue records. */
   readonly onFlush: () => void
+  readonly onMarker: () => void
   /** Called with the error of a failed append. It must close the writer. */
   readonly onFailure: (reason: unknown) => void
 }
@@ -27,13 +31,23 @@ interface Waiter {
   readonly run: (result: number) => void
 }
 
+/** Consecutive records of one transaction, or of none. */
+interface Run {
+  readonly producer: Producer | null
+  records: KeyValue[]
+}
+
 /** The writer of one partition. Each load of the partition creates a new one. */
 export class Writer {
   readonly #options: WriterOptions
-  #queue: KeyValue[] = []
+  #queue: (Run | Marker)[] = []
+  /** Records and markers in the queue. */
+  #queued = 0
+  /** The producers whose last write is not durable yet. */
+  readonly #writing = new Set<number>()
   #waiters: Waiter[] = []
   #mark: Waiter | null = null
-  /** Total records enqueued, and how many of them are durable. */
+  /** Total records and markers enqueued, and how many of them are durable. */
   #enqueued = 0
   #durable = 0
   /** Whether a flush is scheduled or its append is in flight. */
@@ -52,7 +66,7 @@ export class Writer {
 
   /** Whether the queue is full. Callers must then reject changes. */
   get isFull(): boolean {
-    return this.#queue.length >= this.#options.limits.queuedRecordsMax
+    return this.#queued >= this.#options.limits.queuedRecordsMax
   }
 
   get isClosed(): boolean {
@@ -62,11 +76,43 @@ export class Writer {
   /** Enqueues records. They are written in order. */
   append(records: readonly KeyValue[]): void {
     assert(!this.isClosed, 'Cannot append to a closed writer')
-    for (const record of records) this.#queue.push(record)
-    this.#enqueued += records.length
-    if (this.#isBusy || this.#queue.length === 0) return
-    this.#isBusy = true
-    this.#options.ports.clock.turn(() => this.#flush())
+    if (records.length === 0) return
+    const last = this.#queue.at(-1)
+    if (last !== undefined && 'records' in last && last.producer === null) {
+      for (const record of records) last.records.push(record)
+    } else this.#queue.push({ producer: null, records: [...records] })
+    this.#schedule(records.length)
+  }
+
+  /** Whether a producer has a write that is not durable. Wait for it before the next `check`. */
+  isWriting(producerId: number): boolean {
+    return this.#writing.has(producerId)
+  }
+
+  /** Returns 0 if a producer's records or a marker may be enqueued now, else an error code. */
+  check(write: Producer | Marker): number {
+    // The log knows nothing of the queue.
+    assert(!this.isWriting(write.producerId), 'A producer has one write in flight')
+    return this.#options.check(write)
+  }
+
+  /** Enqueues records of a transaction. `check` must have admitted the producer in this turn. */
+  appendPending(records: readonly KeyValue[], { producerId, producerEpoch }: Producer): void {
+    assert(records.length > 0, 'A transactional write has records')
+    const run = { producer: { producerId, producerEpoch }, records: [...records] }
+    this.#enqueueFor(producerId, run, records.length)
+  }
+
+  /** Enqueues a marker that `check` has admitted in this turn. The state must have applied it. */
+  appendMarker(marker: Marker): void {
+    this.#enqueueFor(marker.producerId, marker, 1)
+    this.#options.onMarker()
+  }
+
+  /** Like `durable`, but also fails if another broker may have taken over the partition. */
+  async confirmed(): Promise<number> {
+    const [code, isLeading] = await Promise.all([this.durable(), this.#options.confirm()])
+    return code === ErrorCode.NONE && !isLeading ? ErrorCode.NOT_COORDINATOR : code
   }
 
   /**
@@ -92,27 +138,69 @@ export class Writer {
   close(code: number): void {
     this.#code = code
     this.#queue = []
+    this.#queued = 0
     for (const { run } of this.#waiters.splice(0)) run(code)
   }
 
+  #enqueueFor(producerId: number, write: Run | Marker, count: number): void {
+    assert(!this.isClosed, 'Cannot append to a closed writer')
+    assert(!this.isWriting(producerId), 'A producer has one write in flight')
+    this.#queue.push(write)
+    this.#schedule(count)
+    this.#writing.add(producerId)
+    this.whenDurable(() => this.#writing.delete(producerId))
+  }
+
+  #schedule(count: number): void {
+    this.#enqueued += count
+    this.#queued += count
+    if (this.#isBusy) return
+    this.#isBusy = true
+    this.#options.ports.clock.turn(() => this.#flush())
+  }
+
   #flush(): void {
-    this.#isBusy = this.#queue.length > 0
+    this.#isBusy = this.#queued > 0
     if (!this.#isBusy) return
-    const { ports, limits, append, onFlush, onFailure } = this.#options
+    const { append, onFlush, onFailure } = this.#options
     onFlush()
-    const wallMs = ports.clock.wallMs()
-    const { batch, end } = packBatch(this.#queue, 0, limits.batchBytesMax, wallMs, ports)
-    this.#queue = this.#queue.slice(end)
-    append(batch).then(
-      ({ offset }) => this.#onAppended(offset, end),
+    const appends = this.#pack().map(({ write, count }) =>
+      append(write).then(({ offset }) => ({ offset, count })),
+    )
+    Promise.all(appends).then(
+      (batches) => this.#onAppended(batches),
       (reason: unknown) => this.isClosed || onFailure(reason),
     )
   }
 
-  #onAppended(offset: number, count: number): void {
+  /** Takes batches from the queue until they have about `batchBytesMax` together. */
+  #pack(): { readonly write: Uint8Array | Marker; readonly count: number }[] {
+    const { ports, limits } = this.#options
+    const wallMs = ports.clock.wallMs()
+    const batches = []
+    let bytesLeft = limits.batchBytesMax
+    let taken = 0
+    for (const next of this.#queue) {
+      if ('records' in next) {
+        const { batch, end } = packBatch(next.records, 0, bytesLeft, wallMs, ports, next.producer)
+        batches.push({ write: batch, count: end })
+        bytesLeft -= batch.length
+        next.records = next.records.slice(end)
+        if (next.records.length > 0) break
+      } else batches.push({ write: next, count: 1 })
+      taken++
+      if (bytesLeft <= 0) break
+    }
+    this.#queue.splice(0, taken)
+    for (const { count } of batches) this.#queued -= count
+    return batches
+  }
+
+  #onAppended(batches: readonly { readonly offset: number; readonly count: number }[]): void {
     if (this.isClosed) return
-    this.#durable += count
-    if (this.#mark !== null && this.#mark.at < this.#durable) {
+    for (const { offset, count } of batches) {
+      this.#durable += count
+      if (this.#mark === null || this.#mark.at >= this.#durable) continue
       this.#mark.run(offset)
       this.#mark = null
     }

@@ -2,7 +2,9 @@
 // which the coordinator runtime loads. Errors are returned as codes. offset-service.ts handles
 // offsets, and the broker's handlers deal with the wire format.
 import { ErrorCode } from '../base/error-codes.ts'
+import type { Marker } from '../coordinator/batches.ts'
 import { CoordinatorRuntime } from '../coordinator/runtime.ts'
+import type { ProducerMarker } from '../log/state/producers.ts'
 import type { Cancel } from '../ports/clock.ts'
 import { joinFailed, syncFailed } from './classic/types.ts'
 import type { GroupDescription, JoinReply, MemberIdentity, SyncReply } from './classic/types.ts'
@@ -18,6 +20,13 @@ import type { Group, GroupEntry } from './shard.ts'
 
 /** Length of the "-UUID" suffix that turns a client id or instance id into a member id. */
 const MEMBER_SUFFIX_BYTES = 37
+
+/** The codes after which a transaction coordinator must find the leader and send a marker again. */
+const UNAVAILABLE: readonly number[] = [
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+]
 
 /** One group in a listing. */
 export interface ListedGroup {
@@ -40,13 +49,13 @@ export class GroupCoordinator {
   readonly limits: GroupLimits
   readonly counters: GroupCounters
   readonly runtime: CoordinatorRuntime<GroupPartition>
-  readonly #ports: GroupPorts
+  readonly ports: GroupPorts
   #cancelExpiry: Cancel | null = null
 
   constructor(limits: GroupLimits, ports: GroupPorts) {
     this.limits = limits
     this.counters = groupCounters(ports.telemetry)
-    this.#ports = ports
+    this.ports = ports
     const shared: PartitionDeps = {
       ports,
       limits,
@@ -63,7 +72,7 @@ export class GroupCoordinator {
 
   /** Registers the gauges and starts the periodic expiry check. */
   start(): void {
-    this.#ports.telemetry.gauge('stratalog_groups', 'Groups on this broker by state', () =>
+    this.ports.telemetry.gauge('stratalog_groups', 'Groups on this broker by state', () =>
       this.#countStates(),
     )
     this.#scheduleExpiry()
@@ -85,6 +94,13 @@ export class GroupCoordinator {
     this.runtime.close()
   }
 
+  /** Returns the partition that serves a group, or an error code. Valid until the next `await`. */
+  locate(groupId: string): GroupPartition | number {
+    const partition = this.runtime.locate(groupId)
+    const isMoving = typeof partition !== 'number' && partition.awaited.has(groupId)
+    return isMoving ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : partition
+  }
+
   /** Handles a JoinGroup. Resolves when the join phase ends. Retains the request's bytes. */
   join(groupId: string, request: JoinRequest): Promise<JoinReply> | JoinReply {
     const { memberId } = request
@@ -97,7 +113,7 @@ export class GroupCoordinator {
       return joinFailed(ErrorCode.INVALID_SESSION_TIMEOUT, memberId)
     }
     if (!hasStorableNames(request)) return joinFailed(ErrorCode.INVALID_REQUEST, memberId)
-    const partition = this.runtime.locate(groupId)
+    const partition = this.locate(groupId)
     if (typeof partition === 'number') return joinFailed(partition, memberId)
     if (partition.writer.isFull) return joinFailed(ErrorCode.COORDINATOR_NOT_AVAILABLE, memberId)
     // Only a join without a member id may create a group.
@@ -140,7 +156,7 @@ export class GroupCoordinator {
 
   /** Returns the group's description, null if it does not exist, or an error code. */
   describe(groupId: string): GroupDescription | null | number {
-    const partition = this.runtime.locate(groupId)
+    const partition = this.locate(groupId)
     if (typeof partition === 'number') return partition
     return partition.shard.get(groupId)?.group.describe() ?? null
   }
@@ -156,7 +172,7 @@ export class GroupCoordinator {
 
   /** Deletes an empty group and its offsets. Resolves once the deletion is durable [G22]. */
   delete(groupId: string): Promise<number> | number {
-    const partition = this.runtime.locate(groupId)
+    const partition = this.locate(groupId)
     if (typeof partition === 'number') return partition
     const entry = partition.shard.get(groupId)
     if (entry === undefined) return ErrorCode.GROUP_ID_NOT_FOUND
@@ -167,21 +183,50 @@ export class GroupCoordinator {
     return partition.writer.durable()
   }
 
-  /** Deletes all committed offsets of the given topics. */
+  /**
+   * Writes a marker to partition `index` and commits or drops the producer's pending offsets.
+   * Resolves with the error code of WriteTxnMarkers once the marker is durable.
+   */
+  async completeTransaction(
+    index: number,
+    marker: ProducerMarker,
+    transactionVersion: number,
+  ): Promise<number> {
+    const code = await this.#complete(index, { ...marker, transactionVersion })
+    return UNAVAILABLE.includes(code) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : code
+  }
+
+  /** Deletes all offsets of the given topics. */
   topicsDeleted(topics: ReadonlySet<string>): void {
     const isDeleted = (topic: string): boolean => topics.has(topic)
     for (const partition of this.runtime.loaded().values()) partition.deleteTopicOffsets(isDeleted)
   }
 
+  async #complete(index: number, marker: Marker): Promise<number> {
+    const partition = this.runtime.at(index)
+    if (typeof partition === 'number') return partition
+    const { writer } = partition
+    if (writer.isFull) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    while (writer.isWriting(marker.producerId)) await writer.durable()
+    const code = writer.isClosed ? ErrorCode.NOT_COORDINATOR : writer.check(marker)
+    if (code !== ErrorCode.NONE) return code
+    for (const { groupId } of partition.complete(marker)) {
+      // The relocation of a stray has waited for this marker.
+      const home = this.runtime.partitionFor(groupId)
+      if (home !== index) this.runtime.reopen(home)
+    }
+    return writer.durable()
+  }
+
   #find(groupId: string): { partition: GroupPartition; entry: GroupEntry | undefined } | number {
     if (groupId === '') return ErrorCode.INVALID_GROUP_ID
-    const partition = this.runtime.locate(groupId)
+    const partition = this.locate(groupId)
     if (typeof partition === 'number') return partition
     return { partition, entry: partition.shard.get(groupId) }
   }
 
   #scheduleExpiry(): void {
-    this.#cancelExpiry = this.#ports.clock.after(this.limits.expiryIntervalMs, () => {
+    this.#cancelExpiry = this.ports.clock.after(this.limits.expiryIntervalMs, () => {
       for (const partition of this.runtime.states()) partition.expire()
       this.#scheduleExpiry()
     })

@@ -2,13 +2,18 @@
 // it is durable. A fetch responds once all state that it read is durable, so a crash cannot roll
 // back an offset that a client has seen. A failed lookup returns an error with offset -1, never
 // offset 0 [O10].
+//
+// A commit in a transaction stays pending until its marker. It is written only after the
+// transaction coordinator has promised that marker, or it could stay pending for ever (KIP-890).
 import { ErrorCode } from '../base/error-codes.ts'
+import type { Producer } from '../coordinator/batches.ts'
 import type { MemberIdentity } from './classic/types.ts'
 import type { GroupCoordinator } from './coordinator.ts'
 import { checkOffsetDelete, isSubscribed } from './offsets.ts'
 import type { CommittedOffset, GroupOffsets, TopicPartition } from './offsets.ts'
+import type { GroupPartition } from './partition.ts'
 import { isStorable } from './records.ts'
-import type { GroupRecord } from './records.ts'
+import type { GroupRecord, OffsetRecord } from './records.ts'
 import { placeholderGroup } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
@@ -32,6 +37,15 @@ export interface CommitRequest {
   /** The code for an unknown group with a generation. GROUP_ID_NOT_FOUND from version 9 [O1]. */
   readonly unknownGroupCode: number
   readonly items: readonly CommitItem[]
+}
+
+/** The transaction of a commit. */
+export interface CommitTransaction extends Producer {
+  /**
+   * Asks whether partition `index` of the offsets topic is in the ongoing transaction. The result
+   * returns an error code, and is called in the turn of the write because a marker revokes it.
+   */
+  readonly verify: (index: number) => Promise<() => number>
 }
 
 /** The fetch result of one partition. */
@@ -77,10 +91,44 @@ export function commitOffsets(
   coordinator: GroupCoordinator,
   request: CommitRequest,
 ): Promise<readonly number[]> | readonly number[] {
+  const partition = coordinator.locate(request.groupId)
+  if (typeof partition === 'number') return request.items.map(() => partition)
+  return commit(coordinator, partition, request, null)
+}
+
+/** Like `commitOffsets`, but the offsets take effect only if the transaction commits [T15]. */
+export async function commitInTransaction(
+  coordinator: GroupCoordinator,
+  request: CommitRequest,
+  { producerId, producerEpoch, verify }: CommitTransaction,
+): Promise<readonly number[]> {
+  const failAll = (code: number): readonly number[] => request.items.map(() => code)
+  if (request.groupId === '') return failAll(ErrorCode.INVALID_GROUP_ID)
+  const partition = coordinator.locate(request.groupId)
+  if (typeof partition === 'number') return failAll(partition)
+  const verdict = await verify(partition.index)
+  while (partition.writer.isWriting(producerId)) await partition.writer.durable()
+  const code = verdict()
+  if (code !== ErrorCode.NONE) return failAll(code)
+  if (partition.writer.isClosed) return failAll(ErrorCode.NOT_COORDINATOR)
+  return commit(coordinator, partition, request, { producerId, producerEpoch })
+}
+
+function commit(
+  coordinator: GroupCoordinator,
+  partition: GroupPartition,
+  request: CommitRequest,
+  producer: Producer | null,
+): Promise<readonly number[]> | readonly number[] {
   const { groupId, member, generation, items } = request
   const failAll = (code: number): readonly number[] => items.map(() => code)
-  const partition = coordinator.runtime.locate(groupId)
-  if (typeof partition === 'number') return failAll(partition)
+  if (producer !== null) {
+    const code = partition.writer.check(producer)
+    if (code !== ErrorCode.NONE) return failAll(code)
+    const isFull =
+      partition.shard.pending.size + items.length > coordinator.limits.pendingOffsetsMax
+    if (isFull) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  }
   if (partition.writer.isFull) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   let entry: GroupEntry | null | undefined = partition.shard.get(groupId)
   if (entry === undefined) {
@@ -90,46 +138,57 @@ export function commitOffsets(
   }
   if (entry === null) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const at = partition.now()
-  const code = entry.group.checkCommit(member, generation, at, false)
+  const code = entry.group.checkCommit(member, generation, at, producer !== null)
   if (code !== ErrorCode.NONE) return failAll(code)
   const { metadataLengthMax } = coordinator.limits
   const expireMs = request.retentionMs < 0 ? -1 : at.wallMs + request.retentionMs
-  const records: GroupRecord[] = []
+  const records: OffsetRecord[] = []
   const codes = items.map((item) => {
     const metadata = item.metadata ?? ''
     if (metadata.length > metadataLengthMax || !isStorable(metadata)) {
       return ErrorCode.OFFSET_METADATA_TOO_LARGE
     }
     const { topic, topicId, offset, leaderEpoch } = item
+    // The topic may have been deleted during the verification.
+    if (producer !== null && coordinator.ports.isDeleted(topic, topicId)) {
+      return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    }
     const committed = { offset, leaderEpoch, metadata, commitMs: at.wallMs, expireMs, topicId }
     records.push({ kind: 'offset', groupId, topic, partition: item.partition, committed })
     return ErrorCode.NONE
   })
-  for (const record of records) partition.shard.apply(record)
-  partition.write(records)
+  partition.commit(records, producer)
   partition.refresh(entry)
   if (records.length === 0) return codes
   coordinator.counters.commits.value += records.length
   return partition.writer.durable().then((failure) => (failure === 0 ? codes : failAll(failure)))
 }
 
-/** Fetches a group's offsets for `topics`, or for all topics if null [O5, O6]. */
+/**
+ * Fetches a group's offsets for `topics`, or for all topics if null [O5]. `requireStable` refuses
+ * partitions with a pending offset [O6]. It also checks the leadership, because a deposed
+ * coordinator knows nothing of later transactions.
+ */
 export function fetchOffsets(
   coordinator: GroupCoordinator,
   groupId: string,
   topics: readonly FetchTopic[] | null,
   requireStable: boolean,
 ): Promise<FetchReply> | FetchReply {
-  const partition = coordinator.runtime.locate(groupId)
+  const partition = coordinator.locate(groupId)
   if (typeof partition === 'number') return { code: partition, topics: [] }
-  const offsets = partition.shard.get(groupId)?.offsets
-  const found = (topics ?? allTopics(offsets)).map((requested) => ({
-    topic: requested.topic,
-    partitions: requested.partitions.map((index) =>
-      fetchPartition(offsets, requested, index, requireStable),
+  const { shard, writer } = partition
+  const offsets = shard.get(groupId)?.offsets
+  const found = (topics ?? allTopics(offsets)).map(({ topic, topicId, partitions }) => ({
+    topic,
+    partitions: partitions.map((index) =>
+      requireStable && shard.pending.has({ groupId, topic, partition: index })
+        ? noOffset(index, ErrorCode.UNSTABLE_OFFSET_COMMIT)
+        : fetched(index, offsets?.get(topic, index), topicId),
     ),
   }))
-  return partition.writer.durable().then((code) => ({ code, topics: code === 0 ? found : [] }))
+  const settled = requireStable ? writer.confirmed() : writer.durable()
+  return settled.then((code) => ({ code, topics: code === 0 ? found : [] }))
 }
 
 /** Deletes offsets of unsubscribed topics. Resolves once the deletion is durable [G22]. */
@@ -139,7 +198,7 @@ export function deleteOffsets(
   partitions: readonly TopicPartition[],
 ): Promise<DeleteReply> | DeleteReply {
   if (groupId === '') return { code: ErrorCode.INVALID_GROUP_ID, codes: [] }
-  const partition = coordinator.runtime.locate(groupId)
+  const partition = coordinator.locate(groupId)
   if (typeof partition === 'number') return { code: partition, codes: [] }
   const entry = partition.shard.get(groupId)
   if (entry === undefined) return { code: ErrorCode.GROUP_ID_NOT_FOUND, codes: [] }
@@ -149,9 +208,9 @@ export function deleteOffsets(
   const records: GroupRecord[] = []
   const codes = partitions.map(({ topic, partition: index }) => {
     if (isSubscribed(entry.group, topic)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
-    if (entry.offsets.get(topic, index) !== undefined) {
-      records.push({ kind: 'offset', groupId, topic, partition: index, committed: null })
-    }
+    const record = { kind: 'offset', groupId, topic, partition: index, committed: null } as const
+    const isCommitted = entry.offsets.get(topic, index) !== undefined
+    if (isCommitted || partition.shard.pending.has(record)) records.push(record)
     return ErrorCode.NONE
   })
   for (const record of records) partition.shard.apply(record)
@@ -165,19 +224,19 @@ export function deleteOffsets(
   return partition.writer.durable().then((code) => ({ code, codes: code === 0 ? codes : [] }))
 }
 
-function fetchPartition(
-  offsets: GroupOffsets | undefined,
-  requested: FetchTopic,
+/** The fetch result of a partition without an offset. */
+export function noOffset(partition: number, code: number): FetchedOffset {
+  return { partition, code, offset: -1, leaderEpoch: -1, metadata: '' }
+}
+
+function fetched(
   partition: number,
-  requireStable: boolean,
+  committed: CommittedOffset | undefined,
+  topicId: string | null,
 ): FetchedOffset {
-  const none = { partition, code: ErrorCode.NONE, offset: -1, leaderEpoch: -1, metadata: '' }
-  if (offsets === undefined) return none
-  if (requireStable && offsets.isStaged(requested.topic, partition)) {
-    return { ...none, code: ErrorCode.UNSTABLE_OFFSET_COMMIT }
+  if (committed === undefined || hasStaleTopicId(committed, topicId)) {
+    return noOffset(partition, ErrorCode.NONE)
   }
-  const committed = offsets.get(requested.topic, partition)
-  if (committed === undefined || hasStaleTopicId(committed, requested.topicId)) return none
   const { offset, leaderEpoch, metadata } = committed
   return { partition, code: ErrorCode.NONE, offset, leaderEpoch, metadata }
 }

@@ -1,9 +1,6 @@
 // The committed offsets of one group, and the rules for their expiry and deletion. Each commit
 // replaces the previous one in log order, so replay reproduces the live state [O9]. The caller
-// writes the tombstones.
-//
-// Transactional commits are not supported. `isStaged` is the hook for them and always returns
-// false, so every offset is stable [O6].
+// writes the tombstones. pending-offsets.ts holds the commits of open transactions.
 import { ErrorCode } from '../base/error-codes.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic/subscription.ts'
 import type { GroupState } from './classic/types.ts'
@@ -68,18 +65,12 @@ export class GroupOffsets {
     return true
   }
 
-  /** Whether a transaction has staged a commit that is not decided yet. */
-  isStaged(_topic: string, _partition: number): boolean {
-    return false
-  }
-
   /** The partitions whose offsets have expired at wall time `nowMs` [O8]. */
   expired(group: OffsetOwner, nowMs: number, retentionMs: number): TopicPartition[] {
     const expired: TopicPartition[] = []
     for (const [topic, partitions] of this.#topics) {
       if (isSubscribed(group, topic)) continue
       for (const [partition, committed] of partitions) {
-        if (this.isStaged(topic, partition)) continue
         if (isExpired(group, committed, nowMs, retentionMs)) expired.push({ topic, partition })
       }
     }

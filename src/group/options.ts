@@ -8,6 +8,8 @@ import type { ClassicLimits } from './classic/types.ts'
 export interface GroupLimits extends ClassicLimits, CoordinatorLimits {
   /** Maximum groups on this broker. Further groups get COORDINATOR_NOT_AVAILABLE. */
   readonly groupsMax: number
+  /** Maximum pending offsets per partition. Further ones get COORDINATOR_NOT_AVAILABLE. */
+  readonly pendingOffsetsMax: number
   /** Maximum commit metadata in UTF-16 units, as in Kafka. More gets OFFSET_METADATA_TOO_LARGE. */
   readonly metadataLengthMax: number
   /** The inclusive range of allowed session timeouts. */

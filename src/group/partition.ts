@@ -3,7 +3,7 @@
 // durable. Each group has one timer, set to its earliest deadline.
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
-import { fits, type KeyValue } from '../coordinator/batches.ts'
+import { fits, type KeyValue, type Marker, type Producer } from '../coordinator/batches.ts'
 import type { StateMachine } from '../coordinator/options.ts'
 import type { Writer } from '../coordinator/writer.ts'
 import type { Cancel } from '../ports/clock.ts'
@@ -19,7 +19,7 @@ import type {
 import type { GroupCounters } from './metrics.ts'
 import type { GroupLimits, GroupPorts } from './options.ts'
 import { decodeRecord, encodeRecord } from './records.ts'
-import type { GroupRecord } from './records.ts'
+import type { GroupRecord, OffsetRecord } from './records.ts'
 import { Shard } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
@@ -49,6 +49,8 @@ export class GroupPartition implements StateMachine {
   readonly index: number
   readonly shard: Shard
   readonly writer: Writer
+  /** The groups that move here once their transactions in another partition have ended. */
+  readonly awaited: Set<string> = new Set()
   readonly #shared: PartitionDeps
   readonly #joins = new Map<number, (reply: JoinReply) => void>()
   readonly #syncs = new Map<number, (reply: SyncReply) => void>()
@@ -67,8 +69,21 @@ export class GroupPartition implements StateMachine {
     if (record !== null) this.shard.apply(record)
   }
 
+  replayPending({ key, value }: KeyValue, producerId: number): void {
+    const record = decodeRecord(key, value)
+    if (record?.kind === 'offset' && value !== null) this.shard.stage(record, producerId)
+  }
+
+  replayMarker(producerId: number, commit: boolean): void {
+    this.shard.complete(producerId, commit)
+  }
+
   *records(): Generator<KeyValue, void, undefined> {
     for (const record of this.shard.records()) yield encodeRecord(record)
+  }
+
+  *settledRecords(): Generator<KeyValue | null, void, undefined> {
+    for (const record of this.shard.settledRecords()) yield record && encodeRecord(record)
   }
 
   get liveRecords(): number {
@@ -132,6 +147,24 @@ export class GroupPartition implements StateMachine {
     this.writer.append(records.map(encodeRecord))
   }
 
+  /** Applies and writes commits, which take effect with the producer's transaction if any. */
+  commit(records: readonly OffsetRecord[], producer: Producer | null): void {
+    if (producer === null || records.length === 0) {
+      for (const record of records) this.shard.apply(record)
+      return this.write(records)
+    }
+    for (const record of records) this.shard.stage(record, producer.producerId)
+    this.writer.appendPending(records.map(encodeRecord), producer)
+  }
+
+  /** Applies and writes a marker. Returns the groups that had offsets in the transaction. */
+  complete(marker: Marker): Set<GroupEntry> {
+    const entries = this.shard.complete(marker.producerId, marker.commit)
+    this.writer.appendMarker(marker)
+    for (const entry of entries) this.refresh(entry)
+    return entries
+  }
+
   /** Updates a group's timer after a change, or removes the group if it has no state left. */
   refresh(entry: GroupEntry): void {
     this.#runEffects(entry, [])
@@ -148,7 +181,7 @@ export class GroupPartition implements StateMachine {
     this.write(records)
   }
 
-  /** Deletes all committed offsets of deleted topics. */
+  /** Deletes all offsets of deleted topics. */
   deleteTopicOffsets(isDeleted: GroupPorts['isDeleted']): void {
     const records = this.shard.deleteTopicOffsets(isDeleted)
     this.write(records)
@@ -184,7 +217,7 @@ export class GroupPartition implements StateMachine {
     const current = this.shard.get(entry.groupId)
     if (current === undefined) this.#disarm(entry.groupId)
     if (current !== entry) return
-    const hasNoRecords = entry.stored === null && entry.offsets.size === 0
+    const hasNoRecords = entry.stored === null && !this.shard.hasOffsets(entry)
     if (hasNoRecords && entry.group.isVacant) {
       this.shard.remove(entry)
       this.#disarm(entry.groupId)

@@ -28,16 +28,19 @@ const OFFSET_VERSION = 3
 const OFFSET_VERSION_WITH_EXPIRY = 1
 const OFFSET_VERSION_WITH_TOPIC_ID = 4
 
+/** The commit of an offset, or its tombstone. */
+export interface OffsetRecord {
+  readonly kind: 'offset'
+  readonly groupId: string
+  readonly topic: string
+  readonly partition: number
+  readonly committed: CommittedOffset | null
+}
+
 /** One change of a coordinator's state. A null value is a tombstone. */
 export type GroupRecord =
   | { readonly kind: 'group'; readonly groupId: string; readonly group: StoredGroup | null }
-  | {
-      readonly kind: 'offset'
-      readonly groupId: string
-      readonly topic: string
-      readonly partition: number
-      readonly committed: CommittedOffset | null
-    }
+  | OffsetRecord
 
 /**
  * Whether `record` is newer than a record with the same key in another partition. Log offsets are

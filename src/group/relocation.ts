@@ -5,6 +5,9 @@
 //
 // A crash between the two steps leaves identical copies, and the next start moves the groups that
 // have no tombstones yet.
+//
+// A transaction's marker arrives in the partition that has its pending offsets. Their group moves
+// after the marker, and is not served until then.
 import { ErrorCode } from '../base/error-codes.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { Migration } from '../coordinator/runtime.ts'
@@ -34,10 +37,16 @@ export function relocation(
   const moves: Move[] = []
   for (const from of loaded.values()) {
     const byTarget = Map.groupBy(from.shard.strays(), ({ groupId }) => partitionFor(groupId))
-    for (const [target, groups] of byTarget) {
+    for (const [target, strays] of byTarget) {
       // If the target is led elsewhere or failed to load, the group stays in its current log.
       const to = loaded.get(target)
-      if (to !== undefined) moves.push({ from, to, groups })
+      if (to === undefined) continue
+      const groups: GroupEntry[] = []
+      for (const entry of strays) {
+        if (from.shard.pending.hasGroup(entry.groupId)) to.awaited.add(entry.groupId)
+        else groups.push(entry)
+      }
+      if (groups.length > 0) moves.push({ from, to, groups })
     }
   }
   if (moves.length === 0) return null

@@ -4,13 +4,14 @@
 //
 // A stray is a group that belongs to another partition. Strays are not served, but they stay in the
 // log until they are relocated.
-import { assert } from '../base/assert.ts'
+import { assert, must } from '../base/assert.ts'
 import { ClassicGroup } from './classic/group.ts'
 import type { ClassicLimits, Instant, StoredGroup } from './classic/types.ts'
 import { GroupOffsets } from './offsets.ts'
 import type { GroupPorts } from './options.ts'
+import { PendingOffsets } from './pending-offsets.ts'
 import { isNewer } from './records.ts'
-import type { GroupRecord } from './records.ts'
+import type { GroupRecord, OffsetRecord } from './records.ts'
 
 /** A group of any protocol. Each protocol has a folder with its state machine. */
 export type Group = ClassicGroup
@@ -44,6 +45,8 @@ export const placeholderGroup = (groupId: string): GroupRecord & { readonly kind
 
 /** The state of one partition. */
 export class Shard {
+  /** Each group with a pending offset has an entry. Change them only through the shard. */
+  readonly pending: PendingOffsets = new PendingOffsets()
   readonly #limits: ClassicLimits
   readonly #entries = new Map<string, GroupEntry>()
   readonly #strays = new Map<string, GroupEntry>()
@@ -127,6 +130,12 @@ export class Shard {
     assert(this.#entries.get(entry.groupId) === entry, 'Cannot remove an unknown group')
     this.#offsetCount -= entry.offsets.size
     this.#entries.delete(entry.groupId)
+    for (const record of this.pending.of(entry.groupId)) this.pending.delete(record)
+  }
+
+  /** Whether a group has a committed or a pending offset. */
+  hasOffsets({ groupId, offsets }: GroupEntry): boolean {
+    return offsets.size > 0 || this.pending.hasGroup(groupId)
   }
 
   /** Applies a live or replayed record. Members are rebuilt only by `activate`. */
@@ -134,23 +143,35 @@ export class Shard {
     if (record.kind === 'group') {
       const entry = this.getOrCreate(record.groupId)
       entry.stored = record.group
-      if (record.group === null && entry.offsets.size === 0) this.remove(entry)
+      if (record.group === null && !this.hasOffsets(entry)) this.remove(entry)
       return
     }
-    const { groupId, topic, partition, committed } = record
-    if (committed === null) {
-      const entry = this.#entries.get(groupId)
-      if (entry?.offsets.delete(topic, partition) !== true) return
-      this.#offsetCount--
-      if (entry.offsets.size === 0 && entry.stored === null && entry.group.isVacant) {
-        this.remove(entry)
-      }
-      return
+    if (record.committed !== null) {
+      this.pending.supersede(record)
+      return this.#setOffset(this.getOrCreate(record.groupId), record)
     }
-    const entry = this.getOrCreate(groupId)
-    const before = entry.offsets.size
-    entry.offsets.set(topic, partition, committed)
-    this.#offsetCount += entry.offsets.size - before
+    const entry = this.#entries.get(record.groupId)
+    if (entry === undefined) return
+    this.#deleteOffset(entry, record)
+    this.#removeIfUnused(entry)
+  }
+
+  /** Holds back a live or replayed commit until the producer's transaction ends. */
+  stage(record: OffsetRecord, producerId: number): void {
+    this.getOrCreate(record.groupId)
+    this.pending.add(record, producerId)
+  }
+
+  /** Applies a live or replayed marker. Returns the groups that had offsets in the transaction. */
+  complete(producerId: number, commit: boolean): Set<GroupEntry> {
+    const entries = new Set<GroupEntry>()
+    for (const { record, isSuperseded } of this.pending.end(producerId, commit)) {
+      const entry = must(this.#find(record.groupId), 'A pending offset has no group')
+      if (commit && !isSuperseded) this.#setOffset(entry, record)
+      entries.add(entry)
+    }
+    for (const entry of entries) this.#removeIfUnused(entry)
+    return entries
   }
 
   /** Restores every group from its stored state after replay. Sessions start at `at`. */
@@ -174,6 +195,25 @@ export class Shard {
     }
   }
 
+  /** Like `records`, but waits with each pending offset's key. Yields null while it waits. */
+  *settledRecords(): Generator<GroupRecord | null, void, undefined> {
+    const waiting = new Set(this.pending.all())
+    for (const record of this.records()) {
+      if (record.kind === 'offset' && this.pending.has(record)) waiting.add(record)
+      else yield record
+    }
+    while (waiting.size > 0) {
+      const before = waiting.size
+      for (const key of waiting) {
+        if (this.pending.has(key)) continue
+        waiting.delete(key)
+        const committed = this.#find(key.groupId)?.offsets.get(key.topic, key.partition)
+        if (committed !== undefined) yield { ...key, committed }
+      }
+      if (waiting.size === before) yield null
+    }
+  }
+
   /** Returns a tombstone for each of the group's keys in the log. */
   tombstones(entry: GroupEntry): GroupRecord[] {
     const { groupId } = entry
@@ -183,24 +223,27 @@ export class Shard {
         records.push({ kind: 'offset', groupId, topic, partition, committed: null })
       }
     }
+    for (const record of this.pending.of(groupId)) {
+      const isCommitted = entry.offsets.get(record.topic, record.partition) !== undefined
+      if (!isCommitted) records.push({ ...record, committed: null })
+    }
     if (entry.stored !== null) records.push({ kind: 'group', groupId, group: null })
     return records
   }
 
   /**
    * Removes the offsets that have expired at wall time `nowMs`, and the groups left without offsets
-   * or members. Returns the tombstones to write [O8].
+   * or members. A pending offset keeps its partition and its group. Returns the tombstones [O8].
    */
   expire(nowMs: number, retentionMs: number): GroupRecord[] {
     const records: GroupRecord[] = []
     for (const entry of this.#entries.values()) {
       const { groupId, group, offsets } = entry
       for (const { topic, partition } of offsets.expired(group, nowMs, retentionMs)) {
-        records.push({ kind: 'offset', groupId, topic, partition, committed: null })
-        offsets.delete(topic, partition)
-        this.#offsetCount--
+        const record = { kind: 'offset', groupId, topic, partition, committed: null } as const
+        if (!this.pending.has(record)) records.push(this.#deleteOffset(entry, record))
       }
-      if (offsets.size > 0 || !group.isVacant) continue
+      if (this.hasOffsets(entry) || !group.isVacant) continue
       for (const tombstone of this.tombstones(entry)) records.push(tombstone)
       this.remove(entry)
     }
@@ -212,21 +255,47 @@ export class Shard {
     const records: GroupRecord[] = []
     for (const entry of this.#entries.values()) {
       const { groupId, offsets } = entry
-      const before = offsets.size
+      const before = records.length
       for (const [topic, partitions] of offsets.topics()) {
         for (const [partition, { topicId }] of partitions) {
           if (!isDeleted(topic, topicId)) continue
-          records.push({ kind: 'offset', groupId, topic, partition, committed: null })
-          offsets.delete(topic, partition)
-          this.#offsetCount--
+          const record = { kind: 'offset', groupId, topic, partition, committed: null } as const
+          records.push(this.#deleteOffset(entry, record))
         }
       }
-      if (before === 0 || offsets.size > 0 || entry.stored !== null) continue
+      for (const record of this.pending.of(groupId)) {
+        if (!isDeleted(record.topic, record.committed?.topicId ?? null)) continue
+        records.push(this.#deleteOffset(entry, { ...record, committed: null }))
+      }
+      if (records.length === before || offsets.size > 0 || entry.stored !== null) continue
       const placeholder = placeholderGroup(groupId)
       entry.stored = placeholder.group
       records.push(placeholder)
     }
     return records
+  }
+
+  #find(groupId: string): GroupEntry | undefined {
+    return this.#entries.get(groupId) ?? this.#strays.get(groupId)
+  }
+
+  #setOffset({ offsets }: GroupEntry, { topic, partition, committed }: OffsetRecord): void {
+    assert(committed !== null, 'A tombstone sets no offset')
+    const before = offsets.size
+    offsets.set(topic, partition, committed)
+    this.#offsetCount += offsets.size - before
+  }
+
+  /** Applies and returns a tombstone. As in Kafka, it deletes the pending offsets too. */
+  #deleteOffset({ offsets }: GroupEntry, tombstone: OffsetRecord): OffsetRecord {
+    if (offsets.delete(tombstone.topic, tombstone.partition)) this.#offsetCount--
+    this.pending.delete(tombstone)
+    return tombstone
+  }
+
+  #removeIfUnused(entry: GroupEntry): void {
+    const isUnused = entry.stored === null && !this.hasOffsets(entry) && entry.group.isVacant
+    if (isUnused && this.#entries.get(entry.groupId) === entry) this.remove(entry)
   }
 }
 

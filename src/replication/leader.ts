@@ -361,13 +361,17 @@ export class Leader implements Partition {
   }
 
   confirm(seenOffset = -1, seenEpoch = -1): Promise<boolean> | null {
-    const core = this.#core
-    const { epoch, copyset, write } = core.state.assignment
+    const { epoch, write } = this.#core.state.assignment
     const isAhead = seenOffset > this.log.nextOffset || seenEpoch > epoch
     const mayReset = isAhead && write > 1 && this.isOpen
-    if (this.#rules.readQuorum <= 1 && !mayReset) return null
-    if (!this.isOpen) return Promise.resolve(false)
+    return this.#rules.readQuorum <= 1 && !mayReset ? null : this.confirmEpoch()
+  }
+
+  confirmEpoch(): Promise<boolean> {
+    const core = this.#core
+    const { epoch, copyset, write } = core.state.assignment
     const needed = Math.min(Math.max(this.#rules.readQuorum, write), copyset.length)
+    if (!this.isOpen || needed <= 1) return Promise.resolve(this.isOpen)
     this.#replica.activate()
     const round = ++this.#round
     for (const id of copyset) core.send(id, { kind: 'confirm', epoch, round })

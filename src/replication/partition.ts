@@ -153,6 +153,8 @@ export interface Partition {
    * successor, and would skip or repeat records if it were told to reset its position.
    */
   confirm(seenOffset?: number, seenEpoch?: number): Promise<boolean> | null
+  /** Like `confirm`, but asks a write quorum whatever `read.quorum` is. */
+  confirmEpoch(): Promise<boolean>
   /**
    * Reads whole batches from the one that contains `from`, up to the bound of `isolation`, at most
    * `maxBytes` but at least one batch if `atLeastOne`. Synchronous when the bytes are in the write

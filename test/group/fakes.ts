@@ -3,11 +3,13 @@
 import { crc32c } from '../../src/base/crc32c.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { OperatingErrorKind } from '../../src/base/errors.ts'
+import type { Marker, Producer } from '../../src/coordinator/batches.ts'
 import type { CoordinatorLog } from '../../src/coordinator/options.ts'
 import { GroupCoordinator } from '../../src/group/coordinator.ts'
 import type { GroupLimits } from '../../src/group/options.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
 import type { Counter, Labels, Telemetry } from '../../src/ports/telemetry.ts'
+import { endTransactionMarker } from '../../src/record/control.ts'
 import { recordCount } from '../../src/record/header.ts'
 
 export const LIMITS: GroupLimits = {
@@ -16,6 +18,7 @@ export const LIMITS: GroupLimits = {
   initialDelayMs: 0,
   newMemberJoinTimeoutMs: 300_000,
   groupsMax: 10_000,
+  pendingOffsetsMax: 10_000,
   metadataLengthMax: 4096,
   sessionTimeoutMinMs: 6000,
   sessionTimeoutMaxMs: 1_800_000,
@@ -30,6 +33,9 @@ export const LIMITS: GroupLimits = {
 
 /** Partitions of the offsets topic, unless a test wants others. */
 export const PARTITIONS = 4
+
+const same = (_codec: unknown, bytes: Uint8Array): Uint8Array => bytes
+const COMPRESSION = { compress: same, decompress: same, decompressProduced: same }
 
 interface Timer {
   readonly dueMs: number
@@ -127,6 +133,24 @@ export class MemoryLog implements CoordinatorLog {
     return new Promise((resolve) => this.#held.push(() => resolve({ offset })))
   }
 
+  appendMarker(partition: number, marker: Marker): Promise<{ readonly offset: number }> {
+    const outcome = marker.commit ? 'commit' : 'abort'
+    const tools = { crypto: { crc32c }, compression: COMPRESSION }
+    return this.append(
+      partition,
+      endTransactionMarker({ ...marker, outcome, timestampMs: 0 }, tools),
+    )
+  }
+
+  /** Fences nothing. Tests on brokers cover the fences. */
+  check(_partition: number, _write: Producer | Marker): number {
+    return 0
+  }
+
+  confirm(): Promise<boolean> {
+    return Promise.resolve(true)
+  }
+
   async *read(partition: number): AsyncGenerator<Uint8Array, void, undefined> {
     if (this.holdsReads) await new Promise<void>((resolve) => this.#held.push(resolve))
     const batches = [...(this.batches.get(partition) ?? [])]
@@ -218,11 +242,7 @@ export class Broker {
         isDeleted: (topic) => this.deletedTopics.has(topic),
         telemetry: this.telemetry,
         crypto: { crc32c, uuid: () => `${name}${++this.#uuids}` },
-        compression: {
-          compress: (_codec, bytes) => bytes,
-          decompress: (_codec, bytes) => bytes,
-          decompressProduced: (_codec, bytes) => bytes,
-        },
+        compression: COMPRESSION,
       },
     )
     this.coordinator.runtime.resize(partitions)

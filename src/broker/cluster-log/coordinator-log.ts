@@ -1,5 +1,6 @@
 // Implements a coordinator's log on the partitions of its topic that this broker leads. Appends
-// resolve once acknowledged. Reads run to the high watermark. Trimming deletes rewritten records.
+// resolve once acknowledged. Reads run to the high watermark. Trimming deletes rewritten records,
+// but none of an open transaction.
 //
 // As in Kafka, lost leadership (`fenced`) reaches clients as NOT_COORDINATOR. Too few replicas and
 // timeouts (`retry`) reach them as COORDINATOR_NOT_AVAILABLE.
@@ -10,9 +11,12 @@ import { MiB, offset } from '../../base/units.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { CoordinatorLog } from '../../coordinator/options.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { Partition } from '../../replication/partition.ts'
+import type { AppendOutcome, Partition } from '../../replication/partition.ts'
 import { leaderLookup } from '../partitions/leader-lookup.ts'
 import type { Partitions } from '../partitions/partitions.ts'
+
+/** The transactional batches of a coordinator have no sequence numbers. */
+const OWN_BATCH = { baseSequence: -1, lastOffsetDelta: 0, transactional: true, maxTimestamp: -1 }
 
 /** Dependencies of a coordinator's log. */
 export interface CoordinatorLogDeps {
@@ -40,24 +44,46 @@ export function coordinatorLog(
     await leader.pending
     return leader
   }
+  const leaderIn = (index: number, epoch: number): Promise<Partition> => {
+    const described = partitions.image().topicByName(name)?.partitions.get(index)
+    return described?.leaderEpoch === epoch
+      ? currentLeader(index)
+      : Promise.reject(notLeading(index))
+  }
+  const write = async (
+    index: number,
+    epoch: number,
+    append: (leader: Partition) => AppendOutcome,
+  ): Promise<{ readonly offset: number }> => {
+    const leader = await leaderIn(index, epoch)
+    const { code, baseOffset, endOffset } = append(leader)
+    if (code !== 0) throw toError(code)
+    const deadlineMs = clock.monotonicMs() + settings.broker.offsetsCommitTimeoutMs
+    const ackCode = await new Promise<number>((resolve) =>
+      leader.acknowledged(endOffset, deadlineMs, resolve),
+    )
+    if (ackCode !== 0) throw toError(ackCode)
+    return { offset: baseOffset }
+  }
   return {
     batchBytesMax: () =>
       settings.topic(partitions.image().topicByName(name)?.configs ?? new Map()).messageBytesMax,
-    async append(index, batch, epoch) {
-      const described = partitions.image().topicByName(name)?.partitions.get(index)
-      if (described?.leaderEpoch !== epoch) throw notLeading(index)
-      const leader = await currentLeader(index)
-      const { code, baseOffset, endOffset } = leader.appendOwn(batch)
-      if (code !== 0) throw toError(code)
-      const deadlineMs = clock.monotonicMs() + settings.broker.offsetsCommitTimeoutMs
-      const ackCode = await new Promise<number>((resolve) =>
-        leader.acknowledged(endOffset, deadlineMs, resolve),
-      )
-      if (ackCode !== 0) throw toError(ackCode)
-      return { offset: baseOffset }
+    append: (index, batch, epoch) => write(index, epoch, (leader) => leader.appendOwn(batch)),
+    appendMarker: (index, marker, epoch) =>
+      write(index, epoch, (leader) => leader.appendMarker(marker, marker.transactionVersion)),
+    check(index, from) {
+      const producers = partitions.byName(name)?.leaders[index]?.log.state.producers
+      if (producers === undefined) return ErrorCode.NOT_COORDINATOR
+      if ('commit' in from) return producers.checkMarker(from, from.transactionVersion)
+      return producers.check({ ...from, ...OWN_BATCH }, false).code
+    },
+    async confirm(index, epoch) {
+      const leader = await leaderIn(index, epoch).catch(() => null)
+      return leader !== null && leader.confirmEpoch()
     },
     async trim(index, before) {
-      await (await currentLeader(index)).deleteRecords(offset(before))
+      const leader = await currentLeader(index)
+      await leader.deleteRecords(offset(Math.min(before, leader.offsets.lastStable)))
     },
     async *read(index) {
       const leader = await leaderLookup(partitions).byName(name, index)

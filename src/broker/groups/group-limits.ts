@@ -13,6 +13,7 @@ export function groupLimits(settings: Settings): GroupLimits {
     initialDelayMs: values.groupInitialRebalanceDelayMs,
     newMemberJoinTimeoutMs: 300_000,
     groupsMax: 500_000,
+    pendingOffsetsMax: 100_000,
     metadataLengthMax: values.offsetMetadataBytesMax,
     sessionTimeoutMinMs: values.groupSessionMinMs,
     sessionTimeoutMaxMs: values.groupSessionMaxMs,

@@ -4,7 +4,7 @@
 // groups · v9 member id and epoch (ignored by classic groups) · v10 topic ids.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
-import { fetchOffsets } from '../../group/offset-service.ts'
+import { fetchOffsets, noOffset } from '../../group/offset-service.ts'
 import type { FetchedOffset, FetchReply, FetchTopic } from '../../group/offset-service.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Access } from '../../security/acl/guard.ts'
@@ -44,7 +44,7 @@ const authorizedReader =
       }
       if (access.check(Operation.DESCRIBE, ResourceType.TOPIC, topic)) return found
       const refused = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-      return { topic, partitions: partitions.map(({ partition }) => failed(partition, refused)) }
+      return { topic, partitions: partitions.map(({ partition }) => noOffset(partition, refused)) }
     })
     return { code, topics: visible }
   }
@@ -134,7 +134,7 @@ async function byIds(
   const found = group.topics.map(({ topicId, partitionIndexes }, i) => {
     const partitions =
       known?.[i] === undefined
-        ? partitionIndexes.map((partition) => failed(partition, ErrorCode.UNKNOWN_TOPIC_ID))
+        ? partitionIndexes.map((partition) => noOffset(partition, ErrorCode.UNKNOWN_TOPIC_ID))
         : (reply.topics[next++]?.partitions ?? [])
     return { name: known?.[i]?.topic ?? '', topicId, partitions: partitions.map(partitionOf) }
   })
@@ -151,14 +151,6 @@ const toFetchTopic = (
   partitions,
 })
 
-const failed = (partition: number, code: number): FetchedOffset => ({
-  partition,
-  code,
-  offset: -1,
-  leaderEpoch: -1,
-  metadata: '',
-})
-
 const withPartitionErrors = (
   reply: FetchReply,
   requested: readonly FetchTopic[],
@@ -167,7 +159,7 @@ const withPartitionErrors = (
     ? reply.topics
     : requested.map(({ topic, partitions }) => ({
         topic,
-        partitions: partitions.map((partition) => failed(partition, reply.code)),
+        partitions: partitions.map((partition) => noOffset(partition, reply.code)),
       }))
 
 const partitionOf = (fetched: FetchedOffset): OffsetFetchResponsePartitions => ({
