@@ -2,8 +2,8 @@
 // so a handler must fully implement every version that it declares. To add an API, export a
 // `defineApi` result from handlers/NN-name.ts and list it here.
 //
-// Admin APIs for absent features, such as transactions, have handlers too. An unlisted API
-// closes the connection, which looks like a broker failure to tools that skip ApiVersions.
+// An unlisted API closes the connection, which looks like a broker failure to tools that skip
+// ApiVersions.
 import { listOffsetsApi } from './handlers/02-list-offsets.ts'
 import { metadataApi } from './handlers/03-metadata.ts'
 import { offsetCommitApi } from './handlers/08-offset-commit.ts'
@@ -22,6 +22,10 @@ import { deleteTopicsApi } from './handlers/20-delete-topics.ts'
 import { deleteRecordsApi } from './handlers/21-delete-records.ts'
 import { initProducerIdApi } from './handlers/22-init-producer-id.ts'
 import { offsetForLeaderEpochApi } from './handlers/23-offset-for-leader-epoch.ts'
+import { addPartitionsToTxnApi } from './handlers/24-add-partitions-to-txn.ts'
+import { addOffsetsToTxnApi } from './handlers/25-add-offsets-to-txn.ts'
+import { endTxnApi } from './handlers/26-end-txn.ts'
+import { writeTxnMarkersApi } from './handlers/27-write-txn-markers.ts'
 import { describeAclsApi } from './handlers/29-describe-acls.ts'
 import { createAclsApi } from './handlers/30-create-acls.ts'
 import { deleteAclsApi } from './handlers/31-delete-acls.ts'
@@ -86,6 +90,10 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   deleteRecordsApi,
   initProducerIdApi,
   offsetForLeaderEpochApi,
+  addPartitionsToTxnApi,
+  addOffsetsToTxnApi,
+  endTxnApi,
+  writeTxnMarkersApi,
   describeAclsApi,
   createAclsApi,
   deleteAclsApi,

@@ -39,6 +39,7 @@ export class Broker {
   readonly store: LogStore
   readonly partitions: Partitions
   readonly log: Wired['log']
+  readonly transactions: Wired['transactions']
   readonly security: Security
   readonly probes: HealthProbes
   /** The upstream for a gateway in the same process. */
@@ -55,6 +56,7 @@ export class Broker {
     this.store = parts.partitions.store
     this.partitions = parts.partitions
     this.log = parts.log
+    this.transactions = parts.transactions
     this.security = parts.security
     this.probes = parts.probes
     this.upstream = parts.upstream

@@ -54,6 +54,7 @@ export interface ClusterRules {
   /** Null selects three replicas, or one on every broker of a smaller cluster. */
   readonly defaultReplicas: number | null
   readonly offsetsReplicas: number
+  readonly transactionsReplicas: number
   readonly scatterWidth: number
   readonly balancesLeaders: boolean
   readonly leaderCheckIntervalMs: number

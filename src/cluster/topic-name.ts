@@ -10,17 +10,21 @@ export const TOPIC_NAME_LENGTH_MAX = 249
 /** The topic that holds the offsets of groups. */
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
+/** The topic that holds the state of transactional ids. */
+export const TRANSACTIONS_TOPIC = '__transaction_state'
+
 /**
  * Every internal topic with its role. Kafka clients see them as internal, so pattern subscriptions
  * skip them. Their durability ignores weak defaults (decide/internal-topics.ts).
  *
- *   coordinator  Hidden. Created on first use, compacted, and sized by `offsets.topic.*`.
+ *   coordinator  Hidden. Created on first use, compacted, and sized by `offsets.topic.*`, or by
+ *                `transaction.state.log.*`.
  *   reserved     Hidden. Kafka uses the name, and Stratalog does not create the topic.
  *   audit        Readable by all clients. Only brokers create, change and write it.
  */
 export const TOPIC_ROLES: ReadonlyMap<string, 'coordinator' | 'reserved' | 'audit'> = new Map([
   [OFFSETS_TOPIC, 'coordinator'],
-  ['__transaction_state', 'reserved'],
+  [TRANSACTIONS_TOPIC, 'coordinator'],
   ['__share_group_state', 'reserved'],
   [AUDIT_TOPIC, 'audit'],
 ])
@@ -32,9 +36,14 @@ export const isInternalTopic = (name: string): boolean => TOPIC_ROLES.has(name)
 export const isHiddenTopic = (name: string): boolean =>
   isInternalTopic(name) && TOPIC_ROLES.get(name) !== 'audit'
 
-/** Whether the controller adds replicas to a topic up to `offsets.topic.replication.factor`. */
-export const growsWithCluster = (name: string): boolean =>
-  isInternalTopic(name) && TOPIC_ROLES.get(name) !== 'reserved'
+/** The replication factor that the controller gives a topic as brokers join, or 0. */
+export function replicasWanted(
+  name: string,
+  factors: { readonly offsetsReplicas: number; readonly transactionsReplicas: number },
+): number {
+  if (name === TRANSACTIONS_TOPIC) return factors.transactionsReplicas
+  return isInternalTopic(name) && TOPIC_ROLES.get(name) !== 'reserved' ? factors.offsetsReplicas : 0
+}
 
 /** Kafka's own metadata topic: no client may create it. */
 export const METADATA_TOPIC = '__cluster_metadata'

@@ -6,6 +6,7 @@ import { LISTENER_PREFIX } from './security/table.ts'
 import { SECURITY_TABLES } from './security/tables.ts'
 import type { Setting } from './setting.ts'
 import { INT_MAX, listItems, rowsOf } from './setting.ts'
+import { TRANSACTION_SETTINGS } from './transaction-settings.ts'
 
 const boolean = rowsOf('boolean')
 const string = rowsOf('string')
@@ -456,6 +457,7 @@ export const BROKER_SETTINGS: readonly Setting[] = [
   ...tier,
   ...topics,
   ...groups,
+  ...TRANSACTION_SETTINGS,
   ...LOG_SETTINGS,
   ...SECURITY_TABLES.flatMap(({ settings }) => settings),
 ].sort((a, b) => (a.name < b.name ? -1 : 1))

@@ -99,6 +99,14 @@ export interface BrokerSettings {
   readonly offsetsRetentionMs: number
   readonly offsetsRetentionCheckMs: number
   readonly offsetsCommitTimeoutMs: number
+  readonly transactionTimeoutMaxMs: number
+  readonly transactionalIdExpirationMs: number
+  readonly transactionalIdCheckMs: number
+  readonly verifiesTransactions: boolean
+  readonly transactionsPartitions: number
+  readonly transactionsReplicas: number
+  readonly transactionsQuorum: number
+  readonly transactionsSegmentBytes: number
   readonly usesStore: boolean
   readonly archivedFetchMaxWaitMs: number
   readonly tierCheckMs: number
@@ -271,6 +279,14 @@ export const brokerValues = (
     offsetsRetentionMs: number('offsets.retention.minutes') * 60_000,
     offsetsRetentionCheckMs: number('offsets.retention.check.interval.ms'),
     offsetsCommitTimeoutMs: number('offsets.commit.timeout.ms'),
+    transactionTimeoutMaxMs: number('transaction.max.timeout.ms'),
+    transactionalIdExpirationMs: number('transactional.id.expiration.ms'),
+    transactionalIdCheckMs: number('transaction.remove.expired.transaction.cleanup.interval.ms'),
+    verifiesTransactions: boolean('transaction.partition.verification.enable'),
+    transactionsPartitions: number('transaction.state.log.num.partitions'),
+    transactionsReplicas: number('transaction.state.log.replication.factor'),
+    transactionsQuorum: number('transaction.state.log.min.isr'),
+    transactionsSegmentBytes: number('transaction.state.log.segment.bytes'),
     usesStore: boolean('remote.log.storage.system.enable'),
     archivedFetchMaxWaitMs: number('remote.fetch.max.wait.ms'),
     tierCheckMs: number('tier.check.interval.ms'),

@@ -83,15 +83,14 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
      producer.purgatory.purge.interval.requests share.fetch.purgatory.purge.interval.requests`,
   ],
   [
-    'transactions are not served',
+    'transactions end at their timeout and wait for markers without polling',
     `add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms
-     transaction.abort.timed.out.transaction.cleanup.interval.ms transaction.max.timeout.ms
-     transaction.partition.verification.enable
-     transaction.remove.expired.transaction.cleanup.interval.ms
-     transaction.state.log.load.buffer.size transaction.state.log.min.isr
-     transaction.state.log.num.partitions transaction.state.log.replication.factor
-     transaction.state.log.segment.bytes transaction.two.phase.commit.enable
-     transactional.id.expiration.ms`,
+     transaction.abort.timed.out.transaction.cleanup.interval.ms`,
+  ],
+  ['coordinators load their logs in chunks of 1 MiB', 'transaction.state.log.load.buffer.size'],
+  [
+    'transactions do not take part in a two-phase commit (KIP-939)',
+    'transaction.two.phase.commit.enable',
   ],
   [
     'groups follow the classic protocol: see group.min.session.timeout.ms and related settings',

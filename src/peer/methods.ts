@@ -34,6 +34,13 @@ export const PEER_METHODS = {
   ForwardRead: [61, 'forward'],
   ForwardBounds: [62, 'forward'],
   ForwardOffsetAt: [63, 'forward'],
+  // src/broker/transactions/
+  InitTransactions: [80, 'calls'],
+  InquireTransaction: [81, 'calls'],
+  AppendInTransaction: [82, 'forward'],
+  EndTransaction: [83, 'calls'],
+  WriteMarkers: [84, 'calls'],
+  FindBranches: [85, 'calls'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

@@ -35,6 +35,8 @@ import type {
 import { ConditionWaiters, Waiters } from './waiters.ts'
 
 const NONE = offset(-1)
+/** The first Produce version whose transactions each have their own epoch (KIP-890). */
+const BUMPS_FROM = 12
 const NO_INDEXES: readonly number[] = []
 /** Maximum time that an offset lookup waits for a pending sync. */
 const READABLE_WAIT_MS = 5000
@@ -188,11 +190,6 @@ export class Leader implements Partition {
       outcome.badRecordIndexes = verdict.badIndexes
       return this.#reject(verdict.code, verdict.message)
     }
-    if (verdict.transactional) {
-      // There is no transaction coordinator. The transaction would stay open and block
-      // read_committed consumers forever.
-      return this.#reject(ErrorCode.INVALID_TXN_STATE, 'Transactions are not served')
-    }
     if (verdict.producerId >= 0 && this.#checkProducer(verdict)) return outcome
     return this.#appendValid(batch, nowMs)
   }
@@ -204,7 +201,7 @@ export class Leader implements Partition {
       this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker is repairing the producer state')
       return true
     }
-    const found = this.log.state.producers.check(verdict, false)
+    const found = this.log.state.producers.check(verdict, this.#rules.produceVersion >= BUMPS_FROM)
     if (found.code !== 0) {
       this.#reject(found.code, null)
       return true

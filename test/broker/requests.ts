@@ -21,6 +21,10 @@ import * as m20 from '../../src/wire/messages/20-delete-topics.ts'
 import * as m21 from '../../src/wire/messages/21-delete-records.ts'
 import * as m22 from '../../src/wire/messages/22-init-producer-id.ts'
 import * as m23 from '../../src/wire/messages/23-offset-for-leader-epoch.ts'
+import * as m24 from '../../src/wire/messages/24-add-partitions-to-txn.ts'
+import * as m25 from '../../src/wire/messages/25-add-offsets-to-txn.ts'
+import * as m26 from '../../src/wire/messages/26-end-txn.ts'
+import * as m27 from '../../src/wire/messages/27-write-txn-markers.ts'
 import * as m29 from '../../src/wire/messages/29-describe-acls.ts'
 import * as m30 from '../../src/wire/messages/30-create-acls.ts'
 import * as m31 from '../../src/wire/messages/31-delete-acls.ts'
@@ -82,6 +86,10 @@ export const Api = {
   deleteRecords: pair(m21.deleteRecordsRequest, m21.deleteRecordsResponse),
   initProducerId: pair(m22.initProducerIdRequest, m22.initProducerIdResponse),
   offsetForLeaderEpoch: pair(m23.offsetForLeaderEpochRequest, m23.offsetForLeaderEpochResponse),
+  addPartitionsToTxn: pair(m24.addPartitionsToTxnRequest, m24.addPartitionsToTxnResponse),
+  addOffsetsToTxn: pair(m25.addOffsetsToTxnRequest, m25.addOffsetsToTxnResponse),
+  endTxn: pair(m26.endTxnRequest, m26.endTxnResponse),
+  writeTxnMarkers: pair(m27.writeTxnMarkersRequest, m27.writeTxnMarkersResponse),
   describeAcls: pair(m29.describeAclsRequest, m29.describeAclsResponse),
   createAcls: pair(m30.createAclsRequest, m30.createAclsResponse),
   deleteAcls: pair(m31.deleteAclsRequest, m31.deleteAclsResponse),

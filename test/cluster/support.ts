@@ -23,6 +23,7 @@ export const testPolicy = (defaults = { partitions: 3, replicas: 1 }): Controlle
       defaultPartitions: defaults.partitions,
       defaultReplicas: defaults.replicas,
       offsetsReplicas: 3,
+      transactionsReplicas: 3,
       scatterWidth: 4,
       votersMax: 5,
       spreadDelayMs: 300_000,

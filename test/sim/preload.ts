@@ -3,9 +3,11 @@
 import * as audit from '../../src/broker/audit/broker-audit.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
+import * as transactions from '../../src/broker/transactions/service.ts'
 
 const LOADED: typeof OPTIONAL = {
   audit: () => Promise.resolve(audit),
   tiering: () => Promise.resolve(tiering),
+  transactions: () => Promise.resolve(transactions),
 }
 Object.assign(OPTIONAL, LOADED)

@@ -43,6 +43,7 @@ const SMALL_BROKER: SettingValues = {
   'tier.cache.memory.bytes': String(1 << 20),
   'tier.read.bytes': String(4 << 20),
   'offsets.topic.num.partitions': '2',
+  'transaction.state.log.num.partitions': '3',
   'group.initial.rebalance.delay.ms': '0',
 }
 

@@ -21,7 +21,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/coordinator': 5,
   'src/cluster': 6,
   'src/group': 6,
-  'src/txn': 6,
+  'src/transaction': 6,
   'src/table': 6,
   'src/config': 7,
   'src/broker': 8,

@@ -1,12 +1,13 @@
 // The one way from a client's batch to a partition. Produce requests, the gateway and the intake
 // all append here, so a rule for batches is written once.
 //
-// A batch passes ProducerOrder, then the checks that services have added, and then the partition's
-// own validation. All three are synchronous. A check that needs I/O, such as the lookup of a
-// schema, does it beforehand in `prepare`. The caller holds back its later batches meanwhile.
+// A batch passes the check of its transaction, ProducerOrder, the checks that services have added,
+// and then the partition's own validation. All are synchronous. A check that needs I/O, such as the
+// lookup of a schema, does it beforehand in `prepare`. The caller holds back its later batches.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { HEADER_BYTES, isTransactional } from '../../record/header.ts'
 import type { AppendOutcome, Partition, Refusal } from '../../replication/partition.ts'
 import { ProducerOrder } from './producer-order.ts'
 
@@ -20,6 +21,21 @@ export interface AppendCheck {
   /** Decides in the turn of the append. If facts are missing, it returns a retriable error. */
   refusal(partition: Partition, batchView: Uint8Array): Refusal | null
 }
+
+/** Like AppendCheck, for a transactional batch with its transactional id and Produce version. */
+export interface TransactionCheck {
+  prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null
+  refusal(to: Partition, batch: Uint8Array, id: string, version: number): Refusal | null
+}
+
+/** The refusal of a transactional batch that no coordinator can know. */
+export const NO_TRANSACTION: Refusal = {
+  code: ErrorCode.INVALID_TXN_STATE,
+  message: 'A transactional batch needs a transactional id with an open transaction',
+}
+
+const inTransaction = (batch: Uint8Array): boolean =>
+  batch.length >= HEADER_BYTES && isTransactional(batch, 0)
 
 const OVERTAKES: Refusal = {
   code: ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -37,14 +53,25 @@ export class Admission {
   readonly order: ProducerOrder
   /** Services add their checks here. */
   readonly checks: AppendCheck[] = []
+  /** Set by the transaction service. Other batches never reach it. */
+  transactions: TransactionCheck | null = null
 
   constructor(clock: Clock) {
     this.order = new ProducerOrder(clock)
   }
 
   /** Resolves once every check can decide on the batch. Returns null if they already can. */
-  prepare(partition: Partition, batch: Uint8Array): Promise<unknown> | null {
-    const loading = this.checks.flatMap((check) => check.prepare(partition, batch) ?? [])
+  prepare(
+    to: Partition,
+    batch: Uint8Array,
+    version: number,
+    transactionalId: string | null,
+  ): Promise<unknown> | null {
+    const loading = this.checks.flatMap((check) => check.prepare(to, batch) ?? [])
+    if (transactionalId !== null && inTransaction(batch)) {
+      const verifying = this.transactions?.prepare(to, batch, transactionalId, version)
+      if (verifying) loading.push(verifying)
+    }
     return loading.length === 0 ? null : Promise.all(loading)
   }
 
@@ -57,9 +84,17 @@ export class Admission {
     batch: Uint8Array,
     version: number,
     needsQuorum: boolean,
+    transactionalId: string | null,
     isInOrder = false,
   ): AppendOutcome {
-    let refusal = !isInOrder && this.order.overtakes(batch, to) ? OVERTAKES : null
+    let refusal: Refusal | null = null
+    if (inTransaction(batch)) {
+      refusal =
+        transactionalId === null || this.transactions === null
+          ? NO_TRANSACTION
+          : this.transactions.refusal(to, batch, transactionalId, version)
+    }
+    if (refusal === null && !isInOrder && this.order.overtakes(batch, to)) refusal = OVERTAKES
     for (let i = 0; refusal === null && i < this.checks.length; i++) {
       refusal = (this.checks[i] as AppendCheck).refusal(to, batch)
     }

@@ -38,6 +38,8 @@ export interface AppendsDeps {
 export interface AppendOptions extends Call {
   /** Set by the intake drain, which already delivers batches in order. */
   readonly isFromIntake?: boolean
+  /** Required for a transactional batch. */
+  readonly transactionalId?: string
 }
 
 /** Fallback messages for errors that the leader does not explain. */
@@ -70,7 +72,7 @@ export class Appends {
   async append(
     to: Target,
     batch: Uint8Array,
-    { signal, isFromIntake = false }: AppendOptions,
+    { signal, isFromIntake = false, transactionalId }: AppendOptions,
   ): Promise<Appended> {
     const { partitions, clock, waits, metrics } = this.#deps
     const deadlineMs = clock.monotonicMs() + APPEND_MAX_MS
@@ -78,7 +80,8 @@ export class Appends {
       waits.check(signal)
       const found = leaderOf(partitions, to)
       const leader = found instanceof Promise ? await found : found
-      if (partitions.admission.checks.length > 0) await this.#turn(leader, batch)
+      const id = transactionalId ?? null
+      if (id !== null || partitions.admission.checks.length > 0) await this.#turn(leader, batch, id)
       // Check again after each wait. Other waiters may have refilled the write cache.
       while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
       if (leader.pending !== null) await leader.pending
@@ -86,7 +89,7 @@ export class Appends {
       if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
       metrics.requests.value++
       metrics.bytes.value += batch.length
-      const outcome = this.#append(leader, batch, isFromIntake)
+      const outcome = this.#append(leader, batch, id, isFromIntake)
       if (outcome.code !== 0) {
         metrics.refused.value++
         throw rejectionError(outcome)
@@ -105,9 +108,9 @@ export class Appends {
   }
 
   /** Waits for the checks of this batch and of earlier ones, so that calls append in order. */
-  #turn(leader: Partition, batch: Uint8Array): Promise<void> | undefined {
+  #turn(leader: Partition, batch: Uint8Array, id: string | null): Promise<void> | undefined {
     const earlier = this.#turns.get(leader)
-    const preparing = this.#deps.partitions.admission.prepare(leader, batch)
+    const preparing = this.#deps.partitions.admission.prepare(leader, batch, PRODUCE_VERSION, id)
     if (preparing === null) return earlier
     const turn = preparing.then(() => earlier)
     this.#turns.set(leader, turn)
@@ -125,12 +128,17 @@ export class Appends {
   }
 
   /** Appends and restores the header. The leader modifies it, but a retry needs the original. */
-  #append(leader: Partition, batch: Uint8Array, isInOrder: boolean): AppendOutcome {
+  #append(
+    leader: Partition,
+    batch: Uint8Array,
+    id: string | null,
+    isInOrder: boolean,
+  ): AppendOutcome {
     const { admission } = this.#deps.partitions
     const header = this.#header
     const size = Math.min(HEADER_BYTES, batch.length)
     for (let i = 0; i < size; i++) header[i] = batch[i] as number
-    const outcome = admission.append(leader, batch, PRODUCE_VERSION, true, isInOrder)
+    const outcome = admission.append(leader, batch, PRODUCE_VERSION, true, id, isInOrder)
     for (let i = 0; i < size; i++) batch[i] = header[i] as number
     return outcome
   }

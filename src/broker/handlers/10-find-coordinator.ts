@@ -1,14 +1,16 @@
-// FindCoordinator returns a group's coordinator: the leader of the offsets partition that the group
-// id hashes to.
+// FindCoordinator returns the coordinator of a group or a transactional id: the leader of the
+// partition of an internal topic that the id hashes to.
 // v1 key types · v3 flexible · v4 batched keys (KIP-699) · v6 share groups (KIP-932).
 //
-// Transaction and share group keys get UNSUPPORTED_VERSION, which clients report immediately.
-// COORDINATOR_NOT_AVAILABLE would make them retry for a minute and then report a timeout.
+// Share group keys get UNSUPPORTED_VERSION, as do transactional ids before their feature is on.
+// Clients report it at once. COORDINATOR_NOT_AVAILABLE would make them retry until a timeout.
 //
 // The response waits while the coordinator loads the group. The client's next request would
 // otherwise get COORDINATOR_LOAD_IN_PROGRESS, which KafkaJS passes on to the application.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
+import { TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
 import { partitionFor } from '../../coordinator/hash.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Access, Denial } from '../../security/acl/guard.ts'
@@ -27,6 +29,8 @@ import type { Coordinators } from '../groups/coordinators.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import { ListenerView } from '../metadata/topic-view.ts'
+import { orKafkaError } from '../admin/request-error.ts'
+import { NOT_ENABLED, type Transactions } from '../transactions/transactions.ts'
 import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
@@ -37,6 +41,7 @@ export interface FindCoordinatorDeps {
   readonly image: () => ClusterImage
   readonly creator: Pick<TopicCreator, 'create'>
   readonly coordinators: Pick<Coordinators, 'awaitLoad'>
+  readonly transactions: Pick<Transactions, 'level' | 'service'>
 }
 
 const GROUP = 0
@@ -58,17 +63,32 @@ function denialOf(access: Access, keyType: number, key: string): Denial | null {
   return access.denial(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, key)
 }
 
-const findGroup = (image: ClusterImage, view: ListenerView, key: string): Coordinator => {
-  const topic = image.topicByName(OFFSETS_TOPIC)
+const findIn = (
+  name: string,
+  image: ClusterImage,
+  view: ListenerView,
+  key: string,
+): Coordinator => {
+  const topic = image.topicByName(name)
   const partition = topic?.partitions.get(partitionFor(key, topic.partitions.size))
   const broker = partition === undefined ? undefined : view.reach(partition.leader)
   if (broker === undefined) {
     const reason = topic === undefined ? 'is being created' : 'has no leader for it at present'
-    const message = `No coordinator for group ${key}: the offsets topic ${reason}`
+    const message = `No coordinator for ${key}: the topic ${name} ${reason}`
     return refused(key, ErrorCode.COORDINATOR_NOT_AVAILABLE, message)
   }
   const { id: nodeId, host, port } = broker
   return { key, nodeId, host, port, errorCode: ErrorCode.NONE, errorMessage: null }
+}
+
+/** Prepares the first use of transactions. Returns the error for all keys, if there is one. */
+async function enable({
+  transactions,
+}: FindCoordinatorDeps): Promise<{ readonly code: number; readonly message: string } | null> {
+  if (transactions.level === 0) return NOT_ENABLED
+  const outcome = await orKafkaError((await transactions.service()).enable())
+  if (!(outcome instanceof KafkaError)) return null
+  return { code: ErrorCode.COORDINATOR_NOT_AVAILABLE, message: outcome.message }
 }
 
 /** Handles FindCoordinator. */
@@ -79,15 +99,15 @@ export const findCoordinator =
     const denials = new Map(keys.map((key) => [key, denialOf(access, request.keyType, key)]))
     const groupIds = keys.filter((key) => request.keyType === GROUP && denials.get(key) === null)
     if (groupIds.length > 0) await deps.coordinators.awaitLoad(groupIds)
+    const isWanted = request.keyType === TRANSACTION && [...denials.values()].includes(null)
+    const failure = isWanted ? await enable(deps) : null
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)
     const find = (key: string): Coordinator => {
       const denial = denials.get(key) ?? null
       if (denial !== null) return refused(key, denial.errorCode, denial.errorMessage)
-      if (request.keyType === TRANSACTION) {
-        const message = 'This broker does not serve transactions yet'
-        return refused(key, ErrorCode.UNSUPPORTED_VERSION, message)
-      }
+      if (failure !== null) return refused(key, failure.code, failure.message)
+      if (request.keyType === TRANSACTION) return findIn(TRANSACTIONS_TOPIC, image, view, key)
       if (request.keyType === SHARE && version >= 6) {
         const message = 'This broker does not serve share groups'
         return refused(key, ErrorCode.UNSUPPORTED_VERSION, message)
@@ -96,7 +116,7 @@ export const findCoordinator =
         const message = `There is no coordinator for key type ${request.keyType}`
         return refused(key, ErrorCode.INVALID_REQUEST, message)
       }
-      return findGroup(image, view, key)
+      return findIn(OFFSETS_TOPIC, image, view, key)
     }
     if (groupIds.length > 0 && image.topicByName(OFFSETS_TOPIC) === undefined) {
       deps.creator.create([OFFSETS_TOPIC])

@@ -6,7 +6,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { Writer } from '../../base/writer.ts'
-import { SUPPORTED_FEATURES } from '../../cluster/decide/features.ts'
+import { SUPPORTED_FEATURES, TRANSACTION_FEATURE } from '../../cluster/decide/features.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   ApiVersion,
@@ -36,6 +36,8 @@ export interface ApiVersionsDeps {
   readonly served: readonly ApiVersion[]
   readonly features: readonly SupportedFeature[]
   readonly image: () => ClusterImage
+  /** A lone broker offers transactions before it has stored their level. */
+  readonly transactions?: { readonly level: number }
 }
 
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
@@ -56,7 +58,11 @@ export const apiVersions = (
     const isNamed = SOFTWARE.test(clientSoftwareName) && SOFTWARE.test(clientSoftwareVersion)
     if (version >= 3 && !isNamed) return { errorCode: ErrorCode.INVALID_REQUEST }
     const image = deps.image()
-    const finalized = [...image.state.features.keys()].sort()
+    const { features } = image.state
+    const levels = new Map([...features.keys()].map((name) => [name, features.get(name) ?? 0]))
+    const offered = deps.transactions?.level ?? 0
+    if (offered > 0) levels.set(TRANSACTION_FEATURE.name, offered)
+    const finalized = [...levels.keys()].sort()
     return {
       apiKeys,
       // Clients before v4 cannot parse a feature that begins at level 0 (KAFKA-17011).
@@ -64,7 +70,7 @@ export const apiVersions = (
       // Clients treat finalized features as valid if the epoch is 0 or greater.
       finalizedFeaturesEpoch: finalized.length === 0 ? -1 : image.version,
       finalizedFeatures: finalized.map((name) => {
-        const level = image.state.features.get(name) ?? 0
+        const level = levels.get(name) ?? 0
         return { name, minVersionLevel: level, maxVersionLevel: level }
       }),
     }
@@ -75,7 +81,7 @@ export const apiVersions = (
 export const apiVersionsApi: Api = {
   ...RANGE,
   access: unrestricted('Clients need it before they authenticate'),
-  bind({ image }, apis) {
+  bind({ image, transactions }, apis) {
     const served = apis.map(({ key, minVersion, maxVersion }) => ({
       apiKey: key,
       minVersion,
@@ -86,7 +92,7 @@ export const apiVersionsApi: Api = {
       minVersion: min,
       maxVersion: max,
     }))
-    const handler = apiVersions({ served, features, image })
+    const handler = apiVersions({ served, features, image, transactions })
     const supported = serve(RANGE, apiVersionsRequest, apiVersionsResponse, handler)
     return {
       ...supported,

@@ -1,9 +1,7 @@
-// InitProducerId gives an idempotent producer a new id with epoch 0 on every call.
+// InitProducerId gives an idempotent producer a new id with epoch 0 on every call. A transactional
+// producer gets the next epoch of its id, which fences its predecessor.
 // v2 flexible · v3 previous id and epoch (KIP-360) · v4 PRODUCER_FENCED · v6 is unstable in Kafka
 // and not supported.
-//
-// A transactional id gets UNSUPPORTED_VERSION. Clients neither retry that error nor mistake it for
-// an authorization failure.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
@@ -19,9 +17,11 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { ProducerIds } from '../metadata/producer-ids.ts'
+import { NOT_ENABLED, type Transactions } from '../transactions/transactions.ts'
 import { orKafkaError } from '../admin/request-error.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
+import { fencedAs } from './shared/transactions.ts'
 
 const refused = (errorCode: number): Input<InitProducerIdResponse> => ({
   errorCode,
@@ -46,11 +46,18 @@ function refuse(
 export const initProducerId =
   (deps: {
     readonly producerIds: Pick<ProducerIds, 'next'>
+    readonly transactions: Pick<Transactions, 'level' | 'service'>
   }): Handler<InitProducerIdRequest, Input<InitProducerIdResponse>> =>
-  async ({ transactionalId, producerId, producerEpoch }) => {
+  async ({ transactionalId, producerId, producerEpoch, transactionTimeoutMs }, { version }) => {
     if ((producerId === -1) !== (producerEpoch === -1)) return refused(ErrorCode.INVALID_REQUEST)
     if (transactionalId === '') return refused(ErrorCode.INVALID_REQUEST)
-    if (transactionalId !== null) return refused(ErrorCode.UNSUPPORTED_VERSION)
+    if (transactionalId !== null) {
+      if (deps.transactions.level === 0) return refused(NOT_ENABLED.code)
+      const { coordinator } = await deps.transactions.service()
+      const session = { transactionalId, producerId, producerEpoch }
+      const { code, ...next } = await coordinator.init(session, transactionTimeoutMs)
+      return { errorCode: fencedAs(code, version >= 4), ...next }
+    }
     const next = await orKafkaError(deps.producerIds.next())
     if (!(next instanceof KafkaError)) return { producerId: next, producerEpoch: 0 }
     // Producers retry COORDINATOR_LOAD_IN_PROGRESS but do not handle NOT_CONTROLLER.

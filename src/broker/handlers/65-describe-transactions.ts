@@ -1,34 +1,39 @@
-// DescribeTransactions (KIP-664) finds no transactional id because the broker does not support
-// transactions.
+// DescribeTransactions returns the state of transactional ids at their coordinator (KIP-664). It
+// omits the topics that the client may not describe.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
-import type {
-  DescribeTransactionsRequest,
-  DescribeTransactionsResponse,
-} from '../../wire/messages/65-describe-transactions.ts'
+import type { Access } from '../../security/acl/guard.ts'
+import type { TransactionState } from '../../wire/messages/65-describe-transactions.ts'
 import {
   describeTransactionsRequest,
   describeTransactionsResponse,
 } from '../../wire/messages/65-describe-transactions.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from './shared/handler.ts'
+import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 import { perResource } from './shared/access-rule.ts'
-import type { Api } from './shared/api.ts'
-import { defineApi } from './shared/api.ts'
+import { defineApi, type Api } from './shared/api.ts'
 
-/** Handles DescribeTransactions. */
-const describeTransactions: Handler<
-  DescribeTransactionsRequest,
-  Input<DescribeTransactionsResponse>
-> = ({ transactionalIds }, { access }) => ({
-  transactionStates: transactionalIds.map((transactionalId) => ({
-    transactionalId,
-    errorCode:
-      access.denial(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, transactionalId)
-        ?.errorCode ??
-      (transactionalId === '' ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_NOT_FOUND),
-  })),
-})
+async function describe(
+  coordinator: TransactionCoordinator,
+  id: string,
+  access: Access,
+): Promise<Input<TransactionState>> {
+  const denial = access.denial(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, id)
+  if (denial !== null) return { errorCode: denial.errorCode }
+  const isUnused = coordinator.topic === undefined && id !== ''
+  const state = isUnused ? undefined : await coordinator.with(id, (shard) => shard.get(id))
+  if (typeof state !== 'object') return { errorCode: state ?? ErrorCode.TRANSACTIONAL_ID_NOT_FOUND }
+  return {
+    transactionState: state.status,
+    transactionTimeoutMs: state.timeoutMs,
+    transactionStartTimeMs: state.startedMs,
+    producerId: state.producerId,
+    producerEpoch: state.producerEpoch,
+    topics: [...state.partitions]
+      .filter(([topic]) => access.allows(Operation.DESCRIBE, ResourceType.TOPIC, topic))
+      .map(([topic, partitions]) => ({ topic, partitions: [...partitions] })),
+  }
+}
 
 /** The DescribeTransactions API. */
 export const describeTransactionsApi: Api = defineApi({
@@ -38,5 +43,14 @@ export const describeTransactionsApi: Api = defineApi({
   request: describeTransactionsRequest,
   response: describeTransactionsResponse,
   access: perResource('Describe on each transactional id'),
-  handler: () => describeTransactions,
+  handler:
+    ({ transactions }) =>
+    async ({ transactionalIds }, { access }) => {
+      const { coordinator } = await transactions.service()
+      const states = transactionalIds.map(async (transactionalId) => ({
+        transactionalId,
+        ...(await describe(coordinator, transactionalId, access)),
+      }))
+      return { transactionStates: await Promise.all(states) }
+    },
 })

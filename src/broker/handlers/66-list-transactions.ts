@@ -1,7 +1,8 @@
-// ListTransactions (KIP-664) validates its filters and returns an empty list because the broker
-// does not support transactions.
+// ListTransactions (KIP-664) lists the transactional ids that this broker coordinates and the
+// client may describe.
 // v1 duration filter (KIP-994) · v2 id pattern (KIP-1152).
 import { ErrorCode } from '../../base/error-codes.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   ListTransactionsRequest,
   ListTransactionsResponse,
@@ -12,8 +13,8 @@ import {
 } from '../../wire/messages/66-list-transactions.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import { unrestricted } from './shared/access-rule.ts'
-import type { Api } from './shared/api.ts'
+import { perResource } from './shared/access-rule.ts'
+import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
 const STATES: ReadonlySet<string> = new Set([
@@ -42,15 +43,37 @@ const isPattern = (text: string): boolean => {
 }
 
 /** Handles ListTransactions. */
-const listTransactions: Handler<ListTransactionsRequest, Input<ListTransactionsResponse>> = ({
-  stateFilters,
-  transactionalIdPattern: pattern,
-}) => {
-  if (pattern !== null && !isPattern(pattern)) {
-    return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
+const listTransactions =
+  ({
+    transactions,
+    clock,
+  }: ApiDeps): Handler<ListTransactionsRequest, Input<ListTransactionsResponse>> =>
+  async (request, { access }) => {
+    const { durationFilter, transactionalIdPattern: pattern } = request
+    if (pattern !== null && !isPattern(pattern)) {
+      return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
+    }
+    const { runtime } = (await transactions.service()).coordinator
+    if (runtime.listingCode !== ErrorCode.NONE) return { errorCode: runtime.listingCode }
+    const statuses = new Set(request.stateFilters)
+    const producerIds = new Set(request.producerIdFilters)
+    const beforeMs = durationFilter < 0 ? Infinity : clock.wallMs() - durationFilter
+    const transactionStates = runtime
+      .states()
+      .flatMap((shard) => [...shard.all()])
+      .filter(
+        ([id, { status, producerId, startedMs }]) =>
+          (statuses.size === 0 || statuses.has(status)) &&
+          (producerIds.size === 0 || producerIds.has(producerId)) &&
+          startedMs < beforeMs &&
+          access.allows(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, id),
+      )
+      .map(([transactionalId, { producerId, status }]) => {
+        return { transactionalId, producerId, transactionState: status }
+      })
+    const unknownStateFilters = [...statuses].filter((status) => !STATES.has(status))
+    return { unknownStateFilters, transactionStates }
   }
-  return { unknownStateFilters: [...new Set(stateFilters)].filter((state) => !STATES.has(state)) }
-}
 
 /** The ListTransactions API. */
 export const listTransactionsApi: Api = defineApi({
@@ -59,6 +82,6 @@ export const listTransactionsApi: Api = defineApi({
   maxVersion: 2,
   request: listTransactionsRequest,
   response: listTransactionsResponse,
-  access: unrestricted('The list is always empty'),
-  handler: () => listTransactions,
+  access: perResource('Describe on each transactional id'),
+  handler: listTransactions,
 })

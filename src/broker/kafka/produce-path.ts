@@ -65,6 +65,8 @@ export class ProducePath {
   readonly #cursor = new ProduceRequestCursor()
   /** Caches the last topic, since consecutive requests usually share it. */
   #lastTopic: TopicEntry | null = null
+  /** The transactional id of the cursor's request. */
+  #transactionalId: string | null = null
 
   constructor(deps: ProduceDeps) {
     this.#partitions = deps.partitions
@@ -87,6 +89,7 @@ export class ProducePath {
     if (cursor.topicCount + cursor.partitionCount > PRODUCE_ENTRIES_MAX) {
       throw new FormatError('A produce request names too many partitions')
     }
+    this.#transactionalId = cursor.transactionalId()
     const preparing = this.#prepare(source, frame)
     if (preparing !== null) return preparing
     this.#metrics.requests.value++
@@ -101,7 +104,15 @@ export class ProducePath {
   /** Waits for checks, and for partitions that are closed or changing epochs. Null if none wait. */
   #prepare(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null {
     const cursor = this.#cursor
-    const hasChecks = this.#admission.checks.length > 0
+    const id = this.#transactionalId
+    const { authorizer } = this.#guard
+    const { identity } = source
+    if (
+      id !== null &&
+      !authorizer.allows(identity, Operation.WRITE, ResourceType.TRANSACTIONAL_ID, id)
+    )
+      return null
+    const hasChecks = id !== null || this.#admission.checks.length > 0
     let missing: Promise<unknown>[] | null = null
     while (cursor.nextTopic()) {
       const topic = this.#topic(frame)
@@ -114,12 +125,12 @@ export class ProducePath {
             : leader.pending !== null
         if (!mustOpen && !hasChecks) continue
         // A refused request must not open a partition, and a wait would reveal that it exists.
-        const { authorizer } = this.#guard
-        if (!authorizer.allows(source.identity, Operation.WRITE, ResourceType.TOPIC, topic.name))
-          continue
+        if (!authorizer.allows(identity, Operation.WRITE, ResourceType.TOPIC, topic.name)) continue
         const waiting = mustOpen
           ? this.#partitions.lead(topic, cursor.partition)
-          : leader && this.#admission.prepare(leader, this.#batch(frame))
+          : leader &&
+            this.#validate(frame, topic, leader) === 0 &&
+            this.#admission.prepare(leader, this.#batch(frame), frame.version, id)
         if (waiting) (missing ??= []).push(waiting)
       }
     }
@@ -148,8 +159,8 @@ export class ProducePath {
 
   /** Returns an error code, or 0 if the client may use the request's transactional id. */
   #authorizeTransaction({ identity }: RequestSource): number {
-    const id = this.#guard.isEnabled ? this.#cursor.transactionalId() : null
-    if (id === null) return 0
+    const id = this.#transactionalId
+    if (id === null || !this.#guard.isEnabled) return 0
     return this.#guard.check(
       identity,
       'Produce',
@@ -183,7 +194,7 @@ export class ProducePath {
     const code = denied || this.#validate(frame, topic, leader)
     return code !== 0 || leader === undefined
       ? this.#admission.reject(partition, batch, code, null)
-      : this.#admission.append(leader, batch, frame.version, acks === -1)
+      : this.#admission.append(leader, batch, frame.version, acks === -1, this.#transactionalId)
   }
 
   /** Checks the request's fields for the cursor's batch. Returns an error code or 0. */
@@ -199,9 +210,8 @@ export class ProducePath {
     if (topic.internal && clientIdOf(frame) !== ADMIN_CLIENT) {
       return ErrorCode.INVALID_TOPIC_EXCEPTION
     }
-    if (recordsAt < 0) return ErrorCode.INVALID_RECORD
-    // No transaction can be open: transactional producers get no id from this broker.
-    return this.#cursor.transactionalIdAt >= 0 ? ErrorCode.INVALID_TXN_STATE : 0
+    if (topic.internal && this.#transactionalId !== null) return ErrorCode.INVALID_TOPIC_EXCEPTION
+    return recordsAt < 0 ? ErrorCode.INVALID_RECORD : 0
   }
 
   #appendSingle(source: RequestSource, frame: ProduceFrame): void {

@@ -87,6 +87,7 @@ export const controllerPolicy = (
     defaultPartitions: settings.broker.defaultPartitions,
     defaultReplicas: settings.broker.defaultReplicas,
     offsetsReplicas: settings.broker.offsetsReplicas,
+    transactionsReplicas: settings.broker.transactionsReplicas,
     scatterWidth: settings.broker.scatterWidth,
     balancesLeaders: settings.broker.balancesLeaders,
     leaderCheckIntervalMs: settings.broker.leaderCheckIntervalMs,

@@ -3,7 +3,7 @@
 // share one creation, and the number in flight is bounded.
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
-import { OFFSETS_TOPIC, TOPIC_ROLES } from '../../cluster/topic-name.ts'
+import { OFFSETS_TOPIC, TOPIC_ROLES, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 
 export { OFFSETS_TOPIC }
@@ -31,6 +31,11 @@ export class TopicCreator {
 
   /** Starts creating the topics that are neither pending nor reserved. Names must be valid. */
   create(names: readonly string[]): void {
+    // Transactions create their topic with `createOne`, once their feature is finalized.
+    this.#start(names.filter((name) => name !== TRANSACTIONS_TOPIC))
+  }
+
+  #start(names: readonly string[]): void {
     const wanted = names.filter(
       (name) => !this.#pending.has(name) && TOPIC_ROLES.get(name) !== 'reserved',
     )
@@ -46,7 +51,7 @@ export class TopicCreator {
 
   /** Creates one topic and returns the result, or null if too many creations are in flight. */
   async createOne(name: string): Promise<CreatedTopic | null> {
-    this.create([name])
+    this.#start([name])
     const created = await this.#pending.get(name)
     return created?.find((topic) => topic.name === name) ?? null
   }
@@ -55,14 +60,26 @@ export class TopicCreator {
     const defaults = { name, partitions: -1, replicas: -1, assignments: [], configs: [] }
     if (TOPIC_ROLES.get(name) !== 'coordinator') return defaults
     const settings = this.#deps.settings()
+    const [partitions, factor, segmentBytes, quorum] =
+      name === TRANSACTIONS_TOPIC
+        ? [
+            settings.transactionsPartitions,
+            settings.transactionsReplicas,
+            settings.transactionsSegmentBytes,
+            settings.transactionsQuorum,
+          ]
+        : [settings.offsetsPartitions, settings.offsetsReplicas, settings.offsetsSegmentBytes, 1]
+    const replicas = Math.max(1, Math.min(factor, this.#deps.brokerCount()))
+    const isAboveMajority = quorum <= replicas && quorum > Math.floor(replicas / 2) + 1
     return {
       ...defaults,
-      partitions: settings.offsetsPartitions,
-      replicas: Math.max(1, Math.min(settings.offsetsReplicas, this.#deps.brokerCount())),
+      partitions,
+      replicas,
       configs: [
         { name: 'cleanup.policy', value: 'compact' },
         { name: 'compression.type', value: 'producer' },
-        { name: 'segment.bytes', value: String(settings.offsetsSegmentBytes) },
+        { name: 'segment.bytes', value: String(segmentBytes) },
+        ...(isAboveMajority ? [{ name: 'min.insync.replicas', value: String(quorum) }] : []),
         // A controller of an earlier version does not add this itself.
         { name: 'ack.after', value: 'fsync' },
       ],

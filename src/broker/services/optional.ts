@@ -5,4 +5,5 @@
 export const OPTIONAL = {
   audit: () => import('../audit/broker-audit.ts'),
   tiering: () => import('../tier/tiering.ts'),
+  transactions: () => import('../transactions/service.ts'),
 }

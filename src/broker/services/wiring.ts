@@ -26,6 +26,7 @@ import { Scrubber } from '../scrub/scrubber.ts'
 import { createSecurity, type Security } from '../security/security.ts'
 import { serveDiagnostics } from '../telemetry/diagnostics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
+import { Transactions } from '../transactions/transactions.ts'
 import { BrokerUpstream } from '../upstream/broker-upstream.ts'
 import type { Core } from './core.ts'
 
@@ -34,6 +35,7 @@ export interface Wired extends Shared {
   /** The bound address of the Kafka listener. */
   readonly address: Address
   readonly security: Security
+  readonly transactions: Transactions
   readonly upstream: BrokerUpstream
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
@@ -80,6 +82,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     brokerCount: () => image().state.brokers.size,
     background,
   })
+  const producerIds = new ProducerIds(() => controller.allocateProducerIds(member.identity))
+  const transactions = new Transactions({ ...core, log, creator, groups, producerIds })
   const upstream = new BrokerUpstream({
     log,
     peers,
@@ -106,7 +110,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     audit: security.audit,
     telemetry,
     authentication,
-    producerIds: new ProducerIds(() => controller.allocateProducerIds(member.identity)),
+    transactions,
+    producerIds,
     creator,
     balancer,
     scrubber,
@@ -133,6 +138,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
 
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
   services.add(coordinators)
+  services.add(transactions)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
     const sources = { coordinators, security: security.http, log }
@@ -171,5 +177,5 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   await services.start()
   listener.serve()
   const admin = (access: Rights): Admin => adminFor(deps, access)
-  return { ...core, log, creator, address, security, upstream, probes, admin }
+  return { ...core, log, creator, address, security, transactions, upstream, probes, admin }
 }

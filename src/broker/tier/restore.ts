@@ -8,7 +8,7 @@
 //   read snapshot ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark directory clean
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
-import { SECURITY_FEATURE } from '../../cluster/decide/features.ts'
+import { SECURITY_FEATURE, TRANSACTION_FEATURE } from '../../cluster/decide/features.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
@@ -45,7 +45,7 @@ import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { saveLife } from './bucket-claims.ts'
-import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
 
 /** The ports that a restore needs. */
 export interface RestorePorts {
@@ -282,7 +282,7 @@ async function writeMetadata(
     )
     if (isKept) continue
     ids.set(topic.id, crypto.uuid())
-    if (topic.name !== OFFSETS_TOPIC) empty.push(topic.name)
+    if (topic.name !== OFFSETS_TOPIC && topic.name !== TRANSACTIONS_TOPIC) empty.push(topic.name)
   }
   const records: MetadataRecord[] = []
   const wasCluster = !image.isAlone
@@ -299,6 +299,9 @@ async function writeMetadata(
     if (next !== null) records.push(next)
   }
   if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
+  if (records.some((one) => one.kind === 'topic' && one.name === TRANSACTIONS_TOPIC)) {
+    records.unshift(TRANSACTION_FEATURE)
+  }
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
     const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
     await node.propose(encodeEntry(chunk))

@@ -11,7 +11,7 @@ import { leastBy } from '../placement/copysets.ts'
 import { isEligible, Placer } from '../placement/placer.ts'
 import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
-import { growsWithCluster } from '../topic-name.ts'
+import { replicasWanted, TRANSACTIONS_TOPIC } from '../topic-name.ts'
 import type { Located } from './epochs.ts'
 import { movableOf } from './movable.ts'
 import { validateAssignment } from './topics.ts'
@@ -225,10 +225,11 @@ export const setReplicationFactor = (
   if (factor < 1) throw invalid('use 1 or more')
   const conflict = policy.validateTopicConfig(topic.configs, factor, topic.configs)
   if (conflict !== null) throw invalid(conflict)
-  const { scatterWidth, offsetsReplicas } = policy.cluster()
+  const { scatterWidth } = policy.cluster()
   const eligible = image.brokers().filter(isEligible).length
-  if (growsWithCluster(name) && factor < Math.min(offsetsReplicas, eligible)) {
-    throw invalid('the controller would add them again; lower offsets.topic.replication.factor')
+  if (factor < Math.min(replicasWanted(name, policy.cluster()), eligible)) {
+    const prefix = name === TRANSACTIONS_TOPIC ? 'transaction.state.log' : 'offsets.topic'
+    throw invalid(`the controller would add them again; lower ${prefix}.replication.factor`)
   }
   const placer = new Placer(image, scatterWidth)
   const plans = [...topic.partitions.values()].map((partition) => {

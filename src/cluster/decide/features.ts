@@ -19,9 +19,17 @@ export const SECURITY_FEATURE: MetadataRecord & FeatureUpdate = {
 /** The level of `stratalog.version` at which a cluster repairs itself and may have five voters. */
 export const HEALING_LEVEL = 3
 
+/** Kafka's feature for transactions. Producers use the protocol of KIP-890 from level 2 on. */
+export const TRANSACTION_FEATURE: MetadataRecord & FeatureUpdate = {
+  kind: 'feature',
+  name: 'transaction.version',
+  level: 2,
+}
+
 /** The features of this build. `stratalog.version` 1 replicates by epochs, and 2 adds security. */
 export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
   { name: STRATALOG_FEATURE, min: 1, max: HEALING_LEVEL },
+  { name: TRANSACTION_FEATURE.name, min: 0, max: TRANSACTION_FEATURE.level },
 ]
 
 /**
@@ -30,6 +38,18 @@ export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
  */
 export const hasLevel = (image: ClusterImage, level: number): boolean =>
   (image.state.features.get(STRATALOG_FEATURE) ?? 0) >= level
+
+/** A broker that has never joined a cluster registers no features. It is its own controller. */
+const hasNeverJoined = (image: ClusterImage): boolean =>
+  image.isAlone && image.brokers().every(({ features }) => features.length === 0)
+
+/**
+ * The level of transactions that clients may use, or 0. A lone broker offers the highest, but
+ * finalizes it only on first use, so that it can return to an earlier release until then.
+ */
+export const transactionLevel = (image: ClusterImage, finalizesFeatures: boolean): number =>
+  image.state.features.get(TRANSACTION_FEATURE.name) ??
+  (image.isAlone && (finalizesFeatures || hasNeverJoined(image)) ? TRANSACTION_FEATURE.level : 0)
 
 const rangeOf = (features: readonly FeatureRange[], name: string): FeatureRange =>
   features.find((feature) => feature.name === name) ?? { name, min: 0, max: 0 }
@@ -63,8 +83,9 @@ export interface FeatureUpdate {
 const updateFault = (image: ClusterImage, { name, level }: FeatureUpdate): string | null => {
   const current = image.state.features.get(name) ?? 0
   if (level < current) return `${name} is at level ${current} and cannot be downgraded`
+  const isOwn = name === TRANSACTION_FEATURE.name && hasNeverJoined(image)
   for (const { id, features } of image.brokers()) {
-    const { min, max } = rangeOf(features, name)
+    const { min, max } = rangeOf(isOwn ? SUPPORTED_FEATURES : features, name)
     if (max === 0) return `broker ${id} has not registered the feature ${name}`
     if (level < min || level > max) {
       return `broker ${id} supports ${name} ${min} to ${max}, not ${level}; upgrade or remove it`
@@ -118,11 +139,8 @@ export const withSecurityLevel = <Result>(
 ): Decision<Result> => {
   const { name, level } = SECURITY_FEATURE
   if (entries.length === 0 || hasLevel(image, level)) return { entries, result }
-  // A broker that has never joined a cluster registers no features. It runs this code itself.
-  const neverJoined =
-    image.isAlone && image.brokers().every(({ features }) => features.length === 0)
   const manual = finalizesFeatures ? null : `finalize ${name} ${level} first`
-  const fault = neverJoined ? null : (updateFault(image, SECURITY_FEATURE) ?? manual)
+  const fault = hasNeverJoined(image) ? null : (updateFault(image, SECURITY_FEATURE) ?? manual)
   if (fault === null) return { entries: [[SECURITY_FEATURE], ...entries], result }
   throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `Cannot store security metadata: ${fault}.`)
 }

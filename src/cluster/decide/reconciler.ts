@@ -11,7 +11,7 @@ import type { ClusterImage } from '../image.ts'
 import { isEligible, Placer } from '../placement/placer.ts'
 import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
-import { growsWithCluster } from '../topic-name.ts'
+import { replicasWanted } from '../topic-name.ts'
 import { pinInternalTopics } from './configs.ts'
 import { assignRecord, chosenPlan, grown, successorOf } from './assignments.ts'
 import { canPreferredLead, lacksQuorum, uncleanEpoch } from './elections.ts'
@@ -54,8 +54,7 @@ const repairAssignments = (
   policy: ControllerPolicy,
   absent: ReadonlySet<number>,
 ): MetadataRecord[] => {
-  const { scatterWidth, offsetsReplicas } = policy.cluster()
-  const offsetsSize = Math.min(offsetsReplicas, image.state.brokers.size)
+  const cluster = policy.cluster()
   const records: MetadataRecord[] = []
   const isDraining = (id: number): boolean => image.broker(id)?.draining === true
   const isGone = (id: number): boolean => isDraining(id) || (absent.has(id) && !image.isLive(id))
@@ -64,12 +63,13 @@ const repairAssignments = (
     // A partition without a leader cannot be copied, so it waits for its absent replicas.
     const isLed = hasLiveLeader(image, partition)
     const isLeaving = isLed ? isGone : isDraining
-    const isShort = isLed && partition.replicas.length < offsetsSize && growsWithCluster(topic.name)
+    const size = Math.min(replicasWanted(topic.name, cluster), image.state.brokers.size)
+    const isShort = isLed && partition.replicas.length < size
     const plan = { topic, partition, replicas: partition.replicas }
     if (isShort || plan.replicas.some(isLeaving)) {
-      placer ??= new Placer(image, scatterWidth)
+      placer ??= new Placer(image, cluster.scatterWidth)
       plan.replicas = replaced(placer, plan.replicas, isLeaving)
-      if (isShort) plan.replicas = grown(placer, plan.replicas, offsetsSize)
+      if (isShort) plan.replicas = grown(placer, plan.replicas, size)
     }
     const wantedLeader = successorOf(image, plan)
     if (wantedLeader === partition.wantedLeader && sameIds(plan.replicas, partition.replicas))

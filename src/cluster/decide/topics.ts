@@ -14,6 +14,7 @@ import {
   collisionKey,
   METADATA_TOPIC,
   OFFSETS_TOPIC,
+  TRANSACTIONS_TOPIC,
   validateTopicName,
 } from '../topic-name.ts'
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
@@ -458,6 +459,10 @@ const validateNewPartitions = (
       `Cannot add partitions to ${OFFSETS_TOPIC} in a cluster of several brokers: ` +
         'groups would lose their committed offsets.',
     )
+  }
+  if (topic.name === TRANSACTIONS_TOPIC) {
+    const message = `Cannot add partitions to ${topic.name}: transactional ids would lose their state.`
+    return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
   }
   const addedCount = request.count - currentCount
   if (request.assignments === null) return OK

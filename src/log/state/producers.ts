@@ -226,14 +226,13 @@ export class Producers {
 
   /** Lists all tracked producers, for DescribeProducers. */
   describe(): ProducerDescription[] {
-    return Array.from(this.#entries.values(), (entry) => ({
-      producerId: entry.producerId,
-      producerEpoch: entry.epoch,
-      lastSequence: entry.lastSequence,
-      lastTimestamp: entry.lastTimestamp,
-      coordinatorEpoch: entry.coordinatorEpoch,
-      transactionStart: entry.transactionStart,
-    }))
+    return Array.from(this.#entries.values(), descriptionOf)
+  }
+
+  /** Describes a producer if it has an open transaction. */
+  openTransaction(producerId: number): ProducerDescription | null {
+    const entry = this.#entries.get(producerId)
+    return entry === undefined || entry.transactionStart === NONE ? null : descriptionOf(entry)
   }
 
   /** A borrowed view of the entries and transactions, for snapshots and compaction. */
@@ -306,6 +305,15 @@ export class Producers {
     }
   }
 }
+
+const descriptionOf = (entry: ProducerEntry): ProducerDescription => ({
+  producerId: entry.producerId,
+  producerEpoch: entry.epoch,
+  lastSequence: entry.lastSequence,
+  lastTimestamp: entry.lastTimestamp,
+  coordinatorEpoch: entry.coordinatorEpoch,
+  transactionStart: entry.transactionStart,
+})
 
 /** Validates a non-duplicate batch against `entry`. Returns 0 or an error code. */
 function checkKnown(entry: ProducerEntry, batch: ProducerBatch): number {

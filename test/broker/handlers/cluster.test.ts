@@ -22,6 +22,9 @@ import * as m75 from '../../../src/wire/messages/75-describe-topic-partitions.ts
 import { fold } from '../../cluster/support.ts'
 import { ask, handlerOf, versions, world } from './support.ts'
 
+/** A cluster that has not finalized `transaction.version`. */
+const transactions = { level: 0, service: () => Promise.reject(new Error('Not enabled')) }
+
 const creatorOf = (made: ReturnType<typeof world>) => {
   const work: Promise<unknown>[] = []
   const creator = new TopicCreator({
@@ -38,7 +41,12 @@ describe('FindCoordinator', () => {
     const made = world({ brokers })
     const creation = creatorOf(made)
     const coordinators = { awaitLoad: () => Promise.resolve() }
-    const handler = findCoordinator({ ...made, coordinators, creator: creation.creator })
+    const handler = findCoordinator({
+      ...made,
+      coordinators,
+      transactions,
+      creator: creation.creator,
+    })
     const { findCoordinatorRequest: request, findCoordinatorResponse: response } = m10
     return { ...made, ...creation, api: { request, response, handler } }
   }
@@ -89,7 +97,7 @@ describe('FindCoordinator', () => {
     expect(errorMessage).toMatch('no leader')
   })
 
-  it('refuses transactions and share groups at once, and unknown kinds of key [G18]', async () => {
+  it('refuses disabled transactions and share groups at once, and unknown kinds of key [G18]', async () => {
     const { api } = start()
     const codeOf = async (keyType: number, version = 6) =>
       (await ask(api, version, { keyType, coordinatorKeys: ['x'] })).coordinators[0]?.errorCode
@@ -142,7 +150,10 @@ describe('InitProducerId', () => {
     const broker = () => ({ id: 1, epoch: made.image().broker(1)?.epoch ?? 0 })
     const producerIds = new ProducerIds(() => made.controller.allocateProducerIds(broker()))
     const { initProducerIdRequest: request, initProducerIdResponse: response } = m22
-    return { ...made, api: { request, response, handler: initProducerId({ producerIds }) } }
+    return {
+      ...made,
+      api: { request, response, handler: initProducerId({ producerIds, transactions }) },
+    }
   }
   const plain = { transactionalId: null, transactionTimeoutMs: 60_000 }
 

@@ -10,6 +10,7 @@ import type { Coordinators } from '../../groups/coordinators.ts'
 import type { Failovers } from '../../metadata/failovers.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
 import type { TopicCreator } from '../../metadata/topic-creator.ts'
+import type { Transactions } from '../../transactions/transactions.ts'
 import type { ApiRange, ServedApi } from '../../kafka/dispatch.ts'
 import { serve } from '../../kafka/dispatch.ts'
 import { perResource, type AccessRule, type DeclaredApi } from './access-rule.ts'
@@ -19,6 +20,7 @@ import type { Handler, HandlerContext } from './handler.ts'
 export interface ApiDeps extends AdminDeps {
   readonly guard: Guard
   readonly coordinators: Coordinators
+  readonly transactions: Transactions
   readonly producerIds: ProducerIds
   readonly failovers: Failovers
   readonly creator: TopicCreator

@@ -1,0 +1,85 @@
+// The entrance to transactions, and the only part of them that every broker loads. It keeps the
+// gate, which is the feature `transaction.version`. It loads the service once the coordinators'
+// topic exists or a client asks for it.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import { transactionLevel } from '../../cluster/decide/features.ts'
+import { TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
+import type { Partition, Refusal } from '../../replication/partition.ts'
+import { NO_TRANSACTION, type TransactionCheck } from '../append/admission.ts'
+import { OPTIONAL } from '../services/optional.ts'
+import type { TransactionClient } from './client.ts'
+import type { TransactionDeps } from './context.ts'
+import type { TransactionService } from './service.ts'
+
+/** The response to a transactional producer before the gate opens. Clients do not retry it. */
+export const NOT_ENABLED: { readonly code: number; readonly message: string } = {
+  code: ErrorCode.UNSUPPORTED_VERSION,
+  message:
+    'The cluster has not enabled transactions: upgrade all brokers, and finalize the feature ' +
+    'transaction.version if auto.feature.upgrade.enable is off',
+}
+
+/** The transactions of one broker. */
+export class Transactions implements TransactionCheck {
+  readonly #deps: TransactionDeps
+  #loading: Promise<TransactionService> | null = null
+  #service: TransactionService | null = null
+  #isClosed = false
+
+  constructor(deps: TransactionDeps) {
+    this.#deps = deps
+  }
+
+  /** The level of `transaction.version` that clients see. At 0, transactions are refused. */
+  get level(): number {
+    const { member, settings } = this.#deps
+    return transactionLevel(member.image(), settings.broker.finalizesFeatures)
+  }
+
+  async start(): Promise<void> {
+    this.#deps.partitions.admission.transactions = this
+    if (this.#isInUse) await this.service()
+  }
+
+  onMetadata(): void {
+    this.#service?.coordinator.follow()
+    if (this.#loading !== null || !this.#isInUse) return
+    this.#deps.supervisor.watch('load transactions', this.service())
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#service?.close()
+  }
+
+  get #isInUse(): boolean {
+    return this.#deps.member.image().topicByName(TRANSACTIONS_TOPIC) !== undefined
+  }
+
+  /** Returns the service. Loading it stores nothing. */
+  service(): Promise<TransactionService> {
+    return (this.#loading ??= OPTIONAL.transactions().then(({ startTransactions }) => {
+      this.#service = startTransactions(this.#deps)
+      if (this.#isClosed) this.#service.close()
+      return this.#service
+    }))
+  }
+
+  /** Returns the broker's own transactional producer. Throws a KafkaError before the gate opens. */
+  async client(): Promise<TransactionClient> {
+    if (this.level === 0) throw new KafkaError(NOT_ENABLED.code, NOT_ENABLED.message)
+    return (await this.service()).client
+  }
+
+  prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null {
+    if (this.level === 0) return null
+    if (this.#service !== null) return this.#service.verifier.prepare(to, batch, id, version)
+    return this.service().then(({ verifier }) => verifier.prepare(to, batch, id, version))
+  }
+
+  refusal(to: Partition, batch: Uint8Array, id: string, version: number): Refusal | null {
+    if (this.level === 0 || this.#service === null) return NO_TRANSACTION
+    return this.#service.verifier.refusal(to, batch, id, version)
+  }
+}
