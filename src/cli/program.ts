@@ -43,6 +43,7 @@ const loaders: Readonly<Record<string, Loader>> = {
   cluster: async (io) => (await import('./commands/cluster/cluster.ts')).clusterCommand(io),
   doctor: async (io) => (await import('./commands/doctor.ts')).doctorCommand(io),
   group: async (io) => (await import('./commands/group.ts')).groupCommand(io),
+  txn: async (io) => (await import('./commands/txn.ts')).txnCommand(io),
   produce: async (io, { recordTools }) => {
     if (recordTools === undefined) return null
     return (await import('./commands/produce.ts')).produceCommand(io, recordTools)

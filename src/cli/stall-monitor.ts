@@ -1,8 +1,9 @@
-// Explains a stalled `consume` once on stderr. It detects two causes: an unresponsive broker, and
-// records that must come from the object store. A consumer that waits at the end of the log is not
-// stalled and gets no notice.
+// Explains a stalled `consume` once on stderr. It detects three causes: an unresponsive broker, an
+// open transaction, and records that must come from the object store. A consumer that waits at the
+// end of the log is not stalled and gets no notice.
 import type { Client } from './client/client.ts'
 import { listOffsets } from './client/apis.ts'
+import type { IsolationName } from './client/offsets.ts'
 import type { Io } from './io.ts'
 import type { Target } from './profile.ts'
 import { hostPortText } from './values.ts'
@@ -22,6 +23,7 @@ const EARLIEST_LOCAL = -4
 /** The consumer to monitor. */
 export interface MonitoredConsumer extends Target {
   readonly topic: string
+  readonly isolation: IsolationName
   /** The next offset of each partition. Empty until the start offsets are resolved. */
   positions(): ReadonlyMap<number, number>
 }
@@ -98,6 +100,10 @@ async function findStallCause(
       target = `the broker that leads ${place}`
       const end = await offsetOf(client, topic, partition, LATEST)
       if (next >= end) continue
+      const isCommitted = consumer.isolation === 'committed'
+      if (isCommitted && next >= (await offsetOf(client, topic, partition, LATEST, 1))) {
+        return `an open transaction in ${place}; see 'stratalog txn list --topic ${topic}'`
+      }
       const local = await offsetOf(client, topic, partition, EARLIEST_LOCAL)
       if (next >= local) continue
       return `the object store: it has ${place} from offset ${String(next)} on, the broker has not`
@@ -129,11 +135,12 @@ async function offsetOf(
   topic: string,
   partitionIndex: number,
   timestamp: number,
+  isolationLevel = 0,
 ): Promise<number> {
   const leader = await client.leaderOf(topic, partitionIndex)
   const response = await leader.call(listOffsets, {
     replicaId: -1,
-    isolationLevel: 0,
+    isolationLevel,
     topics: [{ name: topic, partitions: [{ partitionIndex, timestamp }] }],
   })
   return response.topics[0]?.partitions[0]?.offset ?? -1

@@ -21,7 +21,7 @@ import type { ClientSecurity } from './connection.ts'
 import { commandLine } from '../shell.ts'
 import { check, retrying } from './retry.ts'
 
-const GROUP_KEY = 0
+const KEY_TYPES = { group: 0, transaction: 1 }
 /** A response counts as late after this long. Also the interval between checks. */
 const LATE_MS = 1_000
 
@@ -227,15 +227,15 @@ export class Client {
     return connection?.call(operation, body) ?? this.callAny(operation, body)
   }
 
-  /** Returns a connection to the group coordinator. */
-  async coordinatorOf(group: string): Promise<BrokerConnection> {
+  /** Returns a connection to the coordinator of a group or a transactional id. */
+  async coordinatorOf(key: string, kind: keyof typeof KEY_TYPES = 'group'): Promise<BrokerConnection> {
     const response = await this.callAny(findCoordinator, {
-      key: group,
-      keyType: GROUP_KEY,
-      coordinatorKeys: [group],
+      key,
+      keyType: KEY_TYPES[kind],
+      coordinatorKeys: [key],
     })
     const found = response.coordinators[0] ?? response
-    check(found.errorCode, `Cannot find the coordinator of group ${group}`, found.errorMessage)
+    check(found.errorCode, `Cannot find the coordinator of ${kind} ${key}`, found.errorMessage)
     return this.#connection({ host: found.host, port: found.port })
   }
 

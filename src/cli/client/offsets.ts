@@ -76,15 +76,18 @@ function lookUpOffset(
   })
 }
 
-/** Returns a group's committed offsets, sorted by topic and partition. */
-export async function committedOffsets(client: Client, group: string): Promise<PartitionOffset[]> {
+/**
+ * Returns a group's committed offsets, sorted by topic and partition. With `committed` isolation it
+ * waits for the transactions that are changing them.
+ */
+export async function committedOffsets(client: Client, group: string, isolation: IsolationName = 'uncommitted'): Promise<PartitionOffset[]> {
   return retrying(client.stopped, async () => {
     const coordinator = await client.coordinatorOf(group)
     const response = await coordinator.call(offsetFetch, {
       groupId: group,
       topics: null,
       groups: [{ groupId: group, topics: null }],
-      requireStable: false,
+      requireStable: isolation === 'committed',
     })
     const action = `Cannot read the offsets of group ${group}`
     const result = response.groups[0] ?? response

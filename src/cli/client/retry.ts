@@ -27,6 +27,8 @@ const retriable: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_LEADER_EPOCH,
   ErrorCode.OFFSET_NOT_AVAILABLE,
   ErrorCode.THROTTLING_QUOTA_EXCEEDED,
+  ErrorCode.CONCURRENT_TRANSACTIONS,
+  ErrorCode.UNSTABLE_OFFSET_COMMIT,
 ])
 
 /** Whether a Kafka error code is transient. */

@@ -1,8 +1,9 @@
 // Builds the dump rows that several formats share: batch headers, corrupt ranges, index entries,
-// aborted transactions, lineage and producer state. Record payloads are never decoded.
+// aborted transactions, lineage and producer state. Only markers are decoded, no other records.
 import { Reader } from '../../base/reader.ts'
 import type { AbortedList } from '../../log/state/aborted.ts'
 import type { Lineage } from '../../log/state/lineage.ts'
+import { markerOf } from '../../log/state/marker.ts'
 import type { Producers } from '../../log/state/producers.ts'
 import { INDEX_ENTRY_BYTES } from '../../log/segment/sparse-index.ts'
 import { CODECS } from '../../ports/compression.ts'
@@ -35,6 +36,13 @@ export function timeOf(ms: number): string | number | null {
 const int64At = (bytes: Uint8Array, at: number): number =>
   int32At(bytes, at) * 4294967296 + (int32At(bytes, at + 4) >>> 0)
 
+/** The outcome of a marker, if `bytes` holds its record. */
+function markerCells(bytes: Uint8Array, at: number): DumpRow {
+  const marker = markerOf(bytes, at, Math.min(bytes.length, at + batchLength(bytes, at)))
+  if (marker === null) return {}
+  return { marker: marker.commit ? 'commit' : 'abort', coordinatorEpoch: marker.coordinatorEpoch }
+}
+
 /** Describes the batch header at `bytes[at]`. `position` is its position in the file. */
 export function batchRow(bytes: Uint8Array, at: number, position: number): DumpRow {
   const base = int64At(bytes, at + Field.baseOffset)
@@ -58,7 +66,7 @@ export function batchRow(bytes: Uint8Array, at: number, position: number): DumpR
           sequence: int32At(bytes, at + Field.baseSequence),
         }),
     ...(bits & Attribute.transactional ? { transactional: true } : {}),
-    ...(bits & Attribute.control ? { control: true } : {}),
+    ...(bits & Attribute.control ? { control: true, ...markerCells(bytes, at) } : {}),
     timestampType: bits & Attribute.logAppendTime ? 'append' : 'create',
     minTimestamp: timeOf(int64At(bytes, at + Field.baseTimestamp)),
     maxTimestamp: timeOf(int64At(bytes, at + Field.maxTimestamp)),

@@ -28,6 +28,9 @@ import {
 } from './rows.ts'
 import { FileWindow, tryDecode, isDamage } from './window.ts'
 
+/** Enough for the record of a transaction marker. */
+const MARKER_BYTES = 32
+
 const NAME = /^(\d{20})\.seg$/
 const TAIL_BYTES = 128
 /** The contents of larger trailer sections are not printed. */
@@ -105,7 +108,7 @@ async function* batchRows(
       at = gap.to
       continue
     }
-    const header = await window.view(at, HEADER_BYTES)
+    const header = await window.view(at, HEADER_BYTES + MARKER_BYTES)
     yield batchRow(header, 0, at)
     at += batchLength(header, 0)
   }

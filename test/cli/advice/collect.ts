@@ -13,7 +13,7 @@ export interface Advice {
 
 const GROUPS =
   'acl|audit|bench|cluster|config|consume|doctor|dump|gateway|group|key|produce|quota|role|' +
-  'secure|start|tier|token|topic|user'
+  'secure|start|tier|token|topic|txn|user'
 
 /** A command is quoted, or ends its message. */
 const COMMAND = new RegExp(
