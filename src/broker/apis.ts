@@ -26,6 +26,7 @@ import { addPartitionsToTxnApi } from './handlers/24-add-partitions-to-txn.ts'
 import { addOffsetsToTxnApi } from './handlers/25-add-offsets-to-txn.ts'
 import { endTxnApi } from './handlers/26-end-txn.ts'
 import { writeTxnMarkersApi } from './handlers/27-write-txn-markers.ts'
+import { txnOffsetCommitApi } from './handlers/28-txn-offset-commit.ts'
 import { describeAclsApi } from './handlers/29-describe-acls.ts'
 import { createAclsApi } from './handlers/30-create-acls.ts'
 import { deleteAclsApi } from './handlers/31-delete-acls.ts'
@@ -94,6 +95,7 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   addOffsetsToTxnApi,
   endTxnApi,
   writeTxnMarkersApi,
+  txnOffsetCommitApi,
   describeAclsApi,
   createAclsApi,
   deleteAclsApi,

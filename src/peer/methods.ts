@@ -27,6 +27,7 @@ export const PEER_METHODS = {
   AwaitGroups: [51, 'calls'],
   ForwardGroupOffsets: [64, 'forward'],
   ForwardCommitOffsets: [65, 'forward'],
+  ForwardTransactionOffsets: [90, 'forward'],
   // src/broker/tier/
   AppendIntake: [52, 'forward'],
   // src/broker/cluster-log/

@@ -25,6 +25,7 @@ import * as m24 from '../../src/wire/messages/24-add-partitions-to-txn.ts'
 import * as m25 from '../../src/wire/messages/25-add-offsets-to-txn.ts'
 import * as m26 from '../../src/wire/messages/26-end-txn.ts'
 import * as m27 from '../../src/wire/messages/27-write-txn-markers.ts'
+import * as m28 from '../../src/wire/messages/28-txn-offset-commit.ts'
 import * as m29 from '../../src/wire/messages/29-describe-acls.ts'
 import * as m30 from '../../src/wire/messages/30-create-acls.ts'
 import * as m31 from '../../src/wire/messages/31-delete-acls.ts'
@@ -90,6 +91,7 @@ export const Api = {
   addOffsetsToTxn: pair(m25.addOffsetsToTxnRequest, m25.addOffsetsToTxnResponse),
   endTxn: pair(m26.endTxnRequest, m26.endTxnResponse),
   writeTxnMarkers: pair(m27.writeTxnMarkersRequest, m27.writeTxnMarkersResponse),
+  txnOffsetCommit: pair(m28.txnOffsetCommitRequest, m28.txnOffsetCommitResponse),
   describeAcls: pair(m29.describeAclsRequest, m29.describeAclsResponse),
   createAcls: pair(m30.createAclsRequest, m30.createAclsResponse),
   deleteAcls: pair(m31.deleteAclsRequest, m31.deleteAclsResponse),

@@ -1,8 +1,14 @@
 // Topic lookup for requests that commit, fetch or delete the offsets of a group.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
+import type { CommitItem } from '../../group/offset-service.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Rights } from '../../security/acl/guard.ts'
+import type {
+  OffsetCommitRequestPartition,
+  OffsetCommitResponseTopic,
+} from '../../wire/messages/08-offset-commit.ts'
+import { ZERO_UUID } from '../../wire/schema.ts'
 
 /** A topic that exists in the metadata. */
 export interface KnownTopic {
@@ -36,6 +42,47 @@ export function readableTopic(
   if (!access.check(Operation.READ, ResourceType.TOPIC, name))
     return ErrorCode.TOPIC_AUTHORIZATION_FAILED
   return topics.byName(name) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+}
+
+/** A topic of a commit request, with the result of `readableTopic`. */
+export interface CommitTopic {
+  readonly name: string
+  readonly topicId?: string
+  readonly known: KnownTopic | number
+  readonly partitions: readonly OffsetCommitRequestPartition[]
+}
+
+/** Passes the partitions that exist to `commit`, and returns the topics of the response. */
+export async function commitTopics(
+  topics: readonly CommitTopic[],
+  commit: (items: readonly CommitItem[]) => Promise<readonly number[]> | readonly number[],
+): Promise<OffsetCommitResponseTopic[]> {
+  const items: CommitItem[] = []
+  for (const { known, partitions } of topics) {
+    for (const partition of partitions) {
+      if (!hasPartition(known, partition.partitionIndex)) continue
+      items.push({
+        topic: known.topic,
+        topicId: known.topicId,
+        partition: partition.partitionIndex,
+        offset: partition.committedOffset,
+        leaderEpoch: partition.committedLeaderEpoch,
+        metadata: partition.committedMetadata,
+      })
+    }
+  }
+  const codes = items.length === 0 ? [] : await commit(items)
+  let next = 0
+  return topics.map(({ name, topicId = ZERO_UUID, partitions, known }) => ({
+    name,
+    topicId,
+    partitions: partitions.map(({ partitionIndex }) => ({
+      partitionIndex,
+      errorCode: hasPartition(known, partitionIndex)
+        ? (codes[next++] as number)
+        : partitionError(known),
+    })),
+  }))
 }
 
 /** First version of OffsetCommit and OffsetFetch that names topics by id (KIP-848). */

@@ -4,23 +4,15 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { commitOffsets } from '../../group/offset-service.ts'
-import type { CommitItem } from '../../group/offset-service.ts'
 import { Operation } from '../../security/acl/acl.ts'
 import type {
   OffsetCommitRequest,
-  OffsetCommitRequestTopic,
   OffsetCommitResponse,
 } from '../../wire/messages/08-offset-commit.ts'
 import { offsetCommitRequest, offsetCommitResponse } from '../../wire/messages/08-offset-commit.ts'
 import type { Handler } from './shared/handler.ts'
-import {
-  hasPartition,
-  partitionError,
-  readableTopic,
-  TOPIC_IDS_FROM,
-  topicLookup,
-} from '../groups/group-topics.ts'
-import type { KnownTopic, TopicLookup } from '../groups/group-topics.ts'
+import { commitTopics, readableTopic, TOPIC_IDS_FROM, topicLookup } from '../groups/group-topics.ts'
+import type { TopicLookup } from '../groups/group-topics.ts'
 import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
@@ -43,52 +35,21 @@ export const offsetCommitHandler =
         withIds ? topics.byId(topic.topicId)?.topic : topic.name,
       ),
     }))
-    const items = requested.flatMap((topic) => itemsOf(topic, topic.known))
-    const codes =
-      items.length === 0
-        ? []
-        : await commitOffsets(coordinator, {
-            groupId: request.groupId,
-            member: { memberId: request.memberId, instanceId: request.groupInstanceId },
-            generation: request.generationIdOrMemberEpoch,
-            retentionMs: request.retentionTimeMs,
-            unknownGroupCode:
-              version >= GROUP_ID_NOT_FOUND_FROM
-                ? ErrorCode.GROUP_ID_NOT_FOUND
-                : ErrorCode.ILLEGAL_GENERATION,
-            items,
-          })
-    let next = 0
-    return {
-      throttleTimeMs: 0,
-      topics: requested.map(({ name, topicId, partitions, known }) => ({
-        name,
-        topicId,
-        partitions: partitions.map(({ partitionIndex }) => ({
-          partitionIndex,
-          errorCode: hasPartition(known, partitionIndex)
-            ? (codes[next++] as number)
-            : partitionError(known),
-        })),
-      })),
-    }
+    const results = await commitTopics(requested, (items) =>
+      commitOffsets(coordinator, {
+        groupId: request.groupId,
+        member: { memberId: request.memberId, instanceId: request.groupInstanceId },
+        generation: request.generationIdOrMemberEpoch,
+        retentionMs: request.retentionTimeMs,
+        unknownGroupCode:
+          version >= GROUP_ID_NOT_FOUND_FROM
+            ? ErrorCode.GROUP_ID_NOT_FOUND
+            : ErrorCode.ILLEGAL_GENERATION,
+        items,
+      }),
+    )
+    return { throttleTimeMs: 0, topics: results }
   }
-
-function itemsOf(topic: OffsetCommitRequestTopic, known: KnownTopic | number): CommitItem[] {
-  const items: CommitItem[] = []
-  for (const partition of topic.partitions) {
-    if (!hasPartition(known, partition.partitionIndex)) continue
-    items.push({
-      topic: known.topic,
-      topicId: known.topicId,
-      partition: partition.partitionIndex,
-      offset: partition.committedOffset,
-      leaderEpoch: partition.committedLeaderEpoch,
-      metadata: partition.committedMetadata,
-    })
-  }
-  return items
-}
 
 /** The OffsetCommit API. */
 export const offsetCommitApi: Api = defineApi({

@@ -91,6 +91,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     admin: upstreamAdmin({ controller, settings, image }),
     creator,
     groups,
+    transactions,
     image,
     settings: () => settings.broker,
     inherited: () => settings.inheritedByTopics(),

@@ -4,12 +4,14 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { transactionLevel } from '../../cluster/decide/features.ts'
-import { TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
+import type { CommitTransaction } from '../../group/offset-service.ts'
 import type { Partition, Refusal } from '../../replication/partition.ts'
 import { NO_TRANSACTION, type TransactionCheck } from '../append/admission.ts'
 import { OPTIONAL } from '../services/optional.ts'
 import type { TransactionClient } from './client.ts'
 import type { TransactionDeps } from './context.ts'
+import type { Session } from './methods.ts'
 import type { TransactionService } from './service.ts'
 
 /** The response to a transactional producer before the gate opens. Clients do not retry it. */
@@ -70,6 +72,26 @@ export class Transactions implements TransactionCheck {
   async client(): Promise<TransactionClient> {
     if (this.level === 0) throw new KafkaError(NOT_ENABLED.code, NOT_ENABLED.message)
     return (await this.service()).client
+  }
+
+  /** Returns a session as the group coordinator needs it. With `adds`, it speaks version 2. */
+  forOffsets(
+    { transactionalId, producerId, producerEpoch }: Session,
+    adds: boolean,
+  ): CommitTransaction {
+    const verify = async (index: number): Promise<() => number> => {
+      if (this.level === 0) return () => NOT_ENABLED.code
+      const { verifier } = await this.service()
+      const claim = { transactionalId, producerId, producerEpoch, adds }
+      const decide = await verifier.guard(claim, OFFSETS_TOPIC, index)
+      return () => {
+        const code = decide()
+        // The group's coordinator has not moved, so spare the client a lookup.
+        const isRetry = code === ErrorCode.COORDINATOR_NOT_AVAILABLE
+        return isRetry ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : code
+      }
+    }
+    return { producerId, producerEpoch, verify }
   }
 
   prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null {

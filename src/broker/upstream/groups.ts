@@ -6,7 +6,7 @@ import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { OFFSETS_TOPIC, isHiddenTopic } from '../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
-import { commitOffsets, fetchOffsets } from '../../group/offset-service.ts'
+import { commitInTransaction, commitOffsets, fetchOffsets } from '../../group/offset-service.ts'
 import type { FetchTopic } from '../../group/offset-service.ts'
 import type { Peers } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -14,8 +14,10 @@ import { withDefaultDeadline } from '../../ports/upstream.ts'
 import type { Call, GroupOffset, GroupPosition } from '../../ports/upstream.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import { unknownPartition, unknownTopic, type Target } from '../cluster-log/partition-lookup.ts'
-import { COMMIT_OFFSETS, GROUP_OFFSETS } from '../groups/peer-methods.ts'
+import { COMMIT_OFFSETS, GROUP_OFFSETS, TRANSACTION_OFFSETS } from '../groups/peer-methods.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
+import type { Session } from '../transactions/methods.ts'
+import type { Transactions } from '../transactions/transactions.ts'
 
 /** Concurrency and total time of the lookups of end offsets for one group. */
 const END_LOOKUPS_MAX = 64
@@ -25,6 +27,7 @@ const END_LOOKUP_MS = 2_000
 export interface GroupsDeps {
   readonly log: ClusterLog
   readonly groups: GroupCoordinator
+  readonly transactions: Pick<Transactions, 'forOffsets'>
   readonly creator: Pick<TopicCreator, 'createOne'>
   readonly peers: Pick<Peers, 'handle'>
   readonly clock: Clock
@@ -38,6 +41,7 @@ const MESSAGES: Readonly<Record<number, string>> = {
   [ErrorCode.INVALID_GROUP_ID]: 'The name of the group is too long',
   [ErrorCode.OFFSET_METADATA_TOO_LARGE]:
     'The metadata of an offset is too long: see the setting offset.metadata.max.bytes',
+  [ErrorCode.INVALID_PRODUCER_EPOCH]: 'The transaction timed out, or a newer producer has its id',
   [ErrorCode.NOT_COORDINATOR]: 'The group is moving to another broker: try again',
 }
 
@@ -64,6 +68,10 @@ export class Groups {
     }))
     peers.handle(COMMIT_OFFSETS, async ({ group, offsets }, _, signal) => {
       await log.fresh.confirm(() => this.#commitHere(group, offsets, signal))
+      return {}
+    })
+    peers.handle(TRANSACTION_OFFSETS, async ({ group, offsets, ...session }, _, signal) => {
+      await log.fresh.confirm(() => this.#commitHere(group, offsets, signal, session))
       return {}
     })
   }
@@ -97,14 +105,25 @@ export class Groups {
     return offsets.map((entry) => ({ ...entry, end: ends.get(entry) ?? null }))
   }
 
-  /** Implements `Upstream.commitOffsets`. */
-  async commit(group: string, offsets: readonly GroupOffset[], call: Call): Promise<void> {
+  /**
+   * Implements `Upstream.commitOffsets`. With a session, the offsets join its transaction and take
+   * effect when that commits.
+   */
+  async commit(
+    group: string,
+    offsets: readonly GroupOffset[],
+    call: Call,
+    session?: Session,
+  ): Promise<void> {
     const { log } = this.#deps
     if (offsets.length === 0) return
     await log.route<unknown>(this.#coordinating(group) ?? (await this.#createTopic(group)), call, {
       kind: 'idempotent write',
-      local: () => log.fresh.confirm(() => this.#commitHere(group, offsets, call.signal)),
-      remote: (send) => send(COMMIT_OFFSETS, { group, offsets }),
+      local: () => log.fresh.confirm(() => this.#commitHere(group, offsets, call.signal, session)),
+      remote: (send) =>
+        session === undefined
+          ? send(COMMIT_OFFSETS, { group, offsets })
+          : send(TRANSACTION_OFFSETS, { ...session, group, offsets }),
     })
   }
 
@@ -153,9 +172,11 @@ export class Groups {
     groupId: string,
     offsets: readonly GroupOffset[],
     signal: AbortSignal | undefined,
+    session?: Session,
   ): Promise<void> {
+    const { groups, transactions } = this.#deps
     await this.#awaitCoordinator(groupId, signal)
-    const codes = await commitOffsets(this.#deps.groups, {
+    const request = {
       groupId,
       member: { memberId: '', instanceId: null },
       generation: -1,
@@ -166,7 +187,10 @@ export class Groups {
         if (!topic.partitions.has(entry.partition)) throw unknownPartition()
         return { ...entry, topicId: topic.id, leaderEpoch: -1 }
       }),
-    })
+    }
+    const codes = await (session === undefined
+      ? commitOffsets(groups, request)
+      : commitInTransaction(groups, request, transactions.forOffsets(session, true)))
     const code = codes.find((result) => result !== ErrorCode.NONE)
     if (code !== undefined) throw groupError(code)
   }

@@ -228,7 +228,10 @@ export class Client {
   }
 
   /** Returns a connection to the coordinator of a group or a transactional id. */
-  async coordinatorOf(key: string, kind: keyof typeof KEY_TYPES = 'group'): Promise<BrokerConnection> {
+  async coordinatorOf(
+    key: string,
+    kind: keyof typeof KEY_TYPES = 'group',
+  ): Promise<BrokerConnection> {
     const response = await this.callAny(findCoordinator, {
       key,
       keyType: KEY_TYPES[kind],

@@ -80,7 +80,11 @@ function lookUpOffset(
  * Returns a group's committed offsets, sorted by topic and partition. With `committed` isolation it
  * waits for the transactions that are changing them.
  */
-export async function committedOffsets(client: Client, group: string, isolation: IsolationName = 'uncommitted'): Promise<PartitionOffset[]> {
+export async function committedOffsets(
+  client: Client,
+  group: string,
+  isolation: IsolationName = 'uncommitted',
+): Promise<PartitionOffset[]> {
   return retrying(client.stopped, async () => {
     const coordinator = await client.coordinatorOf(group)
     const response = await coordinator.call(offsetFetch, {

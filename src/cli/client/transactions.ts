@@ -84,7 +84,10 @@ export function describeTransaction(
     const response = await coordinator.call(describeTransactions, { transactionalIds: [id] })
     const [found] = response.transactionStates
     if (found === undefined || found.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) {
-      throw new KafkaError(ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, `There is no transactional id ${id}`)
+      throw new KafkaError(
+        ErrorCode.TRANSACTIONAL_ID_NOT_FOUND,
+        `There is no transactional id ${id}`,
+      )
     }
     check(found.errorCode, `Cannot describe transaction ${id}`)
     return found

@@ -53,7 +53,11 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
     .option('--format <format>', FORMATS.join(', '), 'raw')
     .option('--key-separator <text>', 'with --format kv: separator between key and value', '\t')
     .option('--no-newline', 'with --format raw: omit the newline after each value')
-    .option('--isolation <name>', 'uncommitted, or committed to hide open and aborted transactions', 'uncommitted')
+    .option(
+      '--isolation <name>',
+      'uncommitted, or committed to hide open and aborted transactions',
+      'uncommitted',
+    )
     .action(async (topic: string, flags: Flags) => {
       const plan = parsePlan(topic, flags)
       const printer = new RecordPrinter(io.out, {
@@ -64,7 +68,12 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
       const services = await recordTools()
       const positions = new Map<number, number>()
       const target = await resolveTarget(flags)
-      const notice = new StallMonitor(io, { ...target, topic, isolation: plan.isolation, positions: () => positions })
+      const notice = new StallMonitor(io, {
+        ...target,
+        topic,
+        isolation: plan.isolation,
+        positions: () => positions,
+      })
       const reading = withClient(
         target,
         io,

@@ -74,7 +74,9 @@ async function placesOf(client: Client, flags: PlaceFlags): Promise<TopicPartiti
     )
   }
   if (partition !== undefined) {
-    return [{ topic, partition: wholeNumber(partition, '--partition', { min: 0, max: 0x7fffffff }) }]
+    return [
+      { topic, partition: wholeNumber(partition, '--partition', { min: 0, max: 0x7fffffff }) },
+    ]
   }
   return (await client.layout(topic)).leaders.map((_, index) => ({ topic, partition: index }))
 }
@@ -98,7 +100,10 @@ function listCommand(io: Io): Command {
         if (!isByPartition) {
           const stateFilters = flags.all ? [] : transactions.OPEN_STATES
           const found = await transactions.findTransactions(client, { stateFilters })
-          const rows = found.map((one) => ({ ...transactionRow(one), coordinator: one.coordinator }))
+          const rows = found.map((one) => ({
+            ...transactionRow(one),
+            coordinator: one.coordinator,
+          }))
           return printRows(io, rows, { json, empty })
         }
         const blockers = await transactions.findBlockers(client, await placesOf(client, flags))
@@ -136,7 +141,9 @@ function abortCommand(io: Io): Command {
     .option('--producer <id>', 'with --topic: the producer id')
     .option('--force', 'with --topic: abort although no transactional id was found')
     .action(async (id: string | undefined, flags: AbortFlags) => {
-      const given = [flags.topic, flags.partition, flags.producer].filter((one) => one !== undefined)
+      const given = [flags.topic, flags.partition, flags.producer].filter(
+        (one) => one !== undefined,
+      )
       if (given.length !== (id === undefined ? 3 : 0)) {
         throw new UsageError('Name a transactional id, or --topic, --partition and --producer')
       }

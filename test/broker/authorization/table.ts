@@ -175,6 +175,11 @@ const GROUPS: readonly Row[] = [
     { from: 1 },
   ),
   row(Api.offsetCommit, 'Group.Read=30 Topic.Read=29', (f) => commit(f, 1), { changes }),
+  row(Api.txnOffsetCommit, 'TransactionalId.Write=53 Group.Read=30 Topic.Read=29', (f) => ({
+    transactionalId: f.fresh,
+    groupId: f.groupId,
+    topics: [{ name: f.name, partitions }],
+  })),
   row(Api.offsetFetch, 'Group.Describe=30 Topic.Describe=29', ({ groupId, name, topicId }) => {
     const group = { groupId, topics: [{ name, topicId, partitionIndexes: [0] }] }
     return { ...group, groups: [group] }

@@ -35,6 +35,8 @@ const VALUES: readonly (readonly [RegExp, () => string | number])[] = [
   [/--store \S+$/, () => store],
   [/--bootstrap \S+$/, () => bootstrap],
   [/--partition \S+$/, () => 0],
+  [/--producer \S+$/, () => 0],
+  [/^txn .*--topic \S+$/, () => 'orders'],
   [/--replicas \S+$/, () => 3],
   [/--password-file \S+$/, () => 'password'],
   [/--dir \S+$/, () => 'secure'],
