@@ -188,6 +188,7 @@ async function assemble(
       network: createNetwork(),
       ...tls?.ports,
       telemetry,
+      logLevels: telemetry.logLevels,
       openStores: values.usesStore ? open : null,
     },
     {

@@ -57,8 +57,12 @@ import { describeProducersApi } from './handlers/61-describe-producers.ts'
 import { unregisterBrokerApi } from './handlers/64-unregister-broker.ts'
 import { describeTransactionsApi } from './handlers/65-describe-transactions.ts'
 import { listTransactionsApi } from './handlers/66-list-transactions.ts'
+import { getTelemetrySubscriptionsApi } from './handlers/71-get-telemetry-subscriptions.ts'
+import { pushTelemetryApi } from './handlers/72-push-telemetry.ts'
 import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitionsApi } from './handlers/75-describe-topic-partitions.ts'
+import { addRaftVoterApi } from './handlers/80-add-raft-voter.ts'
+import { removeRaftVoterApi } from './handlers/81-remove-raft-voter.ts'
 import { describeReplicasApi } from './handlers/1000-describe-replicas.ts'
 import { alterClusterApi } from './handlers/1001-alter-cluster.ts'
 import { describeRolesApi } from './handlers/1002-describe-roles.ts'
@@ -126,8 +130,12 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   unregisterBrokerApi,
   describeTransactionsApi,
   listTransactionsApi,
+  getTelemetrySubscriptionsApi,
+  pushTelemetryApi,
   listConfigResourcesApi,
   describeTopicPartitionsApi,
+  addRaftVoterApi,
+  removeRaftVoterApi,
 ]
 
 /** Stratalog's own APIs. They are served but not advertised. */

@@ -9,7 +9,7 @@ import type { MachineFacts } from '../ports/machine.ts'
 import type { InitialCredential } from '../security/sasl/initial-credentials.ts'
 import type { Address, Network } from '../ports/network.ts'
 import type { NamedStore } from '../tier/tier-store.ts'
-import type { Telemetry } from '../ports/telemetry.ts'
+import type { LogLevels, Telemetry } from '../ports/telemetry.ts'
 import type { TlsTransport } from '../ports/tls.ts'
 import type { DiskEncryption } from './security/disk-encryption.ts'
 
@@ -32,6 +32,8 @@ export interface BrokerPorts {
   readonly inspectMachine?: () => Promise<MachineFacts>
   readonly compression: Compression
   readonly telemetry: Telemetry
+  /** Without it, log levels cannot change at runtime. */
+  readonly logLevels?: LogLevels
   /** Reports the failed assertions that halt this broker. Defaults to all in the process. */
   readonly watchAssertions?: (watcher: (error: Error) => void) => () => void
   /**

@@ -5,6 +5,7 @@ import type { AccessPolicy } from '../security/acl/authorizer.ts'
 import { applyEntry } from './image-apply.ts'
 import type { ClusterImage, ConfigMap } from './image.ts'
 import type { MetadataRecord, Quorum } from './records.ts'
+import type { Scope } from './scopes.ts'
 
 /** The result for one resource: code 0, or a Kafka error code with a message. */
 export interface Outcome {
@@ -40,8 +41,10 @@ export interface ControllerPolicy {
   validateTopicConfig(configs: ConfigMap, replicas: number, before?: ConfigMap): string | null
   /** Validates a broker's dynamic settings likewise. The id "" means the cluster defaults. */
   validateBrokerConfig(brokerId: string, configs: ConfigMap, before?: ConfigMap): string | null
+  /** Validates the settings of a group, a subscription or an address likewise. */
+  validateScopedConfig(scope: Scope, configs: ConfigMap, before: ConfigMap): Outcome
   /** The default value of a list setting, or null if the setting is not a list. */
-  listDefault(owner: 'topic' | 'broker', name: string): string | null
+  listDefault(owner: 'topic' | 'broker' | Scope, name: string): string | null
   /** Write and seal quorum of a topic with these settings. */
   quorum(configs: ConfigMap, replicas: number): Quorum
   /** The replication rules of a topic with these settings. */

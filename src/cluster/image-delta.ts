@@ -5,6 +5,7 @@ import type { ClusterImage, ConfigMap, PartitionImage, TopicImage } from './imag
 import { NO_CONFIGS, PROPERTY_OWNER } from './image.ts'
 import type { MapKey } from './persistent-map.ts'
 import { PersistentMap } from './persistent-map.ts'
+import { isScopedId } from './scopes.ts'
 
 /** The changes from `before` to `image`. */
 export interface ImageDelta {
@@ -20,6 +21,8 @@ export interface ImageDelta {
   readonly brokers: readonly number[]
   /** Whether any dynamic broker setting changed. */
   readonly brokerConfigs: boolean
+  /** The `scopedId` of each group, subscription and address whose settings changed. */
+  readonly scopedConfigs: readonly string[]
 }
 
 const NO_PARTITIONS = PersistentMap.empty<number, PartitionImage>()
@@ -61,11 +64,19 @@ export const imageDelta = (before: ClusterImage, image: ClusterImage): ImageDelt
     for (const index of indexes.sort((a, b) => a - b)) partitions.push({ topicId, index })
   }
   const brokers = changedKeys(before.state.brokers, image.state.brokers)
-  const brokerConfigs = image.state.brokerConfigs
+  const owners = image.state.brokerConfigs
     .keysChangedSince(before.state.brokerConfigs)
-    .some(
-      (id) =>
-        id !== PROPERTY_OWNER && !sameConfigs(before.brokerConfigs(id), image.brokerConfigs(id)),
-    )
-  return { before, image, removedTopics, partitions, topicConfigs, brokers, brokerConfigs }
+    .filter((id) => !sameConfigs(before.brokerConfigs(id), image.brokerConfigs(id)))
+  const brokerConfigs = owners.some((id) => id !== PROPERTY_OWNER && !isScopedId(id))
+  const scopedConfigs = owners.filter(isScopedId)
+  return {
+    before,
+    image,
+    removedTopics,
+    partitions,
+    topicConfigs,
+    brokers,
+    brokerConfigs,
+    scopedConfigs,
+  }
 }

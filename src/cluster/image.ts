@@ -74,7 +74,7 @@ export interface ImageState {
   readonly topicIds: PersistentMap<string, string>
   /** Topic names that contain '.' or '_', grouped by collision key. */
   readonly lookalikes: PersistentMap<string, readonly string[]>
-  /** Settings by broker id in decimal; "" holds the defaults for all. */
+  /** Settings by broker id in decimal; "" holds the defaults for all. See also scopes.ts. */
   readonly brokerConfigs: PersistentMap<string, ConfigMap>
   readonly nextProducerId: number
   readonly features: PersistentMap<string, number>

@@ -2,6 +2,7 @@
 // exists in Kafka keeps Kafka's name. The defaults that topics inherit are in log-settings.ts. A
 // `dynamic` setting can change at runtime. All others require a restart.
 import { LOG_SETTINGS } from './log-settings.ts'
+import { GROUP_DEFAULTS } from './resources/group-settings.ts'
 import { LISTENER_PREFIX } from './security/table.ts'
 import { SECURITY_TABLES } from './security/tables.ts'
 import type { Setting } from './setting.ts'
@@ -109,8 +110,11 @@ const processSettings: readonly Setting[] = [
       max: 1024,
     },
   ),
-  int('metrics.series.max', 5000, 'Maximum series of each gauge of topics, partitions or groups.', {
+  int('metrics.series.max', 5000, 'Maximum series of a gauge of topics, groups or clients.', {
     min: 0,
+  }),
+  int('telemetry.max.bytes', MiB, 'Maximum size of the metrics that a client pushes at once.', {
+    min: 1,
   }),
   long(
     'disk.reserve.bytes',
@@ -458,6 +462,7 @@ export const BROKER_SETTINGS: readonly Setting[] = [
   ...topics,
   ...groups,
   ...TRANSACTION_SETTINGS,
+  ...GROUP_DEFAULTS,
   ...LOG_SETTINGS,
   ...SECURITY_TABLES.flatMap(({ settings }) => settings),
 ].sort((a, b) => (a.name < b.name ? -1 : 1))

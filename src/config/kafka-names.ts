@@ -34,7 +34,7 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
      group.coordinator.threads group.coordinator.background.threads share.coordinator.threads`,
   ],
   [
-    'the operating system sizes socket buffers; use max.connections to limit connections',
+    'the operating system sizes socket buffers; max.connections and IP quotas limit connections',
     `socket.send.buffer.bytes socket.receive.buffer.bytes socket.listen.backlog.size
      socket.connection.setup.timeout.ms socket.connection.setup.timeout.max.ms
      max.connection.creation.rate`,
@@ -94,13 +94,8 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
   ],
   [
     'groups follow the classic protocol: see group.min.session.timeout.ms and related settings',
-    `group.consumer.assignment.interval.ms group.consumer.assignors
-     group.consumer.heartbeat.interval.ms group.consumer.max.assignment.interval.ms
-     group.consumer.max.heartbeat.interval.ms group.consumer.max.session.timeout.ms
-     group.consumer.max.size group.consumer.migration.policy
-     group.consumer.min.assignment.interval.ms group.consumer.min.heartbeat.interval.ms
-     group.consumer.min.session.timeout.ms group.consumer.regex.refresh.interval.ms
-     group.consumer.session.timeout.ms group.coordinator.append.linger.ms
+    `group.consumer.assignors group.consumer.max.size group.consumer.migration.policy
+     group.consumer.regex.refresh.interval.ms group.coordinator.append.linger.ms
      group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable
      group.coordinator.rebalance.protocols group.share.* group.streams.* share.coordinator.*`,
   ],
@@ -126,7 +121,7 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
     'metrics are at /metrics of the HTTP port',
     `metric.reporters metrics.num.samples metrics.recording.level metrics.sample.window.ms
      kafka.metrics.polling.interval.secs kafka.metrics.reporters auto.include.jmx.reporter
-     telemetry.max.bytes cruise.control.metrics.* prometheus.metrics.reporter.*`,
+     cruise.control.metrics.* prometheus.metrics.reporter.*`,
   ],
   [
     'only client quotas exist, and AlterClientQuotas sets them',

@@ -51,7 +51,7 @@ export interface Setting {
   readonly legacyValues?: Readonly<Record<string, string>>
   /** Additional validation of the canonical value. Returns the error text, or null. */
   readonly check?: (value: string) => string | null
-  /** Topic settings only. The broker settings to inherit from, in order of precedence. */
+  /** Topic and group settings only. The broker settings to inherit from, in order of precedence. */
   readonly synonyms?: readonly Synonym[]
   /** Broker settings only. The setting can change at runtime. */
   readonly dynamic?: boolean

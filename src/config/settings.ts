@@ -3,6 +3,7 @@
 // DescribeConfigs (KIP-226) and the typed values use the same resolution, so the broker applies
 // exactly the values that it reports.
 import { must } from '../base/assert.ts'
+import type { Scope } from '../cluster/scopes.ts'
 import { BROKER_SETTINGS, brokerSetting, settingsWithOverrides } from './broker-settings.ts'
 import type { BrokerSettings } from './broker-values.ts'
 import { MAIN_STORE, brokerValues } from './broker-values.ts'
@@ -10,6 +11,9 @@ import type { Setting } from './setting.ts'
 import { canonical, effective, settingFault } from './setting.ts'
 import { nearest } from './nearest.ts'
 import { storedBrokerSetting } from './no-effect.ts'
+import { GROUP_SETTINGS, groupSetting, type GroupSetting } from './resources/group-settings.ts'
+import { groupValues, type GroupSettings } from './resources/group-values.ts'
+import { SUBSCRIPTION_SETTINGS, subscriptionSetting } from './resources/subscriptions.ts'
 import type { SettingReader } from './security/table.ts'
 import { settingReader } from './security/table.ts'
 import { topicConflicts } from './topic-conflicts.ts'
@@ -27,6 +31,9 @@ export const ConfigSource = {
   DYNAMIC_DEFAULT_BROKER: 3,
   STATIC_BROKER: 4,
   DEFAULT: 5,
+  DYNAMIC_BROKER_LOGGER: 6,
+  CLIENT_METRICS: 7,
+  GROUP: 8,
 } as const
 
 /** The value of a setting in one source. */
@@ -56,7 +63,7 @@ const NONE: ConfigMap = new Map()
 
 const NO_DYNAMIC: DynamicSettings = { own: NONE, shared: NONE }
 
-/** Resolves and caches the broker and topic settings of one broker. */
+/** Resolves and caches the broker, topic and group settings of one broker. */
 export class Settings {
   /** The validated startup settings from file, environment and flags. */
   readonly #statics: ConfigMap
@@ -65,6 +72,7 @@ export class Settings {
   #inherited: Readonly<Record<string, string>> | null = null
   #broker: BrokerSettings | null = null
   #topics = new WeakMap<ConfigMap, TopicSettings>()
+  #groups = new WeakMap<ConfigMap, GroupSettings>()
   /** Caches the layers of the broker settings that topics inherit, by name. */
   readonly #inheritable = new Map<string, readonly Layer[]>()
 
@@ -85,6 +93,7 @@ export class Settings {
     this.#broker = null
     this.#inheritable.clear()
     this.#topics = new WeakMap()
+    this.#groups = new WeakMap()
   }
 
   /** The current typed settings of this broker. */
@@ -108,6 +117,69 @@ export class Settings {
     const values = topicValues(text, (name) => configs.has(name))
     this.#topics.set(configs, values)
     return values
+  }
+
+  /**
+   * Returns a group's typed settings for `scopedConfigs(image, 'group', groupId)`. They are cached
+   * like a topic's.
+   */
+  group(configs: ConfigMap): GroupSettings {
+    const cached = this.#groups.get(configs)
+    if (cached !== undefined) return cached
+    const values = groupValues((name) => {
+      const setting = must(groupSetting(name), 'A typed group setting is defined in the table')
+      return must(this.#resolveGroup(setting, configs).value, 'Every group setting has a default')
+    })
+    this.#groups.set(configs, values)
+    return values
+  }
+
+  #boundsOf({ bounds = {} }: GroupSetting): { readonly min: number; readonly max: number } {
+    return {
+      min: bounds.min === undefined ? -Infinity : this.read.number(bounds.min.name),
+      max: bounds.max === undefined ? Infinity : this.read.number(bounds.max.name),
+    }
+  }
+
+  /** Clamps an override, because the broker's bounds may have changed since it was stored. */
+  #resolveGroup(setting: GroupSetting, configs: ConfigMap): ResolvedSetting {
+    const resolved = this.resolveTopic(setting, configs, ConfigSource.GROUP)
+    if (resolved.source !== ConfigSource.GROUP || setting.bounds === undefined) return resolved
+    const { min, max } = this.#boundsOf(setting)
+    return { ...resolved, value: String(Math.max(min, Math.min(max, Number(resolved.value)))) }
+  }
+
+  /** Resolves every setting of a group, sorted by name. */
+  describeGroup(configs: ConfigMap): ResolvedSetting[] {
+    return GROUP_SETTINGS.map((setting) => this.#resolveGroup(setting, configs))
+  }
+
+  /** Resolves every setting of a client metrics subscription, sorted by name. */
+  describeSubscription(configs: ConfigMap): ResolvedSetting[] {
+    const source = ConfigSource.CLIENT_METRICS
+    return SUBSCRIPTION_SETTINGS.map((setting) => this.resolveTopic(setting, configs, source))
+  }
+
+  /** Returns the first error in a group's overrides, or null. Skips the values of `before`. */
+  groupFault(configs: ConfigMap, before: ConfigMap = NONE): string | null {
+    for (const [name, value] of configs) {
+      if (before.get(name) === value) continue
+      const setting = groupSetting(name)
+      if (setting === undefined) return unknownName('group', name, GROUP_SETTINGS)
+      const fault = settingFault(setting, value)
+      if (fault !== null) return fault
+      const outside = settingFault({ ...setting, ...this.#boundsOf(setting) }, value)
+      const bounds = Object.values(setting.bounds ?? {}).map((bound) => bound.name)
+      if (outside !== null) return `${outside}; the broker sets ${bounds.join(' and ')}`
+    }
+    const sessionFault = (type: string): string | null => {
+      const [heartbeat, session] = [`${type}.heartbeat.interval.ms`, `${type}.session.timeout.ms`]
+      if (!configs.has(heartbeat) && !configs.has(session)) return null
+      const rows = this.describeGroup(configs)
+      const ms = (name: string) => Number(rows.find((row) => row.setting.name === name)?.value)
+      return ms(heartbeat) < ms(session) ? null : `${session} must be greater than ${heartbeat}`
+    }
+    return sessionFault('consumer') ?? sessionFault('share') ?? sessionFault('streams')
   }
 
   #brokerText(name: string): string | null {
@@ -146,12 +218,16 @@ export class Settings {
     return { setting, value: first?.value ?? null, source, layers }
   }
 
-  /** Resolves a topic setting. `configs` holds the topic's overrides. */
-  resolveTopic(setting: Setting, configs: ConfigMap): ResolvedSetting {
+  /** Resolves a setting of a topic, or of the resource of `ownSource`, from its overrides. */
+  resolveTopic(
+    setting: Setting,
+    configs: ConfigMap,
+    ownSource: number = ConfigSource.DYNAMIC_TOPIC,
+  ): ResolvedSetting {
     const own = canonicalOf(setting, configs.get(setting.name))
     const layers: Layer[] = []
     if (own !== null) {
-      layers.push({ name: setting.name, value: own, source: ConfigSource.DYNAMIC_TOPIC })
+      layers.push({ name: setting.name, value: own, source: ownSource })
     }
     const inherited = (setting.synonyms ?? []).flatMap(({ name, scale }) => {
       const row = must(brokerSetting(name), 'A synonym is a broker setting')
@@ -161,7 +237,7 @@ export class Settings {
     inherited.sort((a, b) => a.source - b.source)
     for (const { name, value, source } of inherited) layers.push({ name, value, source })
     if (own !== null) {
-      return { setting, value: own, source: ConfigSource.DYNAMIC_TOPIC, layers }
+      return { setting, value: own, source: ownSource, layers }
     }
     const first = inherited[0]
     if (first === undefined) {
@@ -277,7 +353,13 @@ export const brokerConfigFault = (configs: ConfigMap, before: ConfigMap = NONE):
 /**
  * Returns the default that APPEND and SUBTRACT start from, or null if the setting is not a list.
  */
-export const listDefault = (owner: 'topic' | 'broker', name: string): string | null => {
-  const setting = owner === 'topic' ? topicSetting(name) : brokerSetting(name)
+export const listDefault = (owner: 'topic' | 'broker' | Scope, name: string): string | null => {
+  const lookups = {
+    topic: topicSetting,
+    broker: brokerSetting,
+    group: groupSetting,
+    'client-metrics': subscriptionSetting,
+  }
+  const setting = owner === 'ip' ? undefined : lookups[owner](name)
   return setting?.type === 'list' ? (setting.default ?? '') : null
 }

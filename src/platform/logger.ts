@@ -4,6 +4,8 @@
 import { isatty } from 'node:tty'
 import { pino } from 'pino'
 import type { DestinationStream, Level } from 'pino'
+import type { LogLevels, LogThreshold } from '../ports/telemetry.ts'
+import { LOG_THRESHOLDS, ROOT_LOGGER } from '../ports/telemetry.ts'
 import { loggable, loggableText } from './metrics/log-fields.ts'
 
 /** The minimum severity to log. */
@@ -28,6 +30,7 @@ export interface Logger {
     event: string,
     fields?: Readonly<Record<string, unknown>>,
   ): void
+  readonly levels: LogLevels
   /** The number of lines dropped because standard error was blocked or closed. */
   readonly dropped: number
   /** Synchronously writes all buffered lines. */
@@ -40,6 +43,39 @@ const BUFFERED_BYTES_MAX = 1024 * 1024
 /** Keys that every line has. */
 const RESERVED = new Set(['level', 'time', 'event'])
 
+/** Further events follow the root logger. */
+const LOGGERS_MAX = 1000
+
+class Levels implements LogLevels {
+  #root: LogThreshold
+  /** Logger names by event. */
+  readonly #names = new Map<string, string>()
+  readonly #overrides = new Map<string, LogThreshold>()
+
+  constructor(root: LogThreshold) {
+    this.#root = root
+  }
+
+  admits(level: LogThreshold, event: string): boolean {
+    if (!this.#names.has(event) && this.#names.size < LOGGERS_MAX) {
+      this.#names.set(event, loggableText(event).replaceAll(/\W+/g, '.'))
+    }
+    const threshold = this.#overrides.get(this.#names.get(event) ?? '') ?? this.#root
+    return LOG_THRESHOLDS.indexOf(level) >= LOG_THRESHOLDS.indexOf(threshold)
+  }
+
+  all(): ReadonlyMap<string, LogThreshold> {
+    const names = [ROOT_LOGGER, ...this.#names.values()].sort()
+    return new Map(names.map((name) => [name, this.#overrides.get(name) ?? this.#root]))
+  }
+
+  set(logger: string, level: LogThreshold | null): void {
+    if (level === null) this.#overrides.delete(logger)
+    else if (logger === ROOT_LOGGER) this.#root = level
+    else this.#overrides.set(logger, level)
+  }
+}
+
 /** Creates a logger. */
 export function createLogger(options: LoggerOptions): Logger {
   const { format = 'auto' } = options
@@ -49,9 +85,10 @@ export function createLogger(options: LoggerOptions): Logger {
     ? { write: (line) => out.stream.write(textLine(line)) }
     : out.stream
   const base = options.base ?? {}
+  const levels = new Levels(options.level === 'silent' ? 'off' : options.level)
   const logger = pino(
     {
-      level: options.level,
+      level: 'debug',
       base: { ...base },
       messageKey: 'event',
       timestamp: pino.stdTimeFunctions.isoTime,
@@ -61,8 +98,9 @@ export function createLogger(options: LoggerOptions): Logger {
     stream,
   )
   return {
+    levels,
     log: (level: Level, event, fields) => {
-      if (!logger.isLevelEnabled(level)) return
+      if (!levels.admits(level, event)) return
       const clean = fields === undefined ? {} : loggable(fields)
       for (const key of Object.keys(clean)) {
         if (!RESERVED.has(key) && !Object.hasOwn(base, key)) continue

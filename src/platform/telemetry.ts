@@ -2,7 +2,7 @@
 // Registration asserts that each name has one metric type and that counter names end in `_total`. A
 // gauge that throws is omitted from the scrape without affecting other metrics.
 import { assert } from '../base/assert.ts'
-import type { Counter, Histogram, Labels } from '../ports/telemetry.ts'
+import type { Counter, Histogram, Labels, LogLevels } from '../ports/telemetry.ts'
 import { exposition, familyName } from './metrics/exposition.ts'
 import type { MetricsFormat } from './metrics/exposition.ts'
 import { BucketHistogram, isMetricName, seriesOf } from './metrics/family.ts'
@@ -14,6 +14,7 @@ import type { ScrapedTelemetry } from './metrics/process.ts'
 
 /** The Telemetry port plus the methods that only its owner calls. */
 export interface ProgramTelemetry extends ScrapedTelemetry {
+  readonly logLevels: LogLevels
   /** Renders all metrics for a scrape. */
   render(format: MetricsFormat): string
   /** Stops the process metrics and flushes the log. Idempotent. */
@@ -58,6 +59,10 @@ class PlatformTelemetry implements ProgramTelemetry {
     this.onScrape(() => {
       dropped.value = logger.dropped
     })
+  }
+
+  get logLevels(): LogLevels {
+    return this.#logger.levels
   }
 
   counter(name: string, help: string, labels: Labels = {}): Counter {

@@ -24,6 +24,13 @@ export interface ConnectionHandler {
   onClose(error: Error | undefined): void
 }
 
+/** The handler of a connection that was closed when it was accepted. */
+export const REFUSED: ConnectionHandler = {
+  onBytes: () => undefined,
+  onDrain: () => undefined,
+  onClose: () => undefined,
+}
+
 /** An inbound or outbound connection. */
 export interface Connection {
   /** Peer address as `host:port`, for logs. */

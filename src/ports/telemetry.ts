@@ -34,6 +34,23 @@ export interface Telemetry {
   ): void
 }
 
+/** The levels of a logger, as Kafka names them. Each admits fewer lines than the one before. */
+export const LOG_THRESHOLDS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'off'] as const
+
+/** The minimum severity that a logger writes. */
+export type LogThreshold = (typeof LOG_THRESHOLDS)[number]
+
+/** The logger whose level applies to all events without a level of their own. */
+export const ROOT_LOGGER = 'root'
+
+/** Changes log levels at runtime. Each event so far is a logger, with dots for spaces. */
+export interface LogLevels {
+  /** Returns the effective level of every logger. */
+  all(): ReadonlyMap<string, LogThreshold>
+  /** Sets the level of a logger that `all` lists. Null makes it follow the root logger. */
+  set(logger: string, level: LogThreshold | null): void
+}
+
 /** Latency buckets in seconds: 50 µs to 10 s. */
 export const LATENCY_BUCKETS_S: readonly number[] = [
   0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5,

@@ -44,5 +44,11 @@ export interface RejectionReporter {
   rejected(from: { readonly listener: string; readonly host: string }, reason: string): void
 }
 
-/** Returns the `listen` of a TLS listener that reports its failed handshakes to `reporter`. */
-export type TlsTransport = (reporter: RejectionReporter) => Pick<Network, 'listen'>
+/**
+ * Returns the `listen` of a TLS listener that reports its failed handshakes to `reporter`. It
+ * closes a connection before the handshake if `admits` refuses the client's IP address.
+ */
+export type TlsTransport = (
+  reporter: RejectionReporter,
+  admits?: (host: string) => boolean,
+) => Pick<Network, 'listen'>

@@ -56,8 +56,12 @@ import * as m61 from '../../src/wire/messages/61-describe-producers.ts'
 import * as m64 from '../../src/wire/messages/64-unregister-broker.ts'
 import * as m65 from '../../src/wire/messages/65-describe-transactions.ts'
 import * as m66 from '../../src/wire/messages/66-list-transactions.ts'
+import * as m71 from '../../src/wire/messages/71-get-telemetry-subscriptions.ts'
+import * as m72 from '../../src/wire/messages/72-push-telemetry.ts'
 import * as m74 from '../../src/wire/messages/74-list-config-resources.ts'
 import * as m75 from '../../src/wire/messages/75-describe-topic-partitions.ts'
+import * as m80 from '../../src/wire/messages/80-add-raft-voter.ts'
+import * as m81 from '../../src/wire/messages/81-remove-raft-voter.ts'
 import type { Caller, Pair } from './harness.ts'
 
 const pair = <Q, R>(request: Pair<Q, R>['request'], response: Pair<Q, R>['response']) => ({
@@ -140,6 +144,13 @@ export const Api = {
   unregisterBroker: pair(m64.unregisterBrokerRequest, m64.unregisterBrokerResponse),
   describeTransactions: pair(m65.describeTransactionsRequest, m65.describeTransactionsResponse),
   listTransactions: pair(m66.listTransactionsRequest, m66.listTransactionsResponse),
+  getTelemetrySubscriptions: pair(
+    m71.getTelemetrySubscriptionsRequest,
+    m71.getTelemetrySubscriptionsResponse,
+  ),
+  pushTelemetry: pair(m72.pushTelemetryRequest, m72.pushTelemetryResponse),
+  addRaftVoter: pair(m80.addRaftVoterRequest, m80.addRaftVoterResponse),
+  removeRaftVoter: pair(m81.removeRaftVoterRequest, m81.removeRaftVoterResponse),
   listConfigResources: pair(m74.listConfigResourcesRequest, m74.listConfigResourcesResponse),
   describeTopicPartitions: pair(
     m75.describeTopicPartitionsRequest,

@@ -50,6 +50,7 @@ export const testPolicy = (defaults = { partitions: 3, replicas: 1 }): Controlle
     },
     validateBrokerConfig: (_, configs) =>
       [...configs.keys()].every((name) => name === 'log.retention.ms') ? null : 'Not dynamic',
+    validateScopedConfig: () => ({ code: 0, message: null }),
     listDefault: (_, name) => (name === 'cleanup.policy' ? 'delete' : null),
     replication: () => ({
       replicationMode: 'majority',

@@ -10,6 +10,8 @@ import { BROKER_SETTINGS, brokerSetting } from '../../src/config/broker-settings
 import { brokerValues } from '../../src/config/broker-values.ts'
 import { environmentName, loadSettings } from '../../src/config/load.ts'
 import { storedNoEffectWarnings } from '../../src/config/no-effect.ts'
+import { GROUP_SETTINGS, groupSetting } from '../../src/config/resources/group-settings.ts'
+import { groupValues } from '../../src/config/resources/group-values.ts'
 import { SECURITY_TABLES } from '../../src/config/security/tables.ts'
 import type { Setting } from '../../src/config/setting.ts'
 import { settingFault } from '../../src/config/setting.ts'
@@ -74,7 +76,21 @@ function topicFields(setting: Setting): string[] {
   ).map((field) => `TopicSettings.${field}`)
 }
 
+function groupFields(setting: Setting): string[] {
+  const isReset = setting.name === 'share.auto.offset.reset'
+  return dependentFields(
+    isReset ? { ...setting, oneOf: ['earliest', 'latest'] } : setting,
+    (value) =>
+      groupValues((name) => (name === setting.name ? value : (groupSetting(name)?.default ?? ''))),
+  ).map((field) => `GroupSettings.${field}`)
+}
+
 function brokerFields(setting: Setting): string[] {
+  // The default and the bounds of a group setting take effect through that setting.
+  const heir = GROUP_SETTINGS.find(({ synonyms = [], bounds = {} }) =>
+    [...synonyms, ...Object.values(bounds)].some(({ name }) => name === setting.name),
+  )
+  if (heir !== undefined) return groupFields(heir)
   if (SECURITY_TABLES.some(({ settings }) => settings.includes(setting))) {
     return [setting.name, setting.name.replace(/\.file$/, '')]
   }
@@ -103,6 +119,7 @@ test('a setting is marked noEffect exactly if production code does not read it',
   for (const [table, fieldsOf] of [
     [BROKER_SETTINGS, brokerFields],
     [TOPIC_SETTINGS, topicFields],
+    [GROUP_SETTINGS, groupFields],
   ] as const) {
     const unread = table.filter(
       (setting) => !isFixed(setting) && !fieldsOf(setting).some((field) => read.has(field)),

@@ -1,12 +1,14 @@
 // Loads a broker's optional services now. A later import would take real time, which would change
 // the order of simulated events.
 import * as audit from '../../src/broker/audit/broker-audit.ts'
+import * as clientMetrics from '../../src/broker/client-metrics/receiver.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
 import * as transactions from '../../src/broker/transactions/service.ts'
 
 const LOADED: typeof OPTIONAL = {
   audit: () => Promise.resolve(audit),
+  clientMetrics: () => Promise.resolve(clientMetrics),
   tiering: () => Promise.resolve(tiering),
   transactions: () => Promise.resolve(transactions),
 }

@@ -9,7 +9,7 @@ import type { QuorumStatus } from '../../cluster/member/methods.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { Telemetry } from '../../ports/telemetry.ts'
+import type { LogLevels, Telemetry } from '../../ports/telemetry.ts'
 import { CLUSTER_NAME, ResourceType } from '../../security/acl/acl.ts'
 import type { Denial, Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
@@ -28,6 +28,7 @@ export interface AdminDeps {
   readonly selfId: number
   readonly clock: Clock
   readonly telemetry: Pick<Telemetry, 'log'>
+  readonly logLevels?: LogLevels | undefined
   readonly settings: Settings
   readonly controller: ControllerApi
   readonly audit: Audit

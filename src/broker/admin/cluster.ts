@@ -138,6 +138,17 @@ export class ClusterAdmin {
     await this.#change(this.#actor.controller.removeBroker(id), `Broker:${id}`, 'removed')
   }
 
+  /** Always refuses. The controller would undo the change with its next plan of voters. */
+  async changeVoter(id: number): Promise<void> {
+    demand(this.#actor, Operation.ALTER)
+    await record(this.#actor, () => [[`Broker:${id}`, ErrorCode.UNSUPPORTED_VERSION, 'voter']])
+    throw new KafkaError(
+      ErrorCode.UNSUPPORTED_VERSION,
+      'The cluster chooses its voters itself. Join brokers to add voters, drain a broker to take ' +
+        'its vote, or set metadata.voters.max.',
+    )
+  }
+
   /** Raises feature levels. As in Kafka, one invalid update fails all. */
   async updateFeatures(
     updates: readonly { readonly feature: string; readonly maxVersionLevel: number }[],

@@ -1,14 +1,18 @@
-// Describes and changes the settings of topics and brokers. A broker describes only itself, because
-// static settings are local. The empty broker name selects the cluster-wide dynamic settings.
+// Describes and changes the settings of topics, brokers, loggers, groups and client metrics
+// subscriptions. A broker describes only itself, because static settings are local. The empty
+// broker name selects the cluster-wide dynamic settings.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ChangedConfigs, ConfigChange } from '../../cluster/decide/configs.ts'
-import { ResourceType as ConfigType } from '../../cluster/decide/configs.ts'
+import { ResourceType as ConfigType, SCOPES } from '../../cluster/decide/configs.ts'
 import { automaticReplicas } from '../../cluster/decide/topics.ts'
 import { errorOutcome, OK, type ConfigEntry, type Outcome } from '../../cluster/decision.ts'
 import { NO_CONFIGS, type ClusterImage } from '../../cluster/image.ts'
+import { scopedConfigs, scopedNames } from '../../cluster/scopes.ts'
 import { validateTopicName } from '../../cluster/topic-name.ts'
 import { brokerSetting } from '../../config/broker-settings.ts'
+import { groupSetting } from '../../config/resources/group-settings.ts'
+import { subscriptionSetting } from '../../config/resources/subscriptions.ts'
 import { SettingTypeCode } from '../../config/setting.ts'
 import { ConfigSource, type ResolvedSetting } from '../../config/settings.ts'
 import { topicSetting } from '../../config/topic-settings.ts'
@@ -16,6 +20,7 @@ import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import { describedSetting, type DescribedSetting } from '../metadata/config-view.ts'
 import { demand, record, refusal, resultsOf, splitByAccess, takeBy, type Actor } from './actor.ts'
 import { brokerView, topicView } from './config-sources.ts'
+import { alterLoggers, describeLoggers } from './loggers.ts'
 
 /** A resource that has settings. Its type codes differ from those of ACLs. */
 export type ConfigResource = Pick<ConfigChange, 'resourceType' | 'resourceName'>
@@ -28,10 +33,23 @@ const ACL_TYPES: ReadonlyMap<number, number> = new Map([
   [ConfigType.GROUP, ResourceType.GROUP],
 ])
 
+/** The names of resource types in the audit log. All others are brokers. */
+const AUDITED_TYPES: ReadonlyMap<number, string> = new Map([
+  [ConfigType.TOPIC, 'Topic'],
+  [ConfigType.GROUP, 'Group'],
+  [ConfigType.CLIENT_METRICS, 'ClientMetrics'],
+  [ConfigType.BROKER_LOGGER, 'BrokerLogger'],
+])
+
+const isLogger = ({ resourceType }: ConfigResource): boolean =>
+  resourceType === ConfigType.BROKER_LOGGER
+
 /** Shows the value of a setting only if the change succeeded and the setting holds no secret. */
 export const auditedSettings = (configs: readonly ConfigEntry[], code: number): object[] =>
   configs.map((config) => {
-    const setting = topicSetting(config.name) ?? brokerSetting(config.name)
+    const { name } = config
+    const setting =
+      topicSetting(name) ?? brokerSetting(name) ?? groupSetting(name) ?? subscriptionSetting(name)
     const isShown = code === ErrorCode.NONE && setting !== undefined && setting.type !== 'password'
     return isShown ? config : { ...config, value: '[hidden]' }
   })
@@ -78,7 +96,9 @@ export class SettingAdmin {
         throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `Unknown type ${resourceType}.`)
       const named = (name: string | number) => ({ resourceType, resourceName: String(name) })
       if (resourceType === ConfigType.TOPIC) return image.topicNames().map(named)
-      return resourceType === ConfigType.BROKER ? image.brokers().map(({ id }) => named(id)) : []
+      const scope = SCOPES.get(resourceType)?.scope
+      if (scope !== undefined) return scopedNames(image, scope).map(named)
+      return image.brokers().map(({ id }) => named(id))
     })
   }
 
@@ -101,7 +121,8 @@ export class SettingAdmin {
         const readOnly = isBroker && row.setting.dynamic !== true
         return describedSetting(row, { readOnly, synonyms, documentation })
       })
-    const error = isBroker ? null : this.#actor.archivingError(resource.resourceName)
+    const isTopic = resource.resourceType === ConfigType.TOPIC
+    const error = isTopic ? this.#actor.archivingError(resource.resourceName) : null
     if (error !== null && isWanted('tier.error')) configs.unshift(errorRow(error, documentation))
     return { ...OK, configs }
   }
@@ -112,11 +133,16 @@ export class SettingAdmin {
     const { allowed, refused } = splitByAccess(changes, (change) =>
       this.#refusal(Operation.ALTER_CONFIGS, change),
     )
+    const stored = allowed.filter((change) => !isLogger(change))
     const decided =
-      allowed.length === 0
+      stored.length === 0
         ? []
-        : await resultsOf(controller.alterConfigs(allowed, validateOnly), allowed.map(resourceOf))
-    const results = [...decided, ...refused]
+        : await resultsOf(controller.alterConfigs(stored, validateOnly), stored.map(resourceOf))
+    const local = allowed.filter(isLogger).map((change) => ({
+      ...resourceOf(change),
+      ...alterLoggers(this.#actor, change, validateOnly),
+    }))
+    const results = [...decided, ...local, ...refused]
     if (validateOnly) return results
     const asked = takeBy(changes, (change) => `${change.resourceType}/${change.resourceName}`)
     await record(this.#actor, () =>
@@ -125,8 +151,9 @@ export class SettingAdmin {
         const configs = replace.concat(
           steps.map(({ name, operation, value }) => ({ name, configOperation: operation, value })),
         )
-        const type = resourceType === ConfigType.TOPIC ? 'Topic' : 'Broker'
-        return [`${type}:${resourceName}`, code, auditedSettings(configs, code)]
+        const isLevel = resourceType === ConfigType.BROKER_LOGGER && code === ErrorCode.NONE
+        const content = isLevel ? configs : auditedSettings(configs, code)
+        return [`${AUDITED_TYPES.get(resourceType) ?? 'Broker'}:${resourceName}`, code, content]
       }),
     )
     return results
@@ -152,6 +179,13 @@ export class SettingAdmin {
       if (topic !== undefined) return settings.describeTopic(topic.configs).map(topicView)
       const message = `The topic '${name}' does not exist.`
       return errorOutcome(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message)
+    }
+    if (resourceType === ConfigType.BROKER_LOGGER) return describeLoggers(this.#actor, name)
+    if (resourceType === ConfigType.GROUP || resourceType === ConfigType.CLIENT_METRICS) {
+      if (name === '') return errorOutcome(ErrorCode.INVALID_REQUEST, 'The name is empty.')
+      return resourceType === ConfigType.GROUP
+        ? settings.describeGroup(scopedConfigs(image, 'group', name))
+        : settings.describeSubscription(scopedConfigs(image, 'client-metrics', name))
     }
     if (resourceType !== ConfigType.BROKER)
       return errorOutcome(ErrorCode.INVALID_REQUEST, `Unsupported resource type: ${resourceType}`)

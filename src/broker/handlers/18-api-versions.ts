@@ -42,6 +42,9 @@ export interface ApiVersionsDeps {
 
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
+/** A connection keeps a name and a version only up to this length. */
+const SOFTWARE_LENGTH_MAX = 255
+
 /** Builds the v0 response to an unsupported version. The request body is not decoded. */
 export const tooNewApiVersions = (served: readonly ApiVersion[]): Input<ApiVersionsResponse> => ({
   errorCode: ErrorCode.UNSUPPORTED_VERSION,
@@ -53,10 +56,15 @@ export const apiVersions = (
   deps: ApiVersionsDeps,
 ): ((request: ApiVersionsRequest, context: RequestContext) => Input<ApiVersionsResponse>) => {
   const apiKeys = [...deps.served].sort((a, b) => a.apiKey - b.apiKey)
-  return (request, { version }) => {
+  return (request, { version, software }) => {
     const { clientSoftwareName, clientSoftwareVersion } = request
     const isNamed = SOFTWARE.test(clientSoftwareName) && SOFTWARE.test(clientSoftwareVersion)
     if (version >= 3 && !isNamed) return { errorCode: ErrorCode.INVALID_REQUEST }
+    const length = Math.max(clientSoftwareName.length, clientSoftwareVersion.length)
+    if (software !== undefined && isNamed && length <= SOFTWARE_LENGTH_MAX) {
+      software.name = clientSoftwareName
+      software.version = clientSoftwareVersion
+    }
     const image = deps.image()
     const { features } = image.state
     const levels = new Map([...features.keys()].map((name) => [name, features.get(name) ?? 0]))

@@ -1,4 +1,4 @@
-// DescribeConfigs returns the value and source of topic and broker settings.
+// DescribeConfigs returns the value and source of each setting of a resource.
 // v1 sources and synonyms (KIP-226) · v3 types and documentation · v4 flexible.
 import {
   describeConfigsRequest,

@@ -1,5 +1,5 @@
 // ListConfigResources lists the resources that have settings.
-// v0 client metrics only (always empty) · v1 type filter, empty selects all (KIP-1142).
+// v0 client metrics only · v1 type filter, empty selects all (KIP-1142).
 import { ResourceType } from '../../cluster/decide/configs.ts'
 import {
   listConfigResourcesRequest,

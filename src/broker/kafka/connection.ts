@@ -58,6 +58,7 @@ export class KafkaConnection implements ConnectionHandler {
   /** The advertised address of the listener that accepted this connection. */
   readonly advertised: Address
   #identity: Identity
+  readonly #software = { name: 'unknown', version: 'unknown' }
   readonly #sasl: SaslExchange | null
   /** The time by which SASL must complete. Null once it has, and on other listeners. */
   #authenticateByMs: number | null
@@ -428,6 +429,7 @@ export class KafkaConnection implements ConnectionHandler {
       identity: this.#identity,
       peer: this.#connection.peer,
       advertised: this.advertised,
+      software: this.#software,
       meter: this.meter,
     }
     if (apiKey === FETCH) {

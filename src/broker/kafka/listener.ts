@@ -9,6 +9,7 @@ import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts
 import { sleep } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Address, Connection, ConnectionHandler, Listener } from '../../ports/network.ts'
+import { REFUSED } from '../../ports/network.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { canonicalHost } from '../../security/acl/hosts.ts'
 import type { Identity } from '../../security/identity.ts'
@@ -176,12 +177,12 @@ export class KafkaListener implements ConnectionHost {
     if (this.#closing || fromIp >= (own ?? connectionsPerIpMax) || !this.#makeRoom()) {
       this.#refusals.value++
       connection.destroy()
-      return refused
+      return REFUSED
     }
     const admission = policy.admit(connection)
     if (admission === null) {
       connection.destroy()
-      return refused
+      return REFUSED
     }
     this.#perIp.set(ip, fromIp + 1)
     const accepted = new KafkaConnection(this, connection, this.#nextId++, {
@@ -287,10 +288,4 @@ export class KafkaListener implements ConnectionHost {
     for (const connection of [...this.#connections.values()]) connection.destroy()
     await new Promise<void>((resolve) => this.clock.turn(resolve))
   }
-}
-
-const refused: ConnectionHandler = {
-  onBytes: () => undefined,
-  onDrain: () => undefined,
-  onClose: () => undefined,
 }

@@ -1,16 +1,20 @@
 // Adapts the broker's settings for DescribeConfigs and CreateTopics responses and for the
 // controller's validation. Also warns about invalid stored settings.
+import { ErrorCode } from '../../base/error-codes.ts'
 import { redactUrls } from '../../base/redact.ts'
-import type { ControllerPolicy } from '../../cluster/decision.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
+import { errorOutcome, OK, type ControllerPolicy, type Outcome } from '../../cluster/decision.ts'
+import type { ClusterImage, ConfigMap } from '../../cluster/image.ts'
+import type { Scope } from '../../cluster/scopes.ts'
+import { subscriptionSetting } from '../../config/resources/subscriptions.ts'
 import type { ResolvedSetting, Settings } from '../../config/settings.ts'
 import { brokerConfigFault, listDefault } from '../../config/settings.ts'
 import { storedNoEffectWarnings } from '../../config/no-effect.ts'
 import { administrationRules } from '../../config/security/authorization.ts'
-import { SettingTypeCode } from '../../config/setting.ts'
+import { rowsOf, settingFault, SettingTypeCode } from '../../config/setting.ts'
 import { topicSetting } from '../../config/topic-settings.ts'
 import { quorumFault } from '../../config/topic-values.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import { CONNECTION_RATE } from '../../security/quota/quota.ts'
 import type { DescribeConfigsResourceResult } from '../../wire/messages/32-describe-configs.ts'
 
 /** A setting as clients see it, with its value and sources. */
@@ -77,6 +81,31 @@ export const warnInvalidSettings = (
   }
 }
 
+const IP_QUOTA = rowsOf('int')(CONNECTION_RATE, null, 'New connections per second.', { min: 1 })
+
+/** Validates the settings of a group, a subscription or an address, with Kafka's error codes. */
+function validateScoped(
+  settings: Settings,
+  scope: Scope,
+  configs: ConfigMap,
+  before: ConfigMap,
+): Outcome {
+  if (scope === 'group') {
+    const fault = settings.groupFault(configs, before)
+    return fault === null ? OK : errorOutcome(ErrorCode.INVALID_CONFIG, fault)
+  }
+  for (const [name, value] of configs) {
+    const setting = scope === 'ip' ? IP_QUOTA : subscriptionSetting(name)
+    const fault =
+      setting?.name === name
+        ? settingFault(setting, value)
+        : `Unknown ${scope} config name: ${name}`
+    const code = setting?.type === 'list' ? ErrorCode.INVALID_CONFIG : ErrorCode.INVALID_REQUEST
+    if (fault !== null) return errorOutcome(code, fault)
+  }
+  return OK
+}
+
 /** Returns the controller's topic defaults and setting validators. */
 export const controllerPolicy = (
   settings: Settings,
@@ -107,6 +136,7 @@ export const controllerPolicy = (
     settings.topicFault(configs, before) ??
     (configs.size === 0 ? null : quorumFault(settings.topic(configs), replicas)),
   validateBrokerConfig: (_, configs, before) => brokerConfigFault(configs, before),
+  validateScopedConfig: (...resource) => validateScoped(settings, ...resource),
   listDefault,
   replication: (configs) => settings.topic(configs),
   quorum: (configs, replicas) => settings.quorum(configs, replicas),

@@ -5,6 +5,7 @@ import { MiB } from '../../base/units.ts'
 import type { SecurityProtocol } from '../../config/security/listeners.ts'
 import { listenerSecurity } from '../../config/security/listeners.ts'
 import type { SettingReader } from '../../config/security/table.ts'
+import { REFUSED, type Network } from '../../ports/network.ts'
 import type { RejectionReporter } from '../../ports/tls.ts'
 import type { Audit } from '../../security/audit/audit-event.ts'
 import type { Identity } from '../../security/identity.ts'
@@ -45,11 +46,19 @@ function reasonOf(why: Rejection, protocol: SecurityProtocol): string {
   }
 }
 
+/** The parts of the broker that a policy uses. */
+export interface PolicyDeps {
+  readonly sessions: SaslSessions
+  readonly audit: Audit
+  /** Applies the quota of an IP address to a new connection. */
+  readonly admits?: (host: string) => boolean
+}
+
 /** Returns each listener's policy by name. Throws `refused` if a protocol is unavailable. */
 export function listenerPolicies(
   ports: Pick<BrokerPorts, 'network' | 'tlsListeners' | 'telemetry' | 'clock'>,
   settings: SettingReader,
-  { sessions, audit }: { readonly sessions: SaslSessions; readonly audit: Audit },
+  { sessions, audit, admits = () => true }: PolicyDeps,
 ): ReadonlyMap<string, ListenerPolicy> {
   const frames = new FrameMemory(UNAUTHENTICATED_BYTES)
   const log = new RejectionLog(ports.telemetry, ports.clock)
@@ -59,10 +68,18 @@ export function listenerPolicies(
     log.rejected(identity, detail)
     audit.record({ ...event, identity, outcome: 'refused', detail })
   }
+  const plain: Pick<Network, 'listen'> = {
+    listen: (address, accept) =>
+      ports.network.listen(address, (connection) => {
+        if (admits(hostOf(connection.peer))) return accept(connection)
+        connection.destroy()
+        return REFUSED
+      }),
+  }
   const policies = new Map<string, ListenerPolicy>()
   for (const { name, protocol, usesTls, usesSasl } of listenerSecurity(settings)) {
     const read = settings.forListener(name)
-    const transport = usesTls ? ports.tlsListeners?.get(name)?.({ rejected }) : ports.network
+    const transport = usesTls ? ports.tlsListeners?.get(name)?.({ rejected }, admits) : plain
     if (transport === undefined) {
       throw new OperatingError('refused', `Cannot serve listener ${name} with ${protocol}`)
     }

@@ -1,11 +1,14 @@
 // Connects a broker's client quotas to its metadata, settings and metrics. Clients choose their
 // ids, so the metrics have no label for them. The log names throttled clients instead.
 import type { ClusterImage } from '../../cluster/image.ts'
+import { scopedConfigs } from '../../cluster/scopes.ts'
 import { quotaBurstMs } from '../../config/security/quotas.ts'
 import type { SettingReader } from '../../config/security/table.ts'
+import { canonicalHost } from '../../security/acl/hosts.ts'
 import { ClientQuotas } from '../../security/quota/client-quotas.ts'
+import { ConnectionRates } from '../../security/quota/connection-rates.ts'
 import type { QuotaKind } from '../../security/quota/quota.ts'
-import { QUOTA_KEYS } from '../../security/quota/quota.ts'
+import { CONNECTION_RATE, QUOTA_KEYS } from '../../security/quota/quota.ts'
 import type { BrokerPorts } from '../options.ts'
 
 const LOG_INTERVAL_MS = 10_000
@@ -58,4 +61,34 @@ export function brokerQuotas(
     () => quotas.bucketCount,
   )
   return quotas
+}
+
+/** Returns the check of a new Kafka connection against the quota of its IP address. */
+export function connectionQuotas(
+  { clock, telemetry }: Pick<BrokerPorts, 'clock' | 'telemetry'>,
+  read: SettingReader,
+  image: () => ClusterImage,
+): (host: string) => boolean {
+  const rates = new ConnectionRates({
+    clock,
+    burstMs: quotaBurstMs(read),
+    rateOf: (address) => {
+      const rate = scopedConfigs(image(), 'ip', address).get(CONNECTION_RATE)
+      return rate === undefined ? undefined : Number(rate)
+    },
+  })
+  const refusals = telemetry.counter(
+    'stratalog_quota_connections_refused_total',
+    'Connections closed because their address exceeded its quota.',
+  )
+  let loggedMs = -Infinity
+  return (host) => {
+    const address = canonicalHost(host)
+    if (rates.admits(address)) return true
+    refusals.value++
+    if (clock.monotonicMs() - loggedMs < LOG_INTERVAL_MS) return false
+    loggedMs = clock.monotonicMs()
+    telemetry.log('info', 'client is throttled', { address, quota: CONNECTION_RATE })
+    return false
+  }
 }

@@ -11,7 +11,7 @@ import { Authentication } from './authentication.ts'
 import { brokerGuard } from './authorization.ts'
 import { httpSecurity } from './http-security.ts'
 import { listenerPolicies } from './listeners.ts'
-import { brokerQuotas } from './quotas.ts'
+import { brokerQuotas, connectionQuotas } from './quotas.ts'
 
 /** The security components of one broker. */
 export interface Security {
@@ -43,9 +43,10 @@ export function createSecurity(ports: BrokerPorts, deps: SecurityDeps): Security
   const quotas = brokerQuotas(ports, read, image)
   const authentication = new Authentication({ ...ports, ...deps, settings: read })
   const shared = { authentication, guard, quotas, audit }
+  const admits = connectionQuotas(ports, read, image)
   return {
     ...shared,
-    listeners: listenerPolicies(ports, read, { sessions: authentication, audit }),
+    listeners: listenerPolicies(ports, read, { sessions: authentication, audit, admits }),
     http: httpSecurity(read, { ...shared, member, crypto }),
   }
 }

@@ -4,6 +4,7 @@
 /** The modules of the optional services. */
 export const OPTIONAL = {
   audit: () => import('../audit/broker-audit.ts'),
+  clientMetrics: () => import('../client-metrics/receiver.ts'),
   tiering: () => import('../tier/tiering.ts'),
   transactions: () => import('../transactions/service.ts'),
 }

@@ -25,7 +25,7 @@ export function supervisedPorts(ports: BrokerPorts, supervisor: Supervisor): Bro
   const { internalNetwork, tlsListeners = [], openStores } = ports
   const transports = Array.from(tlsListeners, ([name, open]): [string, TlsTransport] => [
     name,
-    (reporter) => haltingListener(open(reporter), supervisor),
+    (...hooks) => haltingListener(open(...hooks), supervisor),
   ])
   return {
     ...ports,

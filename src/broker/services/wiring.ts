@@ -9,6 +9,7 @@ import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
 import { servedApis } from '../apis.ts'
 import { AutoBalancer } from '../balance/auto-balancer.ts'
 import { Balancer } from '../balance/balancer.ts'
+import { ClientMetrics } from '../client-metrics/client-metrics.ts'
 import { ClusterLog } from '../cluster-log/cluster-log.ts'
 import { kafkaListener } from '../components.ts'
 import { Coordinators, isDeletedTopic } from '../groups/coordinators.ts'
@@ -110,6 +111,9 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     guard,
     audit: security.audit,
     telemetry,
+    logLevels: ports.logLevels,
+    crypto,
+    clientMetrics: new ClientMetrics({ clock, compression, telemetry, settings, image }),
     authentication,
     transactions,
     producerIds,

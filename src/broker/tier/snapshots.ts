@@ -92,7 +92,7 @@ export class Snapshots {
   applied(delta: ImageDelta): void {
     const { before, image, removedTopics, topicConfigs, brokerConfigs, partitions } = delta
     const isChanged =
-      removedTopics.length + topicConfigs.length > 0 ||
+      removedTopics.length + topicConfigs.length + delta.scopedConfigs.length > 0 ||
       brokerConfigs ||
       image.security !== before.security ||
       partitions.some(({ topicId, index }) => before.partition(topicId, index) === undefined)

@@ -9,7 +9,9 @@ import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import { holdersOf, NO_CONFIGS, PROPERTY_OWNER } from '../image.ts'
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
+import { scopedId, scopedNames, type Scope } from '../scopes.ts'
 import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
+import { hasLevel } from './features.ts'
 import { withPinnedSettings } from './internal-topics.ts'
 
 /** Kafka's codes for config resource types. */
@@ -20,6 +22,23 @@ export const ResourceType = {
   CLIENT_METRICS: 16,
   GROUP: 32,
 } as const
+
+/** The resource type of an address's quota. It exceeds int8, so no client can name it. */
+export const IP_RESOURCE = 256
+
+/** The resource types that scopes.ts stores, with the most resources that a cluster holds. */
+export const SCOPES: ReadonlyMap<number, { readonly scope: Scope; readonly countMax: number }> =
+  new Map([
+    [ResourceType.GROUP, { scope: 'group', countMax: 10_000 }],
+    [ResourceType.CLIENT_METRICS, { scope: 'client-metrics', countMax: 100 }],
+    [IP_RESOURCE, { scope: 'ip', countMax: 10_000 }],
+  ])
+
+/** The level of `stratalog.version` from which every broker applies the settings of scopes. */
+const SCOPES_LEVEL = 3
+const SCOPED_NAME_LENGTH_MAX = 1024
+/** The limit on all values of one resource together. */
+const SCOPED_VALUES_LENGTH_MAX = 4096
 
 /** Kafka's codes for incremental config operations. */
 export const ConfigOperation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
@@ -48,6 +67,21 @@ interface Target {
   readonly owner: ConfigOwner
   readonly ownerId: string
   readonly configs: ConfigMap
+  readonly scope?: Scope
+}
+
+const scopedTarget = (image: ClusterImage, scope: Scope, name: string): Target | Outcome => {
+  // The empty address holds the default quota.
+  if ((name === '' && scope !== 'ip') || name.length > SCOPED_NAME_LENGTH_MAX) {
+    const text = `A ${scope} name must have 1 to ${SCOPED_NAME_LENGTH_MAX} characters.`
+    return errorOutcome(ErrorCode.INVALID_REQUEST, text)
+  }
+  if (!image.isAlone && !hasLevel(image, SCOPES_LEVEL)) {
+    const text = `Cannot store ${scope} settings: they need stratalog.version ${SCOPES_LEVEL}.`
+    return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, text)
+  }
+  const ownerId = scopedId(scope, name)
+  return { owner: 'broker', ownerId, configs: image.brokerConfigs(ownerId), scope }
 }
 
 const resolveTarget = (image: ClusterImage, change: ConfigChange): Target | Outcome => {
@@ -63,6 +97,8 @@ const resolveTarget = (image: ClusterImage, change: ConfigChange): Target | Outc
         )
       : { owner: 'topic', ownerId: topic.id, configs: topic.configs }
   }
+  const scope = SCOPES.get(resourceType)?.scope
+  if (scope !== undefined) return scopedTarget(image, scope, resourceName)
   if (resourceType !== ResourceType.BROKER) {
     return errorOutcome(
       ErrorCode.INVALID_REQUEST,
@@ -132,7 +168,7 @@ const applySteps = (
       next.set(name, value)
       continue
     }
-    const start = policy.listDefault(target.owner, name)
+    const start = policy.listDefault(target.scope ?? target.owner, name)
     if (start === null) {
       const verb = operation === ConfigOperation.APPEND ? 'APPEND to' : 'SUBTRACT from'
       return errorOutcome(
@@ -151,6 +187,12 @@ const validateConfigs = (
   target: Target,
   next: ConfigMap,
 ): Outcome => {
+  if (target.scope !== undefined) {
+    if ([...next.values()].join('').length <= SCOPED_VALUES_LENGTH_MAX)
+      return policy.validateScopedConfig(target.scope, next, target.configs)
+    const text = `A resource's values may have ${SCOPED_VALUES_LENGTH_MAX} characters in all.`
+    return errorOutcome(ErrorCode.INVALID_CONFIG, text)
+  }
   if (target.owner === 'topic') {
     const factors = new Set<number>()
     image
@@ -201,9 +243,10 @@ const epochRecords = (
 const epochsFor = (
   image: ClusterImage,
   policy: ControllerPolicy,
-  { owner, ownerId, configs }: Target,
+  { owner, ownerId, configs, scope }: Target,
   next: ConfigMap,
 ): MetadataRecord[] => {
+  if (scope !== undefined) return []
   const topic = owner === 'topic' ? image.topicById(ownerId) : undefined
   if (topic !== undefined) {
     const changesAck = policy.replication(configs).ackAfter !== policy.replication(next).ackAfter
@@ -242,12 +285,14 @@ export const alterConfigs = (
   const duplicates = findDuplicates(changes.map(keyOf))
   // Two resources of one request may both open an epoch of the same partition.
   let current = image
+  const counts = new Map<Scope, number>()
   const decide = (change: ConfigChange): Outcome => {
     const uniqueness = checkDuplicates(change, duplicates)
     if (uniqueness.code !== 0) return uniqueness
     const target = resolveTarget(image, change)
     if ('code' in target) return target
-    if (change.resourceName === AUDIT_TOPIC && !isFromBroker) return AUDIT_READ_ONLY
+    const isAuditTopic = target.owner === 'topic' && change.resourceName === AUDIT_TOPIC
+    if (isAuditTopic && !isFromBroker) return AUDIT_READ_ONLY
     const wanted =
       change.replace !== undefined
         ? toConfigMap(change.replace)
@@ -259,6 +304,14 @@ export const alterConfigs = (
         : wanted
     const error = validateConfigs(image, policy, target, next.size === 0 ? NO_CONFIGS : next)
     if (error.code !== 0) return error
+    const limit = SCOPES.get(change.resourceType)
+    if (limit !== undefined && target.configs.size === 0 && next.size > 0) {
+      const { scope, countMax } = limit
+      const count = counts.get(scope) ?? scopedNames(image, scope).length
+      const text = `A cluster holds at most ${countMax} ${scope} resources; delete unused ones.`
+      if (count >= countMax) return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
+      counts.set(scope, count + 1)
+    }
     const records = [...configRecords(target, next), ...epochsFor(current, policy, target, next)]
     current = imageWith(current, records)
     if (records.length > 0) entries.push(records)

@@ -28,6 +28,8 @@ export interface TlsService {
   readonly plaintextResponse?: string
   /** Replaces the endpoint's reporter. */
   readonly reporter?: RejectionReporter
+  /** Decides on a client's IP address before the handshake. */
+  readonly admits?: ((host: string) => boolean) | undefined
   /** Takes over a socket. `certificate` is the client's verified certificate in DER. */
   secured(socket: tls.TLSSocket, certificate: Uint8Array | undefined): void
 }
@@ -88,6 +90,7 @@ class Acceptor {
     const host = socket.remoteAddress
     const name = nameOf(socket)
     if (host === undefined || this.#pending.has(name)) return void socket.destroy()
+    if (this.#service.admits?.(host) === false) return void socket.destroy()
     if (this.#pending.size >= this.#service.handshakesMax) this.#evict()
     const late = 'The client did not complete the TLS handshake in time: check its network'
     const { handshakeMs = HANDSHAKE_MS } = this.#endpoint.options

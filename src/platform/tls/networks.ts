@@ -121,7 +121,7 @@ export async function openBrokerTls(plan: TlsPlan, deps: BrokerTlsDeps): Promise
     const tlsListeners = new Map<string, TlsTransport>(
       kafka.map((each) => [
         each.options.listener,
-        (own) => ({ listen: listenOf(each, { ...service, reporter: own }) }),
+        (own, admits) => ({ listen: listenOf(each, { ...service, reporter: own, admits }) }),
       ]),
     )
     return {

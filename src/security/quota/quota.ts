@@ -7,6 +7,9 @@ export const QUOTA_KEYS = {
   request: 'request_percentage',
 } as const
 
+/** The only quota of an IP address: new connections per second (KIP-612). */
+export const CONNECTION_RATE = 'connection_creation_rate'
+
 /** A metered resource: bytes produced, bytes fetched, or milliseconds spent on requests. */
 export type QuotaKind = keyof typeof QUOTA_KEYS
 

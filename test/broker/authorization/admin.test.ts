@@ -138,6 +138,12 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
     'ok',
     '"action":"REBALANCE"',
   ],
+  'cluster.changeVoter': [
+    (a) => a.cluster.changeVoter(9),
+    CLUSTER,
+    35,
+    'Broker:9 UNSUPPORTED_VERSION voter',
+  ],
   'cluster.removeBroker': [
     (a) => a.cluster.removeBroker(9),
     CLUSTER,

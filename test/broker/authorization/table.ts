@@ -225,6 +225,13 @@ const SETTINGS: readonly Row[] = [
   row(Api.incrementalAlterConfigs, 'Topic.AlterConfigs=29', topicConfigs, { changes }),
   row(Api.incrementalAlterConfigs, 'Group.AlterConfigs=30', groupConfigs),
   row(Api.incrementalAlterConfigs, 'Cluster.AlterConfigs=31', brokerConfigs, { changes }),
+  ...[8, 16].flatMap((resourceType) => {
+    const body = () => ({ resources: [{ resourceType, resourceName: '1' }] })
+    return [
+      row(Api.describeConfigs, 'Cluster.DescribeConfigs=31', body),
+      row(Api.incrementalAlterConfigs, 'Cluster.AlterConfigs=31', body),
+    ]
+  }),
   row(Api.listConfigResources, 'Cluster.DescribeConfigs=31', none),
   row(Api.describeClientQuotas, 'Cluster.DescribeConfigs=31', none),
   row(
@@ -245,6 +252,8 @@ const SETTINGS: readonly Row[] = [
 const CLUSTER: readonly Row[] = [
   row(Api.apiVersions, '', () => ({ clientSoftwareName: 'test', clientSoftwareVersion: '1' })),
   row(Api.describeCluster, '', none),
+  row(Api.getTelemetrySubscriptions, '', none),
+  row(Api.pushTelemetry, '', none),
   row(Api.describeLogDirs, 'Cluster.Describe=hidden', () => ({ topics: null }), {
     to: 2,
     lists: 'name',
@@ -265,6 +274,8 @@ const CLUSTER: readonly Row[] = [
   })),
   row(Api.updateFeatures, 'Cluster.Alter=31', none),
   row(Api.unregisterBroker, 'Cluster.Alter=31', () => ({ brokerId: 1 })),
+  row(Api.addRaftVoter, 'Cluster.Alter=31', () => ({ voterId: 1 })),
+  row(Api.removeRaftVoter, 'Cluster.Alter=31', () => ({ voterId: 1 })),
   row(Api.describeReplicas, 'Cluster.Describe=31', () => ({ includeMetadata: true })),
   row(Api.alterCluster, 'Cluster.Alter=31', () => ({ action: 4 })),
   row(Api.verifyReplicas, 'Cluster.Alter=31', () => ({ scrubId: 1 })),

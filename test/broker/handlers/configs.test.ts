@@ -184,7 +184,7 @@ describe('DescribeConfigs', () => {
     expect(await codeOf(BROKER, 'x')).toBe(ErrorCode.INVALID_REQUEST)
     expect(await codeOf(TOPIC, 'nope')).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     expect(await codeOf(TOPIC, 'no pe')).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
-    expect(await codeOf(32, 'group')).toBe(ErrorCode.INVALID_REQUEST)
+    expect(await codeOf(32, '')).toBe(ErrorCode.INVALID_REQUEST)
   })
 
   it('hides the value of a secret everywhere [A5]', () => {
@@ -290,7 +290,7 @@ describe('ListConfigResources', () => {
       return [errorCode, ...configResources.map((r) => `${r.resourceType}:${r.resourceName}`)]
     }
     expect(await list(0)).toEqual([0])
-    expect(await list(1)).toEqual([0, '2:t', '4:1', '4:2'])
+    expect(await list(1)).toEqual([0, '2:t', '4:1', '4:2', '8:1', '8:2'])
     expect(await list(1, [TOPIC, TOPIC])).toEqual([0, '2:t'])
     expect(await list(1, [16, 32])).toEqual([0])
     expect(await list(1, [7])).toEqual([ErrorCode.UNSUPPORTED_VERSION])

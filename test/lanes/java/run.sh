@@ -16,6 +16,8 @@ check_program 'codecs' "${java[@]}" Codecs "$WORK/codecs"
 
 lane_start
 CHECK_SECONDS=240 check_program 'java' "${java[@]}" Lane "$BOOTSTRAP"
+mapfile -t http < <(sed -n 's/^ready .*http=\([^ ]*\).*/\1/p' "$WORK"/broker?.out)
+check_program 'operator' "${java[@]}" Operator "$BOOTSTRAP" "${http[@]}"
 
 tools=org.apache.kafka.tools
 # Runs a tool, and fails unless its output matches the expression.

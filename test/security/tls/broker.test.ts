@@ -1,8 +1,12 @@
 // Tests two brokers with mutual TLS on every listener, through KafkaJS.
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import net from 'node:net'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { startBroker } from '../../../src/main.ts'
+import { Client } from '../../broker/harness.ts'
+import { limit } from '../../broker/resources/support.ts'
 import { Folder, HOST, authority, issue } from './support.ts'
 
 const ca = await issue('ca', null)
@@ -89,4 +93,26 @@ test('a certificate gives the principal, and records pass through TLS intact', a
   expect(values.every((value, at) => received[at]?.equals(value))).toBe(true)
   expect(await bob.listTopics()).toEqual([])
   await expect((await clientOf('unmapped')).admin().connect()).rejects.toThrow()
+})
+
+test('the quota of an address closes a connection before the handshake', async () => {
+  const probe = net.createServer().listen(0, HOST)
+  await once(probe, 'listening')
+  const { port } = probe.address() as net.AddressInfo
+  await once(probe.close(), 'close')
+  const broker = await startBroker({
+    memory: true,
+    settings: {
+      listeners: `PLAINTEXT://${HOST}:0,SSL://${HOST}:${port}`,
+      'ssl.keystore.location': pair,
+      'quota.window.num': '1',
+    },
+  })
+  onTestFinished(() => broker.close())
+  const client = await Client.connect(broker.kafka)
+  onTestFinished(() => client.close())
+  expect(await limit(client, HOST, 1)).toBe(0)
+  const sockets = [0, 1].map(() => net.connect(port, HOST).resume())
+  onTestFinished(() => sockets.forEach((socket) => socket.destroy()))
+  await expect.poll(() => sockets.filter(({ closed }) => closed).length).toBe(1)
 })

@@ -2,10 +2,12 @@
 // handlers/NN-name.ts file exports one declaration, and apis.ts lists them.
 import { KafkaError } from '../../../base/errors.ts'
 import type { Outcome } from '../../../cluster/decision.ts'
+import type { Crypto } from '../../../ports/crypto.ts'
 import type { Denial, Guard } from '../../../security/acl/guard.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
 import type { AdminDeps } from '../../admin/actor.ts'
 import { adminFor, type Admin } from '../../admin/admin.ts'
+import type { ClientMetrics } from '../../client-metrics/client-metrics.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
 import type { Failovers } from '../../metadata/failovers.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
@@ -19,6 +21,8 @@ import type { Handler, HandlerContext } from './handler.ts'
 /** The broker components available to handlers. */
 export interface ApiDeps extends AdminDeps {
   readonly guard: Guard
+  readonly crypto: Crypto
+  readonly clientMetrics: ClientMetrics
   readonly coordinators: Coordinators
   readonly transactions: Transactions
   readonly producerIds: ProducerIds

@@ -17,6 +17,8 @@ export interface RequestContext {
   readonly peer: string
   /** This broker's advertised address on the request's listener. */
   readonly advertised: { readonly host: string; readonly port: number }
+  /** The client library. The connection owns the object, and ApiVersions fills it in (KIP-511). */
+  readonly software?: { name: string; version: string }
   /** Mutes the connection and returns the throttle time. Set while the cluster has quotas. */
   readonly meter?: { throttle(): number } | null
 }

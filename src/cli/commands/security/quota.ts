@@ -28,15 +28,15 @@ const MATCH_DEFAULT = 1
 /** The `quota` command with its subcommands. */
 export function quotaCommand(io: Io): Command {
   return new Command('quota')
-    .description('limit the throughput of users and client ids')
+    .description('limit users, client ids and IP addresses')
     .addCommand(alterCommand(io))
     .addCommand(listCommand(io))
 }
 
 const withEntity = (command: Command): Command =>
   command
-    .option('--name <type=name>', 'user=NAME or client-id=NAME; repeat to combine', collect, [])
-    .option('--default <type>', 'each user or client-id without a quota of its own', collect, [])
+    .option('--name <type=name>', 'user=NAME, client-id=NAME or both; or ip=ADDRESS', collect, [])
+    .option('--default <type>', 'each user, client-id or ip without its own quota', collect, [])
 
 const entityOf = (flags: EntityFlags): EntityData[] => [
   ...flags.name.map((text) => {
@@ -59,7 +59,8 @@ function parseQuota(text: string): { readonly key: string; readonly value: numbe
 }
 
 function alterCommand(io: Io): Command {
-  const keys = 'producer_byte_rate, consumer_byte_rate or request_percentage'
+  const keys =
+    'producer_byte_rate, consumer_byte_rate, request_percentage or connection_creation_rate'
   return withBootstrap(withEntity(new Command('alter')))
     .description('set or remove quotas; each applies per broker')
     .option('--add <key=value>', keys, collect, [])

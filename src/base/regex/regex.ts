@@ -1,0 +1,145 @@
+// Matches regular expressions in linear time, for patterns and texts that clients supply.
+// JavaScript's engine backtracks, so one match could block the broker for hours. This one tracks
+// all states of a nondeterministic automaton at once (Thompson, 1968).
+//
+// The syntax is the common part of Java and RE2: classes, groups, alternatives, repetition, `^`,
+// `$` and a leading `(?i)`. Backreferences, lookaround and word boundaries are refused.
+import { FormatError } from '../errors.ts'
+
+const SOURCE_LENGTH_MAX = 1024
+/** A match costs at most this many steps per character. */
+const STATES_MAX = 4096
+
+const CLASS = /\[\^?(?:\\.|[^\\\][])+\]/
+const ESCAPE = /\\(?:[pP]\{\w+\}|x[\da-fA-F]{2}|[dDsSwWfnrt]|[^a-zA-Z\d])/
+const CHARACTER = new RegExp(`^(?:${CLASS.source}|${ESCAPE.source}|[^\\\\[()|*+?])`, 'su')
+const GROUP = /^\((?:\?:|\?P?<\w+>|(?!\?))/
+const REPETITION = /^(?:([*+?])|\{(\d+)(,?)(\d*)\})\??/
+
+/** A state consumes a character, requires an end of the text, or only branches. */
+interface State {
+  readonly condition: RegExp | '^' | '$' | null
+  readonly next: State[]
+}
+
+/** Adds the states of a subexpression that continues at `next`, and returns its first state. */
+type Fragment = (next: State) => State
+
+class Compiler {
+  #rest: string
+  #stateCount = 0
+  readonly #flags: string
+
+  constructor(source: string) {
+    this.#rest = source
+    this.#flags = this.#take(/^\(\?i\)/) === null ? 'u' : 'iu'
+  }
+
+  compile(end: State): State {
+    const fragment = this.#alternatives()
+    if (this.#rest !== '') throw new FormatError(`it cannot be read from '${this.#rest}' on`)
+    return fragment(end)
+  }
+
+  #take(token: RegExp): RegExpExecArray | null {
+    const found = token.exec(this.#rest)
+    if (found !== null) this.#rest = this.#rest.slice(found[0].length)
+    return found
+  }
+
+  #state(next: State[], condition: State['condition'] = null): State {
+    if (++this.#stateCount > STATES_MAX) throw new FormatError('it repeats too much')
+    return { condition, next }
+  }
+
+  #alternatives(): Fragment {
+    const branches: Fragment[][] = []
+    do {
+      const parts: Fragment[] = []
+      for (let atom = this.#atom(); atom !== null; atom = this.#atom()) {
+        parts.push(this.#repeated(atom))
+      }
+      branches.push(parts)
+    } while (this.#take(/^\|/) !== null)
+    return (next) =>
+      this.#state(branches.map((parts) => parts.reduceRight((rest, part) => part(rest), next)))
+  }
+
+  #atom(): Fragment | null {
+    if (this.#take(GROUP) !== null) {
+      const inner = this.#alternatives()
+      if (this.#take(/^\)/) === null) throw new FormatError('a group is invalid or not closed')
+      return inner
+    }
+    const text = this.#take(CHARACTER)?.[0]
+    if (text === undefined) return null
+    const condition = text === '^' || text === '$' ? text : this.#character(text)
+    return (next) => this.#state([next], condition)
+  }
+
+  /** JavaScript's engine is safe for one character. It is stricter about escapes and brackets. */
+  #character(text: string): RegExp {
+    const source = text.replaceAll(/\\([^a-zA-Z\d])|^([{}\]])$/gu, (_, escaped, bracket) => {
+      return `\\u{${String(escaped ?? bracket)
+        .codePointAt(0)
+        ?.toString(16)}}`
+    })
+    try {
+      return new RegExp(source, this.#flags)
+    } catch {
+      throw new FormatError(`${text} is not a valid character class`)
+    }
+  }
+
+  #repeated(atom: Fragment): Fragment {
+    const found = this.#take(REPETITION)
+    if (found === null) return atom
+    const [, sign, from = sign === '+' ? '1' : '0', comma, to] = found
+    const min = Number(from)
+    const max = sign === '?' ? 1 : comma === '' ? min : to ? Number(to) : Infinity
+    if (max < min) throw new FormatError(`the range ${found[0]} is empty`)
+    return (next) => {
+      let first = this.#state([next])
+      if (max === Infinity) first.next.push(atom(first))
+      else for (let count = min; count < max; count++) first = this.#state([atom(first), next])
+      for (let count = 0; count < min; count++) first = atom(first)
+      return first
+    }
+  }
+}
+
+/** Adds the states that `states` reach without consuming a character. */
+function expand(states: Set<State>, isStart: boolean, isEnd: boolean): Set<State> {
+  for (const { condition, next } of states) {
+    const passes = condition === null || (condition === '^' ? isStart : condition === '$' && isEnd)
+    if (passes) for (const state of next) states.add(state)
+  }
+  return states
+}
+
+/**
+ * Returns a function that tests whether a whole text matches. Throws FormatError with the reason
+ * if the pattern is invalid, unsupported or too large.
+ */
+export function compileRegex(source: string): (text: string) => boolean {
+  if (source.length > SOURCE_LENGTH_MAX) {
+    throw new FormatError(`it is longer than ${SOURCE_LENGTH_MAX} characters`)
+  }
+  const end: State = { condition: null, next: [] }
+  const start = new Compiler(source).compile(end)
+  return (text) => {
+    let states = new Set([start])
+    let isStart = true
+    for (const character of text) {
+      const reached = new Set<State>()
+      for (const { condition, next } of expand(states, isStart, false)) {
+        if (!(condition instanceof RegExp) || !condition.test(character)) continue
+        for (const state of next) reached.add(state)
+      }
+      if (reached.size === 0) return false
+      states = reached
+      isStart = false
+    }
+    return expand(states, isStart, true).has(end)
+  }
+}

@@ -1,0 +1,51 @@
+// The typed settings of one group. `Settings.group` resolves them from the group's overrides and
+// the broker's defaults. A group has the settings of all types, and reads those of its own.
+import { must } from '../../base/assert.ts'
+import { booleanOf, numberOf } from '../setting.ts'
+import { offsetResetOf } from './group-settings.ts'
+
+/** The effective settings of a group. */
+export interface GroupSettings {
+  readonly consumerSessionMs: number
+  readonly consumerHeartbeatMs: number
+  readonly consumerAssignmentIntervalMs: number
+  readonly shareSessionMs: number
+  readonly shareHeartbeatMs: number
+  readonly shareAssignmentIntervalMs: number
+  readonly shareLockMs: number
+  readonly shareDeliveriesMax: number
+  readonly shareLocksMax: number
+  /** A number is the age of the first record, in milliseconds. */
+  readonly shareOffsetReset: 'earliest' | 'latest' | number
+  readonly shareReadsCommitted: boolean
+  readonly shareAllowsRenewal: boolean
+  readonly streamsSessionMs: number
+  readonly streamsHeartbeatMs: number
+  readonly streamsAssignmentIntervalMs: number
+  readonly streamsStandbyReplicas: number
+  readonly streamsInitialDelayMs: number
+}
+
+/** Builds the typed settings. `text` returns the canonical value of a group setting. */
+export function groupValues(text: (name: string) => string): GroupSettings {
+  const number = (name: string): number => numberOf(text(name))
+  return {
+    consumerSessionMs: number('consumer.session.timeout.ms'),
+    consumerHeartbeatMs: number('consumer.heartbeat.interval.ms'),
+    consumerAssignmentIntervalMs: number('consumer.assignment.interval.ms'),
+    shareSessionMs: number('share.session.timeout.ms'),
+    shareHeartbeatMs: number('share.heartbeat.interval.ms'),
+    shareAssignmentIntervalMs: number('share.assignment.interval.ms'),
+    shareLockMs: number('share.record.lock.duration.ms'),
+    shareDeliveriesMax: number('share.delivery.count.limit'),
+    shareLocksMax: number('share.partition.max.record.locks'),
+    shareOffsetReset: must(offsetResetOf(text('share.auto.offset.reset')), 'The value is valid'),
+    shareReadsCommitted: text('share.isolation.level') === 'read_committed',
+    shareAllowsRenewal: booleanOf(text('share.renew.acknowledge.enable')),
+    streamsSessionMs: number('streams.session.timeout.ms'),
+    streamsHeartbeatMs: number('streams.heartbeat.interval.ms'),
+    streamsAssignmentIntervalMs: number('streams.assignment.interval.ms'),
+    streamsStandbyReplicas: number('streams.num.standby.replicas'),
+    streamsInitialDelayMs: number('streams.initial.rebalance.delay.ms'),
+  }
+}
