@@ -1,10 +1,14 @@
 // Loads the code of a service only if a broker uses it. A simulation replaces these functions,
 // because an import takes real time.
+import type * as audit from '../audit/broker-audit.ts'
+import type * as clientMetrics from '../client-metrics/receiver.ts'
+import type * as tiering from '../tier/tiering.ts'
+import type * as transactions from '../transactions/service.ts'
 
 /** The modules of the optional services. */
 export const OPTIONAL = {
-  audit: () => import('../audit/broker-audit.ts'),
-  clientMetrics: () => import('../client-metrics/receiver.ts'),
-  tiering: () => import('../tier/tiering.ts'),
-  transactions: () => import('../transactions/service.ts'),
+  audit: (): Promise<typeof audit> => import('../audit/broker-audit.ts'),
+  clientMetrics: (): Promise<typeof clientMetrics> => import('../client-metrics/receiver.ts'),
+  tiering: (): Promise<typeof tiering> => import('../tier/tiering.ts'),
+  transactions: (): Promise<typeof transactions> => import('../transactions/service.ts'),
 }
