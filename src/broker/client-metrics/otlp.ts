@@ -90,7 +90,8 @@ export function readDataPoints(bytes: Uint8Array): DataPoint[] {
       const name = textOf(metric, 1)
       for (const point of [...parser.at(metric, 5, 1), ...parser.at(metric, 7, 1)]) {
         const value = valueOf(point)
-        if (value === null) continue
+        // Java reports NaN for a metric without samples.
+        if (value === null || Number.isNaN(value)) continue
         points.push({ name, attributes: [...shared, ...parser.attributes(point, 7)], value })
       }
     }

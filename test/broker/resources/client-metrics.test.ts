@@ -68,7 +68,7 @@ test('a client gets the union of the subscriptions that match it, from any broke
     expect(found).toMatchObject({ requestedMetrics: ['a.', 'b.'], pushIntervalMs: 2000 })
 
     const { telemetry } = c.machine(2)
-    expect(await found.push(message(gauge('a.x', 3), gauge('c.x', 40)))).toBe(0)
+    expect(await found.push(message(gauge('a.x', 3), gauge('a.y', NaN), gauge('c.x', 40)))).toBe(0)
     expect(telemetry.metric(GAUGE)).toBe(3)
     expect(await found.push(message())).toBe(ErrorCode.THROTTLING_QUOTA_EXCEEDED)
     await c.sleep(2000)
