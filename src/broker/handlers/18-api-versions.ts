@@ -6,7 +6,12 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { Writer } from '../../base/writer.ts'
-import { SUPPORTED_FEATURES, TRANSACTION_FEATURE } from '../../cluster/decide/features.ts'
+import {
+  FIXED_FEATURES,
+  SUPPORTED_FEATURES,
+  TRANSACTION_FEATURE,
+  type FeatureUpdate,
+} from '../../cluster/decide/features.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   ApiVersion,
@@ -36,6 +41,8 @@ export interface ApiVersionsDeps {
   readonly served: readonly ApiVersion[]
   readonly features: readonly SupportedFeature[]
   readonly image: () => ClusterImage
+  /** The levels that are reported without being stored. */
+  readonly fixed?: readonly FeatureUpdate[]
   /** A lone broker offers transactions before it has stored their level. */
   readonly transactions?: { readonly level: number }
 }
@@ -70,6 +77,7 @@ export const apiVersions = (
     const levels = new Map([...features.keys()].map((name) => [name, features.get(name) ?? 0]))
     const offered = deps.transactions?.level ?? 0
     if (offered > 0) levels.set(TRANSACTION_FEATURE.name, offered)
+    for (const { name, level } of deps.fixed ?? []) if (level > 0) levels.set(name, level)
     const finalized = [...levels.keys()].sort()
     return {
       apiKeys,
@@ -95,12 +103,13 @@ export const apiVersionsApi: Api = {
       minVersion,
       maxVersion,
     }))
-    const features = SUPPORTED_FEATURES.map(({ name, min, max }) => ({
+    const fixed = FIXED_FEATURES.map(({ name, level }) => ({ name, min: level, max: level }))
+    const features = SUPPORTED_FEATURES.concat(fixed).map(({ name, min, max }) => ({
       name,
       minVersion: min,
       maxVersion: max,
     }))
-    const handler = apiVersions({ served, features, image, transactions })
+    const handler = apiVersions({ served, features, image, transactions, fixed: FIXED_FEATURES })
     const supported = serve(RANGE, apiVersionsRequest, apiVersionsResponse, handler)
     return {
       ...supported,

@@ -112,6 +112,25 @@ export const finalizeFeatures = (image: ClusterImage): MetadataRecord[] => {
   )
 }
 
+/** A feature of Kafka that has one level in this build, and the reason. */
+export interface FixedFeature extends FeatureUpdate {
+  readonly reason: string
+}
+
+/**
+ * The features that Kafka's tools expect and that gate nothing here. They are reported but never
+ * stored. To make one a gate, move its row to SUPPORTED_FEATURES.
+ */
+export const FIXED_FEATURES: readonly FixedFeature[] = [
+  // Level 30 is 4.3-IV0. Tools read it as the broker's version of Kafka.
+  { name: 'metadata.version', level: 30, reason: `${STRATALOG_FEATURE} gates the formats` },
+  { name: 'kraft.version', level: 0, reason: 'the cluster chooses its voters itself' },
+  { name: 'eligible.leader.replicas.version', level: 0, reason: 'quorums replace the ISR' },
+  { name: 'group.version', level: 0, reason: 'group.protocol=consumer is not served' },
+  { name: 'share.version', level: 0, reason: 'share groups are not served' },
+  { name: 'streams.version', level: 0, reason: 'streams groups are not served' },
+]
+
 /** Finalizes the given levels. As in Kafka, one invalid update fails all with a KafkaError. */
 export const updateFeatures = (
   image: ClusterImage,
@@ -119,12 +138,19 @@ export const updateFeatures = (
   validateOnly: boolean,
 ): Decision<null> => {
   const distinct = [...new Map(updates.map((update) => [update.name, update])).values()]
+  const stored: FeatureUpdate[] = []
   for (const update of distinct) {
-    const fault = updateFault(image, update)
+    const fixed = FIXED_FEATURES.find(({ name }) => name === update.name)
+    if (fixed?.level === update.level) continue
+    stored.push(update)
+    const fault =
+      fixed === undefined
+        ? updateFault(image, update)
+        : `${fixed.name} stays at level ${fixed.level}, because ${fixed.reason}`
     if (fault === null) continue
     throw new KafkaError(ErrorCode.INVALID_UPDATE_VERSION, `No feature was updated: ${fault}.`)
   }
-  return { entries: validateOnly ? [] : chunked(upgradeRecords(image, distinct)), result: null }
+  return { entries: validateOnly ? [] : chunked(upgradeRecords(image, stored)), result: null }
 }
 
 /**

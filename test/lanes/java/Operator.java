@@ -103,6 +103,7 @@ public final class Operator {
     tool(FEATURES, "describe", "metadata.version.*FinalizedVersionLevel: 4.3-IV0");
     tool(FEATURES, "describe", "kraft.version.*FinalizedVersionLevel: 0");
     tool(FEATURES, "upgrade --feature metadata.version=30", "was upgraded");
+    tool(FEATURES, "upgrade --release-version 4.3", "stays at level 0");
     tool(FEATURES, "upgrade --feature kraft.version=1", "chooses its voters");
     tool(FEATURES, "downgrade --feature metadata.version=25", "stratalog.version");
   }
