@@ -129,6 +129,8 @@ export class Leader implements Partition {
   }
 
   get archiveLimit(): Offset {
+    // The repair may correct the transactions of later segments, and an upload is final.
+    if (this.#awaitsProducers) return this.log.logStart
     const { copyset, isAvailable } = this.#core.state.assignment
     const held = isAvailable ? copyset.map((id) => heldBy(this.#core, id)) : []
     return offset(Math.max(Math.min(this.offsets.lastStable, ...held), 0))
@@ -389,8 +391,8 @@ export class Leader implements Partition {
     return this.view.findTimestamp(timestampMs, isolation)
   }
 
-  findMaxTimestamp(): Promise<TimestampHit | null> {
-    return this.view.findMaxTimestamp()
+  findMaxTimestamp(isolation: Isolation = 0): Promise<TimestampHit | null> {
+    return this.view.findMaxTimestamp(isolation)
   }
 
   epochAt(at: number): LeaderEpoch {

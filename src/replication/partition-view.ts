@@ -9,7 +9,7 @@ import type { LogRead } from '../log/cache/log-read.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
 import { findMaxTimestamp, findTimestamp } from '../log/partition/timestamp-search.ts'
-import type { AbortedSpan } from '../log/state/aborted.ts'
+import { abortedIn, isInDoubt } from '../log/partition/transactions.ts'
 import type { Lineage } from '../log/state/lineage.ts'
 import type { LogStore } from '../log/store/log-store.ts'
 import type { RecordTools } from '../record/section.ts'
@@ -20,7 +20,6 @@ import { hasRecords } from './empty-batches.ts'
 import type { ReplicaHost } from './host.ts'
 import type { TopicTraffic } from './metrics.ts'
 import type {
-  AbortedTransaction,
   FetchLimits,
   Isolation,
   PartitionOffsets,
@@ -124,6 +123,8 @@ export class PartitionView {
     this.#seenHighWatermark = highWatermark
     this.#seenEpoch = assignment.epoch
     this.#wasServing = isServing
+    // This also forgets the stable transactions of a replica that has no readers.
+    this.#lastStable()
     this.wake()
   }
 
@@ -153,12 +154,19 @@ export class PartitionView {
     const { maxBytes, atLeastOne, isolation } = limits
     const end = this.#visibleEnd(isolation)
     if (from < this.log.localStart) return this.#readArchived(from, { ...limits, end })
+    // The log start may have cut into the batch of an open transaction.
+    if (isolation === 1 && from >= end) return { ...failedRead(ErrorCode.NONE, from), aborted: [] }
+    const purgedTo = this.log.purgeOffset.value
     const read = this.#reader.read(from, { end, maxBytes, atLeastOne })
     if (!(read instanceof Promise)) return this.#toReadOutcome(read, from, isolation)
     return read.then(
       (found) => {
         this.#store.reportRead(this.log.identity, from)
-        return this.#toReadOutcome(found, from, isolation)
+        const isOutdated = from < this.log.localStart || purgedTo !== this.log.purgeOffset.value
+        if (isolation === 0 || !isOutdated) return this.#toReadOutcome(found, from, isolation)
+        // The aborted transactions of these batches may have left with their segment or markers.
+        found.release()
+        return this.#readFrom(from, limits)
       },
       // Retention may have evicted the segment during the read. The archive has it then.
       (error: unknown) =>
@@ -167,9 +175,19 @@ export class PartitionView {
   }
 
   #toReadOutcome(read: LogRead, from: Offset, isolation: Isolation): ReadOutcome {
-    const aborted = isolation === 1 ? this.#abortedIn(from, read.nextOffset) : null
     const { parts, bytes, nextOffset, release } = read
-    return { code: 0, parts, bytes, nextOffset, aborted, release }
+    if (isolation === 0) return { code: 0, parts, bytes, nextOffset, aborted: null, release }
+    const aborted = bytes === 0 ? [] : abortedIn(this.log, from, nextOffset)
+    return this.#unlessInDoubt({ code: 0, parts, bytes, nextOffset, aborted, release }, from)
+  }
+
+  /** Fails a read_committed result whose aborted transactions may be listed in a damaged segment. */
+  #unlessInDoubt(read: ReadOutcome, from: Offset): ReadOutcome {
+    if (read.aborted === null || !this.#store.damage.has(this.log.identity)) return read
+    if (!isInDoubt(this.log, { from, to: read.nextOffset }, read.parts)) return read
+    read.release()
+    const why = 'A damaged segment hides whether these records were committed'
+    return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from, why)
   }
 
   /** Reads records that have been evicted from the local disk. */
@@ -187,7 +205,7 @@ export class PartitionView {
         // Compaction may have removed the last archived batches. Continue with the local log.
         return read.bytes === 0 && read.nextOffset > from
           ? this.read(read.nextOffset, limits)
-          : read
+          : this.#unlessInDoubt(read, from)
       },
       (error: unknown) => this.#readFailure(error, from),
     )
@@ -224,8 +242,9 @@ export class PartitionView {
     )
   }
 
-  async findMaxTimestamp(): Promise<TimestampHit | null> {
-    const local = await findMaxTimestamp(this.log, this.#reader, this.#tools, this.#highWatermark)
+  async findMaxTimestamp(isolation: Isolation = 0): Promise<TimestampHit | null> {
+    const end = this.#visibleEnd(isolation)
+    const local = await findMaxTimestamp(this.log, this.#reader, this.#tools, end)
     const archived = (await this.#archive?.findMaxTimestamp(this.#tools)) ?? null
     return newerOf(archived, local)
   }
@@ -249,16 +268,9 @@ export class PartitionView {
   }
 
   #lastStable(): Offset {
-    return this.log.state.lastStable(this.#highWatermark)
-  }
-
-  #abortedIn(from: Offset, to: Offset): AbortedTransaction[] {
-    const spans: AbortedSpan[] = []
-    for (const segment of this.log.segments) {
-      if (segment.end <= from) continue
-      if (segment.aborted.collect(from, to, spans)) break
-    }
-    return spans.map(({ producerId, firstOffset }) => ({ producerId, firstOffset }))
+    const highWatermark = this.#highWatermark
+    const stable = Math.max(this.log.state.lastStable(highWatermark), this.log.logStart)
+    return offset(Math.min(stable, highWatermark))
   }
 
   wake(): void {
@@ -285,8 +297,13 @@ async function readArchived(
   if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from)
   }
-  const aborted = limits.isolation === 1 ? await tier.aborted(from, read.nextOffset) : null
-  return { ...read, code: 0, aborted, release: () => read.release() }
+  try {
+    const aborted = limits.isolation === 1 ? await tier.aborted(from, read.nextOffset) : null
+    return { ...read, code: 0, aborted, release: () => read.release() }
+  } catch (error) {
+    read.release()
+    throw error
+  }
 }
 
 /**

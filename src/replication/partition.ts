@@ -174,8 +174,8 @@ export interface Partition {
    * none.
    */
   findTimestamp(timestampMs: number, isolation: Isolation): Promise<TimestampHit | null>
-  /** The first record that has the largest timestamp; null when the log is empty. */
-  findMaxTimestamp(): Promise<TimestampHit | null>
+  /** The first visible record that has the largest timestamp; null when there is none. */
+  findMaxTimestamp(isolation?: Isolation): Promise<TimestampHit | null>
   /** The epoch of the record at `at`, or the current one at the end of the log. */
   epochAt(at: number): LeaderEpoch
   /** Largest epoch at or below `epoch` and the exclusive end of its records; null when unknown. */

@@ -6,12 +6,14 @@ import { FormatError, OperatingError } from '../base/errors.ts'
 import { leaderEpoch, offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
+import { openBeforeGap } from '../log/partition/transactions.ts'
 import { intactEnd } from '../log/repair/salvage.ts'
 import { BATCH_BYTES_MAX, batchFaultName, checkBatch } from '../log/segment/batch-check.ts'
 import type { Continuity } from '../log/segment/batch-check.ts'
 import { buildBatch } from '../record/builder.ts'
+import { endTransactionMarker } from '../record/control.ts'
 import * as header from '../record/header.ts'
-import { OffsetGap } from '../tier/bucket/offset-gap.ts'
+import { GAP_OFFSETS_MIN, OffsetGap } from '../tier/bucket/offset-gap.ts'
 import type { Append, Baseline, EpochStart, Position, Reset } from './core/messages.ts'
 import type { CoreLog } from './core/state.ts'
 import type { ReplicaHost } from './host.ts'
@@ -19,6 +21,7 @@ import type { PartitionView } from './partition-view.ts'
 
 /** Maximum offsets of one empty batch. The offset delta has 31 bits. */
 const FILLER_OFFSETS_MAX = 2_000_000_000
+const PRODUCER_EPOCH_MAX = 0x7fff
 /** Offsets and epochs are checked against the message instead. */
 const ANY_POSITION: Continuity = {
   nextOffset: offset(0),
@@ -237,6 +240,22 @@ export class ReplicaLog implements CoreLog {
       keptBelow: base,
       continuesAt: end,
     })
+  }
+
+  abortInterrupted(): void {
+    const log = this.#log
+    const { store, telemetry, tools } = this.#host
+    const { topicId, index: partition } = log.identity
+    for (const entry of openBeforeGap(log, GAP_OFFSETS_MIN)) {
+      const { producerId, epoch, coordinatorEpoch, transactionStart: firstOffset } = entry
+      // As after a timeout, the new epoch keeps the producer from committing only the rest.
+      const producerEpoch = Math.min(epoch + 1, PRODUCER_EPOCH_MAX)
+      const timestampMs = store.clock.wallMs()
+      const marker = { producerId, producerEpoch, coordinatorEpoch, timestampMs }
+      log.append(endTransactionMarker({ ...marker, outcome: 'abort' }, tools), timestampMs)
+      const fields = { topicId, partition, producerId, firstOffset }
+      telemetry.log('warn', 'a transaction was aborted at an offset gap', fields)
+    }
   }
 
   markWhole(): void {

@@ -10,6 +10,7 @@
 import type { Offset } from '../base/units.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
+import { abortedIn } from '../log/partition/transactions.ts'
 import type { AbortedSpan } from '../log/state/aborted.ts'
 import { Lineage } from '../log/state/lineage.ts'
 import type { LogRead } from '../log/cache/log-read.ts'
@@ -488,11 +489,7 @@ export class PartitionTier {
   async aborted(from: Offset, to: Offset): Promise<AbortedSpan[]> {
     const manifest = await this.#manifest()
     // Archived transactions are complete, but their abort markers may still be only on local disk.
-    const local: AbortedSpan[] = []
-    const end = archiveEnd(manifest)
-    for (const segment of this.log.segments) {
-      if (segment.end > end && segment.aborted.collect(end, to, local)) break
-    }
+    const local = abortedIn(this.log, archiveEnd(manifest), to)
     return [...(await this.#aborted.collect(manifest, from, to)), ...local]
   }
 

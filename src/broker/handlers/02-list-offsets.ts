@@ -128,7 +128,7 @@ async function findOffset(
     return at(Math.max(end ?? 0, offsets.logStart))
   }
   if (timestamp !== MAX_TIMESTAMP) return at(-1)
-  return atRecord(await leader.findMaxTimestamp())
+  return atRecord(await leader.findMaxTimestamp(isolation))
 }
 
 /** The ListOffsets API. */

@@ -5,6 +5,7 @@ import { assert, must } from '../../base/assert.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
+import * as header from '../../record/header.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
@@ -15,6 +16,7 @@ import { SegmentBuilder } from '../segment/segment-builder.ts'
 import { decodeFooter } from '../segment/segment-format.ts'
 import { AbortedList } from '../state/aborted.ts'
 import { Lineage } from '../state/lineage.ts'
+import { markerOf } from '../state/marker.ts'
 import { PRODUCERS_MAX } from '../state/partition-state.ts'
 
 /** Size of the write buffer. */
@@ -38,6 +40,8 @@ export class CleanedFile {
   readonly #identity: PartitionIdentity
   readonly #sources: readonly Segment[]
   readonly #builder: SegmentBuilder
+  /** The offsets of the abort markers in the file. */
+  readonly #aborts = new Set<number>()
   #file: DiskFile | null = null
   #buffer: Uint8Array = new Uint8Array(0)
   #filled = 0
@@ -70,6 +74,8 @@ export class CleanedFile {
   /** Adds one whole batch, which is copied. */
   async append(batch: Uint8Array): Promise<void> {
     this.#builder.append(batch, 0, batch.length)
+    if (header.isControl(batch, 0) && markerOf(batch, 0, batch.length)?.commit === false)
+      this.#aborts.add(header.uncheckedBaseOffset(batch, 0))
     if (this.#filled + batch.length > BUFFER_BYTES) await this.#flush()
     if (batch.length > BUFFER_BYTES) return this.#write(new Uint8Array(batch))
     this.#buffer.set(batch, this.#filled)
@@ -107,13 +113,16 @@ export class CleanedFile {
   async seal(input: Omit<SealInput, 'builder'>): Promise<Segment> {
     await this.#flush()
     const dataLength = this.bytesWritten
-    const trailer = sealTrailer(this.#host.crypto, { ...input, builder: this.#builder })
+    // Without its marker, an aborted transaction would also hide its producer's later records.
+    const aborted = new AbortedList()
+    for (const span of input.aborted.spans) if (this.#aborts.has(span.lastOffset)) aborted.push(span)
+    const trailer = sealTrailer(this.#host.crypto, { ...input, aborted, builder: this.#builder })
     await this.#write(new Uint8Array(trailer))
     const file = must(this.#file, 'The cleaned file is open')
     await file.sync()
     await this.#close()
     assert(this.#builder.dataLength === dataLength, 'The index covers all written bytes')
-    return this.#segment(trailer, input.aborted)
+    return this.#segment(trailer, aborted)
   }
 
   #segment(trailer: Uint8Array, aborted: AbortedList): Segment {

@@ -3,6 +3,7 @@
 // segments, and replaces the groups oldest first.
 //
 // The caller may pause or abort between steps. After an abort, groups already replaced stay valid.
+import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
 import type { Offset } from '../../base/units.ts'
@@ -12,7 +13,9 @@ import * as header from '../../record/header.ts'
 import { recordsSection } from '../../record/section.ts'
 import type { RecordTools } from '../../record/section.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
+import { abortedIn } from '../partition/transactions.ts'
 import type { Segment } from '../segment/segment.ts'
+import { AbortedLookup } from '../state/aborted.ts'
 import { CleanedFile } from './cleaned-file.ts'
 import { DECOMPRESSED_MAX, filterBatch, horizonOf } from './filter.ts'
 import type { KeepRules } from './filter.ts'
@@ -21,6 +24,9 @@ import { groupSegments } from './plan.ts'
 import type { CompactionPlan, CompactionSegment } from './plan.ts'
 import { containsSegments, replaceSegments } from './replace.ts'
 import { SegmentWalk, WINDOW_BYTES, WalkMemory } from './segment-walk.ts'
+
+/** The markers of further producers may expire before their records, which no longer need them. */
+const UNMARKED_MAX = 100_000
 
 /** Dependencies of a Cleaner. */
 export interface CleanerTools extends RecordTools {
@@ -81,6 +87,9 @@ export class Cleaner {
   readonly #tools: CleanerTools
   readonly #options: CleanOptions
   readonly #memory = new WalkMemory()
+  readonly #aborted: AbortedLookup
+  /** The producers that have records left since their previous marker. */
+  readonly #unmarked = new Set<number>()
   /** Null until the round meets a tombstone that has expired. */
   #purgeLimit: number | null = null
 
@@ -89,6 +98,9 @@ export class Cleaner {
     this.#plan = plan
     this.#tools = tools
     this.#options = options
+    const undecided = log.state.producers.parts.open.firstUndecided() ?? Infinity
+    assert(plan.end <= undecided, 'Compaction stops at the last stable offset')
+    this.#aborted = new AbortedLookup(abortedIn(log, offset(0), plan.end))
   }
 
   /**
@@ -157,7 +169,7 @@ export class Cleaner {
 
   /** Adds the keys of one batch. Returns the first offset that did not fit, or null. */
   #mapBatch(bytes: Uint8Array, at: number, map: OffsetMap): Offset | null {
-    if (header.isControl(bytes, at) || header.isTransactional(bytes, at)) return null
+    if (header.isControl(bytes, at) || this.#aborted.has(bytes, at)) return null
     if (header.nextOffset(bytes, at) <= this.#plan.firstDirty) return null
     const { compression } = this.#tools
     const source = { compression, decompressedMax: DECOMPRESSED_MAX }
@@ -185,6 +197,8 @@ export class Cleaner {
       nowMs,
       purgeLimit: this.#purgeLimit ?? 0,
       horizonMs: Math.min(wallMs + retentionMs, Number.MAX_SAFE_INTEGER),
+      aborted: this.#aborted,
+      unmarked: this.#unmarked,
       // Keep the round's last batch, so that consumers can advance to its end offset.
       mustStay: (bytes, at) => {
         const end = header.nextOffset(bytes, at)
@@ -194,7 +208,15 @@ export class Cleaner {
     }
   }
 
-  /** A tombstone goes only after an earlier round has removed the values that it cancels. */
+  #noteProducer(bytes: Uint8Array, at: number, kept: Uint8Array | null): void {
+    const producerId = header.uncheckedProducerId(bytes, at)
+    if (producerId < 0) return
+    if (header.isControl(bytes, at)) this.#unmarked.delete(producerId)
+    else if (kept !== null && header.recordCount(kept, 0) > 0 && this.#unmarked.size < UNMARKED_MAX)
+      this.#unmarked.add(producerId)
+  }
+
+  /** A tombstone or marker goes only after an earlier round has applied it to older records. */
   async #findPurgeLimit(): Promise<number> {
     const allowed = (await this.#options.purgeLimit?.()) ?? Infinity
     this.#purgeLimit = Math.min(allowed, this.#plan.firstDirty)
@@ -225,6 +247,7 @@ export class Cleaner {
           const filtered = filterBatch(bytes, at, length, rules, this.#tools)
           purgedTo = filtered.purgedTo ?? purgedTo
           removed += filtered.removed
+          this.#noteProducer(bytes, at, filtered.bytes)
           if (filtered.bytes !== null) await file.append(filtered.bytes)
           if (walk.bytesRead - countedBytes < WINDOW_BYTES) continue
           stats.bytesRead += walk.bytesRead - countedBytes

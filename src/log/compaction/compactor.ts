@@ -27,7 +27,7 @@ import { mustRoll, planCompaction } from './plan.ts'
 /** A partition that may be compacted. */
 export interface CompactedPartition {
   readonly log: PartitionLog
-  /** Returns the high watermark. Only offsets below it may be compacted. */
+  /** Returns the high watermark. Compaction stops there, or at an unstable transaction. */
   limit(): Offset
   /** Exclusive end of the tombstones that may be purged. It must not take long. Default: all. */
   purgeLimit?(): Promise<number>
@@ -186,7 +186,7 @@ export class Compactor {
     const { active } = log
     const nowMs = this.#nowFor(settings)
     if (!this.#deps.isFull() && mustRoll(active.firstAppendMs, settings, nowMs)) log.roll()
-    const context = { nowMs, limit: partition.limit() }
+    const context = { nowMs, limit: log.state.lastStable(partition.limit()) }
     return planCompaction(log.segments.map(viewOf), settings, context)
   }
 

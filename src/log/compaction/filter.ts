@@ -4,6 +4,10 @@
 //
 // A tombstone is kept until its batch's delete horizon. The first compaction of the batch sets
 // attribute bit 6 and stores the horizon in the base timestamp field.
+//
+// All transactions in the input have ended. Aborted records go. Committed batches lose their
+// transactional flag, unlike in Kafka, so that no copy of them can lack a marker. A marker whose
+// records are gone then expires like a tombstone.
 import { assert } from '../../base/assert.ts'
 import { Writer } from '../../base/writer.ts'
 import { RecordCursor } from '../../record/cursor.ts'
@@ -11,6 +15,7 @@ import * as header from '../../record/header.ts'
 import { recordsSection } from '../../record/section.ts'
 import type { RecordTools, Section } from '../../record/section.ts'
 import { varlongBytes } from '../../record/sizes.ts'
+import { markerOf } from '../state/marker.ts'
 
 /** Maximum decompressed size of one batch, in bytes. */
 export const DECOMPRESSED_MAX: number = 256 * 1024 * 1024
@@ -27,6 +32,9 @@ export interface KeepRules {
   readonly purgeLimit: number
   /** The horizon of tombstones that are cleaned for the first time; ms since 1970. */
   readonly horizonMs: number
+  readonly aborted: { has(bytes: Uint8Array, at: number): boolean }
+  /** The producers that have records left since their previous marker. */
+  readonly unmarked: ReadonlySet<number>
   /** Whether the batch must be kept even if all its records are removed. */
   mustStay(bytes: Uint8Array, at: number): boolean
 }
@@ -37,7 +45,7 @@ export interface FilteredBatch {
   readonly bytes: Uint8Array | null
   /** Number of removed records. */
   readonly removed: number
-  /** The offset after the last tombstone that was removed for its age. Absent if none was. */
+  /** The offset after the last tombstone or marker that was removed for its age, if any. */
   readonly purgedTo?: number
 }
 
@@ -50,10 +58,10 @@ export function filterBatch(
   tools: RecordTools,
 ): FilteredBatch {
   const unchanged = { bytes: bytes.subarray(at, at + length), removed: 0 }
-  // Compaction does not track transaction outcomes, so it keeps these batches unchanged.
-  if (header.isControl(bytes, at) || header.isTransactional(bytes, at)) return unchanged
   const base = header.baseOffset(bytes, at)
   if (base >= rules.mapEnd) return unchanged
+  if (header.isControl(bytes, at)) return filterMarker(unchanged.bytes, rules, tools) ?? unchanged
+  if (header.isTransactional(bytes, at)) return filterTransactional(unchanged.bytes, rules, tools)
   const count = header.recordCount(bytes, at)
   const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_MAX }
   const section = recordsSection(bytes, at, source)
@@ -95,6 +103,35 @@ export function filterBatch(
   }
 }
 
+function filterTransactional(batch: Uint8Array, rules: KeepRules, tools: RecordTools): FilteredBatch {
+  if (rules.aborted.has(batch, 0)) return withoutRecords(batch, rules, tools)
+  const plain = new Uint8Array(batch)
+  const attributes = header.attributes(batch, 0) & ~header.Attribute.transactional
+  new DataView(plain.buffer).setInt16(header.Field.attributes, attributes)
+  return filterBatch(finishBatch(plain, tools), 0, plain.length, rules, tools)
+}
+
+/** Returns null if the control batch stays as it is. */
+function filterMarker(batch: Uint8Array, rules: KeepRules, tools: RecordTools): FilteredBatch | null {
+  if (markerOf(batch, 0, batch.length) === null) return null
+  if (rules.unmarked.has(header.uncheckedProducerId(batch, 0))) return null
+  const horizonMs = horizonOf(batch, 0)
+  if (horizonMs === null) {
+    const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_MAX }
+    const section = recordsSection(batch, 0, source)
+    const kept = { section, keep: Uint8Array.of(1), horizonMs: rules.horizonMs }
+    return { bytes: rebuildBatch(batch, 0, kept, tools), removed: 0 }
+  }
+  const end = header.nextOffset(batch, 0)
+  if (horizonMs > rules.nowMs || end > rules.purgeLimit) return null
+  return { ...withoutRecords(batch, rules, tools), purgedTo: end }
+}
+
+const withoutRecords = (batch: Uint8Array, rules: KeepRules, tools: RecordTools): FilteredBatch => ({
+  bytes: rules.mustStay(batch, 0) ? emptyBatch(batch, 0, tools) : null,
+  removed: header.recordCount(batch, 0),
+})
+
 /** The delete horizon of a batch in ms since 1970; null when none is set. */
 export function horizonOf(bytes: Uint8Array, at: number): number | null {
   const isSet = (header.attributes(bytes, at) & header.Attribute.deleteHorizon) !== 0
@@ -104,7 +141,8 @@ export function horizonOf(bytes: Uint8Array, at: number): number | null {
 /** Returns an empty, uncompressed batch that preserves the offsets and the producer sequence. */
 function emptyBatch(bytes: Uint8Array, at: number, tools: RecordTools): Uint8Array {
   const batch = new Uint8Array(bytes.subarray(at, at + header.HEADER_BYTES))
-  const drop = header.Attribute.codecMask | header.Attribute.deleteHorizon
+  const { codecMask, deleteHorizon, transactional, control } = header.Attribute
+  const drop = codecMask | deleteHorizon | transactional | control
   const view = new DataView(batch.buffer)
   view.setInt16(header.Field.attributes, header.attributes(bytes, at) & ~drop)
   putInt64(view, header.Field.baseTimestamp, header.NONE)

@@ -27,7 +27,7 @@ export interface CompactionSegment {
 export interface CompactionContext {
   /** Trusted time in milliseconds since 1970. */
   readonly nowMs: number
-  /** The high watermark. Only offsets below it may be compacted. */
+  /** The last stable offset. Only offsets below it may be compacted. */
   readonly limit: Offset
 }
 

@@ -19,7 +19,7 @@ import { FrameKind } from '../journal/journal-format.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import type { DamageFinder } from '../store/damage.ts'
 import { LogBounds, type LogStarts } from './log-start.ts'
-import { snapshotBelow } from '../state/producer-rollback.ts'
+import { seedAt, transactionSeedAt } from './transactions.ts'
 import { ignoreTransient } from '../store/free-space.ts'
 import type { LogReset, Truncation } from '../truncation/truncation.ts'
 import { commitTruncation, prepareReset, prepareTruncation } from '../truncation/truncation.ts'
@@ -495,7 +495,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   /** Encodes the current producer state without the batches from `end` on, for `reset`. */
   producersBelow(end: Offset): Uint8Array {
-    return snapshotBelow(this.state.producers, end)
+    return seedAt(this, end)
   }
 
   /** Runs a truncation while no compaction, deletion, checkpoint or group commit uses the log. */
@@ -609,12 +609,16 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       const kept = this.segments.find((_, i) => (this.segments[i + 1]?.base ?? Infinity) > to)
       if (kept === undefined || kept === this.segments[0]) return
       const starts = startsFor(kept.base)
+      const { ledger } = this.host
+      // A truncation or repair of the first segment needs the transactions from the archive.
+      const producers = starts.log < kept.base ? transactionSeedAt(this, kept.base) : null
+      if (producers !== null) ledger.update(this.identity, { seed: { base: kept.base, producers } })
       if (saves) await this.#bounds.save(starts)
       // If the log was closed meanwhile, the next open deletes the segments.
       if (this.#closed) return
       this.#raiseStarts(starts)
-      const { ledger } = this.host
-      if (ledger.get(this.identity).seed !== null) ledger.update(this.identity, { seed: null })
+      if (producers === null && ledger.get(this.identity).seed !== null)
+        ledger.update(this.identity, { seed: null })
       const dropped: Segment[] = []
       while (this.segments.length > 1) {
         const next = must(this.segments[1], 'A second segment')

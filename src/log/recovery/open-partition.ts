@@ -28,7 +28,6 @@ import { Segment, segmentPath, tailPath } from '../segment/segment.ts'
 import { loadPurgeOffset, type StoredPurgeOffset } from '../compaction/purge-offset.ts'
 import { endOfBatches } from '../segment/segment-ends.ts'
 import type { EpochStart } from '../state/lineage.ts'
-import { Producers } from '../state/producers.ts'
 import { seededProducers } from '../truncation/truncation.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
 import { contradictsHistory, recoveredLineage, validPayload } from './history.ts'
@@ -237,6 +236,7 @@ export class PartitionOpening {
       dataLength,
       maxTimestamp,
     })
+    segment.doubtFrom = await this.#opener.loseTransactions(base, partial)
     this.#opener.damaged.set(segment, reason)
     this.#segments.push(segment)
     this.#hasExcess = false
@@ -472,7 +472,7 @@ export class PartitionOpening {
       // Records were deleted before they became durable. Their offsets must not be reused.
       await this.#removeLeftovers()
       // The sequences are outdated and would reject the producers' next batches.
-      this.#state.producers = new Producers(this.#state.producers.limits)
+      this.#state.producers = seededProducers(this.#state, this.#entry.seed, this.#starts.local)
       this.#segments.push(Segment.create(this.#host, this.identity, this.#starts.local))
     } else if (last.sealed !== null) {
       this.#segments.push(Segment.create(this.#host, this.identity, last.end))

@@ -26,6 +26,7 @@ import { AbortedList } from '../state/aborted.ts'
 import type { Lineage } from '../state/lineage.ts'
 import type { PartitionState } from '../state/partition-state.ts'
 import { PRODUCERS_MAX } from '../state/partition-state.ts'
+import { setTransactions } from '../state/producer-rollback.ts'
 
 /** Bytes of the section that holds an empty list of aborted transactions. */
 const EMPTY_ABORTED_BYTES = 4
@@ -146,8 +147,25 @@ export class SegmentOpener {
     this.#snapshot = null
     const sealed = must(segment.sealed, 'A snapshot is in a sealed segment')
     const producers = await this.#section(segment, sealed.producers(this.#limits()))
-    if (producers === null) segment.hidesProducers = true
-    else this.#state.producers = producers
+    if (producers !== null) this.#state.producers = producers
+    else {
+      segment.hidesProducers = true
+      segment.doubtFrom = 0
+      setTransactions(this.#state.producers, [])
+    }
+  }
+
+  /**
+   * Forgets the open transactions, because a lost segment may have ended them. Returns the offset
+   * from which outcomes are unknown. `partial` is the readable start of that segment.
+   */
+  async loseTransactions(base: Offset, partial: Segment | null): Promise<number> {
+    await this.loadProducers()
+    const { producers } = this.#state
+    let from: number = producers.parts.open.firstUndecided() ?? base
+    for (const { firstOffset } of partial?.aborted.spans ?? []) from = Math.min(from, firstOffset)
+    setTransactions(producers, [])
+    return Math.min(from, base)
   }
 
   /** Returns null if a section is damaged. A repair derives it from the batches again. */

@@ -4,9 +4,14 @@
 // A copy may be compacted more or less than this log. Its holes become empty batches, unless the
 // segment is compacted itself. Such a segment counts as dirty again, because the copy may bring
 // back records that this log had removed.
+//
+// Later segments may have derived their transactions without this one. They are corrected first, so
+// that the repair is repeated after a crash.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, isDamage } from '../../base/errors.ts'
+import { Reader } from '../../base/reader.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
+import { Writer } from '../../base/writer.ts'
 import type { FileRange } from '../../ports/disk.ts'
 import { buildBatch } from '../../record/builder.ts'
 import * as header from '../../record/header.ts'
@@ -19,9 +24,12 @@ import { BATCH_BYTES_MAX, checkBatch } from '../segment/batch-check.ts'
 import { tailPath, type Segment } from '../segment/segment.ts'
 import { AbortedList } from '../state/aborted.ts'
 import { PartitionState } from '../state/partition-state.ts'
-import { keepUnaffected } from '../state/producer-rollback.ts'
+import { keepUnaffected, setTransactions } from '../state/producer-rollback.ts'
+import { decodeProducers, encodeProducers } from '../state/producer-snapshot.ts'
+import type { Producers } from '../state/producers.ts'
 import { copyAside } from '../store/set-aside.ts'
 import { producersBefore } from '../truncation/truncation.ts'
+import { correctActive } from './later-transactions.ts'
 import { salvage } from './salvage.ts'
 
 /** The index has 32 bits for a position. */
@@ -45,6 +53,8 @@ export interface RebuildOptions {
   readonly tools: RecordTools
   /** Whether the segment's batches are replaced even if they pass every check. */
   readonly distrustsAll: boolean
+  /** The state at the segment's base, if its own transactions were derived from a wrong one. */
+  readonly before?: Producers
   /** Stops the rebuild, which then throws the abort reason. */
   readonly signal: AbortSignal
   /** Returns a copy that satisfies `isValidCopy`, or null if no source has the first offset. */
@@ -83,13 +93,19 @@ export async function rebuildSegment(
   try {
     await log.host.directories.within(segment.bytes.directory, () => file.begin())
     const rebuild = new Rebuild(log, segment, file, options)
+    const purgedTo = log.purgeOffset.value
     const missing = await rebuild.copyBatches()
     if (missing !== null) return missing
     const replacement = await rebuild.seal()
+    // A copy may lack markers for transactions that were open at the start. A retry forgets those.
+    if (rebuild.hasMisled && purgedTo < log.purgeOffset.value) throw goneError(segment)
+    if (rebuild.hasMisled) await correctNext(log, segment, rebuild, options)
     // The repair is worth more than the evidence, for example on a nearly full disk.
-    await copyAside(log.host, segment.path, rebuild.damaged).catch((error: unknown) => {
-      if (!(error instanceof OperatingError)) throw error
-    })
+    if (options.before === undefined) {
+      await copyAside(log.host, segment.path, rebuild.damaged).catch((error: unknown) => {
+        if (!(error instanceof OperatingError)) throw error
+      })
+    }
     if (segment.isCompacted) await log.purgeOffset.raise(0)
     replacement.hidesProducers = segment.hidesProducers
     isReplaced = await replaceSegments(log, [segment], file, replacement)
@@ -102,6 +118,29 @@ export async function rebuildSegment(
     if (!isReplaced) await file.discard().catch(() => undefined)
   }
 }
+
+/** Derives the transactions after `segment` again, from the state that `rebuild` has found. */
+async function correctNext(
+  log: PartitionLog,
+  segment: Segment,
+  rebuild: Rebuild,
+  options: RebuildOptions,
+): Promise<void> {
+  const next = log.segments.find(({ base }) => base === segment.end)
+  if (next === undefined) throw goneError(segment)
+  if (next === log.active && (await correctActive(log, next, rebuild.producers()))) return
+  if (next.sealed === null) await log.persist()
+  if (next.removed || next.sealed === null) throw goneError(next)
+  const before = rebuild.producers()
+  const missing = await rebuildSegment(log, next, { ...options, distrustsAll: false, before })
+  if (missing === null) return
+  next.doubtFrom = 0
+  log.reportDamage(next, 'read', `Offsets ${missing.from} to ${missing.to} are damaged`)
+}
+
+/** The open transactions, in a form that can be compared. */
+const openOf = ({ parts }: Producers): string =>
+  parts.open.spans.flatMap((span) => (span.markerOffset < 0 ? [span.firstOffset] : [])).join()
 
 /**
  * Recovery assumes that a missing first segment began at the log start, which DeleteRecords may
@@ -121,6 +160,7 @@ async function extendFront(
   await log.withSegmentLock(async () => {
     if (segment !== log.segments[0] || log.closed) return
     const extended = lostSegment(log.host, log.identity, { base, end, dataLength, maxTimestamp })
+    extended.doubtFrom = 0
     log.segments[0] = extended
     log.reportDamage(extended, 'recovery', 'The file is missing')
     await segment.remove()
@@ -144,6 +184,8 @@ const goneError = ({ path }: Segment): OperatingError =>
 
 /** The state of one rewrite. */
 class Rebuild {
+  /** Whether later segments may have begun with other transactions. `seal` sets it. */
+  hasMisled = false
   readonly #log: PartitionLog
   readonly #segment: Segment
   readonly #file: CleanedFile
@@ -175,7 +217,7 @@ class Rebuild {
     const segment = this.#segment
     const index = log.segments.indexOf(segment)
     if (index < 0) throw goneError(segment)
-    this.#state.producers = await producersBefore(log, index)
+    this.#state.producers = this.#options.before ?? (await producersBefore(log, index))
     while (this.#end < segment.end) {
       this.#options.signal.throwIfAborted()
       if (segment.removed) throw goneError(segment)
@@ -261,15 +303,30 @@ class Rebuild {
         if (!isDamage(error)) throw error
         return null
       })
-    if (stored !== null) this.#state.producers = stored
-    else keepUnaffected(current, this.#state.producers, end)
+    const derived = this.#state.producers
+    const isDoubted = this.#options.before !== undefined || this.#segment.doubtFrom < Infinity
+    if (stored === null) {
+      this.hasMisled = derived.parts.open.count > 0
+      keepUnaffected(current, derived, end)
+    } else {
+      this.hasMisled = isDoubted && openOf(stored) !== openOf(derived)
+      if (isDoubted) setTransactions(stored, derived.parts.open.spans)
+      this.#state.producers = stored
+    }
     const maxEpoch = leaderEpoch(Math.max(this.#epoch, sealed?.footer.maxEpoch ?? -1))
     return this.#file.seal({
-      aborted: aborted.length > 0 ? aborted : this.#aborted,
+      aborted: aborted.length > 0 && !isDoubted ? aborted : this.#aborted,
       lineage: lineage.slice(base, end),
       producers: this.#state.producers,
       ...(isCompacted && { compacted: { endOffset: end, cleanedTo: base, maxEpoch } }),
     })
+  }
+
+  /** A copy of the state at the segment's end. */
+  producers(): Producers {
+    const to = new Writer(256)
+    encodeProducers(this.#state.producers, to)
+    return decodeProducers(new Reader(to.bytes()), this.#state.producers.limits)
   }
 
   /** Gives the log the producers that recovery could not read from the damaged segment. */

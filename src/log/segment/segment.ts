@@ -41,7 +41,7 @@ export interface OpenContent {
 export class Segment {
   readonly base: Offset
   readonly bytes: SegmentBytes
-  readonly aborted: AbortedList
+  aborted: AbortedList
   /** The segment's key in the read cache. It is unique within the process. */
   readonly readKey: string
   readonly #host: LogHost
@@ -57,6 +57,8 @@ export class Segment {
   firstAppendMs = -1
   /** Set if recovery needed the producers in this segment's trailer and could not read them. */
   hidesProducers = false
+  /** Until a repair, the transactions from this offset to the segment's end are not all known. */
+  doubtFrom: number = Infinity
   #removed = false
 
   constructor(

@@ -8,6 +8,7 @@ import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { Writer } from '../../base/writer.ts'
+import * as header from '../../record/header.ts'
 
 /** One aborted transaction of one producer. */
 export interface AbortedSpan {
@@ -57,6 +58,11 @@ export class AbortedList {
     return false
   }
 
+  /** The first entry whose marker is at or after `from`. */
+  firstFrom(from: Offset): AbortedSpan | undefined {
+    return this.#spans[this.#firstMarkerAt(from)]
+  }
+
   /** Encodes the entries from `first` on as a count followed by 32 bytes per entry. */
   encode(to: Writer, first = 0): void {
     to.uint32(this.#spans.length - first)
@@ -97,5 +103,27 @@ export class AbortedList {
       else high = middle
     }
     return low
+  }
+}
+
+/** Finds out whether a transactional batch was aborted. */
+export class AbortedLookup {
+  readonly #byProducer = new Map<number, AbortedList>()
+
+  /** `spans` are in marker order. */
+  constructor(spans: readonly AbortedSpan[]) {
+    for (const span of spans) {
+      const list = this.#byProducer.get(span.producerId) ?? new AbortedList()
+      this.#byProducer.set(span.producerId, list)
+      list.push(span)
+    }
+  }
+
+  /** Whether the batch at `at` holds records of an aborted transaction. */
+  has(bytes: Uint8Array, at: number): boolean {
+    if (!header.isTransactional(bytes, at) || header.isControl(bytes, at)) return false
+    const base = header.uncheckedBaseOffset(bytes, at)
+    const span = this.#byProducer.get(header.uncheckedProducerId(bytes, at))?.firstFrom(base)
+    return span !== undefined && span.firstOffset <= base
   }
 }

@@ -13,6 +13,11 @@ export interface TransactionSpan {
 
 /** Minimum number of entries before `begin` prunes the list. */
 const PRUNE_MIN = 64
+/**
+ * Maximum number of ended transactions after a prune, for replays that know no high watermark. A
+ * producer waits for its marker to commit, so far fewer can be unstable.
+ */
+const ENDED_MAX = 65_536
 
 /** The transactions that hold back the last stable offset. */
 export class OpenTransactions {
@@ -80,13 +85,22 @@ export class OpenTransactions {
       this.end(span.producerId, span.firstOffset, offset(span.markerOffset))
   }
 
+  /** Forgets all transactions. */
+  clear(): void {
+    this.#spans = []
+    this.#open.clear()
+  }
+
   #unstable(span: TransactionSpan): boolean {
     return span.markerOffset < 0 || span.markerOffset >= this.#highWatermark
   }
 
   /** Removes the transactions that have become stable. */
   #prune(): void {
-    this.#spans = this.#spans.filter((span) => this.#unstable(span))
+    let excess = this.#spans.length - this.#open.size - ENDED_MAX
+    this.#spans = this.#spans.filter(
+      (span) => span.markerOffset < 0 || (excess-- <= 0 && this.#unstable(span)),
+    )
     this.#pruneAt = Math.max(PRUNE_MIN, this.#spans.length * 2)
   }
 }

@@ -4,28 +4,57 @@
 // restores it.
 import type { Offset } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
-import { ProducerEntry } from './producer-entry.ts'
+import type { TransactionSpan } from './open-transactions.ts'
+import { NONE, ProducerEntry } from './producer-entry.ts'
 import { encodeProducers } from './producer-snapshot.ts'
 import { Producers } from './producers.ts'
 
+/** The offset to roll back to. */
+export interface Rollback {
+  readonly end: Offset
+  /** The transactions that begin below `end` and have no marker below it, oldest first. */
+  readonly spanning: readonly TransactionSpan[]
+  /** Whether producers without such a transaction are left out. */
+  readonly omitsIdle?: boolean
+}
+
 /** Encodes a snapshot of `current` without the batches and markers at or after `end`. */
-export function snapshotBelow(current: Producers, end: Offset): Uint8Array {
+export function snapshotBelow(current: Producers, rollback: Rollback): Uint8Array {
+  const { end, spanning, omitsIdle = false } = rollback
   const below = new Producers(current.limits)
-  const inTransaction = new Set<number>()
-  for (const span of current.parts.open.spans) {
-    if (span.firstOffset >= end) break
-    const markerOffset = span.markerOffset < end ? span.markerOffset : -1
-    if (!current.has(span.producerId)) continue
-    if (markerOffset < 0) inTransaction.add(span.producerId)
-    below.parts.open.adopt({ ...span, markerOffset })
-  }
+  const markers = new Map(spanning.map((span) => [span.producerId, span.markerOffset]))
   for (const entry of current.parts.entries) {
+    const marker = markers.get(entry.producerId)
     const copy = entryBelow(entry, end)
-    if (copy.count > 0 || entry.count === 0 || inTransaction.has(copy.producerId)) below.adopt(copy)
+    if (marker === undefined && (omitsIdle || (copy.count === 0 && entry.count > 0))) continue
+    // The marker may have bumped the epoch. If it is lost, that epoch would fence its retry.
+    if ((marker ?? -1) >= 0 && copy.count === 0) copy.moveTo(Math.max(entry.epoch - 1, 0))
+    below.adopt(copy)
   }
+  const open = spanning.map((span) => ({ ...span, markerOffset: -1 }))
+  setTransactions(below, open)
   const to = new Writer(256)
   encodeProducers(below, to)
   return to.bytes()
+}
+
+/** Replaces the transactions of `producers` with `spans`, which are in order of first offsets. */
+export function setTransactions(producers: Producers, spans: readonly TransactionSpan[]): void {
+  const { entries, open } = producers.parts
+  const starts = new Map<number, Offset>()
+  open.clear()
+  for (const span of spans) {
+    open.adopt(span)
+    if (span.markerOffset < 0) starts.set(span.producerId, span.firstOffset)
+  }
+  for (const entry of entries) entry.transactionStart = starts.get(entry.producerId) ?? NONE
+  for (const [producerId, start] of starts) {
+    if (producers.has(producerId)) continue
+    const entry = new ProducerEntry(producerId, 0)
+    entry.moveTo(0)
+    entry.transactionStart = start
+    producers.adopt(entry)
+  }
 }
 
 /**

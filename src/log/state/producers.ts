@@ -250,7 +250,10 @@ export class Producers {
     this.#entries.set(entry.producerId, entry)
   }
 
-  /** Takes over the entries of `other` that have a later batch. Returns whether there were any. */
+  /**
+   * Takes over the entries of `other` that have a later batch, without their transactions. Returns
+   * whether there were any.
+   */
   adoptNewer(other: Producers): boolean {
     let hasAdopted = false
     const endOf = (entry: ProducerEntry | undefined): number =>
@@ -259,6 +262,8 @@ export class Producers {
       const known = this.#entries.get(id)
       const hasRoom = known !== undefined || this.#entries.size < this.limits.producersMax
       if (!hasRoom || endOf(entry) <= endOf(known)) continue
+      if (entry.epoch < (known?.epoch ?? -1)) continue
+      entry.transactionStart = known?.transactionStart ?? NONE
       this.#entries.set(id, entry)
       hasAdopted = true
     }

@@ -12,10 +12,11 @@ import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
 import type { LogStarts } from '../partition/log-start.ts'
+import { seedAt } from '../partition/transactions.ts'
 import { Segment } from '../segment/segment.ts'
 import { Lineage, type EpochStart } from '../state/lineage.ts'
 import type { PartitionState } from '../state/partition-state.ts'
-import { keepUnaffected, snapshotBelow } from '../state/producer-rollback.ts'
+import { keepUnaffected, setTransactions } from '../state/producer-rollback.ts'
 import { decodeProducers } from '../state/producer-snapshot.ts'
 import { Producers } from '../state/producers.ts'
 import type { DamageFinder } from '../store/damage.ts'
@@ -44,6 +45,7 @@ export interface TruncatedLog {
   readonly localStart: Offset
   readonly nextOffset: Offset
   readonly closed: boolean
+  readonly purgeOffset: { readonly value: number }
   /** Awaits work that reads `segment`, and reports the damage that it finds. */
   reading<T>(segment: Segment, finder: DamageFinder, work: Promise<T>): Promise<T>
 }
@@ -106,7 +108,7 @@ export async function prepareTruncation(
     return { entry: entryAt(end), producers: state.producers, active: null, starts: null }
   }
   const emptyAt = (base: Offset): Truncation => {
-    const producers = snapshotBelow(state.producers, base)
+    const producers = seedAt(log, base)
     const start = offset(Math.min(logStart, base))
     return prepareReset(log, { logStart: start, base, lineage: epochs, producers })
   }
@@ -133,6 +135,15 @@ export async function prepareTruncation(
 
 /** Reads the producer state before segment `index`. If that is damaged, the state is empty. */
 export async function producersBefore(log: TruncatedLog, index: number): Promise<Producers> {
+  const { base } = must(log.segments[index], 'The segment exists')
+  const producers = await storedBefore(log, index)
+  // Compaction has settled all earlier records, and may have purged their markers.
+  const isSettled = log.segments[index - 1]?.isCompacted ?? log.logStart >= base
+  if (isSettled && base <= log.purgeOffset.value) setTransactions(producers, [])
+  return producers
+}
+
+async function storedBefore(log: TruncatedLog, index: number): Promise<Producers> {
   const { host, state, segments } = log
   const previous = segments[index - 1]
   if (previous !== undefined) {
@@ -140,6 +151,7 @@ export async function producersBefore(log: TruncatedLog, index: number): Promise
     const { limits } = state.producers
     return log.reading(previous, 'read', sealed.producers(limits)).catch((error: unknown) => {
       if (!isDamage(error)) throw error
+      previous.doubtFrom = 0
       return new Producers(limits)
     })
   }

@@ -120,6 +120,8 @@ export interface CoreLog extends Position {
   append(message: Append): void
   /** Skips the offsets that lost records may have had. */
   appendGap(): void
+  /** Aborts the transactions that were open before a gap, which may have taken their markers. */
+  abortInterrupted?(): void
   /** Clears `isIncomplete`. The change may become durable later. */
   markWhole(): void
   /** With `isLoss`, durably sets `isIncomplete` first. The log may end before `to`. */

@@ -99,6 +99,8 @@ export function startEpoch(core: Core, lead: Leadership): void {
   // A restored log already contains its first epoch.
   if (state.assignment.epoch > log.lastEpoch) log.startEpoch(state.assignment.epoch)
   if (lead.isLossy) log.appendGap()
+  // The gap may also come from a restore, or from a leader that died at this point.
+  log.abortInterrupted?.()
   lead.stage = 'starting'
   lead.votes = []
   lead.chosen = null

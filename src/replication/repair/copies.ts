@@ -3,8 +3,10 @@
 // no quorum, and any replica may respond, even one that is damaged elsewhere.
 import { concatBytes } from '../../base/bytes.ts'
 import { KiB, offset } from '../../base/units.ts'
+import { abortedIn } from '../../log/partition/transactions.ts'
 import type { Copy, Wanted } from '../../log/repair/rebuild.ts'
 import { limitBatches, salvage } from '../../log/repair/salvage.ts'
+import { AbortedLookup, type AbortedSpan } from '../../log/state/aborted.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
@@ -119,7 +121,23 @@ export async function readCopy(
   if (to === from || endOfRange(replica, request) < to) return NO_COPY
   const isDamaged = log.host.damage.has(log.identity)
   const purgedTo = log.purgeOffset.value
-  return { to, neverHeld: false, isDamaged, purgedTo, cleanedTo, batches: concatBytes(parts) }
+  const aborted = log.settings.compaction === null ? [] : abortedIn(log, offset(from), offset(to))
+  const batches = withoutAborted(concatBytes(parts), aborted)
+  return { to, neverHeld: false, isDamaged, purgedTo, cleanedTo, batches }
+}
+
+/**
+ * A replica that has copied a compacted log has abort markers without their records. It does not
+ * know those transactions, so a repair must not bring their records back.
+ */
+function withoutAborted(batches: Uint8Array, spans: readonly AbortedSpan[]): Uint8Array {
+  if (spans.length === 0) return batches
+  const aborted = new AbortedLookup(spans)
+  const kept: Uint8Array[] = []
+  for (let at = 0; at < batches.length; at += header.batchLength(batches, at)) {
+    if (!aborted.has(batches, at)) kept.push(batches.subarray(at, at + header.batchLength(batches, at)))
+  }
+  return concatBytes(kept)
 }
 
 /** The end of the wanted offsets that this log has in the wanted epoch. */
@@ -142,5 +160,8 @@ async function readArchive(
   read.release()
   // Only batches show the epoch, so a range without any proves nothing.
   if (batches.length === 0) return NO_COPY
-  return { ...NO_COPY, to: Math.min(read.nextOffset, to), purgedTo: log.purgeOffset.value, batches }
+  const end = offset(Math.min(read.nextOffset, to))
+  const aborted = log.settings.compaction === null ? [] : await tier.aborted(offset(from), end)
+  const kept = withoutAborted(batches, aborted)
+  return { ...NO_COPY, to: end, purgedTo: log.purgeOffset.value, batches: kept }
 }

@@ -28,7 +28,7 @@ import type { RecordTools } from '../../record/section.ts'
  * Minimum gap size, and so the most unarchived records per partition that a gap covers. Twice this
  * value still fits in a batch's 31-bit offset delta.
  */
-const GAP_OFFSETS_MIN = 1_000_000_000
+export const GAP_OFFSETS_MIN = 1_000_000_000
 
 /** Dependencies for building a gap segment. */
 export interface GapTools extends RecordTools {
@@ -64,6 +64,7 @@ export function gapSegment(
   { from, to }: { readonly from: Offset; readonly to: Offset },
   epoch: LeaderEpoch,
   producers: Producers,
+  aborted: AbortedList = new AbortedList(),
 ): Uint8Array {
   const lastOffsetDelta = to - from - 1
   assert(lastOffsetDelta >= 0, 'A gap has offsets')
@@ -73,7 +74,6 @@ export function gapSegment(
   builder.append(batch, 0, batch.length)
   const lineage = new Lineage()
   lineage.append(epoch, from)
-  const aborted = new AbortedList()
   const trailer = sealTrailer(tools.crypto, { builder, aborted, lineage, producers })
   return concatBytes([batch, trailer])
 }

@@ -27,6 +27,8 @@ const SPANS_PER_LIST = 16
 /** Maximum number of trailers that one lookup requests at a time. */
 const CONCURRENCY = 8
 
+type Locator = Pick<ColdReader, 'loadPage' | 'placeOf'>
+
 /** The last stable offset of the archive. It has the marker of every transaction below. */
 export function stableEnd(manifest: Manifest): Offset {
   const stable = manifest.entries.at(-1)?.stable ?? archiveEnd(manifest)
@@ -57,11 +59,11 @@ export class AbortedCache {
 /** Lists of aborted transactions of one partition's archive. */
 export class AbortedLists {
   readonly #crypto: Crypto
-  readonly #reader: ColdReader
+  readonly #reader: Locator
   readonly #cache: AbortedCache
 
   /** Partitions and short-lived readers may share a `cache`. */
-  constructor(crypto: Crypto, reader: ColdReader, cache: AbortedCache = new AbortedCache()) {
+  constructor(crypto: Crypto, reader: Locator, cache: AbortedCache = new AbortedCache()) {
     this.#crypto = crypto
     this.#reader = reader
     this.#cache = cache

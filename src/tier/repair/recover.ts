@@ -127,8 +127,11 @@ export class ManifestRecovery {
     for (const range of recovery.lost) {
       if (range.from >= end) continue
       // Use the preceding epoch, so that the lost object outranks the gap if it ever reappears.
-      const epoch = entries.findLast((entry) => entry.end <= range.from)?.epoch ?? leaderEpoch(0)
-      entries.push(...(await putGaps(this.#ports, { ...owner, epoch }, range)))
+      const entry = entries.findLast(({ end }) => end <= range.from)
+      const epoch = entry?.epoch ?? leaderEpoch(0)
+      const hasOpen = entry !== undefined && entry.stable < entry.end
+      const trailer = hasOpen ? await readTrailer(crypto, { store, identity: owner, entry }) : null
+      entries.push(...(await putGaps(this.#ports, { ...owner, epoch }, range, trailer?.producers)))
       entries.sort((a, b) => a.base - b.base)
     }
     const epochs = [owner.epoch, before?.writerEpoch ?? 0, ...entries.map(({ epoch }) => epoch)]

@@ -10,6 +10,7 @@ import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
 import { readRange, sealTrailer } from '../../log/segment/sealed-segment.ts'
 import { AbortedList } from '../../log/state/aborted.ts'
 import { Lineage, type EpochStart } from '../../log/state/lineage.ts'
+import { setTransactions } from '../../log/state/producer-rollback.ts'
 import { Producers } from '../../log/state/producers.ts'
 import { buildBatch } from '../../record/builder.ts'
 import { endTransactionMarker } from '../../record/control.ts'
@@ -19,6 +20,7 @@ import { placeKey, type SegmentLocation } from '../read/block-reader.ts'
 import { ObjectFile } from '../read/object-file.ts'
 import { BatchStream } from '../upload/batch-stream.ts'
 import { SplicedFile, type Splice } from '../upload/spliced-file.ts'
+import { abortOpen } from './gaps.ts'
 import type { KeptRange, OffsetRange, Survey } from './survey.ts'
 
 const NO_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
@@ -71,9 +73,12 @@ export async function buildReplacementSegment(
   }
   batches.finish()
   const producers = trailer?.producers ?? fallback.producersBefore ?? new Producers(NO_PRODUCERS)
+  // Without the trailer, only the entry tells how the earlier transactions may have ended.
+  const listed = trailer === null && entry.hasAborted ? abortOpen(producers, entry.base) : aborted
+  if (trailer === null && entry.stable === entry.end) setTransactions(producers, [])
   const sealed = sealTrailer(tools.crypto, {
     builder,
-    aborted,
+    aborted: listed,
     lineage,
     producers,
     ...(isCompacted && { compacted: trailer.footer }),

@@ -4,8 +4,10 @@ import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { filterBatch, horizonOf } from '../../../src/log/compaction/filter.ts'
 import type { FilteredBatch, KeepRules } from '../../../src/log/compaction/filter.ts'
+import { markerOf } from '../../../src/log/state/marker.ts'
 import { CODECS } from '../../../src/ports/compression.ts'
 import type { BatchOptions, NewRecord } from '../../../src/record/builder.ts'
+import { endTransactionMarker } from '../../../src/record/control.ts'
 import * as header from '../../../src/record/header.ts'
 import { NOW, anyRecords, build, readAll, tools, utf8 } from '../../record/support.ts'
 
@@ -17,6 +19,8 @@ const rules = (change: Partial<KeepRules> = {}): KeepRules => ({
   nowMs: NOW,
   purgeLimit: Infinity,
   horizonMs: NOW + 5_000,
+  aborted: { has: () => false },
+  unmarked: new Set(),
   mustStay: () => false,
   ...change,
 })
@@ -126,13 +130,37 @@ describe('filterBatch()', () => {
     expect(bytesOf(beyond)).toEqual(whole)
   })
 
-  test.each([{ transactional: true }, { transactional: true, control: true }])(
-    'leaves %o as it is',
-    (options) => {
-      const whole = batch(2, { ...options, producerId: 1, producerEpoch: 0, baseSequence: 0 })
-      expect(bytesOf(filtered(whole, { newest: without(100, 101) }))).toEqual(whole)
-    },
-  )
+  const producer = { producerId: 1, producerEpoch: 0, baseSequence: 0 }
+
+  test('leaves a control batch that is no marker as it is', () => {
+    const whole = batch(2, { ...producer, transactional: true, control: true })
+    expect(bytesOf(filtered(whole, { newest: without(100, 101) }))).toEqual(whole)
+  })
+
+  test('turns a committed batch into a plain one, and drops an aborted one', () => {
+    const whole = batch(2, { ...producer, transactional: true })
+    expect(bytesOf(filtered(whole))).toEqual(batch(2, producer))
+    const aborted = { has: () => true }
+    expect(filtered(whole, { aborted })).toEqual({ bytes: null, removed: 2 })
+    const empty = bytesOf(filtered(whole, { aborted, mustStay: () => true }))
+    expect([header.recordCount(empty, 0), header.attributes(empty, 0)]).toEqual([0, 0])
+  })
+
+  test('[T18] keeps a marker until its records are gone and its horizon has passed', () => {
+    const fields = { ...producer, coordinatorEpoch: 3, timestampMs: NOW, baseOffset: 100 }
+    const marker = endTransactionMarker({ ...fields, outcome: 'commit' }, tools)
+    expect(bytesOf(filtered(marker, { unmarked: new Set([1]) }))).toEqual(marker)
+    const doomed = bytesOf(filtered(marker))
+    expect(horizonOf(doomed, 0)).toBe(NOW + 5_000)
+    expect(markerOf(doomed, 0, doomed.length)).toEqual({ commit: true, coordinatorEpoch: 3 })
+    expect(bytesOf(filtered(doomed, { nowMs: NOW + 4_999 }))).toEqual(doomed)
+    const nowMs = NOW + 5_000
+    expect(bytesOf(filtered(doomed, { nowMs, purgeLimit: 100 }))).toEqual(doomed)
+    expect(filtered(doomed, { nowMs })).toEqual({ bytes: null, removed: 1, purgedTo: 101 })
+    // Some clients fail on a control batch without a record.
+    const empty = bytesOf(filtered(doomed, { nowMs, mustStay: () => true }))
+    expect(header.attributes(empty, 0)).toBe(0)
+  })
 
   test('keeps exactly the records that are not superseded, for any content', () => {
     const modes = fc.constantFrom(...CODECS)
