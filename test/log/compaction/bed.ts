@@ -133,7 +133,7 @@ export class CompactedBed {
 
   plan(nowMs: number = this.harness.clock.wallMs()): CompactionPlan {
     const how = must(this.log.settings.compaction, 'a compacted log')
-    const limit = this.log.nextOffset
+    const limit = this.log.state.lastStable(this.log.nextOffset)
     return planCompaction(this.log.segments.map(viewOf), how, { nowMs, limit })
   }
 

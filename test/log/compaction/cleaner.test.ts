@@ -302,7 +302,7 @@ describe('Cleaner', () => {
     }
   })
 
-  test('leaves transactional batches unchanged', async () => {
+  test('stops at an open transaction', async () => {
     const bed = await CompactedBed.fresh()
     bed.append([['a', '1']], {
       transactional: true,

@@ -1,0 +1,156 @@
+// Tests the last stable offset through failovers, deletions, losses and damage.
+import { expect, test } from 'vitest'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
+import { offset } from '../../../src/base/units.ts'
+import { Api } from '../../broker/requests.ts'
+import { succeeded } from '../../simulator/client.ts'
+import { encodeBatch } from '../../simulator/records.ts'
+import { scenario, type ScenarioOptions } from '../scenario.ts'
+import { damageOf, healed, logOf, pathOf, restart } from '../segment-damage.ts'
+import { Model, SETTINGS } from './model.ts'
+
+const plain = (options: ScenarioOptions, steps: (model: Model) => Promise<void>) =>
+  scenario({ settings: SETTINGS, ...options }, (it) => steps(new Model(it)))
+
+async function listOffset({ it }: Model, timestamp: number, isolationLevel = 1): Promise<number> {
+  const topics = [{ name: it.topic.name, partitions: [{ partitionIndex: 0, timestamp }] }]
+  const body = { replicaId: -1, isolationLevel, topics }
+  const response = await it.cluster.client.call(it.metadata.leader, Api.listOffsets, 7, body)
+  return succeeded(response.topics[0]?.partitions[0]).offset
+}
+
+test(
+  '[T13] Fetch and ListOffsets end at the oldest open transaction',
+  plain({}, async (model) => {
+    const { cluster } = model.it
+    await model.write(-1)
+    await cluster.sleep(10)
+    const laterMs = cluster.clock.wallMs()
+    await model.write(1)
+    await model.write(2)
+    await model.end(2, 'committed')
+    await cluster.sleep(10)
+    await model.write(-1)
+    const lookups = (level: number) =>
+      Promise.all([-1, laterMs, -3].map((time) => listOffset(model, time, level)))
+    expect(await lookups(1)).toEqual([1, -1, 0])
+    expect(await lookups(0)).toEqual([5, 1, 4])
+    expect(await model.fetch(1, 1)).toMatchObject({ lastStableOffset: 1, records: [], next: 1 })
+    await model.checkAll()
+    await model.end(1, 'aborted')
+    expect(await listOffset(model, -1)).toBe(6)
+    await model.checkAll()
+    expect(logOf(model.it, 2).state.producers.parts.open.spans).toEqual([])
+  }),
+)
+
+test(
+  'A marker decides nothing until it is committed, and a truncation reopens its transaction',
+  plain({}, async (model) => {
+    const { cluster, topic } = model.it
+    await model.write(1)
+    await model.fill(2)
+    const leader = await model.leader()
+    cluster.isolate([1])
+    expect(model.appendMarker(leader, 1, true).code).toBe(0)
+    await cluster.sleep(50)
+    expect(await model.fetch(1, 0)).toMatchObject({ lastStableOffset: 0, records: [] })
+    await cluster.until(async () => (await cluster.client.leaderOf(topic)) !== 1)
+    cluster.heal()
+    await model.it.caughtUp(1)
+    await model.checkAll()
+    await model.end(1, 'aborted')
+    await model.checkAll()
+  }),
+)
+
+test(
+  'A deletion inside an open transaction moves the last stable offset and exposes nothing',
+  plain({}, async (model) => {
+    const leader = await model.leader()
+    const records = ['a', 'b', 'c'].map((value) => ({ key: value, value }))
+    const producer = { producerId: 1, producerEpoch: 0, transactional: true }
+    leader.appendOwn(encodeBatch(records, model.it.cluster.clock.wallMs(), producer))
+    await model.write(-1)
+    await leader.deleteRecords(offset(1))
+    expect(await listOffset(model, -1)).toBe(1)
+    expect(await model.fetch(1, 1)).toMatchObject({ lastStableOffset: 1, records: [], next: 1 })
+    await model.end(1, 'aborted')
+    await model.checkAll()
+  }),
+)
+
+test(
+  'An unclean election aborts the open transactions and fences their producers',
+  plain({ configs: { 'unclean.leader.election.enable': 'true' }, brokers: 5 }, async (model) => {
+    const { cluster } = model.it
+    await model.write(1)
+    await model.write(-1)
+    await model.it.caughtUp(3)
+    await cluster.machine(3).stop()
+    await model.end(1, 'aborted')
+    for (const id of [1, 2]) cluster.machine(id).kill()
+    await cluster.machine(3).start()
+    await model.check(3)
+    const { log } = await model.leader()
+    expect(log.state.producers.describe()).toMatchObject([{ producerEpoch: 1 }])
+    await model.write(1)
+    await model.end(1, 'committed')
+    await cluster.startAll()
+    await model.checkAll()
+  }),
+)
+
+/** The last sealed segment of broker 1 ends transaction 1, continues 2 and begins 3. */
+async function aroundLastSealed(model: Model): Promise<string> {
+  await model.write(-1)
+  await model.write(1)
+  await model.write(2)
+  logOf(model.it, 1).roll()
+  await model.end(1, 'aborted')
+  await model.write(3)
+  logOf(model.it, 1).roll()
+  await model.end(2, 'aborted')
+  await model.write(1)
+  await model.end(1, 'committed')
+  await model.it.cluster.sleep(1000)
+  return pathOf(model.it, 1, 1)
+}
+
+test(
+  'A repair restores the transactions that a lost segment hid from the later ones',
+  plain({}, async (model) => {
+    const { it } = model
+    const path = await aroundLastSealed(model)
+    const machine = it.cluster.machine(1)
+    await machine.stop()
+    for (const one of [path, ...machine.files.list(it.topic.topicId, /\.tail$/)])
+      machine.files.remove(one)
+    await machine.start()
+    await it.caughtUp(1)
+    await healed(it, 1)
+    await model.check(1)
+    await model.end(3, 'aborted')
+    await restart(it, [1], () => undefined)
+    await it.caughtUp(1)
+    await model.check(1)
+  }),
+)
+
+test(
+  'Records whose markers are in a lost segment are refused, and the others are served',
+  plain({ brokers: 1, replicas: [1] }, async (model) => {
+    const { it } = model
+    const path = await aroundLastSealed(model)
+    await model.end(3, 'aborted')
+    await it.cluster.machine(1).stop()
+    it.cluster.machine(1).files.remove(path)
+    await it.cluster.machine(1).start()
+    await model.leader()
+    await it.cluster.until(() => damageOf(it, 1)[0]?.state === 'unrepairable')
+    expect((await model.fetch(1, 0, 1)).records).toHaveLength(1)
+    expect((await model.fetch(1, 1, 1)).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+    await (await model.leader()).deleteRecords(offset(5))
+    await model.check(1)
+  }),
+)
