@@ -132,7 +132,8 @@ for (const command of ['skip', 'recover']) {
       await cluster.machine(1).stop()
       const manifest = must(model.manifest, 'It exists')
       const entry = must(manifest.entries.find(({ end }) => end > marker), 'It is archived')
-      const ports = { ...TOOLS, store: cluster.bucket.connect() }
+      const crypto = simCrypto(cluster.prng.fork(), TOOLS.crypto)
+      const ports = { ...TOOLS, crypto, store: cluster.bucket.connect() }
       await ports.store.delete([entryKey(manifest, entry)])
       if (command === 'skip') {
         const lost = new LostRecords(ports, manifest)
