@@ -115,7 +115,8 @@ export class CleanedFile {
     const dataLength = this.bytesWritten
     // Without its marker, an aborted transaction would also hide its producer's later records.
     const aborted = new AbortedList()
-    for (const span of input.aborted.spans) if (this.#aborts.has(span.lastOffset)) aborted.push(span)
+    for (const span of input.aborted.spans)
+      if (this.#aborts.has(span.lastOffset)) aborted.push(span)
     const trailer = sealTrailer(this.#host.crypto, { ...input, aborted, builder: this.#builder })
     await this.#write(new Uint8Array(trailer))
     const file = must(this.#file, 'The cleaned file is open')

@@ -103,7 +103,11 @@ export function filterBatch(
   }
 }
 
-function filterTransactional(batch: Uint8Array, rules: KeepRules, tools: RecordTools): FilteredBatch {
+function filterTransactional(
+  batch: Uint8Array,
+  rules: KeepRules,
+  tools: RecordTools,
+): FilteredBatch {
   if (rules.aborted.has(batch, 0)) return withoutRecords(batch, rules, tools)
   const plain = new Uint8Array(batch)
   const attributes = header.attributes(batch, 0) & ~header.Attribute.transactional
@@ -112,7 +116,11 @@ function filterTransactional(batch: Uint8Array, rules: KeepRules, tools: RecordT
 }
 
 /** Returns null if the control batch stays as it is. */
-function filterMarker(batch: Uint8Array, rules: KeepRules, tools: RecordTools): FilteredBatch | null {
+function filterMarker(
+  batch: Uint8Array,
+  rules: KeepRules,
+  tools: RecordTools,
+): FilteredBatch | null {
   if (markerOf(batch, 0, batch.length) === null) return null
   if (rules.unmarked.has(header.uncheckedProducerId(batch, 0))) return null
   const horizonMs = horizonOf(batch, 0)
@@ -127,7 +135,11 @@ function filterMarker(batch: Uint8Array, rules: KeepRules, tools: RecordTools): 
   return { ...withoutRecords(batch, rules, tools), purgedTo: end }
 }
 
-const withoutRecords = (batch: Uint8Array, rules: KeepRules, tools: RecordTools): FilteredBatch => ({
+const withoutRecords = (
+  batch: Uint8Array,
+  rules: KeepRules,
+  tools: RecordTools,
+): FilteredBatch => ({
   bytes: rules.mustStay(batch, 0) ? emptyBatch(batch, 0, tools) : null,
   removed: header.recordCount(batch, 0),
 })

@@ -135,7 +135,8 @@ function withoutAborted(batches: Uint8Array, spans: readonly AbortedSpan[]): Uin
   const aborted = new AbortedLookup(spans)
   const kept: Uint8Array[] = []
   for (let at = 0; at < batches.length; at += header.batchLength(batches, at)) {
-    if (!aborted.has(batches, at)) kept.push(batches.subarray(at, at + header.batchLength(batches, at)))
+    if (!aborted.has(batches, at))
+      kept.push(batches.subarray(at, at + header.batchLength(batches, at)))
   }
   return concatBytes(kept)
 }

@@ -54,7 +54,13 @@ export async function putGaps(
   const entries: SegmentEntry[] = []
   for (let base = from; base < to;) {
     const end = offset(Math.min(to, base + SEGMENT_OFFSETS_MAX))
-    const bytes = gapSegment(ports, { from: base, to: end }, epoch, producers, abortOpen(producers, base))
+    const bytes = gapSegment(
+      ports,
+      { from: base, to: end },
+      epoch,
+      producers,
+      abortOpen(producers, base),
+    )
     const object = await SegmentObject.open(crypto, new SplicedFile('a gap', [bytes]))
     const name = { base, epoch, ...newObjectId(crypto, store) }
     await putSegment({ store, crypto, slots }, { key: segmentKey(owner, name), object })

@@ -131,7 +131,10 @@ for (const command of ['skip', 'recover']) {
       await cluster.until(() => logOf(model.it, 1).localStart > 10)
       await cluster.machine(1).stop()
       const manifest = must(model.manifest, 'It exists')
-      const entry = must(manifest.entries.find(({ end }) => end > marker), 'It is archived')
+      const entry = must(
+        manifest.entries.find(({ end }) => end > marker),
+        'It is archived',
+      )
       const crypto = simCrypto(cluster.prng.fork(), TOOLS.crypto)
       const ports = { ...TOOLS, crypto, store: cluster.bucket.connect() }
       await ports.store.delete([entryKey(manifest, entry)])

@@ -59,7 +59,9 @@ test(
       await model.it.cluster.sleep(100)
     }
     const { segments } = logOf(model.it, 2)
-    expect(segments.reduce((sum, one) => sum + (one.sealed?.footer.batchCount ?? 0), 0)).toBeLessThan(40)
+    expect(
+      segments.reduce((sum, one) => sum + (one.sealed?.footer.batchCount ?? 0), 0),
+    ).toBeLessThan(40)
     expect(segments.flatMap(({ aborted }) => aborted.spans).length).toBeLessThan(6)
     expect(await scrubAll(model.it.cluster)).toEqual(CLEAN)
     await model.checkAll()

@@ -131,7 +131,9 @@ export class Model {
       const leader = await this.leader()
       const { code, baseOffset, endOffset } = append(leader)
       if (code === 0) {
-        const done = await new Promise((resolve) => leader.acknowledged(endOffset, Infinity, resolve))
+        const done = await new Promise((resolve) =>
+          leader.acknowledged(endOffset, Infinity, resolve),
+        )
         assert.equal(done, 0)
         return baseOffset
       }
@@ -143,7 +145,12 @@ export class Model {
   /** Sends one read_committed Fetch request. */
   async fetch(broker: number, from: number, bytesMax = 1 << 20) {
     const { cluster, topic } = this.it
-    const body = { ...fetchBody(topic, from, { maxWaitMs: 0 }), isolationLevel: 1, maxBytes: bytesMax, rackId: 'any' }
+    const body = {
+      ...fetchBody(topic, from, { maxWaitMs: 0 }),
+      isolationLevel: 1,
+      maxBytes: bytesMax,
+      rackId: 'any',
+    }
     const { responses } = succeeded(await cluster.client.call(broker, Api.fetch, 16, body))
     const data = must(responses[0]?.partitions[0], 'A response covers its request')
     const bytes = data.records ?? new Uint8Array(0)
@@ -218,7 +225,10 @@ export class Model {
     const committed = this.written.filter(({ outcome }) => outcome === 'committed')
     const stable = this.written.find(({ outcome }) => outcome === 'open')?.offset ?? Infinity
     const isSuperseded = (record: Written): boolean =>
-      committed.some((one) => one.key === record.key && one.offset > record.offset && one.offset < Math.max(stable, to))
+      committed.some(
+        (one) =>
+          one.key === record.key && one.offset > record.offset && one.offset < Math.max(stable, to),
+      )
     const seen = new Set(records.map((record) => record.offset))
     const expected = committed.filter((record) => {
       if (record.offset < from || record.offset >= to) return false

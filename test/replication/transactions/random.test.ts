@@ -78,7 +78,9 @@ class Run {
       if (this.#below(2) === 0) this.model.appendBatch(leader, this.#below(PRODUCERS), 'k', 'lost')
       else this.model.appendMarker(leader, this.#below(PRODUCERS), this.#below(2) === 0)
     }
-    await cluster.until(async () => (await cluster.client.leaderOf(this.#it.topic)) !== metadata.leader)
+    await cluster.until(
+      async () => (await cluster.client.leaderOf(this.#it.topic)) !== metadata.leader,
+    )
     await this.traffic()
     cluster.heal()
   }
