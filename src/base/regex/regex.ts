@@ -3,7 +3,8 @@
 // all states of a nondeterministic automaton at once (Thompson, 1968).
 //
 // The syntax is the common part of Java and RE2: classes, groups, alternatives, repetition, `^`,
-// `$` and a leading `(?i)`. Backreferences, lookaround and word boundaries are refused.
+// `$`, a leading `(?i)`, and the flags `i` and `s` of a group. Backreferences, lookaround and word
+// boundaries are refused.
 import { FormatError } from '../errors.ts'
 
 const SOURCE_LENGTH_MAX = 1024
@@ -11,9 +12,9 @@ const SOURCE_LENGTH_MAX = 1024
 const STATES_MAX = 4096
 
 const CLASS = /\[\^?(?:\\.|[^\\\][])+\]/
-const ESCAPE = /\\(?:[pP]\{\w+\}|x[\da-fA-F]{2}|[dDsSwWfnrt]|[^a-zA-Z\d])/
+const ESCAPE = /\\(?:[pP](?:\{\w+\}|[A-Z])|x[\da-fA-F]{2}|[dDsSwWfnrt]|[^a-zA-Z\d])/
 const CHARACTER = new RegExp(`^(?:${CLASS.source}|${ESCAPE.source}|[^\\\\[()|*+?])`, 'su')
-const GROUP = /^\((?:\?:|\?P?<\w+>|(?!\?))/
+const GROUP = /^\((?:\?([is]*):|\?P?<\w+>|(?!\?))/
 const REPETITION = /^(?:([*+?])|\{(\d+)(,?)(\d*)\})\??/
 
 /** A state consumes a character, requires an end of the text, or only branches. */
@@ -28,7 +29,7 @@ type Fragment = (next: State) => State
 class Compiler {
   #rest: string
   #stateCount = 0
-  readonly #flags: string
+  #flags: string
 
   constructor(source: string) {
     this.#rest = source
@@ -66,8 +67,12 @@ class Compiler {
   }
 
   #atom(): Fragment | null {
-    if (this.#take(GROUP) !== null) {
+    const group = this.#take(GROUP)
+    if (group !== null) {
+      const outer = this.#flags
+      this.#flags = [...new Set(outer + (group[1] ?? ''))].join('')
       const inner = this.#alternatives()
+      this.#flags = outer
       if (this.#take(/^\)/) === null) throw new FormatError('a group is invalid or not closed')
       return inner
     }
@@ -79,7 +84,12 @@ class Compiler {
 
   /** JavaScript's engine is safe for one character. It is stricter about escapes and brackets. */
   #character(text: string): RegExp {
-    const source = text.replaceAll(/\\([^a-zA-Z\d])|^([{}\]])$/gu, (_, escaped, bracket) => {
+    const braced = text.replaceAll(
+      /\\(?:([pP])([A-Z])|.)/gsu,
+      (all, kind?: string, name?: string) =>
+        kind === undefined ? all : `\\${kind}{${name ?? ''}}`,
+    )
+    const source = braced.replaceAll(/\\([^a-zA-Z\d])|^([{}\]])$/gu, (_, escaped, bracket) => {
       return `\\u{${String(escaped ?? bracket)
         .codePointAt(0)
         ?.toString(16)}}`
