@@ -137,12 +137,9 @@ export class Shard implements StateMachine {
     return [...this.#active.keys()].flatMap((id) => this.get(id) ?? [])
   }
 
-  /** Resolves to 0 once a write has proved that no other broker has taken the partition over. */
-  async confirm(): Promise<number> {
-    if (this.#code !== NONE) return this.#code
-    // The empty id is invalid, so its tombstone changes nothing.
-    this.#writer.append([encodeRecord('', null)])
-    return this.#writer.durable()
+  /** Resolves to 0 if the state is durable, and no other broker has taken the partition over. */
+  confirm(): Promise<number> {
+    return this.#writer.confirmed()
   }
 
   /** Gives a producer its id and epoch, and fences its predecessor. */

@@ -7,7 +7,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { HEADER_BYTES, isTransactional } from '../../record/header.ts'
+import * as header from '../../record/header.ts'
 import type { AppendOutcome, Partition, Refusal } from '../../replication/partition.ts'
 import { ProducerOrder } from './producer-order.ts'
 
@@ -34,8 +34,14 @@ export const NO_TRANSACTION: Refusal = {
   message: 'A transactional batch needs a transactional id with an open transaction',
 }
 
+/** Whether a batch is transactional. Validation rejects the malformed ones that this omits. */
 const inTransaction = (batch: Uint8Array): boolean =>
-  batch.length >= HEADER_BYTES && isTransactional(batch, 0)
+  batch.length >= header.HEADER_BYTES &&
+  header.isTransactional(batch, 0) &&
+  !header.isControl(batch, 0) &&
+  header.magic(batch, 0) === header.MAGIC &&
+  header.isSafeInt64At(batch, header.Field.producerId) &&
+  header.producerId(batch, 0) >= 0
 
 const OVERTAKES: Refusal = {
   code: ErrorCode.NOT_ENOUGH_REPLICAS,

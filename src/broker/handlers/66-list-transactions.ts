@@ -2,6 +2,8 @@
 // client may describe.
 // v1 duration filter (KIP-994) · v2 id pattern (KIP-1152).
 import { ErrorCode } from '../../base/error-codes.ts'
+import { FormatError } from '../../base/errors.ts'
+import { compileRegex } from '../../base/regex/regex.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   ListTransactionsRequest,
@@ -28,17 +30,13 @@ const STATES: ReadonlySet<string> = new Set([
   'Dead',
 ])
 
-/** Approximates Kafka's pattern validation. Strips inline flags, which JavaScript lacks. */
-const isPattern = (text: string): boolean => {
-  const plain = text
-    .replaceAll(/\(\?[a-zA-Z-]+\)/g, '')
-    .replaceAll(/\(\?[a-zA-Z-]+:/g, '(?:')
-    .replaceAll('(?P<', '(?<')
+/** Returns the test for ids, or null for an invalid pattern. An empty one matches all ids. */
+function matcherOf(pattern: string | null): ((id: string) => boolean) | null {
   try {
-    new RegExp(plain)
-    return true
-  } catch {
-    return false
+    return pattern === null || pattern === '' ? () => true : compileRegex(pattern)
+  } catch (error) {
+    if (error instanceof FormatError) return null
+    throw error
   }
 }
 
@@ -50,9 +48,8 @@ const listTransactions =
   }: ApiDeps): Handler<ListTransactionsRequest, Input<ListTransactionsResponse>> =>
   async (request, { access }) => {
     const { durationFilter, transactionalIdPattern: pattern } = request
-    if (pattern !== null && !isPattern(pattern)) {
-      return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
-    }
+    const matches = matcherOf(pattern)
+    if (matches === null) return { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
     const { runtime } = (await transactions.service()).coordinator
     if (runtime.listingCode !== ErrorCode.NONE) return { errorCode: runtime.listingCode }
     const statuses = new Set(request.stateFilters)
@@ -66,7 +63,8 @@ const listTransactions =
           (statuses.size === 0 || statuses.has(status)) &&
           (producerIds.size === 0 || producerIds.has(producerId)) &&
           startedMs < beforeMs &&
-          access.allows(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, id),
+          access.allows(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, id) &&
+          matches(id),
       )
       .map(([transactionalId, { producerId, status }]) => {
         return { transactionalId, producerId, transactionState: status }

@@ -11,17 +11,18 @@ import { COORDINATOR_LIMITS } from '../../coordinator/options.ts'
 import { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import type { Writer } from '../../coordinator/writer.ts'
 import { isStorable } from '../../group/records.ts'
-import { Shard, type Outcome, type ShardPorts } from '../../transaction/shard.ts'
+import { Shard, type Outcome, type ShardLimits, type ShardPorts } from '../../transaction/shard.ts'
 import { holderOf, topicsOf, type TopicPartitions } from '../../transaction/state.ts'
 import { orKafkaError } from '../admin/request-error.ts'
 import type { TransactionDeps } from './context.ts'
 import type { MarkerSender } from './marker-sender.ts'
 import type { Branch, Census, Continuation, Inquiry, Membership, Session } from './methods.ts'
 
-/** The highest epoch of a producer. The last int16 is left for the marker that fences it. */
-const EPOCH_MAX = 32_766
-/** Memory for the ids of all partitions together. */
-const STATE_BYTES_MAX = 256 * MiB
+/** The limits of all shards together. The last int16 epoch is left for a marker. */
+export const STATE_LIMITS: Pick<ShardLimits, 'epochMax' | 'bytesMax'> = {
+  epochMax: 32_766,
+  bytesMax: 256 * MiB,
+}
 /** Maximum wait for a load. It is below the time limit of calls between brokers. */
 const LOAD_WAIT_MS = 1000
 
@@ -167,8 +168,8 @@ export class TransactionCoordinator {
       report: this.#report,
     }
     return new Shard(writer, shardPorts, {
-      epochMax: EPOCH_MAX,
-      bytesMax: STATE_BYTES_MAX / (this.#topic?.partitions.size ?? 1),
+      epochMax: STATE_LIMITS.epochMax,
+      bytesMax: STATE_LIMITS.bytesMax / (this.#topic?.partitions.size ?? 1),
       expirationMs: settings.broker.transactionalIdExpirationMs,
       expirationCheckMs: settings.broker.transactionalIdCheckMs,
     })

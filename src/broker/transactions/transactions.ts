@@ -59,6 +59,11 @@ export class Transactions implements TransactionCheck {
     return this.#deps.member.image().topicByName(TRANSACTIONS_TOPIC) !== undefined
   }
 
+  /** In a cluster the image may lag, so a write gets a retriable error instead. */
+  get #hasNoCoordinator(): boolean {
+    return this.#deps.member.image().isAlone && !this.#isInUse
+  }
+
   /** Returns the service. Loading it stores nothing. */
   service(): Promise<TransactionService> {
     return (this.#loading ??= OPTIONAL.transactions().then(({ startTransactions }) => {
@@ -95,13 +100,13 @@ export class Transactions implements TransactionCheck {
   }
 
   prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null {
-    if (this.level === 0) return null
+    if (this.#hasNoCoordinator) return null
     if (this.#service !== null) return this.#service.verifier.prepare(to, batch, id, version)
     return this.service().then(({ verifier }) => verifier.prepare(to, batch, id, version))
   }
 
   refusal(to: Partition, batch: Uint8Array, id: string, version: number): Refusal | null {
-    if (this.level === 0 || this.#service === null) return NO_TRANSACTION
+    if (this.#hasNoCoordinator || this.#service === null) return NO_TRANSACTION
     return this.#service.verifier.refusal(to, batch, id, version)
   }
 }

@@ -45,7 +45,7 @@ export interface VerifierDeps extends TransactionDeps {
 
 const claimOf = (batch: Uint8Array, transactionalId: string, version: number): Claim => ({
   transactionalId,
-  producerId: header.uncheckedProducerId(batch, 0),
+  producerId: header.producerId(batch, 0),
   producerEpoch: header.producerEpoch(batch, 0),
   adds: version >= ADDS_FROM,
 })
@@ -93,8 +93,9 @@ export class Verifier implements TransactionCheck {
   }
 
   #isAllowed(claim: Claim, leader: Partition): boolean {
-    const { grants, settings } = this.#deps
-    return grants.allows(claim, leader) || (!claim.adds && !settings.broker.verifiesTransactions)
+    const { grants, settings, coordinator } = this.#deps
+    if (grants.allows(claim, leader)) return true
+    return !claim.adds && !settings.broker.verifiesTransactions && coordinator.topic !== undefined
   }
 
   #denial(key: string): number | undefined {
@@ -105,7 +106,6 @@ export class Verifier implements TransactionCheck {
 
   #decide(claim: Claim, leader: Partition): number {
     if (this.#isAllowed(claim, leader)) return ErrorCode.NONE
-    if (!Number.isSafeInteger(claim.producerId)) return ErrorCode.INVALID_PRODUCER_ID_MAPPING
     const key = denialKey(claim, leader)
     const code = this.#denial(key)
     this.#denials.delete(key)
@@ -113,7 +113,7 @@ export class Verifier implements TransactionCheck {
   }
 
   #prepare(claim: Claim, leader: Partition): Promise<void> | null {
-    if (this.#isAllowed(claim, leader) || !Number.isSafeInteger(claim.producerId)) return null
+    if (this.#isAllowed(claim, leader)) return null
     if (this.#denial(denialKey(claim, leader)) !== undefined) return null
     const key = keyOf(claim)
     let call = this.#calls.get(key)

@@ -43,14 +43,6 @@ export const hasLevel = (image: ClusterImage, level: number): boolean =>
 const hasNeverJoined = (image: ClusterImage): boolean =>
   image.isAlone && image.brokers().every(({ features }) => features.length === 0)
 
-/**
- * The level of transactions that clients may use, or 0. A lone broker offers the highest, but
- * finalizes it only on first use, so that it can return to an earlier release until then.
- */
-export const transactionLevel = (image: ClusterImage, finalizesFeatures: boolean): number =>
-  image.state.features.get(TRANSACTION_FEATURE.name) ??
-  (image.isAlone && (finalizesFeatures || hasNeverJoined(image)) ? TRANSACTION_FEATURE.level : 0)
-
 const rangeOf = (features: readonly FeatureRange[], name: string): FeatureRange =>
   features.find((feature) => feature.name === name) ?? { name, min: 0, max: 0 }
 
@@ -92,6 +84,19 @@ const updateFault = (image: ClusterImage, { name, level }: FeatureUpdate): strin
     }
   }
   return null
+}
+
+/**
+ * The level of transactions that clients may use, or 0. A level that could be finalized is offered
+ * already, and its first use finalizes it. A lone broker keeps its way back until then.
+ */
+export function transactionLevel(image: ClusterImage, finalizesFeatures: boolean): number {
+  const finalized = image.state.features.get(TRANSACTION_FEATURE.name)
+  if (finalized !== undefined) return finalized
+  const isAutomatic = finalizesFeatures || hasNeverJoined(image)
+  return isAutomatic && updateFault(image, TRANSACTION_FEATURE) === null
+    ? TRANSACTION_FEATURE.level
+    : 0
 }
 
 const upgradeRecords = (image: ClusterImage, updates: readonly FeatureUpdate[]): MetadataRecord[] =>
