@@ -62,7 +62,7 @@ describe('InitProducerId', () => {
     },
   )
 
-  test('rejects an incomplete id and epoch pair, and transactional ids [I1]', async () => {
+  test('rejects an incomplete id and epoch pair, and an empty transactional id [I1]', async () => {
     const ask = async (transactionalId: string | null, producerId: number, producerEpoch: number) =>
       (
         await client.call(Api.initProducerId, 4, {
@@ -75,7 +75,7 @@ describe('InitProducerId', () => {
     expect(await ask(null, 5, -1)).toBe(ErrorCode.INVALID_REQUEST)
     expect(await ask(null, -1, 5)).toBe(ErrorCode.INVALID_REQUEST)
     expect(await ask('', -1, -1)).toBe(ErrorCode.INVALID_REQUEST)
-    expect(await ask('tx', -1, -1)).toBe(ErrorCode.UNSUPPORTED_VERSION)
+    expect(await ask('tx', 5, -1)).toBe(ErrorCode.INVALID_REQUEST)
   })
 })
 

@@ -297,7 +297,7 @@ describe('a batch is refused', () => {
     expect((await refused(old, { topic: strict })).errorCode).toBe(ErrorCode.INVALID_TIMESTAMP)
   })
 
-  test('when it is transactional', async () => {
+  test('when it is transactional without a transaction', async () => {
     const batch = batchOf(['t'], {
       producerId: 900,
       producerEpoch: 0,

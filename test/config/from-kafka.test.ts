@@ -41,12 +41,12 @@ describe("Kafka's server.properties", () => {
       'node.id': '1',
       'num.partitions': '4',
       'socket.request.max.bytes': '104857600',
+      'transaction.state.log.min.isr': '1',
     })
     const about = (name: string) => warnings.find((warning) => warning.includes(` ${name} `))
     expect(about('num.network.threads')).toMatch('one process is one thread')
-    expect(about('transaction.state.log.min.isr')).toMatch('transactions are not served')
     expect(about('process.roles')).toMatch('(in server.properties)')
-    expect(warnings).toHaveLength(8)
+    expect(warnings).toHaveLength(7)
   })
 
   test.each([

@@ -113,6 +113,27 @@ const RECORDS: readonly Row[] = [
   row(Api.offsetForLeaderEpoch, 'Cluster.ClusterAction|Topic.Describe=29', (f) => ({
     topics: [{ topic: f.name, partitions: [{}] }],
   })),
+  row(
+    Api.addPartitionsToTxn,
+    'TransactionalId.Write=53 Topic.Write=29',
+    (f) => ({
+      v3AndBelowTransactionalId: f.fresh,
+      v3AndBelowTopics: [{ name: f.name, partitions: [0] }],
+    }),
+    { to: 3 },
+  ),
+  row(Api.addPartitionsToTxn, 'Cluster.ClusterAction=31', none, { from: 4 }),
+  row(Api.addOffsetsToTxn, 'TransactionalId.Write=53 Group.Read=30', (f) => ({
+    transactionalId: f.fresh,
+    groupId: f.groupId,
+  })),
+  row(Api.endTxn, 'TransactionalId.Write=53', (f) => ({ transactionalId: f.fresh })),
+  row(
+    Api.writeTxnMarkers,
+    'Cluster.Alter|Cluster.ClusterAction=31',
+    ({ name }) => ({ markers: [{ topics: [{ name, partitionIndexes: [0] }] }] }),
+    { changes },
+  ),
   row(Api.describeProducers, 'Topic.Read=29', ({ name }) => ({
     topics: [{ name, partitionIndexes: [0] }],
   })),

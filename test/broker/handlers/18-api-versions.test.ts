@@ -75,7 +75,7 @@ describe('ApiVersions', () => {
     expect(await names(4)).toEqual(['metadata.version', 'zero'])
   })
 
-  it('finalizes no transaction.version; epoch -1 while nothing is finalized [V6]', async () => {
+  it('reports epoch -1 while nothing is finalized [V6]', async () => {
     const { api, log } = start()
     const before = await ask(api, 4, client)
     expect(before.finalizedFeaturesEpoch).toBe(-1)
