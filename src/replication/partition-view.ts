@@ -181,7 +181,7 @@ export class PartitionView {
     return this.#unlessInDoubt({ code: 0, parts, bytes, nextOffset, aborted, release }, from)
   }
 
-  /** Fails a read_committed result whose aborted transactions may be listed in a damaged segment. */
+  /** Fails a read_committed result if a damaged segment may list its aborted transactions. */
   #unlessInDoubt(read: ReadOutcome, from: Offset): ReadOutcome {
     if (read.aborted === null || !this.#store.damage.has(this.log.identity)) return read
     if (!isInDoubt(this.log, { from, to: read.nextOffset }, read.parts)) return read

@@ -1,4 +1,4 @@
-// Tests transactions that span the archive and the disk: reads, new replicas, lost objects and restores.
+// Tests transactions that span archive and disk: reads, new replicas, lost objects and restores.
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { offset } from '../../../src/base/units.ts'
@@ -23,7 +23,7 @@ const ALONE = { brokers: 1, replicas: [1] }
 const archived = (model: Model, end: number): Promise<void> =>
   model.it.cluster.until(() => model.manifest !== null && archiveEnd(model.manifest) >= end)
 
-/** Archives and evicts the records of an aborted and a committed transaction, but not the markers. */
+/** Archives and evicts the records of two transactions, but not their abort and commit markers. */
 async function straddle(model: Model): Promise<void> {
   await model.write(-1)
   await model.write(1)
