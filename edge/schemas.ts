@@ -255,6 +255,7 @@ export const PLAN_REQUEST: Schema = {
     to: time,
     fromOffset: unsigned('First offset. Alternative to `from`.'),
     toOffset: unsigned('End offset, exclusive. Alternative to `to`.'),
+    isolation: { enum: ['read_committed', 'read_uncommitted'], default: 'read_committed' },
     ttlSeconds: unsigned('Lifetime of the URLs. Defaults to one hour. The maximum is seven days.'),
   },
 }
@@ -291,6 +292,18 @@ export const PLAN: Schema = object(
             type: 'array',
             items: { type: 'string' },
             description: 'First 16 bytes of the SHA-256 of each MiB returned, in hex.',
+          },
+          aborted: {
+            type: 'array',
+            items: object(
+              {
+                producerId: unsigned('Producer id in the headers of the batches.'),
+                firstOffset: unsigned('First offset of the transaction.'),
+                lastOffset: unsigned('Offset of its abort marker.'),
+              },
+              ['producerId', 'firstOffset', 'lastOffset'],
+            ),
+            description: "Aborted transactions. Skip each producer's batches in its range.",
           },
           encryption: {
             ...object(

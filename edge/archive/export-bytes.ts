@@ -10,8 +10,8 @@ import { MiB } from '../../src/base/units.ts'
 import { withRetries } from '../../src/flow/backoff.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
-import { withDefaultDeadline, type Place } from '../../src/ports/upstream.ts'
-import { baseOffset, batchLength, isControl } from '../../src/record/header.ts'
+import { withDefaultDeadline, type Call, type Place } from '../../src/ports/upstream.ts'
+import { baseOffset, batchLength, isControl, recordCount } from '../../src/record/header.ts'
 import { readBatch, type BatchRecord } from '../../src/record/reader.ts'
 import { isUnavailable } from '../bucket/tiered-upstream.ts'
 import { unreadable, type ReaderDeps } from '../read/records.ts'
@@ -50,6 +50,8 @@ export interface Selection {
   readonly ranges: readonly Range[]
   /** The timestamps `[from, to)` in ms, or null for all. */
   readonly times: { readonly from: number; readonly to: number } | null
+  /** The isolation level, as options for upstream calls. */
+  readonly isolation?: Call
 }
 
 interface Read {
@@ -94,7 +96,7 @@ async function* withHeartbeat(
 
 async function* scan(
   deps: ExportDeps,
-  { topic, ranges, times }: Selection,
+  { topic, ranges, times, isolation }: Selection,
   format: ExportFormat,
   { signal, deadlineMs }: ExportCall,
 ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -104,7 +106,9 @@ async function* scan(
     const place = { topic, partition: range.partition }
     const readFrom = (from: number): Promise<Read> | null => {
       const untilMs = isFirst ? deadlineMs : deps.clock.monotonicMs() + RETRY_MS_MAX
-      return from < range.to ? read(deps, place, { ...range, from }, { signal, untilMs }) : null
+      return from < range.to
+        ? read(deps, place, { ...range, from }, { ...isolation, signal, untilMs })
+        : null
     }
     let pending = readFrom(range.from)
     while (pending !== null) {
@@ -128,12 +132,16 @@ function read(
   { upstream, clock, crypto }: ExportDeps,
   place: Place,
   { from, to }: Range,
-  { signal, untilMs: deadlineMs }: { readonly signal: AbortSignal; readonly untilMs: number },
+  {
+    untilMs: deadlineMs,
+    ...options
+  }: Call & { readonly signal: AbortSignal; readonly untilMs: number },
 ): Promise<Read> {
+  const { signal } = options
   const context = { clock, random: () => crypto.random(), signal }
   return withRetries(context, { ...RETRIES, deadlineMs }, async () => {
     const request = { from, bytesMax: READ_BYTES, waitMs: 0 }
-    const call = withDefaultDeadline({ signal }, clock.monotonicMs())
+    const call = withDefaultDeadline(options, clock.monotonicMs())
     const due = { ...call, deadlineMs: Math.min(call.deadlineMs, deadlineMs) }
     const batches = await upstream.read(place, request, due).catch((error: unknown) => {
       if (signal.aborted || !isUnavailable(error)) throw error
@@ -185,7 +193,10 @@ function* chunksOf(
           yield text
           text = ''
         }
-      } else if (row === null && times !== null && !holdsSelected(batch)) {
+      } else if (
+        row === null &&
+        (recordCount(part, at) === 0 || (times !== null && !holdsSelected(batch)))
+      ) {
         if (at > runFrom) yield part.subarray(runFrom, at)
         runFrom = end
       }

@@ -11,6 +11,7 @@ import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
 import { badRequest, problemOf } from '../problems.ts'
 import { enumParameter } from '../query.ts'
+import { isolationOf } from '../read/isolation.ts'
 import type { TopicCache } from '../topic-cache.ts'
 import { exportBytes, type ExportCall, type Selection } from './export-bytes.ts'
 import { parseRange, resolveRange, type Range } from './range.ts'
@@ -46,7 +47,8 @@ export class Exports {
     const { req } = context
     const format = enumParameter(context, 'format', FORMAT_NAMES, 'ndjson')
     const requested = parseRange((parameter) => req.query(parameter))
-    const call = callOf(context, this.#deps.clock)
+    const isolation = isolationOf(context)
+    const call = { ...callOf(context, this.#deps.clock), ...isolation }
     const found = await this.#topics.find(req.param('topic') ?? '', false, call)
     const partitions = found.selectPartitions(req.query('partitions') ?? 'all', PARTITIONS_MAX)
     const topic = await this.#topics.requirePartition(Math.max(...partitions), found, call)
@@ -70,7 +72,7 @@ export class Exports {
     const { from, to } = requested
     const times = (from ?? to) === null ? null : { from: from ?? -Infinity, to: to ?? Infinity }
     const searched = ranges.map((range) => ({ ...range, to: range.searchEnd }))
-    const selection = { topic: name, ranges: searched, times }
+    const selection = { topic: name, ranges: searched, times, isolation }
     const stream = await this.#stream(selection, EXPORT_FORMATS[format], {
       deadlineMs: call.deadlineMs,
       caller: callerOf(context),

@@ -2,9 +2,11 @@
 // URLs. Bulk readers then download directly from the bucket instead of through the gateway. Each
 // part can be parsed and verified independently. Long plans are paginated, and `next` holds the
 // request body for the following page. An encrypted part comes with the data key of its object,
-// which opens no other object.
+// which opens no other object. Objects hold aborted batches too, so a part lists those to skip.
 import type { Context } from 'hono'
 import { hex } from '../../src/base/bytes.ts'
+import type { AbortedSpan } from '../../src/log/state/aborted.ts'
+import { isUncommitted, type Call } from '../../src/ports/upstream.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { BLOCK_BYTES } from '../../src/tier/manifest/block-table.ts'
 import type { SegmentEntry } from '../../src/tier/manifest/entry.ts'
@@ -16,6 +18,7 @@ import { JsonReader } from '../json/json-reader.ts'
 import { jsonText } from '../json/json-text.ts'
 import { ProblemError, badRequest } from '../problems.ts'
 import { PARTITION_MAX, parseTime, parseUnsigned } from '../query.ts'
+import { parseIsolation } from '../read/isolation.ts'
 import type { TopicCache } from '../topic-cache.ts'
 import { parseRange, resolveRange } from './range.ts'
 import { toBase64 } from '../../src/base/base64.ts'
@@ -25,15 +28,26 @@ import { encryptedSize } from '../../src/tier/encryption/chunks.ts'
 const BODY_BYTES_MAX = 4096
 /** Maximum parts per page. */
 const PARTS_MAX = 64
-/** Each encrypted part costs a request for its key, and a Worker may send only 50. */
-const ENCRYPTED_PARTS_MAX = 16
+/** A part's key or aborted transactions each cost a request, and a Worker may send only 50. */
+const COSTLY_PARTS_MAX = 16
+/** A page ends once it lists this many aborted transactions. */
+const ABORTED_MAX = 10_000
 /** Maximum 1 MiB blocks per page. A single segment may exceed it. */
 const BLOCKS_MAX = 8192
 const TTL_SECONDS = 3600
 /** Seven days, the longest lifetime that the stores allow for a signed URL. */
 const TTL_SECONDS_MAX = 604_800
 
-const MEMBERS = ['topic', 'partition', 'from', 'to', 'fromOffset', 'toOffset', 'ttlSeconds']
+const MEMBERS = [
+  'topic',
+  'partition',
+  'from',
+  'to',
+  'fromOffset',
+  'toOffset',
+  'ttlSeconds',
+  'isolation',
+]
 
 /** The part of the requested range that one object holds. */
 interface Part {
@@ -47,6 +61,8 @@ interface Part {
   /** Byte range in the object of the whole batches that hold those offsets. */
   readonly batchesFrom: number
   readonly batchesTo: number
+  /** The aborted transactions that overlap those offsets. Absent if there are none. */
+  readonly aborted?: readonly Omit<AbortedSpan, 'lastStableOffset'>[]
 }
 
 /** Handles `POST /v1/plans`. */
@@ -73,6 +89,7 @@ export async function handlePlan(
   if (['from', 'to'].some((end) => members.has(end) && members.has(`${end}Offset`))) {
     throw badRequest('Specify each end of the range as a time or as an offset, not both.')
   }
+  const isolation = parseIsolation(members.get('isolation'))
   if (archive?.canSign !== true) throw cannotSign(archive !== undefined)
   const topic = await topics.requirePartition(partition, await topics.find(name))
   const identity = { topicId: topic.info.id, partition }
@@ -81,8 +98,9 @@ export async function handlePlan(
     sourceOf(archive, identity),
     { topic: name, partition },
     requested,
+    isolation,
   )
-  const { parts, next } = await partsOf(archive, identity, range)
+  const { parts, next } = await partsOf(archive, identity, range, isolation)
   const requestedExpiryMs = clock.wallMs() + ttlSeconds * 1000
   const urls = await Promise.all(
     parts.map(async ({ entry }) => {
@@ -108,7 +126,9 @@ export async function handlePlan(
       ...partToJson(part, keys[index] ?? null),
     })),
     next:
-      next < toOffset ? { topic: name, partition, fromOffset: next, toOffset, ttlSeconds } : null,
+      next < toOffset
+        ? { topic: name, partition, fromOffset: next, toOffset, ttlSeconds, ...isolation }
+        : null,
   }
   return context.json(plan, 200, { 'cache-control': 'no-store' })
 }
@@ -144,7 +164,7 @@ const sourceOf = (
   archive: Archive,
   identity: ArchiveIdentity,
 ): Parameters<typeof resolveRange>[0] => ({
-  bounds: async () => ({ ...(await archive.bounds(identity)), isArchiveEnd: true }),
+  bounds: async (_, call) => ({ ...(await archive.bounds(identity, call)), isArchiveEnd: true }),
   offsetAt: async (_, timeMs) => (await archive.offsetAt(identity, timeMs)) ?? Infinity,
 })
 
@@ -153,18 +173,24 @@ async function partsOf(
   archive: Archive,
   identity: ArchiveIdentity,
   { from, to }: { readonly from: number; readonly to: number },
+  call: Call,
 ): Promise<{ readonly parts: readonly Part[]; readonly next: number }> {
   const parts: Part[] = []
   let at = from
-  for (let blocks = 0; at < to && parts.length < PARTS_MAX;) {
+  let abortedCount = 0
+  for (let blocks = 0; at < to && parts.length < PARTS_MAX && abortedCount < ABORTED_MAX;) {
     const entry = await archive.segmentAt(identity, at)
     if (entry === null) break
-    if (entry.isEncrypted === true && parts.length >= ENCRYPTED_PARTS_MAX) break
+    const mayAbort = !isUncommitted(call) && (entry.hasAborted || entry.stable < entry.end)
+    if ((entry.isEncrypted === true || mayAbort) && parts.length >= COSTLY_PARTS_MAX) break
     const part = entry.dataLength === 0 ? null : partOf(entry, at, Math.min(to, entry.end))
     if (part !== null) {
       blocks += part.end - part.first
       if (parts.length > 0 && blocks > BLOCKS_MAX) break
-      parts.push(part)
+      const spans = mayAbort ? await archive.aborted(identity, at, part.toOffset) : []
+      const aborted = spans.map(({ lastStableOffset: _, ...span }) => span)
+      abortedCount += aborted.length
+      parts.push(aborted.length === 0 ? part : { ...part, aborted })
     }
     at = entry.end
   }

@@ -3,7 +3,7 @@
 // offsets in advance.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
-import type { Call, Place, Upstream } from '../../src/ports/upstream.ts'
+import { UNCOMMITTED, type Call, type Place, type Upstream } from '../../src/ports/upstream.ts'
 import { badRequest } from '../problems.ts'
 import { TIME_FORMS, parseTime, parseUnsigned } from '../query.ts'
 
@@ -69,7 +69,10 @@ export async function resolveRange(
   const { start } = after
   const end = Math.min(before.end, after.end)
   const isArchiveOnly = before.isArchiveEnd === true || after.isArchiveEnd === true
-  if (fromOffset !== null && (fromOffset < start || (fromOffset > end && !isArchiveOnly))) {
+  // An offset behind an open transaction exists. Its range is still empty.
+  const isUnwritten = async (at: number): Promise<boolean> =>
+    at > end && !isArchiveOnly && at > (await source.bounds(place, { ...call, ...UNCOMMITTED })).end
+  if (fromOffset !== null && (fromOffset < start || (await isUnwritten(fromOffset)))) {
     throw new KafkaError(
       ErrorCode.OFFSET_OUT_OF_RANGE,
       `Partition ${place.partition} has offsets from ${start} up to ${end}: start in that range.`,

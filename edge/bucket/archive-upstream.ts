@@ -110,7 +110,7 @@ export class ArchiveUpstream implements Upstream {
     const call = this.#prepareCall(options)
     const identity = await this.#identityOf(place, call)
     const found = await this.archive.offsetAt(identity, timestampMs, call)
-    return found ?? (await this.archive.bounds(identity, call)).end
+    return Math.min(found ?? Infinity, (await this.archive.bounds(identity, call)).end)
   }
 
   groupOffsets(): Promise<readonly GroupPosition[]> {

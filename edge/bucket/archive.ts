@@ -3,6 +3,9 @@
 // the manifest. A read takes one request if the head is cached, two if it is not, and three if it
 // also needs a manifest page. Mirrors have the same keys, so each request can fail over to them.
 //
+// A committed read ends before the first transaction whose marker is not archived. It costs one
+// more request for each segment that has abort markers, until their list is cached.
+//
 // Calls share cached values, but never promises or locks. A Worker cancels I/O when the request
 // that started it ends, so another request that awaited it would hang.
 import { must } from '../../src/base/assert.ts'
@@ -10,20 +13,24 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { MiB, offset } from '../../src/base/units.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
+import type { AbortedSpan } from '../../src/log/state/aborted.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Compression } from '../../src/ports/compression.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { ObjectMemory, ObjectStore } from '../../src/ports/object-store.ts'
 import {
+  isUncommitted,
   withDefaultDeadline,
   type Batches,
   type Bounds,
   type CallWithDeadline,
   type TopicInfo,
 } from '../../src/ports/upstream.ts'
+import { committedBatches, touchesTransaction } from '../../src/record/committed.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { entryKey, type SegmentEntry } from '../../src/tier/manifest/entry.ts'
 import { archiveEnd, type Manifest } from '../../src/tier/manifest/manifest.ts'
+import { AbortedCache, AbortedLists, stableEnd } from '../../src/tier/read/aborted.ts'
 import { BlockReader, type BlockCache } from '../../src/tier/read/block-reader.ts'
 import { ColdReader } from '../../src/tier/read/cold-reader.ts'
 import { locateOffset } from '../../src/tier/read/locate.ts'
@@ -90,6 +97,7 @@ export class Archive {
   readonly #others: OtherStores
   readonly #heads: HeadCache
   readonly #pages: PageCache
+  readonly #abortedLists = new AbortedCache()
 
   constructor(ports: ArchivePorts, limits: ArchiveLimits = ARCHIVE_LIMITS) {
     this.#ports = ports
@@ -102,13 +110,34 @@ export class Archive {
     this.#pages = new PageCache(ports.crypto, limits.pagesBytesMax, { joins: false })
   }
 
-  /** Returns the archived range, at most `ageMsMax` stale. Both bounds are 0 without an archive. */
+  /** Returns the readable range, at most `ageMsMax` stale. Both bounds are 0 without an archive. */
   async bounds(
     identity: ArchiveIdentity,
     call: ArchiveCall = {},
     ageMsMax: number = this.#limits.headAgeMsMax,
   ): Promise<Bounds> {
-    return boundsOf(await this.#heads.get(identity, ageMsMax, call))
+    return boundsOf(await this.#heads.get(identity, ageMsMax, call), call)
+  }
+
+  /** Returns the aborted transactions that overlap `[from, to)`, a range within the bounds. */
+  async aborted(identity: ArchiveIdentity, from: number, to: number): Promise<AbortedSpan[]> {
+    const call = this.#withDeadline({})
+    const manifest = await this.#heads.get(identity, this.#limits.headAgeMsMax, call)
+    const { end } = boundsOf(manifest, call)
+    // The head may now come from a mirror that lags.
+    if (manifest === null || to > end) throw pastEnd(to, end)
+    return this.#abortedIn(manifest, from, to, call)
+  }
+
+  #abortedIn(
+    manifest: Manifest,
+    from: number,
+    to: number,
+    call: ArchiveCall & CallWithDeadline,
+  ): Promise<AbortedSpan[]> {
+    const reader = this.#readerOf(manifest, call)
+    const lists = new AbortedLists(this.#ports.crypto, reader, this.#abortedLists)
+    return lists.collect(manifest, offset(from), offset(to))
   }
 
   /** Throws `retry` if the partition is archived in none of these stores, but in another. */
@@ -135,7 +164,7 @@ export class Archive {
     const { headAgeMsMin, headAgeMsMax } = this.#limits
     const call = this.#withDeadline(options)
     let manifest = await this.#heads.get(identity, headAgeMsMax, call)
-    if (from >= boundsOf(manifest).end) {
+    if (from >= boundsOf(manifest, call).end) {
       manifest = await this.#heads.get(identity, headAgeMsMin, call)
     }
     try {
@@ -235,14 +264,8 @@ export class Archive {
     call: ArchiveCall & CallWithDeadline,
   ): Promise<Batches> {
     const { signal } = call
-    const { start, end } = boundsOf(manifest)
-    if (from > end) {
-      throw new OperatingError(
-        'retry',
-        `Cannot read offset ${from}: the archive ends at ${end}, and no broker answers for ` +
-          'later offsets; try again later',
-      )
-    }
+    const { start, end } = boundsOf(manifest, call)
+    if (from > end) throw pastEnd(from, end)
     if (from < start) {
       throw new KafkaError(
         ErrorCode.OFFSET_OUT_OF_RANGE,
@@ -261,8 +284,16 @@ export class Archive {
         ...(signal === undefined ? {} : { signal }),
       },
     )
-    const { parts, nextOffset, release } = read
-    return { start, end, parts: wholeBatches(parts), nextOffset, release }
+    const { nextOffset, release } = read
+    const stored = { start, end, parts: wholeBatches(read.parts), nextOffset, release }
+    if (isUncommitted(call) || !touchesTransaction(stored.parts)) return stored
+    try {
+      const aborted = await this.#abortedIn(manifest, from, nextOffset, call)
+      return { ...stored, parts: committedBatches(stored.parts, aborted) }
+    } catch (error) {
+      release()
+      throw error
+    }
   }
 
   /** Creates a reader for one call. It shares only cached values with other calls. */
@@ -303,5 +334,15 @@ const scanCache = (cache: BlockCache): BlockCache => ({
   },
 })
 
-const boundsOf = (manifest: Manifest | null): Bounds =>
-  manifest === null ? { start: 0, end: 0 } : { start: manifest.logStart, end: archiveEnd(manifest) }
+function boundsOf(manifest: Manifest | null, call: ArchiveCall): Bounds {
+  if (manifest === null) return { start: 0, end: 0 }
+  const end = isUncommitted(call) ? archiveEnd(manifest) : stableEnd(manifest)
+  return { start: manifest.logStart, end }
+}
+
+const pastEnd = (at: number, end: number): OperatingError =>
+  new OperatingError(
+    'retry',
+    `Cannot read offset ${at}: the archive ends at ${end}, and no broker answers for ` +
+      'later offsets; try again later',
+  )

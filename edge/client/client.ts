@@ -7,7 +7,7 @@
 // `produce` retries idempotently. `consume` reconnects and resumes at the next record.
 // `Producer` batches and pipelines single records. A bundler drops it if it is not used.
 import { consume } from './consume.ts'
-import type { ConsumeOptions } from './consume.ts'
+import type { ConsumeOptions, Isolation } from './consume.ts'
 import { IntakeOrder } from './intake-order.ts'
 import { producedOf, receiptOf } from './receipts.ts'
 import type { Produced, ProducedJson, Receipt } from './receipts.ts'
@@ -22,7 +22,7 @@ export type { ProducerOptions, Sent } from './producer/producer.ts'
 export type { Partitioner } from './producer/partitioner.ts'
 export type { Produced, Range, Receipt } from './receipts.ts'
 export type { ConnectOptions } from './transport.ts'
-export type { ConsumeOptions, Gap } from './consume.ts'
+export type { ConsumeOptions, Gap, Isolation } from './consume.ts'
 export type { Data, LogRecord, NewRecord } from './records.ts'
 
 /** How to send records. */
@@ -45,6 +45,8 @@ export interface ReadOptions {
   readonly limit?: number
   /** How long to wait for the first record when there is none. */
   readonly waitMs?: number
+  /** `read_uncommitted` includes the records of open and aborted transactions. */
+  readonly isolation?: Isolation
   readonly signal?: AbortSignal
 }
 

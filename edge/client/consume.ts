@@ -2,7 +2,7 @@
 // broken stream at any gateway. It resolves the start offsets before the first stream opens and
 // advances them after each processed record. With a group, it commits them periodically.
 import { StratalogError, isRetriable } from './error.ts'
-import { RETRIES_MAX, backOff } from './transport.ts'
+import { RETRIES_MAX, backOff, query } from './transport.ts'
 import type { Transport, OpenResponse } from './transport.ts'
 import { LogRecord } from './records.ts'
 import type { RecordJson } from './records.ts'
@@ -13,6 +13,9 @@ export interface Gap {
   readonly from: number
   readonly nextOffset: number
 }
+
+/** What a reader sees of transactions. The default is `read_committed`. */
+export type Isolation = 'read_committed' | 'read_uncommitted'
 
 /** Options of `Log.consume`. */
 export interface ConsumeOptions {
@@ -29,6 +32,8 @@ export interface ConsumeOptions {
   readonly group?: string
   /** Defaults to all. New partitions are picked up within a minute and read from their start. */
   readonly partitions?: readonly number[]
+  /** `read_uncommitted` includes the records of open and aborted transactions. */
+  readonly isolation?: Isolation
   /** Ends the loop. */
   readonly signal?: AbortSignal
   /** Called for records that were deleted before they were read. */
@@ -139,7 +144,7 @@ class Position {
 
   /** Opens a stream at the current offsets. */
   async open(): Promise<OpenResponse> {
-    const { signal, partitions } = this.#options
+    const { signal, partitions, isolation } = this.#options
     const topic = await this.#json<{ id: string; name: string; partitions: number }>('')
     if (this.isKnown && this.#topicId !== topic.id) throw new StratalogError(404, REPLACED)
     this.#topic = topic.name
@@ -153,9 +158,9 @@ class Position {
     )
     this.#topicId = topic.id
     const from = all.map((partition) => `${partition}:${this.next.get(partition)}`).join()
-    return this.#transport.open(`${this.#path}/tail?partitions=${all.join()}&from=${from}`, {
-      signal,
-    })
+    const level = isolation === undefined ? '' : `&isolation=${isolation}`
+    const path = `${this.#path}/tail?partitions=${all.join()}&from=${from}${level}`
+    return this.#transport.open(path, { signal })
   }
 
   /** Commits changed offsets, at most once per `everyMs`. */
@@ -194,14 +199,15 @@ class Position {
   }
 
   async #start(partition: number): Promise<number> {
-    const { from = 'end' } = this.#options
+    const { from = 'end', isolation } = this.#options
     if (typeof from === 'object') return from[partition] ?? 0
     const path = `/partitions/${partition}`
     if (from === 'start' || from === 'end') {
-      return (await this.#json<{ start: number; end: number }>(path))[from]
+      return (await this.#json<{ start: number; end: number }>(path + query({ isolation })))[from]
     }
-    const time = encodeURIComponent(from)
-    return (await this.#json<{ offset: number }>(`${path}/offset?time=${time}`)).offset
+    return (
+      await this.#json<{ offset: number }>(`${path}/offset${query({ time: from, isolation })}`)
+    ).offset
   }
 
   #json<T>(path: string): Promise<T> {

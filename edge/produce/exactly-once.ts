@@ -18,7 +18,7 @@
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
-import type { Appended, Place, Upstream } from '../../src/ports/upstream.ts'
+import { UNCOMMITTED, type Appended, type Place, type Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import { NAMED_PRODUCER_ID_MIN } from '../../src/record/named-producers.ts'
 import type { SectionSource } from '../../src/record/section.ts'
@@ -147,7 +147,8 @@ async function matchesOriginal(
 ): Promise<boolean> {
   try {
     const request = { from: baseOffset, bytesMax: 1, waitMs: 0 }
-    const found = await deps.upstream.read(from, request)
+    // The original may lie behind another producer's open transaction.
+    const found = await deps.upstream.read(from, request, UNCOMMITTED)
     try {
       return isSameBatch(found.parts[0], baseOffset, bytes, deps)
     } finally {

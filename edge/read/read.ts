@@ -6,7 +6,7 @@
 import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
-import type { Call, Place } from '../../src/ports/upstream.ts'
+import { isUncommitted, type Call, type Place } from '../../src/ports/upstream.ts'
 import { callerOf } from '../auth/guard.ts'
 import { ResponseMemory } from '../response-memory.ts'
 import type { GatewayDeps } from '../deps.ts'
@@ -23,6 +23,7 @@ import {
 import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import { FORMATS, acceptedFormat, openFormat } from './formats.ts'
 import type { FormatName } from './formats.ts'
+import { isolationOf } from './isolation.ts'
 import { readRecords } from './records.ts'
 import type { ReadProgress, ReadOptions } from './records.ts'
 
@@ -81,7 +82,7 @@ export class ReadHandler {
     } catch (error) {
       const isOutOfRange =
         error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE
-      const call = callOf(context, this.#deps.clock)
+      const call = this.#callOf(context)
       throw isOutOfRange ? await this.#outOfRange(query.place, call, error) : error
     }
   }
@@ -92,7 +93,7 @@ export class ReadHandler {
     const { upstream, compression, limits } = this.#deps
     const deps = { upstream, compression, decompressedMax: limits.decompressedBytesMax }
     const progress = await readRecords(deps, query.place, query, format)
-    const isImmutable = query.tag !== null && query.to <= progress.end
+    const isImmutable = query.tag !== null && query.to <= progress.end && !progress.isCutShort
     const reported = isImmutable ? { ...progress, start: query.from, end: query.to } : progress
     const headers = headersOf(reported, isImmutable ? query.tag : null)
     const body = format.finish(reported)
@@ -116,16 +117,20 @@ export class ReadHandler {
     if (tag === null || clientTags === undefined) return null
     if (!clientTags.split(',').some((entry) => entry.trim().replace(/^W\//, '') === tag))
       return null
-    const call = callOf(context, this.#deps.clock)
+    const call = this.#callOf(context)
     const { start, end } = await this.#deps.upstream.bounds(place, call)
     if (from < start || to > end) return null
     return context.body(null, 304, { etag: tag, 'cache-control': IMMUTABLE, vary: 'accept' })
   }
 
+  #callOf(context: Context, waitMs = 0): Call {
+    return { ...callOf(context, this.#deps.clock, waitMs), ...isolationOf(context) }
+  }
+
   async #findPartition(
     context: Context,
   ): Promise<{ readonly topic: CachedTopic; readonly place: Place; readonly call: Call }> {
-    const call = callOf(context, this.#deps.clock)
+    const call = this.#callOf(context)
     const found = await this.#topics.find(context.req.param('topic') ?? '', false, call)
     const partition = partitionOf(context)
     const topic = await this.#topics.requirePartition(partition, found, call)
@@ -158,12 +163,13 @@ export class ReadHandler {
       envelope,
       recordsMax,
       bytesMax,
+      ...(isUncommitted(call) ? ['uncommitted'] : []),
     ]
     const isCacheable = offset !== null && to !== null && !topic.isCompacted
     const tag = isCacheable ? `"${tagParts.join('.')}"` : null
     const options = { from, to: to ?? Infinity, recordsMax, bytesMax, waitMs }
     const signal = waitMs > 0 ? { signal: req.raw.signal } : {}
-    const pollCall = callOf(context, this.#deps.clock, waitMs)
+    const pollCall = this.#callOf(context, waitMs)
     return { ...options, ...signal, call: pollCall, place, format, envelope, tag }
   }
 

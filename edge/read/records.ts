@@ -1,8 +1,10 @@
 // Reads a partition's records from an offset, across any number of batches, and passes them to a
 // sink. The stopping point depends only on the records, not on how the upstream splits its
-// responses. Repeating a read of a past range therefore gives the same result.
+// responses. Repeating a read of a past range therefore gives the same result. The exception is a
+// long run of aborted records: the read then returns early, and says how far it got.
 import { FormatError } from '../../src/base/errors.ts'
 import type { Batches, Call, Place, Upstream } from '../../src/ports/upstream.ts'
+import { touchesTransaction } from '../../src/record/committed.ts'
 import { batchLength, isControl, nextOffset } from '../../src/record/header.ts'
 import { readBatch } from '../../src/record/reader.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
@@ -11,6 +13,8 @@ import { ProblemError } from '../problems.ts'
 
 /** Maximum size of one upstream read, if batches are decoded. */
 const FETCH_BYTES_MAX = 2 * 1024 * 1024
+/** Maximum upstream reads with transactions. Aborted records count against no other limit. */
+const TRANSACTION_READS_MAX = 16
 /** Overhead charged against `bytesMax` for each record and each header. */
 const OVERHEAD_BYTES = 32
 
@@ -37,6 +41,8 @@ export interface ReadProgress {
   /** The partition's bounds, `[start, end)`. */
   readonly start: number
   readonly end: number
+  /** Whether the read stopped before its limits, so a repetition may return more. */
+  readonly isCutShort?: boolean
 }
 
 /** The ports that a reader uses. */
@@ -67,18 +73,21 @@ export async function readRecords(
   const isWhole = sink.batch !== undefined
   const bytesMax = isWhole ? options.bytesMax : Math.min(options.bytesMax, FETCH_BYTES_MAX)
   let { waitMs } = options
-  for (;;) {
+  for (let transactionReads = 0; ;) {
     const request = { from: cursor.at, bytesMax, waitMs }
     const batches = await deps.upstream.read(place, request, call)
     try {
       cursor.take(batches)
+      if (!isWhole && touchesTransaction(batches.parts)) transactionReads++
     } finally {
       batches.release()
     }
     const { start, end } = batches
     const isEmpty = batches.parts.length === 0
     const isFinished = isWhole || isEmpty || cursor.isDone || cursor.at >= Math.min(options.to, end)
-    if (isFinished) return { nextOffset: Math.min(cursor.at, options.to), start, end }
+    const progress = { nextOffset: Math.min(cursor.at, options.to), start, end }
+    if (isFinished) return progress
+    if (transactionReads >= TRANSACTION_READS_MAX) return { ...progress, isCutShort: true }
     waitMs = 0
   }
 }

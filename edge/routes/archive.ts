@@ -4,6 +4,7 @@ import type { GatewayDeps } from '../deps.ts'
 import { Exports, FORMAT_NAMES } from '../archive/exports.ts'
 import { handlePlan } from '../archive/plans.ts'
 import { BATCH_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
+import { ISOLATION } from '../read/isolation.ts'
 import type { Parameter, Route } from '../route.ts'
 import { PLAN, PLAN_REQUEST } from '../schemas.ts'
 import type { TopicCache } from '../topic-cache.ts'
@@ -37,6 +38,7 @@ const PARAMETERS: readonly Parameter[] = [
     description: "Output format. Defaults to 'ndjson'. 'kafka' requires a single partition",
     schema: { enum: FORMAT_NAMES },
   },
+  ISOLATION,
 ]
 
 const RELAY_RULE: RelayRule = {

@@ -1,6 +1,7 @@
 // The routes that read one partition: its records, its bounds, and the offset of a time.
 import { BATCH_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
 import { FORMATS } from '../read/formats.ts'
+import { ISOLATION } from '../read/isolation.ts'
 import type { ReadHandler } from '../read/read.ts'
 import type { Parameter, Route, Schema } from '../route.ts'
 import { BOUNDS, RECORDS } from '../schemas.ts'
@@ -29,6 +30,7 @@ const PARAMETERS: readonly Parameter[] = [
   query('waitMs', 'How long to wait if no record is available. Defaults to 0'),
   query('format', 'Response format. Overrides the Accept header', { enum: FORMATS }),
   query('envelope', 'Return full records instead of values in NDJSON', { type: 'boolean' }),
+  ISOLATION,
 ]
 
 /** Returns the read routes. */
@@ -40,6 +42,7 @@ export function readRoutes(read: ReadHandler): Route[] {
       path: partition,
       needs: 'describe',
       summary: "Get a partition's start and end offsets",
+      parameters: [ISOLATION],
       responses: { 200: { description: 'The offset range', content: { [JSON_TYPE]: BOUNDS } } },
       handle: (context) => read.bounds(context),
     },
@@ -48,7 +51,10 @@ export function readRoutes(read: ReadHandler): Route[] {
       path: `${partition}/offset`,
       needs: 'describe',
       summary: 'Find the offset of the first record at or after a time',
-      parameters: [query('time', 'Unix time in ms, or an ISO 8601 date', { type: 'string' })],
+      parameters: [
+        query('time', 'Unix time in ms, or an ISO 8601 date', { type: 'string' }),
+        ISOLATION,
+      ],
       responses: {
         200: {
           description: 'The offset, or the end offset if all records are older',

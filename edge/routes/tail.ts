@@ -1,5 +1,6 @@
 // The route that streams new records as server-sent events or over a WebSocket.
 import { EVENTS_TYPE } from '../media-types.ts'
+import { ISOLATION } from '../read/isolation.ts'
 import type { Route } from '../route.ts'
 import { relayEvents } from '../tail/relayed.ts'
 import { upgradeToSocket, isSocketUpgrade } from '../tail/socket.ts'
@@ -7,7 +8,7 @@ import type { Tail } from '../tail/tail.ts'
 import type { Relay, RelayRule } from '../upstream/relay.ts'
 
 const RELAY_RULE: RelayRule = {
-  parameters: ['partitions', 'from', 'lastEventId'],
+  parameters: ['partitions', 'from', 'lastEventId', 'isolation'],
   headers: ['last-event-id'],
   expectedHeader: ['content-type', EVENTS_TYPE],
 }
@@ -27,6 +28,7 @@ export function tailRoutes(relay: Relay | undefined, tail: () => Tail): Route[] 
           in: 'query',
           description: "Start position: 'end' (default), 'start', a time, or offsets like 0:17,1:4",
         },
+        ISOLATION,
         { name: 'Last-Event-ID', in: 'header', description: 'Resume after the event with this ID' },
         {
           name: 'lastEventId',

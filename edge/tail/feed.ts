@@ -4,7 +4,7 @@
 //
 //   opening ──bounds known──▶ following ──close(), or the upstream fails──▶ ended
 //                        └──▶ frozen
-import type { Place } from '../../src/ports/upstream.ts'
+import type { Call, Place } from '../../src/ports/upstream.ts'
 import { readRecords } from '../read/records.ts'
 import type { ReaderDeps } from '../read/records.ts'
 import { FrameSink } from './frames.ts'
@@ -21,6 +21,8 @@ const WAIT_MS = 25_000
 /** The shared reader of one partition's newest records. */
 export class Feed {
   readonly place: Place
+  /** The isolation level, as options for upstream calls. */
+  readonly call: Call
   /** The offset after the last frame, or -1 before the feed starts. */
   end = -1
   /** Whether the feed stays at its initial end offset and reads no new records. */
@@ -38,10 +40,11 @@ export class Feed {
   readonly #frames: Frame[] = []
   #bytes = 0
 
-  constructor(deps: ReaderDeps, place: Place, bytesMax: () => number) {
+  constructor(deps: ReaderDeps, place: Place, call: Call, bytesMax: () => number) {
     this.#deps = deps
     this.#bytesMax = bytesMax
     this.place = place
+    this.call = call
   }
 
   /** Whether any stream watches the feed. */
@@ -92,7 +95,7 @@ export class Feed {
     const from = this.end
     const { signal } = this.#stop
     const limits = { to: Infinity, recordsMax: EVENT_RECORDS, bytesMax: EVENT_BYTES }
-    const options = { ...limits, from, waitMs: WAIT_MS, signal }
+    const options = { ...limits, from, waitMs: WAIT_MS, signal, call: this.call }
     return sink.finish(
       this.place.partition,
       from,
@@ -121,10 +124,10 @@ export class Feed {
 /** Reads one frame for a stream that has fallen behind the feed's buffer. */
 export async function readFrame(
   deps: ReaderDeps,
-  place: Place,
+  { place, call }: Feed,
   range: { readonly from: number; readonly to: number },
 ): Promise<Frame> {
   const sink = new FrameSink()
-  const options = { ...range, recordsMax: EVENT_RECORDS, bytesMax: EVENT_BYTES, waitMs: 0 }
+  const options = { ...range, recordsMax: EVENT_RECORDS, bytesMax: EVENT_BYTES, waitMs: 0, call }
   return sink.finish(place.partition, range.from, await readRecords(deps, place, options, sink))
 }

@@ -5,7 +5,7 @@ import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import type { Cancel } from '../../src/ports/clock.ts'
-import type { Place } from '../../src/ports/upstream.ts'
+import { UNCOMMITTED, type Call, type Place } from '../../src/ports/upstream.ts'
 import type { ServerHooks } from '../../src/ports/web-socket.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
 import { callerOf } from '../auth/guard.ts'
@@ -13,6 +13,7 @@ import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE } from '../media-types.ts'
 import { badRequest } from '../problems.ts'
 import { parseTime, parseUnsigned } from '../query.ts'
+import { isolationOf } from '../read/isolation.ts'
 import type { ReaderDeps } from '../read/records.ts'
 import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import { Feed, readFrame } from './feed.ts'
@@ -71,9 +72,9 @@ export class Tail {
     this.#reader = { upstream, compression, decompressedMax: limits.decompressedBytesMax }
     this.#reads = new Semaphore({ unitsMax: READS_MAX, waitersMax: limits.tailsMax })
     this.#host = {
-      read: ({ place, end: to }, from) =>
-        this.#reads.with(1, () => readFrame(this.#reader, place, { from, to })),
-      bounds: ({ place }) => upstream.bounds(place),
+      read: (feed, from) =>
+        this.#reads.with(1, () => readFrame(this.#reader, feed, { from, to: feed.end })),
+      bounds: ({ place, call }) => upstream.bounds(place, call),
       now: () => clock.monotonicMs(),
       closed: (stream) => void this.#streams.delete(stream),
       failed: (error) => deps.failed(error, 'GET', 'tail'),
@@ -149,14 +150,15 @@ export class Tail {
     if (positions === null && from !== 'end' && from !== 'start' && timeMs === null) {
       throw badRequest("'from' must be start, end, a time, or offsets like 0:17,1:4.")
     }
+    const call = isolationOf(context)
     return Promise.all(
       partitions.map(async (partition) => {
-        const feed = await this.#feed(topic, partition)
+        const feed = await this.#feed(topic, partition, call)
         const at = positions?.get(partition)
         if (at !== undefined) return { feed, at: await this.#checkOffset(feed, at) }
         if (from === 'start') return { feed, at: (await this.#host.bounds(feed)).start }
         if (timeMs === null || positions !== null) return { feed, at: feed.end }
-        const found = await this.#deps.upstream.offsetAt(feed.place, timeMs)
+        const found = await this.#deps.upstream.offsetAt(feed.place, timeMs, call)
         return { feed, at: Math.min(found, feed.end) }
       }),
     )
@@ -165,7 +167,8 @@ export class Tail {
   /** Returns `at`, or throws OFFSET_OUT_OF_RANGE if it is past the end of the partition. */
   async #checkOffset(feed: Feed, at: number): Promise<number> {
     if (at <= feed.end) return at
-    const { end, isArchiveEnd = false } = await this.#host.bounds(feed)
+    // An offset behind an open transaction exists, and the stream waits for it.
+    const { end, isArchiveEnd = false } = await this.#deps.upstream.bounds(feed.place, UNCOMMITTED)
     // Without brokers the true end is unknown. Accept the offset, so the client keeps reconnecting.
     if (at <= end || isArchiveEnd) return at
     throw new KafkaError(
@@ -175,8 +178,8 @@ export class Tail {
   }
 
   /** Returns the partition's feed, opening it on first use. */
-  async #feed(topic: CachedTopic, partition: number): Promise<Feed> {
-    const name = `${topic.info.id}/${partition}`
+  async #feed(topic: CachedTopic, partition: number, call: Call): Promise<Feed> {
+    const name = `${topic.info.id}/${partition}/${call.isolation ?? ''}`
     const existing = this.#feeds.get(name)
     if (existing !== undefined) {
       existing.idleSinceMs = -1
@@ -184,7 +187,7 @@ export class Tail {
     }
     const opening = this.#opening.get(name)
     if (opening !== undefined) return opening
-    const opened = this.#follow({ topic: topic.info.name, partition }, name)
+    const opened = this.#follow({ topic: topic.info.name, partition }, call, name)
     this.#opening.set(name, opened)
     try {
       return await opened
@@ -193,9 +196,9 @@ export class Tail {
     }
   }
 
-  async #follow(place: Place, name: string): Promise<Feed> {
-    const { end, isArchiveEnd = false } = await this.#deps.upstream.bounds(place)
-    const feed = new Feed(this.#reader, place, () => BUFFER_BYTES_MAX / this.#feeds.size)
+  async #follow(place: Place, call: Call, name: string): Promise<Feed> {
+    const { end, isArchiveEnd = false } = await this.#deps.upstream.bounds(place, call)
+    const feed = new Feed(this.#reader, place, call, () => BUFFER_BYTES_MAX / this.#feeds.size)
     const { isolated = false } = this.#deps
     this.#feeds.set(name, feed)
     this.#tick ??= this.#deps.clock.after(TICK_MS, this.#onTick)

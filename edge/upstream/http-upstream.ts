@@ -18,6 +18,7 @@ import type {
   TopicInfo,
   Upstream,
 } from '../../src/ports/upstream.ts'
+import { isUncommitted } from '../../src/ports/upstream.ts'
 import { isIdempotent } from '../../src/record/header.ts'
 import { GATEWAY_LIMITS } from '../deps.ts'
 import { BATCH_TYPE, JSON_TYPE } from '../media-types.ts'
@@ -98,7 +99,7 @@ export class HttpUpstream implements Upstream {
     const maxBytes = Math.max(1, Math.min(request.bytesMax, readBytesMax))
     const waitMs = Math.min(request.waitMs, waitMsMax)
     const query = `offset=${request.from}&format=batch&maxBytes=${maxBytes}`
-    const path = `${partitionPath(place)}/records?${query}`
+    const path = `${partitionPath(place)}/records?${query}${isolationOf(call, '&')}`
     const { body, headers } = await this.#brokers.send({ method: 'GET', path, place, waitMs, call })
     return {
       start: unsignedOf(headers.get('stratalog-start-offset')),
@@ -110,7 +111,7 @@ export class HttpUpstream implements Upstream {
   }
 
   async bounds(place: Place, call: Call = {}): Promise<Bounds> {
-    const path = partitionPath(place)
+    const path = partitionPath(place) + isolationOf(call, '?')
     const response = await this.#brokers.send({ method: 'GET', path, place, call })
     const { start, end, localStart, isArchiveEnd } = jsonOf(response)
     return {
@@ -122,7 +123,8 @@ export class HttpUpstream implements Upstream {
   }
 
   async offsetAt(place: Place, timestampMs: number, call: Call = {}): Promise<number> {
-    const path = `${partitionPath(place)}/offset?time=${Math.max(0, timestampMs)}`
+    const query = `time=${Math.max(0, timestampMs)}${isolationOf(call, '&')}`
+    const path = `${partitionPath(place)}/offset?${query}`
     const response = await this.#brokers.send({ method: 'GET', path, place, call })
     return unsignedOf(jsonOf(response)['offset'])
   }
@@ -158,6 +160,9 @@ function topicPath(name: string): string {
 
 const partitionPath = ({ topic, partition }: Place): string =>
   `${topicPath(topic)}/partitions/${partition}`
+
+const isolationOf = (call: Call, separator: string): string =>
+  isUncommitted(call) ? `${separator}isolation=read_uncommitted` : ''
 
 /** Returns the path of a group's offsets. URLs resolve "." and ".." even if they are escaped. */
 function groupPath(group: string): string {

@@ -16,6 +16,12 @@ export interface Place {
   readonly partition: number
 }
 
+/**
+ * What a reader sees of transactions. `read_committed` ends at the last stable offset, and omits
+ * markers and aborted batches. `read_uncommitted` is the log as stored, up to the high watermark.
+ */
+export type IsolationLevel = 'read_committed' | 'read_uncommitted'
+
 /** Options common to all upstream operations. */
 export interface Call {
   readonly signal?: AbortSignal
@@ -26,6 +32,8 @@ export interface Call {
   readonly deadlineMs?: number
   /** A hint about the caller's next read, which the implementation may prefetch. */
   readonly next?: ReadAhead
+  /** Applies to `read`, `bounds` and `offsetAt`. Defaults to `read_committed`. */
+  readonly isolation?: IsolationLevel
 }
 
 /** A read position in a topic whose id may still be unknown. Use a new object per request. */
@@ -33,6 +41,12 @@ export interface ReadAhead extends Place {
   readonly from: number
   readonly bytesMax: number
 }
+
+/** Whether a call opts out of `read_committed`. */
+export const isUncommitted = ({ isolation }: Call): boolean => isolation === 'read_uncommitted'
+
+/** Options of a call that reads the log as stored. */
+export const UNCOMMITTED: Call = { isolation: 'read_uncommitted' }
 
 /** The default timeout of a query. */
 export const QUERY_TIMEOUT_MS = 8_000
@@ -101,7 +115,7 @@ export interface Appended {
 export interface Bounds {
   /** The first readable offset. */
   readonly start: number
-  /** The offset after the last record visible to consumers. */
+  /** The offset after the last record visible at the call's isolation level. */
   readonly end: number
   /** The first offset on broker disks. Set if earlier records exist only in the archive. */
   readonly localStart?: number
@@ -119,7 +133,10 @@ export interface ReadRequest {
   readonly waitMs: number
 }
 
-/** The result of a read: complete batches of one partition, exactly as acknowledged. */
+/**
+ * The result of a read: complete batches of one partition, exactly as acknowledged. The last one
+ * may be empty, in place of a marker or an aborted batch.
+ */
 export interface Batches extends Bounds {
   /** Borrowed views, valid until `release`. A batch never spans two parts. */
   readonly parts: readonly Uint8Array[]

@@ -1,11 +1,16 @@
 // Follows the log of one stream, keeps its state current and wakes waiting readers. A cold start
 // finds the last summary through the last batch and replays from there. Its cost therefore does not
 // grow with the stream. All state can be rebuilt from the log.
+//
+// The state covers only committed records. If a Kafka client has a transaction open in the topic,
+// the state stays before it, and writers wait for its end.
 import type { GatewayDeps } from '../../deps.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { asError } from '../../../src/base/errors.ts'
+import { OperatingError, asError } from '../../../src/base/errors.ts'
 import type { Cancel } from '../../../src/ports/clock.ts'
-import type { Batches, ReadRequest, TopicInfo } from '../../../src/ports/upstream.ts'
+import { UNCOMMITTED } from '../../../src/ports/upstream.ts'
+import type { Batches, Call, ReadRequest, TopicInfo } from '../../../src/ports/upstream.ts'
+import { touchesTransaction } from '../../../src/record/committed.ts'
 import * as header from '../../../src/record/header.ts'
 import type { SectionSource } from '../../../src/record/section.ts'
 import { batchNoteAt, entriesAt, producerOf, type BatchNote } from './entries.ts'
@@ -21,6 +26,8 @@ const STEP_BYTES = 1024 * 1024
 const PROBES_MAX = 12
 /** Duration of one long poll while readers wait. */
 const WATCH_MS = 20_000
+/** How long a writer waits for an open transaction. */
+const TRANSACTION_WAIT_MS = 5_000
 
 /** Decompression limits. Kafka clients may write compressed batches to a stream. */
 export const sectionSource = ({ compression, limits }: GatewayDeps): SectionSource => ({
@@ -48,6 +55,8 @@ export class Follower {
   #watch: AbortController | null = null
   #state: StreamState
   #checkedMs = -Infinity
+  /** The high watermark when a read last met a transaction. */
+  #heldEnd = 0
 
   /** `state` must belong to the same topic and may be stale. */
   constructor(
@@ -91,6 +100,22 @@ export class Follower {
       if (this.#state.next < end) continue
       this.#checkedMs = Math.max(this.#checkedMs, startedMs)
       return this.#state
+    }
+  }
+
+  /** Whether a transaction hides entries from the state. */
+  get isHeld(): boolean {
+    return this.#state.next < this.#heldEnd
+  }
+
+  /** Like `refresh`, but also waits for the entries that a transaction hides. Throws `retry`. */
+  async settle(): Promise<void> {
+    await this.refresh()
+    const { clock } = this.#deps
+    const untilMs = clock.monotonicMs() + TRANSACTION_WAIT_MS
+    for (const end = this.#heldEnd; this.#state.next < end;) {
+      if (await this.waitPast(this.#state.next, untilMs - clock.monotonicMs())) continue
+      throw new OperatingError('retry', "A transaction is open in the stream's topic: retry later")
     }
   }
 
@@ -146,7 +171,7 @@ export class Follower {
   async #step(waitMs: number, signal?: AbortSignal): Promise<number> {
     let read: Batches
     try {
-      read = await this.#read({ from: this.#state.next, bytesMax: STEP_BYTES, waitMs }, signal)
+      read = await this.#readNext(waitMs, signal === undefined ? {} : { signal })
     } catch (error) {
       await this.#skipDeleted(error)
       return Infinity
@@ -163,9 +188,19 @@ export class Follower {
     return read.end
   }
 
-  #read(request: ReadRequest, signal?: AbortSignal): Promise<Batches> {
+  /** Reads committed batches. Trying the stored log first reveals what a transaction hides. */
+  async #readNext(waitMs: number, call: Call): Promise<Batches> {
+    const request = { from: this.#state.next, bytesMax: STEP_BYTES, waitMs }
+    const stored = await this.#read(request, { ...call, ...UNCOMMITTED })
+    if (!touchesTransaction(stored.parts)) return stored
+    stored.release()
+    this.#heldEnd = Math.max(this.#heldEnd, stored.end)
+    return this.#read(request, call)
+  }
+
+  #read(request: ReadRequest, call: Call = {}): Promise<Batches> {
     const place = { topic: this.topic.name, partition: PARTITION }
-    return this.#deps.upstream.read(place, request, signal === undefined ? {} : { signal })
+    return this.#deps.upstream.read(place, request, call)
   }
 
   /** Applies the batch at `at`. Skips a known batch, because reads may finish out of order. */

@@ -100,8 +100,8 @@ export class StreamLog {
     while (this.#pending.length > 0) {
       try {
         const { clock } = this.#deps
-        if (clock.monotonicMs() - this.follower.checkedMs > STATE_AGE_MS_MAX)
-          await this.follower.refresh()
+        const isStale = clock.monotonicMs() - this.follower.checkedMs > STATE_AGE_MS_MAX
+        if (isStale || this.follower.isHeld) await this.follower.settle()
         await this.#writeBatch()
       } catch (error) {
         // Fail only the writes in flight. If the stream could not be read, fail all of them.
@@ -123,7 +123,7 @@ export class StreamLog {
       }
       const draft = this.#draft(note)
       if (draft.hasRefusal && !isFresh) {
-        await this.follower.refresh()
+        await this.follower.settle()
         isFresh = true
         continue
       }
@@ -131,7 +131,7 @@ export class StreamLog {
       const shift = draft.records.length === 0 ? 0 : await this.#append(draft, note.nonce)
       this.#inFlight = 0
       if (shift === null) {
-        await this.follower.refresh()
+        await this.follower.settle()
         isFresh = true
         continue
       }
@@ -140,7 +140,7 @@ export class StreamLog {
       for (const [write, state] of draft.ends) {
         write.done(shift === 0 ? state : { ...state, tail: state.tail + shift })
       }
-      if (shift !== 0) await this.follower.refresh()
+      if (shift !== 0) await this.follower.settle()
       return
     }
     throw new OperatingError('retry', 'Too many concurrent writers on this stream: retry later')
@@ -216,7 +216,7 @@ export class StreamLog {
     try {
       // The nonce in the log shows whether the winning batch is this one.
       await this.follower.waitPast(from.next, CONFLICT_WAIT_MS)
-      await this.follower.refresh()
+      await this.follower.settle()
     } catch (error) {
       if (isTopicMissing(error)) throw error
       throw new OperatingError(

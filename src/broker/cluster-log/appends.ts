@@ -35,7 +35,16 @@ export interface AppendsDeps {
 }
 
 /** Options of one append. */
-export interface AppendOptions extends Call {
+export interface AppendCall extends Call {
+  /**
+   * The append fails with FENCED_LEADER_EPOCH if the leader's epoch is newer, and with
+   * UNKNOWN_LEADER_EPOCH if it is older. The default of -1 accepts any.
+   */
+  readonly leaderEpoch?: number | undefined
+}
+
+/** Options of an append on this broker. */
+export interface AppendOptions extends AppendCall {
   /** Set by the intake drain, which already delivers batches in order. */
   readonly isFromIntake?: boolean
   /** Required for a transactional batch. */
@@ -72,7 +81,7 @@ export class Appends {
   async append(
     to: Target,
     batch: Uint8Array,
-    { signal, isFromIntake = false, transactionalId }: AppendOptions,
+    { signal, isFromIntake = false, transactionalId, leaderEpoch = -1 }: AppendOptions,
   ): Promise<Appended> {
     const { partitions, clock, waits, metrics } = this.#deps
     const deadlineMs = clock.monotonicMs() + APPEND_MAX_MS
@@ -86,6 +95,7 @@ export class Appends {
       while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
       if (leader.pending !== null) await leader.pending
       waits.check(signal)
+      if (leaderEpoch >= 0) checkEpoch(leader, leaderEpoch)
       if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
       metrics.requests.value++
       metrics.bytes.value += batch.length
@@ -182,6 +192,14 @@ export class Appends {
     }
     for (const done of [...this.#pending]) done(ErrorCode.REQUEST_TIMED_OUT)
   }
+}
+
+function checkEpoch({ leaderEpoch }: Partition, expected: number): void {
+  if (leaderEpoch === expected) return
+  throw new KafkaError(
+    expected < leaderEpoch ? ErrorCode.FENCED_LEADER_EPOCH : ErrorCode.UNKNOWN_LEADER_EPOCH,
+    `Cannot append in leader epoch ${expected}: the leader has epoch ${leaderEpoch}`,
+  )
 }
 
 /** Builds the error for a batch that was not appended. */

@@ -11,12 +11,12 @@ import { MiB } from '../../base/units.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { CoordinatorLog } from '../../coordinator/options.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import { QUERY_TIMEOUT_MS } from '../../ports/upstream.ts'
+import { QUERY_TIMEOUT_MS, UNCOMMITTED, isUncommitted } from '../../ports/upstream.ts'
 import type { Appended, Batches, Bounds, Call, Place, ReadRequest } from '../../ports/upstream.ts'
 import { isIdempotent } from '../../record/header.ts'
 import { ResponseMemory } from '../kafka/response-memory.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from '../telemetry/path-metrics.ts'
-import { Appends, type AppendOptions } from './appends.ts'
+import { Appends, type AppendCall, type AppendOptions } from './appends.ts'
 import { coordinatorLog, type CoordinatorLogDeps } from './coordinator-log.ts'
 import { FreshImage } from './fresh-image.ts'
 import * as methods from './methods.ts'
@@ -35,6 +35,12 @@ export interface ClusterLogDeps extends CoordinatorLogDeps {
   /** Returns true if the intake may hold undrained records. */
   readonly mayBeBehind: () => boolean
 }
+
+const queryOf = (at: Target, call: Call): methods.Query => ({
+  ...at,
+  isUncommitted: isUncommitted(call),
+})
+const isolationOf = (query: methods.Query): Call => (query.isUncommitted ? UNCOMMITTED : {})
 
 /** All partitions of the cluster, by topic id or name. Errors are those of the Upstream port. */
 export class ClusterLog {
@@ -62,20 +68,23 @@ export class ClusterLog {
   start(): void {
     const { peers } = this.#deps.member
     peers.handle(methods.APPEND, (request, _, signal) =>
-      this.#appends.append(this.#askedFor(request), request.batch, { signal }),
+      this.#appends.append(this.#askedFor(request), request.batch, {
+        signal,
+        leaderEpoch: request.leaderEpoch,
+      }),
     )
     peers.handle(methods.READ, async (request, _, signal) => {
-      const call = { signal, deadlineMs: this.#after(request.leftMs) }
+      const call = { ...isolationOf(request), signal, deadlineMs: this.#after(request.leftMs) }
       const read = await this.#reads.read(this.#askedFor(request), request, call)
       const batches = concatBytes(read.parts)
       read.release()
       return { ...read, batches }
     })
     peers.handle(methods.BOUNDS, (request, _, signal) =>
-      this.#reads.bounds(this.#askedFor(request), { signal }),
+      this.#reads.bounds(this.#askedFor(request), { ...isolationOf(request), signal }),
     )
     peers.handle(methods.OFFSET_AT, async (request, _, signal) => {
-      const call = { signal, deadlineMs: this.#after(request.leftMs) }
+      const call = { ...isolationOf(request), signal, deadlineMs: this.#after(request.leftMs) }
       const of = this.#askedFor(request)
       return { offset: await this.#reads.offsetAt(of, request.timestampMs, call) }
     })
@@ -92,11 +101,12 @@ export class ClusterLog {
   }
 
   /** Appends one batch like a producer with acks=all. See `Upstream.append`. */
-  append(to: Target | Place, batch: Uint8Array, call: Call = {}): Promise<Appended> {
+  append(to: Target | Place, batch: Uint8Array, call: AppendCall = {}): Promise<Appended> {
     return this.route(to, call, {
       kind: isIdempotent(batch) ? 'idempotent write' : 'write',
       local: (target) => this.appendHere(target, batch, call),
-      remote: (send, target) => send(methods.APPEND, { ...target, batch }),
+      remote: (send, target) =>
+        send(methods.APPEND, { ...target, batch, leaderEpoch: call.leaderEpoch }),
     })
   }
 
@@ -105,7 +115,7 @@ export class ClusterLog {
     return this.#appends.append(to, batch, options)
   }
 
-  /** Reads acknowledged batches. To follow a partition, read from `nextOffset` with a `waitMs`. */
+  /** Reads at `call.isolation`. To follow a partition, read from `nextOffset` with a `waitMs`. */
   async read(place: Target | Place, request: ReadRequest, call: Call = {}): Promise<Batches> {
     const waitEndMs = this.#after(request.waitMs)
     const timed = { ...call, deadlineMs: call.deadlineMs ?? waitEndMs + QUERY_TIMEOUT_MS }
@@ -119,7 +129,8 @@ export class ClusterLog {
         local: () => this.#reads.read(target, rest(), call),
         remote: async (send, at) => {
           const bytesMax = Math.min(request.bytesMax, READ_BYTES_MAX)
-          const { batches, ...offsets } = await send(methods.READ, { ...rest(), ...at, bytesMax })
+          const query = { ...rest(), ...queryOf(at, call), bytesMax }
+          const { batches, ...offsets } = await send(methods.READ, query)
           return {
             ...offsets,
             parts: batches.length > 0 ? [batches] : [],
@@ -136,7 +147,7 @@ export class ClusterLog {
       kind: 'query',
       local: (target) => this.#reads.bounds(target, call),
       remote: async (send, target) => {
-        const { start, end, localStart } = await send(methods.BOUNDS, target)
+        const { start, end, localStart } = await send(methods.BOUNDS, queryOf(target, call))
         return { start, end, ...(localStart > start && { localStart }) }
       },
     })
@@ -147,7 +158,8 @@ export class ClusterLog {
     return this.route(of, call, {
       kind: 'query',
       local: (at) => this.#reads.offsetAt(at, timestampMs, call),
-      remote: async (send, at) => (await send(methods.OFFSET_AT, { ...at, timestampMs })).offset,
+      remote: async (send, at) =>
+        (await send(methods.OFFSET_AT, { ...queryOf(at, call), timestampMs })).offset,
     })
   }
 

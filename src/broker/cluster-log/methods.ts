@@ -1,5 +1,5 @@
 // The calls with which ClusterLog forwards an operation to the leader of a partition. Durations
-// travel instead of deadlines, because clocks differ.
+// travel instead of deadlines, because clocks differ. Brokers of release 0.2.0 ignore tagged fields.
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Appended, ReadRequest } from '../../ports/upstream.ts'
@@ -10,6 +10,13 @@ interface Range {
   readonly start: number
   readonly end: number
 }
+
+/** A query. It is `read_committed` unless it says otherwise. */
+export interface Query extends Target {
+  readonly isUncommitted: boolean
+}
+
+const ISOLATION: Field = ['isUncommitted', 'bool', { tag: 0 }]
 
 /** The fields of a `Target`. */
 export const TARGET: readonly Field[] = [
@@ -27,16 +34,19 @@ export const APPENDED: readonly Field[] = [
   ['isDuplicate', 'bool'],
 ]
 
-/** Forwards `ClusterLog.append`. */
-export const APPEND: PeerMethod<Target & { readonly batch: Uint8Array }, Appended> = peerMethod(
+/** Forwards `ClusterLog.append`. A `leaderEpoch` of -1 accepts any. */
+export const APPEND: PeerMethod<
+  Target & { readonly batch: Uint8Array; readonly leaderEpoch: number },
+  Appended
+> = peerMethod(
   'ForwardAppend',
-  [...TARGET, ['batch', 'bytes']],
+  [...TARGET, ['batch', 'bytes'], ['leaderEpoch', 'int32', { tag: 0, default: -1 }]],
   APPENDED,
 )
 
 /** Forwards `ClusterLog.read`. */
 export const READ: PeerMethod<
-  Target & ReadRequest & { readonly leftMs: number },
+  Query & ReadRequest & { readonly leftMs: number },
   Range & { readonly nextOffset: number; readonly batches: Uint8Array }
 > = peerMethod(
   'ForwardRead',
@@ -46,23 +56,24 @@ export const READ: PeerMethod<
     ['bytesMax', 'int32'],
     ['waitMs', 'float64'],
     ['leftMs', 'float64'],
+    ISOLATION,
   ],
   [...RANGE, ['nextOffset', 'int64'], ['batches', 'bytes']],
 )
 
 /** Forwards `ClusterLog.bounds`. `localStart` is 0 if all records are on the leader's disk. */
-export const BOUNDS: PeerMethod<Target, Range & { readonly localStart: number }> = peerMethod(
+export const BOUNDS: PeerMethod<Query, Range & { readonly localStart: number }> = peerMethod(
   'ForwardBounds',
-  TARGET,
+  [...TARGET, ISOLATION],
   [...RANGE, ['localStart', 'int64']],
 )
 
 /** Forwards `ClusterLog.offsetAt`. */
 export const OFFSET_AT: PeerMethod<
-  Target & { readonly timestampMs: number; readonly leftMs: number },
+  Query & { readonly timestampMs: number; readonly leftMs: number },
   { readonly offset: number }
 > = peerMethod(
   'ForwardOffsetAt',
-  [...TARGET, ['timestampMs', 'float64'], ['leftMs', 'float64']],
+  [...TARGET, ['timestampMs', 'float64'], ['leftMs', 'float64'], ISOLATION],
   [['offset', 'int64']],
 )

@@ -1,6 +1,7 @@
 // Reads whole batches for ClusterLog, from the local log or the archive. A read at the
 // end of the log waits for new records. These reads have their own memory budget, so slow HTTP
-// clients cannot starve Kafka consumers.
+// clients cannot starve Kafka consumers. Unlike a fetch, a read_committed read removes markers and
+// aborted batches here, so no gateway or forwarding broker needs to know about them.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
@@ -9,12 +10,14 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import {
   QUERY_TIMEOUT_MS,
+  isUncommitted,
   type Batches,
   type Bounds,
   type Call,
   type ReadRequest,
 } from '../../ports/upstream.ts'
-import type { FetchLimits, Partition, ReadOutcome } from '../../replication/partition.ts'
+import { committedBatches } from '../../record/committed.ts'
+import type { FetchLimits, Isolation, Partition, ReadOutcome } from '../../replication/partition.ts'
 import { attemptWithin } from '../../tier/store/attempt.ts'
 import type { ResponseMemory } from '../kafka/response-memory.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -38,10 +41,12 @@ export interface ReadsDeps {
 }
 
 /** Returns the partition's readable offset range. */
-const boundsOf = ({ offsets }: Partition): Bounds => ({
+const boundsOf = ({ offsets }: Partition, call: Call): Bounds => ({
   start: offsets.logStart,
-  end: offsets.highWatermark,
+  end: isUncommitted(call) ? offsets.highWatermark : Math.max(offsets.lastStable, offsets.logStart),
 })
+
+const isolationOf = (call: Call): Isolation => (isUncommitted(call) ? 0 : 1)
 
 /** Reads batches from the partitions that this broker leads. */
 export class Reads {
@@ -66,11 +71,11 @@ export class Reads {
       if (checking !== null) await checking
       const { logStart, highWatermark, logEnd } = leader.offsets
       if (from < logStart || from > logEnd) throw outOfRange(leader)
-      if (from < highWatermark) {
+      if (from < boundsOf(leader, call).end) {
         const batches = await this.#batches(leader, from, request.bytesMax, call)
         if (batches !== null) return batches
       }
-      if (clock.monotonicMs() >= deadlineMs) return emptyBatches(leader, from)
+      if (clock.monotonicMs() >= deadlineMs) return emptyBatches(leader, from, call)
       // Records that arrived during the read would not trigger the watcher below.
       if (leader.offsets.highWatermark !== highWatermark) continue
       // Cache the read position, so the read after the wake-up needs no search.
@@ -86,7 +91,7 @@ export class Reads {
   async bounds(of: Target, call: Call): Promise<Bounds> {
     const leader = await this.#current(of, call)
     const { logStart, localStart } = leader.log
-    return { ...boundsOf(leader), ...(localStart > logStart && { localStart }) }
+    return { ...boundsOf(leader, call), ...(localStart > logStart && { localStart }) }
   }
 
   /** Implements `Upstream.offsetAt`. */
@@ -94,9 +99,9 @@ export class Reads {
     const leader = await this.#current(of, call)
     try {
       const found = await withArchiveDeadline(this.#deps.clock, leader, call, () =>
-        leader.findTimestamp(timeMs, 0),
+        leader.findTimestamp(timeMs, isolationOf(call)),
       )
-      return found?.offset ?? leader.offsets.highWatermark
+      return Math.min(found?.offset ?? Infinity, boundsOf(leader, call).end)
     } catch (error) {
       if (!(error instanceof OperatingError) || isClosed(error)) throw error
       const text = `The archive of this partition cannot be searched now: ${error.message}`
@@ -128,8 +133,8 @@ export class Reads {
       const limits = {
         maxBytes: Math.min(bytesMax, reserved),
         atLeastOne: true,
-        isolation: 0,
-      } as const
+        isolation: isolationOf(call),
+      }
       const reading =
         from < leader.log.localStart
           ? this.#archived(leader, from, limits, call)
@@ -139,7 +144,7 @@ export class Reads {
       memory.release(reserved)
       throw error
     }
-    const { code, why, bytes, parts, nextOffset } = read
+    const { code, why, bytes, nextOffset, aborted } = read
     memory.release(reserved - bytes)
     if (code !== 0 || bytes === 0) {
       read.release()
@@ -153,7 +158,9 @@ export class Reads {
       read.release()
       memory.release(bytes)
     }
-    return { ...boundsOf(leader), parts: wholeBatches(parts), nextOffset, release }
+    const whole = wholeBatches(read.parts)
+    const parts = aborted === null ? whole : committedBatches(whole, aborted)
+    return { ...boundsOf(leader, call), parts, nextOffset, release }
   }
 
   /** Reads from the archive within the caller's deadline. */
@@ -186,8 +193,8 @@ export class Reads {
   }
 }
 
-const emptyBatches = (leader: Partition, from: Offset): Batches => ({
-  ...boundsOf(leader),
+const emptyBatches = (leader: Partition, from: Offset, call: Call): Batches => ({
+  ...boundsOf(leader, call),
   parts: [],
   nextOffset: from,
   release: () => undefined,
@@ -199,7 +206,7 @@ function primeCursor(leader: Partition, at: Offset): void {
 }
 
 function outOfRange(leader: Partition): KafkaError {
-  const { start, end } = boundsOf(leader)
+  const { logStart: start, highWatermark: end } = leader.offsets
   const text = `Offsets from ${start} to ${end} are valid; the next record will have offset ${end}`
   return new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text)
 }
