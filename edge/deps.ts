@@ -4,7 +4,9 @@ import type { Guard } from './auth/guard.ts'
 import type { Clock } from '../src/ports/clock.ts'
 import type { Compression } from '../src/ports/compression.ts'
 import type { Crypto } from '../src/ports/crypto.ts'
+import type { Transactor } from '../src/ports/transactor.ts'
 import type { Upstream } from '../src/ports/upstream.ts'
+import type { Brokers } from './upstream/brokers.ts'
 import type { Relay } from './upstream/relay.ts'
 import type { IntakeStore } from '../src/tier/intake/inbox.ts'
 import type { Route } from './route.ts'
@@ -61,6 +63,10 @@ export interface GatewayDeps {
    * Requests then share neither batches nor feeds.
    */
   readonly isolated?: boolean
+  /** Runs transactions. Only a gateway inside a broker has one. */
+  readonly transactor?: Transactor
+  /** The brokers to which a standalone gateway forwards transactions. */
+  readonly forwarder?: Pick<Brokers, 'send'>
   /** Forwards requests to a broker if they would need many subrequests here. */
   readonly relay?: Relay
   /** Whether the runtime decodes headers as UTF-8, as Workers do. Otherwise they are Latin-1. */

@@ -21,6 +21,7 @@ import { readRoutes } from './routes/read.ts'
 import { receiptRoutes } from './routes/receipts.ts'
 import { tailRoutes } from './routes/tail.ts'
 import { topicRoutes } from './routes/topics.ts'
+import { transactionRoutes } from './routes/transactions.ts'
 import { STREAM_OPERATIONS } from './streams/description.ts'
 import { streamRoutes } from './streams/routes.ts'
 import { isSocketUpgrade } from './tail/socket.ts'
@@ -97,6 +98,7 @@ export function createGateway(deps: GatewayDeps): Hono {
     ...readRoutes(new ReadHandler(deps, topics)),
     ...archiveRoutes(fallbackDeps, topics),
     ...groupRoutes(deps),
+    ...transactionRoutes(deps, topics),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
     ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),

@@ -16,7 +16,7 @@ export interface Problem {
   /** One sentence with the cause and the remedy. */
   readonly detail: string
   /** Extension members of the document. */
-  readonly extensions?: Readonly<Record<string, string | number | boolean | null>>
+  readonly extensions?: Readonly<Record<string, unknown>>
   /** Extra response headers. */
   readonly headers?: Readonly<Record<string, string>>
 }
@@ -108,6 +108,7 @@ const KAFKA_PROBLEMS: Readonly<Record<number, readonly [ContentfulStatusCode, st
   [ErrorCode.INVALID_GROUP_ID]: [400, 'invalid-group', 'Invalid group name'],
   [ErrorCode.OFFSET_METADATA_TOO_LARGE]: [413, 'too-large', 'Too large'],
   [ErrorCode.INVALID_RECORD]: [400, 'invalid-record', 'Invalid record'],
+  [ErrorCode.UNSUPPORTED_VERSION]: [501, 'unsupported', 'Not supported by the brokers'],
   [ErrorCode.THROTTLING_QUOTA_EXCEEDED]: [429, 'quota', 'Quota exceeded'],
 }
 

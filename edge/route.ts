@@ -29,7 +29,7 @@ export interface Operation {
 }
 
 /** An operation, the right that it needs on its `{topic}` or `{group}`, and its handler. */
-export interface Route extends Operation, Pick<GuardedRoute, 'needs' | 'hint'> {
+export interface Route extends Operation, Pick<GuardedRoute, 'needs' | 'quota' | 'hint'> {
   handle(context: Context): Response | Promise<Response>
 }
 

@@ -165,6 +165,53 @@ const groupOffset = {
 /** An offset to commit for a consumer group. */
 export const GROUP_OFFSET: Schema = object(groupOffset, ['topic', 'partition', 'offset'])
 
+/** Records and offsets to commit together. */
+export const TRANSACTION: Schema = object(
+  {
+    records: {
+      type: 'object',
+      additionalProperties: { type: 'array', items: NEW_RECORD },
+      description: 'Lists of records by topic.',
+    },
+    group: { type: 'string', description: 'The group of the offsets.' },
+    offsets: {
+      type: 'array',
+      items: object(
+        {
+          ...groupOffset,
+          expected: {
+            type: ['integer', 'null'],
+            description: "Abort unless this is the group's current offset. Null stands for none.",
+          },
+        },
+        ['topic', 'partition', 'offset'],
+      ),
+    },
+  },
+  [],
+)
+
+/** The response to a committed transaction. */
+export const TRANSACTION_RESULT: Schema = object(
+  {
+    outcome: { const: 'committed', description: "A problem has 'aborted' or 'unknown'." },
+    duplicate: { type: 'boolean', description: 'True if an earlier attempt had committed.' },
+    partitions: {
+      type: 'array',
+      items: object(
+        {
+          topic: { type: 'string' },
+          partition: unsigned('Partition number.'),
+          baseOffset: unsigned('Offset of the first record.'),
+          endOffset: unsigned('Offset after the last record.'),
+        },
+        ['topic', 'partition', 'baseOffset', 'endOffset'],
+      ),
+    },
+  },
+  ['outcome', 'duplicate', 'partitions'],
+)
+
 /** A committed offset with the end offset of its partition. */
 export const GROUP_POSITION: Schema = object(
   {

@@ -100,6 +100,7 @@ export function standaloneDeps(options: StandaloneOptions): StandaloneDeps {
     ...options,
     ...(bucket && { archive: bucket.archived.archive, inbox: bucket.inbox }),
     ...((auth ?? cluster) && { guard: guardOf(auth, { ...options, cluster }), origins }),
+    ...(client && { forwarder: client }),
     ...(isolated && client && { relay: new Relay(client, archived) }),
     upstream: upstream ?? throwNoUpstream(),
     servesProbes: true,

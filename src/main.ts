@@ -296,9 +296,9 @@ function servingApp(
   const limits = GATEWAY_LIMITS
   const [main, ...mirrors] = stores
   const archive = main && new Archive({ ...ports, store: main.store, mirrors, cache: null })
-  const { upstream } = broker
+  const { upstream, transactor } = broker
   const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
-  const gateway = createGateway({ ...gatewayDeps, ...guard?.gateway })
+  const gateway = createGateway({ ...gatewayDeps, transactor, ...guard?.gateway })
   const sweeps = {
     name: 'sweep streams',
     everyMs: SWEEP_MS,

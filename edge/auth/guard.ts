@@ -56,6 +56,8 @@ export interface GuardedRoute {
   /** The path pattern, for the audit log. */
   readonly path: string
   readonly needs: RouteNeed
+  /** The quota of a route whose rights are in its body. Other routes follow `needs`. */
+  readonly quota?: QuotaKind
   /** Sets the request's read hint. It runs before the policy is loaded from the bucket. */
   hint?(context: Context): void
 }
@@ -86,7 +88,7 @@ export async function admit(
   const { needs } = route
   const caller = await identify(guard, context, route)
   if (needs !== 'login' && needs !== 'trust') caller.check(needs, resource)
-  const kind = QUOTA_KINDS[needs] ?? null
+  const kind = route.quota ?? QUOTA_KINDS[needs] ?? null
   caller.admit(kind)
   const quotas = caller.principal.isGateway === true ? null : guard.quotas
   const length = parseUnsigned(context.req.header('content-length') ?? '') ?? 0

@@ -11,6 +11,7 @@ import type { ConsumeOptions, Isolation } from './consume.ts'
 import { IntakeOrder } from './intake-order.ts'
 import { producedOf, receiptOf } from './receipts.ts'
 import type { Produced, ProducedJson, Receipt } from './receipts.ts'
+import { transact, type Committed, type GroupOffset, type Transaction } from './transact.ts'
 import { Transport, pathOf, query } from './transport.ts'
 import type { ConnectOptions } from './transport.ts'
 import { LogRecord, bodyOf } from './records.ts'
@@ -21,6 +22,7 @@ export { Producer } from './producer/producer.ts'
 export type { ProducerOptions, Sent } from './producer/producer.ts'
 export type { Partitioner } from './producer/partitioner.ts'
 export type { Produced, Range, Receipt } from './receipts.ts'
+export type { Committed, GroupOffset, NewOffset, Transaction } from './transact.ts'
 export type { ConnectOptions } from './transport.ts'
 export type { ConsumeOptions, Gap, Isolation } from './consume.ts'
 export type { Data, LogRecord, NewRecord } from './records.ts'
@@ -105,6 +107,25 @@ export class Log {
     const json = await this.#transport.json<ProducedJson>(path, request)
     if ('receipt' in json) this.#order?.add(topic, json.receipt)
     return producedOf(this.#transport, json)
+  }
+
+  /**
+   * Appends records to any partitions and commits a group's offsets, all or nothing, and at most
+   * once despite retries. The `problem.outcome` of a StratalogError is `aborted` or `unknown`.
+   */
+  transact(
+    transaction: Transaction,
+    options: Pick<ProduceOptions, 'idempotencyKey' | 'signal'> = {},
+  ): Promise<Committed> {
+    const { idempotencyKey = randomKey(), signal } = options
+    return transact(this.#transport, transaction, idempotencyKey, signal)
+  }
+
+  /** The offsets that a group has committed in a topic. */
+  offsets(group: string, topic: string): Promise<readonly GroupOffset[]> {
+    return this.#transport.json(
+      `/v1/groups/${encodeURIComponent(group)}/offsets${query({ topic })}`,
+    )
   }
 
   /** Looks up the outcome of records in the intake. */

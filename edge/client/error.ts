@@ -42,4 +42,5 @@ export class StratalogError extends Error {
 /** Whether the same request may succeed later. */
 export const isRetriable = (error: unknown): error is StratalogError =>
   error instanceof StratalogError &&
+  error.status !== 501 &&
   (error.status === 0 || error.status === 408 || error.status === 429 || error.status >= 500)

@@ -30,7 +30,7 @@ export interface RequestOptions {
 export interface RetriedRequest extends RequestOptions {
   /** Defaults to `RETRIES_MAX`. */
   readonly retriesMax?: number
-  readonly onRetry?: (() => void) | undefined
+  readonly onRetry?: ((error: StratalogError) => void) | undefined
 }
 
 /** Maximum retries of a request. They take about half a minute. */
@@ -70,7 +70,7 @@ export class Transport {
         return (response.status === 204 ? null : await receive(response.json())) as T
       } catch (error) {
         if (!isRetriable(error) || retries >= retriesMax) throw error
-        onRetry?.()
+        onRetry?.(error)
         await backOff(retries, request.signal, error)
         request.signal?.throwIfAborted()
       }

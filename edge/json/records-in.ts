@@ -63,7 +63,8 @@ export function recordsOfLines(body: Uint8Array, defaults: IncomingDefaults): In
 const tooMany = (reader: JsonReader, { recordsMax }: IncomingDefaults): Error =>
   reader.problem(`A request can hold at most ${recordsMax} records: split it into several`)
 
-function readRecord(reader: JsonReader, defaults: IncomingDefaults): IncomingRecord {
+/** Parses the record at the reader's position. */
+export function readRecord(reader: JsonReader, defaults: IncomingDefaults): IncomingRecord {
   if (reader.kind() !== 'object') {
     throw reader.problem('A record must be an object like {"key": "k", "value": "v"}')
   }

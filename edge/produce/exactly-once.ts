@@ -167,13 +167,19 @@ export const checkFitsOneBatch = (
   batchBytesMax: number,
 ): void => fillWhole(new BatchWriter(crypto), records, 0, batchBytesMax)
 
-function fillWhole(batch: BatchWriter, records: Records, at: number, batchBytesMax: number): void {
+/** Adds all records from the cursor `at`. Throws a 413 problem unless they fit. */
+export function fillWhole(
+  batch: BatchWriter,
+  records: Records,
+  at: number,
+  batchBytesMax: number,
+): void {
   if (records.fill(batch, at, batchBytesMax) === records.end) return
   throw new ProblemError({
     status: 413,
     type: 'too-large',
     title: 'Too large',
-    detail: `The records of an idempotent request must fit in one batch of ${batchBytesMax} bytes.`,
+    detail: `The records for one partition must fit in one batch of ${batchBytesMax} bytes.`,
     extensions: { bytesMax: batchBytesMax },
   })
 }

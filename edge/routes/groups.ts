@@ -2,6 +2,7 @@
 // the same offsets that Kafka clients and tools use, so a commit through either protocol is visible
 // through the other.
 import type { Context } from 'hono'
+import { ANY_OFFSET, NO_OFFSET, type ConditionalOffset } from '../../src/ports/transactor.ts'
 import type { GroupOffset, GroupPosition } from '../../src/ports/upstream.ts'
 import { checkAllowed, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
@@ -81,21 +82,26 @@ function checkTopic(context: Context, need: 'read' | 'describe', topic: string):
 function parseOffsets(body: Uint8Array): GroupOffset[] {
   const reader = new JsonReader(jsonText(body))
   const offsets: GroupOffset[] = []
-  reader.array(() => offsets.push(readOffset(reader)))
+  reader.array(() => {
+    const { expected: _, ...offset } = readOffset(reader, false)
+    offsets.push(offset)
+  })
   reader.finish()
   return offsets
 }
 
-function readOffset(reader: JsonReader): GroupOffset {
+/** Parses the offset at the reader's position. Only a transaction may have `expected`. */
+export function readOffset(reader: JsonReader, allowsExpected: boolean): ConditionalOffset {
   const from = reader.position()
   let topic: string | null = null
   let metadata = ''
-  const numbers = { partition: -1, offset: -1 }
+  const numbers = { partition: -1, offset: -1, expected: ANY_OFFSET }
   reader.object((member, at) => {
     if (member === 'topic') topic = reader.string()
     else if (member === 'metadata') metadata = reader.string()
     else if (member === 'partition') numbers.partition = readInteger(reader, PARTITION_MAX)
     else if (member === 'offset') numbers.offset = readInteger(reader, Number.MAX_SAFE_INTEGER)
+    else if (member === 'expected' && allowsExpected) numbers.expected = readExpected(reader)
     // Ignore `end`, so that a client can PUT a GET response unchanged.
     else if (member === 'end') reader.raw()
     else throw reader.problem(MEMBERS_MESSAGE, at)
@@ -107,6 +113,12 @@ function readOffset(reader: JsonReader): GroupOffset {
 }
 
 const MEMBERS_MESSAGE = "An offset needs 'topic', 'partition' and 'offset', and may have 'metadata'"
+
+function readExpected(reader: JsonReader): number {
+  if (reader.kind() !== 'null') return readInteger(reader, Number.MAX_SAFE_INTEGER)
+  reader.raw()
+  return NO_OFFSET
+}
 
 function readInteger(reader: JsonReader, max: number): number {
   const at = reader.position()

@@ -44,6 +44,7 @@ export class Broker {
   readonly probes: HealthProbes
   /** The upstream for a gateway in the same process. */
   readonly upstream: Upstream
+  readonly transactor: Wired['transactor']
   /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: Wired['admin']
   readonly #services: Services
@@ -60,6 +61,7 @@ export class Broker {
     this.security = parts.security
     this.probes = parts.probes
     this.upstream = parts.upstream
+    this.transactor = parts.transactor
     this.admin = parts.admin
     this.#services = parts.services
   }

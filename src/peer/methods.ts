@@ -27,7 +27,6 @@ export const PEER_METHODS = {
   AwaitGroups: [51, 'calls'],
   ForwardGroupOffsets: [64, 'forward'],
   ForwardCommitOffsets: [65, 'forward'],
-  ForwardTransactionOffsets: [90, 'forward'],
   // src/broker/tier/
   AppendIntake: [52, 'forward'],
   // src/broker/cluster-log/
@@ -42,6 +41,9 @@ export const PEER_METHODS = {
   EndTransaction: [83, 'calls'],
   WriteMarkers: [84, 'calls'],
   FindBranches: [85, 'calls'],
+  // src/broker/http-transactions/
+  ForwardTransaction: [95, 'forward'],
+  CommitOffsetsIf: [96, 'forward'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

@@ -128,6 +128,26 @@ function attributesOf(options: BatchOptions, codec: Codec): number {
   return bits
 }
 
+/** Returns a copy of a plain batch as a producer's first in a transaction. */
+export function inTransaction(
+  batch: Uint8Array,
+  producer: { readonly producerId: number; readonly producerEpoch: number },
+  crypto: RecordTools['crypto'],
+): Uint8Array {
+  const bytes = new Uint8Array(batch)
+  putHeader(bytes, {
+    ...producer,
+    baseSequence: 0,
+    attributes: header.attributes(batch, 0) | header.Attribute.transactional,
+    lastOffsetDelta: header.lastOffsetDelta(batch, 0),
+    baseTimestamp: header.baseTimestamp(batch, 0),
+    maxTimestamp: header.maxTimestamp(batch, 0),
+    recordCount: header.recordCount(batch, 0),
+  })
+  putChecksum(bytes, crypto)
+  return bytes
+}
+
 /** The input of `putHeader`. */
 export interface HeaderFields extends BatchOptions {
   /** A combination of `Attribute` bits. */

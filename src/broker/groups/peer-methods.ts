@@ -5,7 +5,6 @@ import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { GroupOffset } from '../../ports/upstream.ts'
 import type { Field } from '../../wire/schema.ts'
-import type { Session } from '../transactions/methods.ts'
 
 const recordFields: readonly Field[] = [
   ['key', 'bytes'],
@@ -52,22 +51,6 @@ export const COMMIT_OFFSETS: PeerMethod<
 > = peerMethod(
   'ForwardCommitOffsets',
   [
-    ['group', 'string'],
-    ['offsets', '[]struct', { fields: OFFSET }],
-  ],
-  [],
-)
-
-/** Like COMMIT_OFFSETS, in a transaction. */
-export const TRANSACTION_OFFSETS: PeerMethod<
-  Session & { readonly group: string; readonly offsets: readonly GroupOffset[] },
-  object
-> = peerMethod(
-  'ForwardTransactionOffsets',
-  [
-    ['transactionalId', 'string'],
-    ['producerId', 'int64'],
-    ['producerEpoch', 'int16'],
     ['group', 'string'],
     ['offsets', '[]struct', { fields: OFFSET }],
   ],

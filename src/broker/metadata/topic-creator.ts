@@ -1,15 +1,31 @@
 // Auto-creates user topics and coordinators' topics in the background. Kafka clients get a
 // retriable error in the meantime, while gateways await the result. Concurrent requests for a topic
 // share one creation, and the number in flight is bounded.
+import { MiB } from '../../base/units.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
-import { OFFSETS_TOPIC, TOPIC_ROLES, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
+import {
+  HTTP_TRANSACTIONS_TOPIC,
+  OFFSETS_TOPIC,
+  TOPIC_ROLES,
+  TRANSACTIONS_TOPIC,
+} from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 
 export { OFFSETS_TOPIC }
 
 /** Maximum creations in flight. Further topics are skipped until the client retries. */
 export const CREATIONS_MAX = 100
+
+/** The number of brokers that can run HTTP transactions at the same time. */
+export const HTTP_TRANSACTIONS_PARTITIONS = 8
+const RECEIPTS_SETTINGS = Object.entries({
+  'cleanup.policy': 'delete',
+  'retention.ms': 86_400_000,
+  'retention.bytes': 32 * MiB,
+  'segment.bytes': 8 * MiB,
+  'remote.storage.enable': false,
+}).map(([name, value]) => ({ name, value: String(value) }))
 
 /** Dependencies of TopicCreator. */
 export interface TopicCreatorDeps {
@@ -31,8 +47,10 @@ export class TopicCreator {
 
   /** Starts creating the topics that are neither pending nor reserved. Names must be valid. */
   create(names: readonly string[]): void {
-    // Transactions create their topic with `createOne`, once their feature is finalized.
-    this.#start(names.filter((name) => name !== TRANSACTIONS_TOPIC))
+    // Transactions create their topics with `createOne`, once their feature is finalized.
+    this.#start(
+      names.filter((name) => name !== TRANSACTIONS_TOPIC && name !== HTTP_TRANSACTIONS_TOPIC),
+    )
   }
 
   #start(names: readonly string[]): void {
@@ -58,6 +76,10 @@ export class TopicCreator {
 
   #spec(name: string): NewTopic {
     const defaults = { name, partitions: -1, replicas: -1, assignments: [], configs: [] }
+    if (name === HTTP_TRANSACTIONS_TOPIC) {
+      const partitions = HTTP_TRANSACTIONS_PARTITIONS
+      return { ...this.#spec(TRANSACTIONS_TOPIC), name, partitions, configs: RECEIPTS_SETTINGS }
+    }
     if (TOPIC_ROLES.get(name) !== 'coordinator') return defaults
     const settings = this.#deps.settings()
     const [partitions, factor, segmentBytes, quorum] =

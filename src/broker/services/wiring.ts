@@ -3,6 +3,7 @@
 import type { ClusterImage } from '../../cluster/image.ts'
 import { GroupCoordinator } from '../../group/coordinator.ts'
 import type { Address } from '../../ports/network.ts'
+import type { Transactor } from '../../ports/transactor.ts'
 import type { Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../security/audit/audit-event.ts'
 import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
@@ -16,6 +17,7 @@ import { Coordinators, isDeletedTopic } from '../groups/coordinators.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import type { ApiDeps } from '../handlers/shared/api.ts'
 import { HealthProbes } from '../health/probes.ts'
+import { httpTransactions } from '../http-transactions/entrance.ts'
 import { Dispatch } from '../kafka/dispatch.ts'
 import { watchAddresses } from '../metadata/address-conflicts.ts'
 import { watchFailovers } from '../metadata/failovers.ts'
@@ -38,6 +40,7 @@ export interface Wired extends Shared {
   readonly security: Security
   readonly transactions: Transactions
   readonly upstream: BrokerUpstream
+  readonly transactor: Transactor
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
 }
@@ -92,7 +95,6 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     admin: upstreamAdmin({ controller, settings, image }),
     creator,
     groups,
-    transactions,
     image,
     settings: () => settings.broker,
     inherited: () => settings.inheritedByTopics(),
@@ -152,6 +154,9 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(listener)
   services.add(log)
   services.add(upstream)
+  const transactor = services.add(
+    httpTransactions({ ...core, log, creator, groups, producerIds, transactions }),
+  )
   services.add({
     start: () => authentication.start(options.initialCredentials ?? []),
     close: () => authentication.close(),
@@ -182,5 +187,16 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   await services.start()
   listener.serve()
   const admin = (access: Rights): Admin => adminFor(deps, access)
-  return { ...core, log, creator, address, security, transactions, upstream, probes, admin }
+  return {
+    ...core,
+    log,
+    creator,
+    address,
+    security,
+    transactions,
+    upstream,
+    transactor,
+    probes,
+    admin,
+  }
 }

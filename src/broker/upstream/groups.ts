@@ -6,18 +6,16 @@ import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { OFFSETS_TOPIC, isHiddenTopic } from '../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
-import { commitInTransaction, commitOffsets, fetchOffsets } from '../../group/offset-service.ts'
-import type { FetchTopic } from '../../group/offset-service.ts'
+import { commitOffsets, fetchOffsets } from '../../group/offset-service.ts'
+import type { CommitItem, FetchTopic } from '../../group/offset-service.ts'
 import type { Peers } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { withDefaultDeadline } from '../../ports/upstream.ts'
 import type { Call, GroupOffset, GroupPosition } from '../../ports/upstream.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import { unknownPartition, unknownTopic, type Target } from '../cluster-log/partition-lookup.ts'
-import { COMMIT_OFFSETS, GROUP_OFFSETS, TRANSACTION_OFFSETS } from '../groups/peer-methods.ts'
+import { COMMIT_OFFSETS, GROUP_OFFSETS } from '../groups/peer-methods.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
-import type { Session } from '../transactions/methods.ts'
-import type { Transactions } from '../transactions/transactions.ts'
 
 /** Concurrency and total time of the lookups of end offsets for one group. */
 const END_LOOKUPS_MAX = 64
@@ -27,7 +25,6 @@ const END_LOOKUP_MS = 2_000
 export interface GroupsDeps {
   readonly log: ClusterLog
   readonly groups: GroupCoordinator
-  readonly transactions: Pick<Transactions, 'forOffsets'>
   readonly creator: Pick<TopicCreator, 'createOne'>
   readonly peers: Pick<Peers, 'handle'>
   readonly clock: Clock
@@ -41,11 +38,11 @@ const MESSAGES: Readonly<Record<number, string>> = {
   [ErrorCode.INVALID_GROUP_ID]: 'The name of the group is too long',
   [ErrorCode.OFFSET_METADATA_TOO_LARGE]:
     'The metadata of an offset is too long: see the setting offset.metadata.max.bytes',
-  [ErrorCode.INVALID_PRODUCER_EPOCH]: 'The transaction timed out, or a newer producer has its id',
   [ErrorCode.NOT_COORDINATOR]: 'The group is moving to another broker: try again',
 }
 
-const groupError = (code: number): KafkaError =>
+/** Builds the error for a coordinator's code. */
+export const groupError = (code: number): KafkaError =>
   new KafkaError(code, MESSAGES[code] ?? `The group is unavailable: try again (${errorName(code)})`)
 
 const allPartitions = ({ name, id, partitions }: TopicImage): FetchTopic => {
@@ -68,10 +65,6 @@ export class Groups {
     }))
     peers.handle(COMMIT_OFFSETS, async ({ group, offsets }, _, signal) => {
       await log.fresh.confirm(() => this.#commitHere(group, offsets, signal))
-      return {}
-    })
-    peers.handle(TRANSACTION_OFFSETS, async ({ group, offsets, ...session }, _, signal) => {
-      await log.fresh.confirm(() => this.#commitHere(group, offsets, signal, session))
       return {}
     })
   }
@@ -105,25 +98,14 @@ export class Groups {
     return offsets.map((entry) => ({ ...entry, end: ends.get(entry) ?? null }))
   }
 
-  /**
-   * Implements `Upstream.commitOffsets`. With a session, the offsets join its transaction and take
-   * effect when that commits.
-   */
-  async commit(
-    group: string,
-    offsets: readonly GroupOffset[],
-    call: Call,
-    session?: Session,
-  ): Promise<void> {
+  /** Implements `Upstream.commitOffsets`. */
+  async commit(group: string, offsets: readonly GroupOffset[], call: Call): Promise<void> {
     const { log } = this.#deps
     if (offsets.length === 0) return
-    await log.route<unknown>(this.#coordinating(group) ?? (await this.#createTopic(group)), call, {
+    await log.route<unknown>(await this.coordinatorOf(group), call, {
       kind: 'idempotent write',
-      local: () => log.fresh.confirm(() => this.#commitHere(group, offsets, call.signal, session)),
-      remote: (send) =>
-        session === undefined
-          ? send(COMMIT_OFFSETS, { group, offsets })
-          : send(TRANSACTION_OFFSETS, { ...session, group, offsets }),
+      local: () => log.fresh.confirm(() => this.#commitHere(group, offsets, call.signal)),
+      remote: (send) => send(COMMIT_OFFSETS, { group, offsets }),
     })
   }
 
@@ -137,6 +119,11 @@ export class Groups {
   async #find(group: string): Promise<Target | null> {
     await this.#deps.log.fresh.catchUp()
     return this.#coordinating(group)
+  }
+
+  /** Returns the partition whose leader coordinates the group. Creates the topic if necessary. */
+  async coordinatorOf(group: string): Promise<Target> {
+    return this.#coordinating(group) ?? this.#createTopic(group)
   }
 
   async #createTopic(group: string): Promise<Target> {
@@ -153,7 +140,7 @@ export class Groups {
     signal: AbortSignal | undefined,
   ): Promise<readonly GroupOffset[]> {
     const requested = topic === null ? null : [allPartitions(this.#topic(topic))]
-    await this.#awaitCoordinator(group, signal)
+    await this.awaitCoordinator(group, signal)
     const { code, topics } = await fetchOffsets(this.#deps.groups, group, requested, false)
     if (code !== ErrorCode.NONE) throw groupError(code)
     const positions: GroupOffset[] = []
@@ -172,27 +159,27 @@ export class Groups {
     groupId: string,
     offsets: readonly GroupOffset[],
     signal: AbortSignal | undefined,
-    session?: Session,
   ): Promise<void> {
-    const { groups, transactions } = this.#deps
-    await this.#awaitCoordinator(groupId, signal)
-    const request = {
+    await this.awaitCoordinator(groupId, signal)
+    const codes = await commitOffsets(this.#deps.groups, {
       groupId,
       member: { memberId: '', instanceId: null },
       generation: -1,
       retentionMs: -1,
       unknownGroupCode: ErrorCode.GROUP_ID_NOT_FOUND,
-      items: offsets.map((entry) => {
-        const topic = this.#topic(entry.topic)
-        if (!topic.partitions.has(entry.partition)) throw unknownPartition()
-        return { ...entry, topicId: topic.id, leaderEpoch: -1 }
-      }),
-    }
-    const codes = await (session === undefined
-      ? commitOffsets(groups, request)
-      : commitInTransaction(groups, request, transactions.forOffsets(session, true)))
+      items: this.itemsOf(offsets),
+    })
     const code = codes.find((result) => result !== ErrorCode.NONE)
     if (code !== undefined) throw groupError(code)
+  }
+
+  /** Adds the topic ids to offsets. Throws if a partition does not exist. */
+  itemsOf<T extends GroupOffset>(offsets: readonly T[]): (T & CommitItem)[] {
+    return offsets.map((entry) => {
+      const topic = this.#topic(entry.topic)
+      if (!topic.partitions.has(entry.partition)) throw unknownPartition()
+      return { ...entry, topicId: topic.id, leaderEpoch: -1 }
+    })
   }
 
   #topic(name: string): TopicImage {
@@ -202,7 +189,7 @@ export class Groups {
   }
 
   /** Waits until the group's coordinator is loaded here. Throws a KafkaError otherwise. */
-  async #awaitCoordinator(group: string, signal: AbortSignal | undefined): Promise<void> {
+  async awaitCoordinator(group: string, signal: AbortSignal | undefined): Promise<void> {
     const { runtime } = this.#deps.groups
     const isPending = (code: unknown): boolean => {
       this.#deps.log.waits.check(signal)

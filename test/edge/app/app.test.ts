@@ -14,6 +14,7 @@ import { READ } from './read.ts'
 import { REFUSALS } from './refusals.ts'
 import { GatewayClient, type Cases, type Setup } from './gateway-client.ts'
 import { STREAMS } from './streams.ts'
+import { LEDGER_OUTAGE, TRANSACTIONS, fillLedger } from './transactions.ts'
 
 const setups = new Map<string, Setup>()
 const fleet = new Fleet()
@@ -36,7 +37,8 @@ beforeAll(async () => {
       locked: new GatewayClient(locked, authHeaders('all')),
     })
   })
-  await Promise.all([...starting, fillArchive(new GatewayClient(address), store)])
+  const direct = new GatewayClient(address)
+  await Promise.all([...starting, fillArchive(direct, store), fillLedger(direct, store)])
 }, 90_000)
 
 afterAll(async () => {
@@ -55,12 +57,12 @@ const run = (cases: Cases): void => {
 }
 
 describe('a gateway', () => {
-  run({ ...PRODUCE, ...READ, ...STREAMS, ...REFUSALS, ...GUARDED })
+  run({ ...PRODUCE, ...READ, ...STREAMS, ...TRANSACTIONS, ...REFUSALS, ...GUARDED })
 })
 
 describe('a gateway whose brokers are gone', () => {
   beforeAll(() => broker.close())
-  run({ ...OUTAGE, ...PLANS })
+  run({ ...OUTAGE, ...PLANS, ...LEDGER_OUTAGE })
 })
 
 test('the Worker is small', async () => {

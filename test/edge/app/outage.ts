@@ -26,11 +26,14 @@ export const EAGER = {
   'intake.check.interval.ms': '50',
 }
 
+/** A bucket and its credentials. */
+export interface Bucket {
+  readonly url: string
+  readonly environment: Readonly<Record<string, string>>
+}
+
 /** Produces a topic and waits until the broker has archived all of it to `store`. */
-export async function fillArchive(
-  broker: GatewayClient,
-  store: { readonly url: string; readonly environment: Readonly<Record<string, string>> },
-): Promise<void> {
+export async function fillArchive(broker: GatewayClient, store: Bucket): Promise<void> {
   const settings = JSON.stringify({ partitions: 1, settings: TIERED })
   await jsonOf(await broker.send('PUT', HISTORY, {}, settings), 201)
   for (const batch of batches) {
@@ -41,11 +44,16 @@ export async function fillArchive(
     )
     await jsonOf(answer)
   }
+  await untilArchived(store, 'history', end)
+}
+
+/** Waits until the archive of a topic's first partition has reached `end`. */
+export async function untilArchived(store: Bucket, topic: string, end: number): Promise<void> {
   const bucket = await openObjectStore(store.url, store.environment)
   const ports = { ...platform, store: bucket, cache: blockMemory(1 << 20) }
   const archivedEnd = async (): Promise<number> => {
     try {
-      return (await new ArchiveUpstream(ports).bounds({ topic: 'history', partition: 0 })).end
+      return (await new ArchiveUpstream(ports).bounds({ topic, partition: 0 })).end
     } catch (error) {
       return error instanceof OperatingError ? -1 : 0
     }

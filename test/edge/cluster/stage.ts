@@ -148,7 +148,8 @@ export class Stage {
   #appOf({ broker, clock, id }: Machine): HttpApp {
     const known = this.#apps.get(broker)
     if (known !== undefined) return known
-    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream: broker.upstream })
+    const { upstream, transactor } = broker
+    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream, transactor })
     const app = createHttpApp({
       about: () => ({ version: '1', nodeId: id, clusterId: broker.clusterId }),
       cluster: broker.member,

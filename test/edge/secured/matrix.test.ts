@@ -67,6 +67,7 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   'GET /v1/topics/:topic': [DESCRIBERS],
   'PUT /v1/topics/:topic': ['creator owner adminKey'],
   'POST /v1/topics/:topic/records': [WRITERS, { value: 'v' }],
+  'POST /v1/transactions': [WRITERS, { records: { t: [{ value: 'v' }] } }],
   [`GET ${PARTITION}`]: [DESCRIBERS],
   [`GET ${PARTITION}/offset`]: [DESCRIBERS],
   [`GET ${PARTITION}/records`]: [READERS],
