@@ -5,12 +5,11 @@
 // which opens no other object. Objects hold aborted batches too, so a part lists those to skip.
 import type { Context } from 'hono'
 import { hex } from '../../src/base/bytes.ts'
-import type { AbortedSpan } from '../../src/log/state/aborted.ts'
 import { isUncommitted, type Call } from '../../src/ports/upstream.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { BLOCK_BYTES } from '../../src/tier/manifest/block-table.ts'
 import type { SegmentEntry } from '../../src/tier/manifest/entry.ts'
-import type { Archive } from '../bucket/archive.ts'
+import type { AbortedRange, Archive } from '../bucket/archive.ts'
 import { checkCanDelegate, checkAllowed } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
@@ -62,7 +61,7 @@ interface Part {
   readonly batchesFrom: number
   readonly batchesTo: number
   /** The aborted transactions that overlap those offsets. Absent if there are none. */
-  readonly aborted?: readonly Omit<AbortedSpan, 'lastStableOffset'>[]
+  readonly aborted?: readonly AbortedRange[]
 }
 
 /** Handles `POST /v1/plans`. */
@@ -187,8 +186,7 @@ async function partsOf(
     if (part !== null) {
       blocks += part.end - part.first
       if (parts.length > 0 && blocks > BLOCKS_MAX) break
-      const spans = mayAbort ? await archive.aborted(identity, at, part.toOffset) : []
-      const aborted = spans.map(({ lastStableOffset: _, ...span }) => span)
+      const aborted = mayAbort ? await archive.aborted(identity, at, part.toOffset) : []
       abortedCount += aborted.length
       parts.push(aborted.length === 0 ? part : { ...part, aborted })
     }

@@ -13,7 +13,6 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { MiB, offset } from '../../src/base/units.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
-import type { AbortedSpan } from '../../src/log/state/aborted.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Compression } from '../../src/ports/compression.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
@@ -26,7 +25,7 @@ import {
   type CallWithDeadline,
   type TopicInfo,
 } from '../../src/ports/upstream.ts'
-import { committedBatches, touchesTransaction } from '../../src/record/committed.ts'
+import { committedBatches, touchesTransaction, type Aborted } from '../../src/record/committed.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { entryKey, type SegmentEntry } from '../../src/tier/manifest/entry.ts'
 import { archiveEnd, type Manifest } from '../../src/tier/manifest/manifest.ts'
@@ -88,6 +87,11 @@ export const ARCHIVE_LIMITS: ArchiveLimits = {
   decompressedBytesMax: 16 * MiB,
 }
 
+/** An aborted transaction and the offset of its marker. */
+export interface AbortedRange extends Aborted {
+  readonly lastOffset: number
+}
+
 /** Reads any partition's archive. */
 export class Archive {
   readonly #ports: ArchivePorts
@@ -120,13 +124,16 @@ export class Archive {
   }
 
   /** Returns the aborted transactions that overlap `[from, to)`, a range within the bounds. */
-  async aborted(identity: ArchiveIdentity, from: number, to: number): Promise<AbortedSpan[]> {
+  async aborted(identity: ArchiveIdentity, from: number, to: number): Promise<AbortedRange[]> {
     const call = this.#withDeadline({})
     const manifest = await this.#heads.get(identity, this.#limits.headAgeMsMax, call)
     const { end } = boundsOf(manifest, call)
     // The head may now come from a mirror that lags.
     if (manifest === null || to > end) throw pastEnd(to, end)
-    return this.#abortedIn(manifest, from, to, call)
+    const spans = await this.#abortedIn(manifest, from, to, call)
+    return spans.map(({ producerId, firstOffset, lastOffset }) => {
+      return { producerId, firstOffset, lastOffset }
+    })
   }
 
   #abortedIn(
@@ -134,7 +141,7 @@ export class Archive {
     from: number,
     to: number,
     call: ArchiveCall & CallWithDeadline,
-  ): Promise<AbortedSpan[]> {
+  ): Promise<AbortedRange[]> {
     const reader = this.#readerOf(manifest, call)
     const lists = new AbortedLists(this.#ports.crypto, reader, this.#abortedLists)
     return lists.collect(manifest, offset(from), offset(to))

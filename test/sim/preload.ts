@@ -3,6 +3,7 @@
 import * as audit from '../../src/broker/audit/broker-audit.ts'
 import * as clientMetrics from '../../src/broker/client-metrics/receiver.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
+import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.ts'
 import * as httpTransactions from '../../src/broker/http-transactions/service.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
 import * as transactions from '../../src/broker/transactions/service.ts'
@@ -12,6 +13,6 @@ const LOADED: typeof OPTIONAL = {
   clientMetrics: () => Promise.resolve(clientMetrics),
   tiering: () => Promise.resolve(tiering),
   transactions: () => Promise.resolve(transactions),
-  httpTransactions: () => Promise.resolve(httpTransactions),
 }
 Object.assign(OPTIONAL, LOADED)
+HTTP_TRANSACTIONS.load = () => Promise.resolve(httpTransactions)

@@ -1,5 +1,5 @@
 // The calls with which ClusterLog forwards an operation to the leader of a partition. Durations
-// travel instead of deadlines, because clocks differ. Brokers of release 0.2.0 ignore tagged fields.
+// travel instead of deadlines, because clocks differ. Release 0.2.0 ignores tagged fields.
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Appended, ReadRequest } from '../../ports/upstream.ts'

@@ -2,15 +2,19 @@
 // exists, so a cluster without HTTP transactions pays nothing for them.
 import { HTTP_TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
 import type { Transactor } from '../../ports/transactor.ts'
-import { OPTIONAL } from '../services/optional.ts'
 import type { Service } from '../services/services.ts'
-import type { HttpTransactions, HttpTransactionsDeps } from './service.ts'
+import type * as loaded from './service.ts'
+
+/** Like `OPTIONAL`, which cannot list a service that uses other optional ones. */
+export const HTTP_TRANSACTIONS = {
+  load: (): Promise<typeof loaded> => import('./service.ts'),
+}
 
 /** Returns the service that runs the transactions of gateways. */
-export function httpTransactions(deps: HttpTransactionsDeps): Service & Transactor {
-  let loading: Promise<HttpTransactions> | null = null
-  const service = (): Promise<HttpTransactions> =>
-    (loading ??= OPTIONAL.httpTransactions().then(({ HttpTransactions }) => {
+export function httpTransactions(deps: loaded.HttpTransactionsDeps): Service & Transactor {
+  let loading: Promise<loaded.HttpTransactions> | null = null
+  const service = (): Promise<loaded.HttpTransactions> =>
+    (loading ??= HTTP_TRANSACTIONS.load().then(({ HttpTransactions }) => {
       return new HttpTransactions(deps).start()
     }))
   const follow = (): void => {
@@ -18,7 +22,7 @@ export function httpTransactions(deps: HttpTransactionsDeps): Service & Transact
     if (!isInUse && loading === null) return
     deps.supervisor.watch(
       'follow HTTP transactions',
-      service().then((loaded) => loaded.follow()),
+      service().then((running) => running.follow()),
     )
   }
   return {

@@ -4,7 +4,7 @@
 // Memory holds the newest receipts. It lacks those of earlier leaders, and those whose commit got
 // no response. Lookups wait until a read_committed read has passed these offsets.
 //
-// A receipt's key is the transaction's. Its value is JSON: [digest, [topic, partition, base, end]…].
+// A receipt has the transaction's key, and the JSON [digest, [topic, partition, base, end]…].
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'

@@ -2,7 +2,6 @@
 // because an import takes real time.
 import type * as audit from '../audit/broker-audit.ts'
 import type * as clientMetrics from '../client-metrics/receiver.ts'
-import type * as http from '../http-transactions/service.ts'
 import type * as tiering from '../tier/tiering.ts'
 import type * as transactions from '../transactions/service.ts'
 
@@ -12,5 +11,4 @@ export const OPTIONAL = {
   clientMetrics: (): Promise<typeof clientMetrics> => import('../client-metrics/receiver.ts'),
   tiering: (): Promise<typeof tiering> => import('../tier/tiering.ts'),
   transactions: (): Promise<typeof transactions> => import('../transactions/service.ts'),
-  httpTransactions: (): Promise<typeof http> => import('../http-transactions/service.ts'),
 }
