@@ -365,7 +365,8 @@ function partsOfRecords(
   })
 }
 
-const tooLarge = ({ batchBytesMax }: CachedTopic): ProblemError =>
+/** Creates the 413 problem for a record that exceeds its topic's limit. */
+export const tooLarge = ({ batchBytesMax }: CachedTopic): ProblemError =>
   new ProblemError({
     status: 413,
     type: 'too-large',

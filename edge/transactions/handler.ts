@@ -17,6 +17,7 @@ import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import { ProblemError, badRequest, problemOf } from '../problems.ts'
 import { fillWhole } from '../produce/exactly-once.ts'
+import { tooLarge } from '../produce/produce.ts'
 import { RecordList } from '../produce/records.ts'
 import { checkTopicName, type TopicCache } from '../topic-cache.ts'
 import { invalidResponse, jsonOf, responseOfError } from '../upstream/responses.ts'
@@ -117,6 +118,8 @@ async function batchesOf(
       await topics.requirePartition(partition, topic, call)
       const writer = new BatchWriter(crypto)
       fillWhole(writer, new RecordList(list), 0, topic.batchBytesMax)
+      // An empty batch takes any record, whatever its size.
+      if (writer.size > topic.batchBytesMax) throw tooLarge(topic)
       batches.push({ topic: name, partition, batch: writer.finish() })
     }
   }

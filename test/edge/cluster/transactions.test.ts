@@ -1,11 +1,23 @@
 // Runs HTTP transactions on a simulated cluster: retries, races between workers, and failovers.
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
+import { TRANSACTION_FEATURE } from '../../../src/cluster/decide/features.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { ORDERS, Stage, post, valuesOf, type Http } from './stage.ts'
 
 const BROKERS = [1, 2, 3].map((id) => `http://b${id}:8080`)
 const RECEIPTS = '__http_transactions'
+
+/** Runs a scenario once the new cluster has enabled transactions. */
+const run: typeof Stage.run = (scenario) =>
+  Stage.run(async (stage, cluster) => {
+    await cluster.until(() =>
+      cluster.machines.every(({ broker }) =>
+        broker.member.image().state.features.has(TRANSACTION_FEATURE.name),
+      ),
+    )
+    await scenario(stage, cluster)
+  })
 
 interface Result {
   readonly status: number
@@ -60,7 +72,7 @@ const leadersOf = (cluster: SimCluster, name: string) =>
 
 /** Waits until a partition of the topic holds an open transaction, and returns its leader. */
 async function openIn(cluster: SimCluster, name: string, isAcknowledged = false): Promise<number> {
-  for (let waits = 0; waits < 100_000; waits++) {
+  for (let waits = 0; waits < 200_000; waits++) {
     const found = leadersOf(cluster, name).find(({ leader: { offsets, log } }) =>
       log.state.producers
         .describe()
@@ -69,14 +81,14 @@ async function openIn(cluster: SimCluster, name: string, isAcknowledged = false)
         ),
     )
     if (found !== undefined) return found.id
-    await cluster.sleep(0.05)
+    await cluster.sleep(0.1)
   }
   throw new Error('No transaction began')
 }
 
 describe('POST /v1/transactions', () => {
   test('commits records and offsets once, through any gateway and across a power cut', () =>
-    Stage.run(async (stage, cluster) => {
+    run(async (stage, cluster) => {
       const gateways = [stage.builtIn(2), stage.standalone(), stage.standalone({ isolated: true })]
       const http = stage.builtIn(1)
       const first = await transact(http, step('a', 0), 'k')
@@ -114,7 +126,7 @@ describe('POST /v1/transactions', () => {
     }))
 
   test('commits nothing if one partition refuses its records, and leaves the key unused', () =>
-    Stage.run(async (stage, cluster) => {
+    run(async (stage, cluster) => {
       const http = stage.standalone()
       await cluster.client.createTopic('table', { configs: { 'cleanup.policy': 'compact' } })
       const body = (key: string | null): object => ({
@@ -135,7 +147,7 @@ describe('POST /v1/transactions', () => {
     }))
 
   test('refuses bad requests before anything begins', () =>
-    Stage.run(async (stage, cluster) => {
+    run(async (stage, cluster) => {
       const offset = { topic: 'orders', partition: 0, offset: 1 }
       const many = Array.from({ length: 257 }, (_, partition) => ({ ...offset, partition }))
       const cases: [object, number][] = [
@@ -165,7 +177,7 @@ describe('POST /v1/transactions', () => {
     }))
 
   test('never uses the intake, and tells brokers of an earlier release from a missing topic', () =>
-    Stage.run(async (stage, cluster) => {
+    run(async (stage, cluster) => {
       const older = stage.standalone({
         fetch: (url, init) => stage.fetch(url.replace('/transactions', '/none'), init),
       })
@@ -183,7 +195,7 @@ describe('POST /v1/transactions', () => {
     }))
 
   test('uses a fixed set of producers for any number of keys', () =>
-    Stage.run(async (stage, cluster) => {
+    run(async (stage, cluster) => {
       const http = stage.builtIn(1)
       for (let n = 0; n < 40; n++)
         expect((await transact(http, everywhere(`${n}`))).status).toBe(200)
@@ -196,7 +208,7 @@ describe('POST /v1/transactions', () => {
     ['the receipt is written', RECEIPTS, false],
     ['the receipt is acknowledged', RECEIPTS, true],
   ])('applies a request once if a broker dies when %s', (_, topic, isAcknowledged) =>
-    Stage.run(async (stage, cluster) => {
+    run(async (stage, cluster) => {
       const http = stage.standalone({ brokers: BROKERS })
       await transact(http, step('a', 0))
       await cluster.sleep(1_000)
@@ -213,7 +225,7 @@ describe('POST /v1/transactions', () => {
   )
 
   test('keeps serving other partitions while requests go to one without a leader', () =>
-    Stage.run(async (stage, cluster) => {
+    run(async (stage, cluster) => {
       const http = stage.builtIn(1)
       await cluster.client.createTopic('lone', { replicas: [[3]] })
       await transact(http, everywhere('a'))
@@ -234,12 +246,12 @@ describe('POST /v1/transactions', () => {
     }))
 
   test('lets racing workers process each input once, through kills, pauses and isolation', () =>
-    Stage.run(async (stage, cluster) => {
+    run(async (stage, cluster) => {
       const won = new Map<number, string>()
       let isOver = false
       const work = async (name: string): Promise<void> => {
         const http = stage.standalone({ brokers: BROKERS, isolated: name === 'c' })
-        for (let at = 0; !isOver; await cluster.sleep(150)) {
+        for (let at = 0; !isOver; await cluster.sleep(600)) {
           const value = `${name}${at}`
           let result = await transact(http, step(value, at), value)
           while (result.status >= 500) {
