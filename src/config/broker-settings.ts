@@ -7,7 +7,6 @@ import { LISTENER_PREFIX } from './security/table.ts'
 import { SECURITY_TABLES } from './security/tables.ts'
 import type { Setting } from './setting.ts'
 import { INT_MAX, listItems, rowsOf } from './setting.ts'
-import { TRANSACTION_SETTINGS } from './transaction-settings.ts'
 
 const boolean = rowsOf('boolean')
 const string = rowsOf('string')
@@ -411,6 +410,54 @@ const topics: readonly Setting[] = [
   }),
 ]
 
+const POSITIVE = { min: 1 }
+
+const transactions: readonly Setting[] = [
+  int('transaction.max.timeout.ms', 900_000, 'Maximum timeout of a transaction.', POSITIVE),
+  int(
+    'transactional.id.expiration.ms',
+    604_800_000,
+    'Idle time after which a transactional id expires.',
+    POSITIVE,
+  ),
+  int(
+    'transaction.remove.expired.transaction.cleanup.interval.ms',
+    3_600_000,
+    'How often to check for expired transactional ids.',
+    POSITIVE,
+  ),
+  boolean(
+    'transaction.partition.verification.enable',
+    'true',
+    'Whether a leader checks that a producer of version 1 has added the partition.',
+    { dynamic: true },
+  ),
+  int(
+    'transaction.state.log.num.partitions',
+    50,
+    'Partition count of the transaction topic.',
+    POSITIVE,
+  ),
+  short(
+    'transaction.state.log.replication.factor',
+    3,
+    'Replication factor of the transaction topic. A smaller cluster reaches it as brokers join.',
+    POSITIVE,
+  ),
+  int(
+    'transaction.state.log.min.isr',
+    2,
+    'Write quorum of the transaction topic, if it is above a majority of the replicas.',
+    POSITIVE,
+  ),
+  int(
+    'transaction.state.log.segment.bytes',
+    104_857_600,
+    'Segment size of the transaction topic, at least 1 MiB.',
+    { min: 1, floor: MiB },
+  ),
+]
+
 const groups: readonly Setting[] = [
   int('group.initial.rebalance.delay.ms', 3000, 'How long a new group waits for more members.', {
     floor: 0,
@@ -461,7 +508,7 @@ export const BROKER_SETTINGS: readonly Setting[] = [
   ...tier,
   ...topics,
   ...groups,
-  ...TRANSACTION_SETTINGS,
+  ...transactions,
   ...GROUP_DEFAULTS,
   ...LOG_SETTINGS,
   ...SECURITY_TABLES.flatMap(({ settings }) => settings),

@@ -43,7 +43,7 @@ export interface ApiVersionsDeps {
   readonly image: () => ClusterImage
   /** The levels that are reported without being stored. */
   readonly fixed?: readonly FeatureUpdate[]
-  /** A lone broker offers transactions before it has stored their level. */
+  /** Transactions are offered before their level is stored. */
   readonly transactions?: { readonly level: number }
 }
 

@@ -48,7 +48,7 @@ export function registerGauges(
   )
   telemetry.gauge(
     'stratalog_transactions_overdue',
-    'Transactions that have outlasted their timeout, at this coordinator or on partitions led here.',
+    'Transactions past their timeout, at this coordinator or on partitions led here.',
     () =>
       active().filter((one) => one.startedMs + one.timeoutMs + GRACE_MS < clock.wallMs()).length +
       hanging.countOlder(settings.broker.transactionTimeoutMaxMs + GRACE_MS),

@@ -461,7 +461,7 @@ const validateNewPartitions = (
     )
   }
   if (topic.name === TRANSACTIONS_TOPIC) {
-    const message = `Cannot add partitions to ${topic.name}: transactional ids would lose their state.`
+    const message = `Cannot add partitions to ${topic.name}: producers would lose their state.`
     return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
   }
   const addedCount = request.count - currentCount

@@ -97,7 +97,7 @@ describe('FindCoordinator', () => {
     expect(errorMessage).toMatch('no leader')
   })
 
-  it('refuses disabled transactions and share groups at once, and unknown kinds of key [G18]', async () => {
+  it('refuses disabled transactions, share groups and unknown kinds of key at once [G18]', async () => {
     const { api } = start()
     const codeOf = async (keyType: number, version = 6) =>
       (await ask(api, version, { keyType, coordinatorKeys: ['x'] })).coordinators[0]?.errorCode
