@@ -1,21 +1,27 @@
 // The parts of a broker that serve transactions, and the one way in which they call a broker.
 import { OperatingError } from '../../base/errors.ts'
+import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
+import type { Settings } from '../../config/settings.ts'
+import type { Supervisor } from '../../flow/supervisor.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import type { ProducerIds } from '../metadata/producer-ids.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
-import type { Core } from '../services/core.ts'
+import type { BrokerPorts } from '../options.ts'
+import type { Partitions } from '../partitions/partitions.ts'
 
 /** Time limit of a call. All calls are idempotent, so a retry soon reaches a new leader. */
 const CALL_MS = 2500
 
 /** Dependencies of the transaction service. */
-export interface TransactionDeps extends Pick<
-  Core,
-  'ports' | 'settings' | 'member' | 'partitions' | 'supervisor'
-> {
+export interface TransactionDeps {
+  readonly ports: BrokerPorts
+  readonly settings: Settings
+  readonly member: ClusterMember
+  readonly partitions: Partitions
+  readonly supervisor: Supervisor
   readonly log: ClusterLog
   readonly creator: TopicCreator
   readonly groups: GroupCoordinator
