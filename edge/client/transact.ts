@@ -43,7 +43,10 @@ export async function transact(
   key: string,
   signal?: AbortSignal,
 ): Promise<Committed> {
-  const lists = Object.entries(records).map(([topic, list]) => [topic, JSON.parse(bodyOf(list))])
+  const lists = Object.entries(records).map(([topic, list]) => [
+    topic,
+    JSON.parse(bodyOf(list)) as unknown,
+  ])
   const body = JSON.stringify({ ...rest, records: Object.fromEntries(lists) as object })
   const headers = { 'content-type': 'application/json', 'idempotency-key': key }
   const attempts: StratalogError[] = []

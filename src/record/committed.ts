@@ -35,7 +35,7 @@ export function committedBatches(
   const kept: Uint8Array[] = []
   for (const [index, part] of parts.entries()) {
     let runFrom = 0
-    for (let at = 0, end = 0; at < part.length; at = end) {
+    for (let at = 0, end: number; at < part.length; at = end) {
       end = at + header.batchLength(part, at)
       if (!isOfTransaction(part, at) || !isHidden(part, at)) continue
       if (at > runFrom) kept.push(part.subarray(runFrom, at))

@@ -81,7 +81,10 @@ export class Producers {
     } = this.#deps
     for (let attempt = 1; !this.#isClosed && !log.waits.isClosed; attempt++) {
       const session = await this.#tryInit(producer)
-      if (session !== null) return this.release(producer, session)
+      if (session !== null) {
+        this.release(producer, session)
+        return
+      }
       const untilMs = clock.monotonicMs() + backoffMs(attempt, BACKOFF)
       await log.waits.until(untilMs, undefined, () => () => undefined)
     }

@@ -251,7 +251,8 @@ describe('POST /v1/transactions', () => {
       let isOver = false
       const work = async (name: string): Promise<void> => {
         const http = stage.standalone({ brokers: BROKERS, isolated: name === 'c' })
-        for (let at = 0; !isOver; await cluster.sleep(600)) {
+        for (let at = 0; !isOver;) {
+          await cluster.sleep(600)
           const value = `${name}${at}`
           let result = await transact(http, step(value, at), value)
           while (result.status >= 500) {
