@@ -222,13 +222,14 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} keeps rejecting writes.
           runbook: docs/deploy/runbook.md#stratalogproducerejected
+      # A consumer that has read everything may stand before the marker of the last transaction.
       - alert: StratalogConsumerStalled
         expr: |-
           count by (cluster_name, group, topic) (
             max by (cluster_name, group, topic, partition) (
               stratalog_group_committed_offset
               and changes(stratalog_group_committed_offset[5m]) == 0
-            )
+            ) + 1
             < on (cluster_name, topic, partition) group_left ()
             max by (cluster_name, topic, partition) (stratalog_partition_high_watermark offset 5m)
           )
@@ -238,6 +239,13 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} makes no progress on {{ $labels.topic }}.
           runbook: docs/deploy/runbook.md#stratalogconsumerstalled
+      - alert: StratalogTransactionOverdue
+        expr: stratalog_transactions_overdue > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Broker {{ $labels.instance }} has a transaction that has outlasted its timeout.
+          runbook: docs/deploy/runbook.md#stratalogtransactionoverdue
       - alert: StratalogResponsesQueued
         expr: stratalog_answers_queued_bytes > 3e7
         for: 5m

@@ -137,6 +137,14 @@ export class Shard implements StateMachine {
     return [...this.#active.keys()].flatMap((id) => this.get(id) ?? [])
   }
 
+  /** The ids of the active transactions whose timeout was before wall time `beforeMs`. */
+  dueBefore(beforeMs: number): string[] {
+    return [...this.#active.keys()].filter((id) => {
+      const state = this.get(id)
+      return state !== undefined && state.startedMs + state.timeoutMs < beforeMs
+    })
+  }
+
   /** Resolves to 0 if the state is durable, and no other broker has taken the partition over. */
   confirm(): Promise<number> {
     return this.#writer.confirmed()

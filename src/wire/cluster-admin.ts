@@ -56,6 +56,13 @@ export interface DiskReport {
   }[]
 }
 
+/** The transactions that have outlasted their timeout on one broker. */
+export interface OverdueReport {
+  readonly count: number
+  /** The first few, as `id "name"` or as `producer 7 in topic-0`. */
+  readonly examples: readonly string[]
+}
+
 /** The effective replication settings of a topic. */
 export interface TopicReport {
   readonly topicId: string
@@ -76,6 +83,8 @@ export interface DescribeReplicasResponse {
   readonly diagnostics: Diagnostics | null
   /** Null from older brokers. */
   readonly disk: DiskReport | null
+  /** Null if there are none. */
+  readonly overdue: OverdueReport | null
 }
 
 /** The actions of AlterCluster. */
@@ -167,6 +176,12 @@ export const diskFields: readonly Field[] = [
   ['isFull', 'bool'],
   ['damaged', '[]struct', { fields: damageFields }],
 ]
+
+/** The fields of an `OverdueReport`. */
+export const overdueFields: readonly Field[] = [
+  ['count', 'int32'],
+  ['examples', '[]string'],
+]
 const topicFields: readonly Field[] = [
   ['topicId', 'uuid'],
   ['replicationMode', 'string'],
@@ -221,6 +236,7 @@ export const describeReplicasResponse: Schema<DescribeReplicasResponse> = {
     ['errorMessage', 'string', { tag: 1, nullFrom: 0, default: null }],
     ['diagnostics', 'struct', { tag: 2, fields: diagnosticsFields, nullFrom: 0, default: null }],
     ['disk', 'struct', { tag: 3, fields: diskFields, nullFrom: 0, default: null }],
+    ['overdue', 'struct', { tag: 4, fields: overdueFields, nullFrom: 0, default: null }],
   ],
 }
 

@@ -94,6 +94,14 @@ export class SecuredCluster {
     await this.scrape(1, 'unknown')
   }
 
+  /** Writes one record in a transaction, and leaves that open. */
+  async openTransaction(topic: string, transactionTimeout: number): Promise<void> {
+    const producer = this.kafka().producer({ transactionalId: 'app', transactionTimeout })
+    await producer.connect()
+    await (await producer.transaction()).send({ topic, messages: [{ value: 'a' }] })
+    await producer.disconnect()
+  }
+
   close(): void {
     this.#https?.close()
   }

@@ -97,6 +97,8 @@ beforeAll(async () => {
   )
   brokers = await Promise.all(starts)
   await cluster.exercise()
+  await cluster.admin('topic create payments')
+  await cluster.openTransaction('payments', 600_000)
   gateway = await openGateway(0)
   await (await get(gateway.port, '/v1/topics', cluster.login())).text()
   await (await get(gateway.port, '/v1/topics')).text()

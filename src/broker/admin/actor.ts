@@ -13,6 +13,7 @@ import type { LogLevels, Telemetry } from '../../ports/telemetry.ts'
 import { CLUSTER_NAME, ResourceType } from '../../security/acl/acl.ts'
 import type { Denial, Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
+import type { OverdueReport } from '../../wire/cluster-admin.ts'
 import type { Diagnostics } from '../../wire/diagnostics.ts'
 import type { Balancer } from '../balance/balancer.ts'
 import type { HealthProbes } from '../health/probes.ts'
@@ -43,6 +44,7 @@ export interface AdminDeps {
   readonly directory: string
   readonly image: () => ClusterImage
   readonly describeQuorum: () => Promise<QuorumStatus>
+  readonly overdue: () => OverdueReport | null
   readonly diagnose: () => Promise<Diagnostics>
   /** Returns the volume's total and free bytes. Unknown values are -1. */
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>

@@ -15,7 +15,12 @@ import { sleep } from '../../flow/backoff.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { CallOptions, PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { diskFields, type DiskReport } from '../../wire/cluster-admin.ts'
+import {
+  diskFields,
+  overdueFields,
+  type DiskReport,
+  type OverdueReport,
+} from '../../wire/cluster-admin.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Exception } from './local-report.ts'
@@ -32,6 +37,7 @@ interface Report {
   readonly diskId: number | null
   readonly disk: DiskReport
   readonly exceptions: readonly Exception[]
+  readonly overdue?: OverdueReport | null
   /** The brokers that an older broker knows to be out of sync. It sends no exceptions. */
   readonly behind?: readonly number[]
 }
@@ -51,6 +57,7 @@ const HEALTH_REPORT: PeerMethod<{ readonly isCareful: boolean }, Report> = peerM
     ['diskId', 'uint32'],
     ['disk', 'struct', { fields: diskFields }],
     ['exceptions', '[]struct', { fields: EXCEPTION }],
+    ['overdue', 'struct', { tag: 0, fields: overdueFields, nullFrom: 0, default: null }],
   ],
 )
 
@@ -70,6 +77,7 @@ export interface SurveyorDeps {
   readonly partitions: Partitions
   readonly settings: Settings
   readonly clock: Clock
+  readonly overdue: () => OverdueReport | null
 }
 
 /** A survey that a broker has gathered. */
@@ -101,10 +109,17 @@ export function quorumStateOf(
 }
 
 /** A report does not vouch for the `changed` partitions, because it may predate their epoch. */
-function expand({ disk, exceptions }: Report, changed: ReadonlySet<string>): BrokerReport {
+function expand(
+  { disk, exceptions, overdue = null }: Report,
+  changed: ReadonlySet<string>,
+): BrokerReport {
   const known = new Map(exceptions.map((one) => [replicaKey(one.topicId, one.index), one]))
-  if (known.size + changed.size === 0) return { disk, replica: () => SOUND }
-  return { disk, replica: (key) => (changed.has(key) ? CLOSED : (known.get(key) ?? SOUND)) }
+  if (known.size + changed.size === 0) return { disk, overdue, replica: () => SOUND }
+  return {
+    disk,
+    overdue,
+    replica: (key) => (changed.has(key) ? CLOSED : (known.get(key) ?? SOUND)),
+  }
 }
 
 /** Surveys the cluster from one broker. */
@@ -227,6 +242,11 @@ export class Surveyor {
       await sleep(clock, LAG_MS_MAX)
       exceptions = exceptionsOf(partitions, selfId, marks)
     }
-    return { diskId: member.diskId, disk: diskReport(partitions.store), exceptions }
+    return {
+      diskId: member.diskId,
+      disk: diskReport(partitions.store),
+      exceptions,
+      overdue: this.#deps.overdue(),
+    }
   }
 }

@@ -6,6 +6,7 @@ import type { Address } from '../../ports/network.ts'
 import type { Transactor } from '../../ports/transactor.ts'
 import type { Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../security/audit/audit-event.ts'
+import type { OverdueReport } from '../../wire/cluster-admin.ts'
 import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
 import { servedApis } from '../apis.ts'
 import { AutoBalancer } from '../balance/auto-balancer.ts'
@@ -100,7 +101,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     inherited: () => settings.inheritedByTopics(),
   })
   const scrubber = new Scrubber({ settings, telemetry, partitions, peers, supervisor, fileChecks })
-  const probes = new HealthProbes({ member, partitions, clock, settings })
+  const overdue = (): OverdueReport | null => transactions.overdue()
+  const probes = new HealthProbes({ member, partitions, clock, settings, overdue })
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
   const deps: ApiDeps = {
     clock,
@@ -127,6 +129,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     directory: options.dataDirectory,
     image,
     probes,
+    overdue,
     describeQuorum: () => member.describeQuorum(),
     diagnose: serveDiagnostics({
       clock,

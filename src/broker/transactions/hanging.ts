@@ -55,10 +55,10 @@ export class HangingTransactions {
     this.#cancel?.()
   }
 
-  /** The number of transactions that have been open here for more than `ageMs`. */
-  countOlder(ageMs: number): number {
+  /** The transactions that have been open here for more than `ageMs`. */
+  olderThan(ageMs: number): Branch[] {
     const beforeMs = this.#deps.ports.clock.monotonicMs() - ageMs
-    return [...this.#open.values()].filter(({ seenMs }) => seenMs < beforeMs).length
+    return [...this.#open.values()].filter(({ seenMs }) => seenMs < beforeMs)
   }
 
   #scan(): void {

@@ -31,11 +31,26 @@ export function eventReporter(telemetry: Telemetry): ShardPorts['report'] {
   }
 }
 
-/** Registers the gauges of the coordinator and of the partitions led here. */
-export function registerGauges(
-  { ports: { telemetry, clock }, settings, partitions }: TransactionDeps,
+/** Names the transactions that have outlasted their timeout, as coordinator and as leader. */
+export function overdueTransactions(
+  { ports: { clock }, settings }: TransactionDeps,
   { runtime }: TransactionCoordinator,
   hanging: HangingTransactions,
+): string[] {
+  const ids = runtime.states().flatMap((shard) => shard.dueBefore(clock.wallMs() - GRACE_MS))
+  return [
+    ...ids.map((id) => `id ${JSON.stringify(id)}`),
+    ...hanging
+      .olderThan(settings.broker.transactionTimeoutMaxMs + GRACE_MS)
+      .map(({ producerId, topic, partition }) => `producer ${producerId} in ${topic}-${partition}`),
+  ]
+}
+
+/** Registers the gauges of the coordinator and of the partitions led here. */
+export function registerGauges(
+  { ports: { telemetry }, settings, partitions }: TransactionDeps,
+  { runtime }: TransactionCoordinator,
+  overdue: () => readonly string[],
 ): void {
   const active = (): Transaction[] => runtime.states().flatMap((shard) => shard.active())
   telemetry.gauge('stratalog_transactional_ids', 'Transactional ids coordinated here.', () =>
@@ -49,9 +64,7 @@ export function registerGauges(
   telemetry.gauge(
     'stratalog_transactions_overdue',
     'Transactions past their timeout, at this coordinator or on partitions led here.',
-    () =>
-      active().filter((one) => one.startedMs + one.timeoutMs + GRACE_MS < clock.wallMs()).length +
-      hanging.countOlder(settings.broker.transactionTimeoutMaxMs + GRACE_MS),
+    () => overdue().length,
   )
   telemetry.gauge(
     'stratalog_partition_last_stable_offset_lag',

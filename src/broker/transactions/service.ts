@@ -13,7 +13,7 @@ import { HangingTransactions } from './hanging.ts'
 import { MarkerSender } from './marker-sender.ts'
 import { MarkerWriter } from './marker-writer.ts'
 import { FIND_BRANCHES, INQUIRE, WRITE_MARKERS } from './methods.ts'
-import { eventReporter, registerGauges } from './metrics.ts'
+import { eventReporter, overdueTransactions, registerGauges } from './metrics.ts'
 import { Verifier } from './verifier.ts'
 
 /** The running transaction service of one broker. */
@@ -24,6 +24,8 @@ export interface TransactionService {
   readonly client: TransactionClient
   /** Finalizes the feature and creates the topic if they are missing. Throws a KafkaError. */
   enable(): Promise<void>
+  /** Names the transactions that have outlasted their timeout. */
+  overdue(): string[]
   close(): void
 }
 
@@ -57,7 +59,8 @@ export function startTransactions(deps: TransactionDeps): TransactionService {
     throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, text)
   }
   const client = new TransactionClient({ ...deps, coordinator, enable })
-  registerGauges(deps, coordinator, hanging)
+  const overdue = (): string[] => overdueTransactions(deps, coordinator, hanging)
+  registerGauges(deps, coordinator, overdue)
   coordinator.follow()
   client.start()
   hanging.start()
@@ -65,5 +68,5 @@ export function startTransactions(deps: TransactionDeps): TransactionService {
     hanging.close()
     coordinator.runtime.close()
   }
-  return { coordinator, verifier, markers, client, enable, close }
+  return { coordinator, verifier, markers, client, enable, overdue, close }
 }

@@ -7,12 +7,16 @@ import { transactionLevel } from '../../cluster/decide/features.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
 import type { CommitTransaction } from '../../group/offset-service.ts'
 import type { Partition, Refusal } from '../../replication/partition.ts'
+import type { OverdueReport } from '../../wire/cluster-admin.ts'
 import { NO_TRANSACTION, type TransactionCheck } from '../append/admission.ts'
 import { OPTIONAL } from '../services/optional.ts'
 import type { TransactionClient } from './client.ts'
 import type { TransactionDeps } from './context.ts'
 import type { Session } from './methods.ts'
 import type { TransactionService } from './service.ts'
+
+/** Maximum names in a report of overdue transactions. */
+const EXAMPLES_MAX = 5
 
 /** The response to a transactional producer before the gate opens. Clients do not retry it. */
 export const NOT_ENABLED: { readonly code: number; readonly message: string } = {
@@ -53,6 +57,14 @@ export class Transactions implements TransactionCheck {
   close(): void {
     this.#isClosed = true
     this.#service?.close()
+  }
+
+  /** Describes the transactions that have outlasted their timeout, or returns null. */
+  overdue(): OverdueReport | null {
+    const names = this.#service?.overdue() ?? []
+    return names.length === 0
+      ? null
+      : { count: names.length, examples: names.slice(0, EXAMPLES_MAX) }
   }
 
   get #isInUse(): boolean {

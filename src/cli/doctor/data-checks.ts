@@ -16,6 +16,7 @@ const CHECK_OF: Readonly<Record<Problem['kind'], Check | null>> = {
   sealing: 'partitions',
   'read-only': 'partitions',
   'under-replicated': 'partitions',
+  'overdue-transaction': 'partitions',
   unrepairable: 'replicas',
   damaged: 'replicas',
   incomplete: 'replicas',

@@ -1,7 +1,13 @@
 // The facts from which verdict.ts judges a cluster. The command line gathers them over the Kafka
 // listener, and a broker gathers them from its peers. Both ask every broker directly, so a survey
 // also works while the metadata quorum is down and the fencing flags are stale.
-import type { DiskReport, ReplicaReport, TopicReport } from '../../wire/cluster-admin.ts'
+import type {
+  DescribeReplicasResponse,
+  DiskReport,
+  OverdueReport,
+  ReplicaReport,
+  TopicReport,
+} from '../../wire/cluster-admin.ts'
 import type { ClusterImage } from '../image.ts'
 
 /** The state of one replica. */
@@ -15,6 +21,7 @@ export interface ReplicaCondition extends Pick<ReplicaReport, 'stage' | 'isWhole
 /** The response of one broker. */
 export interface BrokerReport {
   readonly disk: DiskReport
+  readonly overdue?: OverdueReport | null
   /** Looks a replica up by `replicaKey`. Returns undefined if it is not open. */
   replica(key: string): ReplicaCondition | undefined
 }
@@ -60,11 +67,13 @@ export function brokerReportOf(
   {
     replicas,
     disk,
-  }: { readonly replicas: readonly ReplicaReport[]; readonly disk: DiskReport | null },
+    overdue = null,
+  }: Pick<DescribeReplicasResponse, 'replicas' | 'disk'> & Pick<BrokerReport, 'overdue'>,
 ): BrokerReport {
   const [before, after] = [byKey(earlier), byKey(replicas)]
   return {
     disk: disk ?? SOUND_DISK,
+    overdue,
     replica: (key) => {
       const report = after.get(key)
       if (report === undefined) return undefined

@@ -21,6 +21,7 @@ export const PROBLEM_KINDS = [
   'read-only',
   'under-replicated',
   'incomplete',
+  'overdue-transaction',
   'voters',
   'placement',
 ] as const
@@ -36,7 +37,7 @@ export interface Problem {
   readonly text: string
   /** What to do, in whole sentences. Commands are in single quotes. */
   readonly advice: string
-  /** The number of affected partitions, and the first few of them as `topic-index`. */
+  /** The number of affected partitions or transactions, and the names of the first few. */
   readonly count: number
   readonly examples: readonly string[]
 }
@@ -97,6 +98,7 @@ export function judge(survey: Survey): Verdict {
     ...quorumProblems(survey),
     ...survey.image.brokers().flatMap(({ id }) => brokerProblems(survey, id, ailing)),
     ...stateProblems(ailing),
+    ...transactionProblems(survey),
     ...placementProblems(survey.image, partitions),
   ].sort((a, b) => PROBLEM_KINDS.indexOf(a.kind) - PROBLEM_KINDS.indexOf(b.kind))
   const isHealthy = problems.every(({ severity }) => severity !== 'fail')
@@ -187,6 +189,18 @@ function stateProblems(ailing: readonly PartitionHealth[]): Problem[] {
     if (state === 'healthy' || state === 'moving') return []
     const text = `${some.length} partition(s) are ${state}`
     return problem(state, { text, advice: STATE_ADVICE[state] }, some)
+  })
+}
+
+function transactionProblems({ reports }: Survey): Problem[] {
+  return [...reports].flatMap(([broker, { overdue = null }]) => {
+    if (overdue === null) return []
+    const text = `broker ${broker} has ${overdue.count} overdue transaction(s)`
+    const advice =
+      `Consumers with read_committed wait for ${overdue.examples.join(', ')}. ` +
+      'A transaction ends once its coordinator and all its partitions accept writes. ' +
+      "See 'stratalog txn list' and 'stratalog txn list --hanging'."
+    return { ...problem('overdue-transaction', { broker, text, advice }), ...overdue }
   })
 }
 

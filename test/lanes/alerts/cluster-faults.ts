@@ -88,7 +88,16 @@ export class MainCluster {
     await cluster.admin('topic create volatile --partitions 3 --config ack.after=memory')
     await cluster.admin('produce volatile', 'a\n')
     const oneDown = ['BrokerDown', 'BrokerFenced', 'UnderReplicated', 'PartitionsOffline']
-    await withoutThird.after(['BrokerMissing'], () => alerts.after(oneDown, () => third.stop()))
+    await cluster.admin('topic create payments --partitions 1 --config min.insync.replicas=3')
+    await withoutThird.after(['BrokerMissing'], () =>
+      alerts.after([...oneDown, 'TransactionOverdue'], async () => {
+        await cluster.openTransaction('payments', 8000)
+        await third.stop()
+      }),
+    )
+    await alerts.endAfter(['TransactionOverdue', 'WritesBlocked'], () =>
+      cluster.admin('topic alter payments --unset min.insync.replicas'),
+    )
     // A failing target raises BrokerDown alone.
     await alerts.endAfter(['BrokerMissing'], () => undefined)
     const twoDown = ['NoController', 'WritesBlocked', 'AuditTopicBehind']
