@@ -88,6 +88,7 @@ describe('help', () => {
         'cluster',
         'doctor',
         'group',
+        'txn',
         'produce',
         'consume',
         'audit',

@@ -110,7 +110,9 @@ function listCommand(io: Io): Command {
         const hanging = blockers.filter(({ isHanging }) => isHanging)
         await printRows(io, (flags.hanging ? hanging : blockers).map(blockerRow), { json, empty })
         for (const { topic, partition, producerId } of hanging) {
-          const advice = `stratalog txn abort --topic ${topic} --partition ${partition} --producer ${producerId}`
+          const advice =
+            `stratalog txn abort --topic ${topic} ` +
+            `--partition ${partition} --producer ${producerId}`
           await printStatus(io, json, `end the hanging transaction with: ${advice}`)
         }
       })
@@ -177,8 +179,9 @@ async function abortInPartition(client: Client, flags: AbortFlags): Promise<stri
   if (found.owner !== null && !found.isHanging) return abortLive(client, found.owner)
   if (found.owner === null && flags.force !== true) {
     throw new CheckFailedError(
-      `No transactional id has producer ${producerId}. If all brokers are up and you may ` +
-        'describe every id, add --force. Otherwise it could tear a live transaction',
+      `Cannot find the transactional id of producer ${producerId}: its coordinator may be down, ` +
+        'or you may not describe the id. An abort here could tear a live transaction. ' +
+        'To abort anyway, add --force',
     )
   }
   await transactions.abortHanging(client, found)
