@@ -134,7 +134,7 @@ test('an abort by partition ends a live transaction in all its partitions', asyn
   expect(await exits(0, abort)).toContain('has no open transaction in orders-0')
 })
 
-test('a transaction whose coordinator is lost needs --force, and dump shows the markers', async () => {
+test('an abort without a coordinator needs --force, and dump shows the markers', async () => {
   await open('lost', 'aborted')
   const id = Number((await rows('txn list'))[0]?.['coordinator'])
   await expect

@@ -1,5 +1,5 @@
-// Tests offset commits in transactions on one coordinator: visibility, order, deletion, rewrites and
-// relocation. `replayed` checks that a successor would load the same state from the log.
+// Tests offset commits in transactions on one coordinator: visibility, order, deletion, rewrites
+// and relocation. `replayed` checks that a successor would load the same state from the log.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -156,7 +156,7 @@ describe('an offset in a transaction', () => {
     }
   })
 
-  test('is refused if its verification is revoked while it waits for an earlier write', async () => {
+  test('is refused if its verification is revoked during an earlier write', async () => {
     const bed = await start()
     bed.log.holds = true
     const first = bed.stage(1, 10)

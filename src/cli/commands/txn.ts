@@ -1,6 +1,6 @@
 // `txn list | describe | abort` show who holds back read_committed consumers, and end it. A live
-// transaction is aborted by its coordinator, in all its partitions. Only a hanging one gets a marker
-// from here.
+// transaction is aborted by its coordinator, in all its partitions. Only a hanging one gets a
+// marker from here.
 import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { TransactionState } from '../../wire/messages/65-describe-transactions.ts'
