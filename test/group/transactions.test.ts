@@ -29,7 +29,24 @@ const requestOf = (offset: number, { partition = 0, ...options }: Options): Comm
 })
 
 /** A coordinator of group `g`. Each call runs until it has its response. */
-class Bed extends Broker {
+class Bed {
+  readonly broker: Broker
+  readonly clock: Broker['clock']
+  readonly coordinator: Broker['coordinator']
+  readonly log: MemoryLog
+
+  constructor(...options: ConstructorParameters<typeof Broker>) {
+    this.broker = new Broker(...options)
+    this.clock = this.broker.clock
+    this.coordinator = this.broker.coordinator
+    this.log = this.broker.log
+  }
+
+  async lead(): Promise<this> {
+    await this.broker.lead()
+    return this
+  }
+
   async run<T>(work: Promise<T> | T): Promise<T> {
     await this.clock.settle()
     return work
@@ -65,7 +82,7 @@ class Bed extends Broker {
     for (const [partition, batches] of this.log.batches) {
       for (const { bytes } of batches) await log.append(partition, bytes)
     }
-    return new Bed({ partitions: this.partitions }, { log }).lead()
+    return new Bed({ partitions: this.broker.partitions }, { log }).lead()
   }
 }
 
@@ -86,7 +103,7 @@ describe('an offset in a transaction', () => {
         UNSTABLE,
         -1,
       ])
-      expect(bed.state()).toHaveLength(1)
+      expect(bed.broker.state()).toHaveLength(1)
       expect(await bed.end(2, commit)).toBe(0)
       expect(await bed.fetch()).toBe(UNSTABLE)
       expect(await bed.end(1, commit)).toBe(0)
@@ -200,7 +217,7 @@ describe('an offset in a transaction', () => {
     for (const partition of bed.coordinator.runtime.states()) partition.expire()
     expect([bed.coordinator.groupCount, await bed.fetch(false)]).toEqual([2, 5])
     await bed.end(1, true)
-    expect(bed.state()).toHaveLength(2)
+    expect(bed.broker.state()).toHaveLength(2)
   })
 
   test.each<[string, (bed: Bed) => unknown]>([
@@ -221,7 +238,7 @@ describe('an offset in a transaction', () => {
   test('is refused if its topic was deleted during the verification', async () => {
     const bed = await start()
     const staged = bed.stage(1, 9)
-    bed.deletedTopics.add('orders')
+    bed.broker.deletedTopics.add('orders')
     expect([await staged, await bed.fetch()]).toEqual([E.UNKNOWN_TOPIC_OR_PARTITION, -1])
   })
 
@@ -248,7 +265,7 @@ describe('a rewrite', () => {
     expect(bed.log.records(0)).toBeGreaterThan(32)
     const successor = await bed.replayed()
     for (const one of [bed, successor]) await one.end(1, commit)
-    expect(bed.telemetry.events).toContain('group.log.trimmed')
+    expect(bed.broker.telemetry.events).toContain('group.log.trimmed')
     for (const one of [successor, await bed.replayed()]) {
       const found = [await one.fetch(), await one.fetch(true, 2)]
       expect(found).toEqual(commit ? [9, 9] : [5, -1])
@@ -296,7 +313,8 @@ describe('a rewrite', () => {
           for (const producerId of [0, 1, 2]) await one.end(producerId, true)
           expect(await Promise.all([0, 1, 2].map((at) => one.fetch(true, at)))).toEqual(expected)
         }
-        trims += bed.telemetry.events.filter((event) => event === 'group.log.trimmed').length
+        const { events } = bed.broker.telemetry
+        trims += events.filter((event) => event === 'group.log.trimmed').length
       },
     )
     await fc.assert(property, { numRuns: 100 })
