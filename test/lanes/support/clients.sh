@@ -1,6 +1,7 @@
 # Installs the third-party clients that several lanes share. Source it after lane.sh. Each function
 # fails if its tools or its registry are unavailable.
 KAFKA_JARS=$(dirname "$CACHE")/java/lib
+STREAMS_JARS=$(dirname "$CACHE")/streams/lib
 PYTHON_VENV=$(dirname "$CACHE")/librdkafka/venv
 
 has_tools() {
@@ -10,14 +11,18 @@ has_tools() {
   done
 }
 
-install_kafka_jars() {
-  local pom=$root/test/lanes/java/pom.xml stamp
+install_kafka_jars() { install_jars java "$KAFKA_JARS"; }
+install_streams_jars() { install_jars streams "$STREAMS_JARS"; }
+
+# Copies the dependencies of a lane's pom.xml to a directory.
+install_jars() {
+  local pom=$root/test/lanes/$1/pom.xml jars=$2 stamp
   has_tools java javac mvn || return 1
-  stamp=$KAFKA_JARS/done-$(cksum <"$pom" | cut -d' ' -f1)
+  stamp=$jars/done-$(cksum <"$pom" | cut -d' ' -f1)
   if [ -f "$stamp" ]; then return; fi
-  rm -rf "$KAFKA_JARS"
+  rm -rf "$jars"
   if ! timeout 600 mvn -q -B -f "$pom" dependency:copy-dependencies \
-    -DoutputDirectory="$KAFKA_JARS" -DincludeScope=runtime >"$WORK/mvn.out" 2>&1; then
+    -DoutputDirectory="$jars" -DincludeScope=runtime >"$WORK/mvn.out" 2>&1; then
     tail -n 3 "$WORK/mvn.out"
     return 1
   fi

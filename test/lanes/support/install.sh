@@ -36,6 +36,6 @@ twice() { "$1" || "$1"; }
 twice build_go_programs 2> >(grep -v '^go: downloading' >&2) &
 builds=$!
 code=0
-for each in install_packages install_python_clients install_kafka_jars; do twice "$each" || code=1; done
+for each in install_{packages,python_clients,kafka_jars,streams_jars}; do twice "$each" || code=1; done
 wait "$builds" || code=1
 exit "$code"

@@ -1,0 +1,127 @@
+// Kills a broker and a Kafka Streams application in each round, while words.py writes words and
+// checks every committed count. The application must catch up before the broker returns. In every
+// third round it also loses its disk, and with it its transactional id, so that only the timeout
+// can end its open transaction.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as pause } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { must } from '../../../src/base/assert.ts'
+import { Prng } from '../../../src/base/prng.ts'
+import { Brokers, kafkaOf, until } from '../cluster/brokers.ts'
+import { QUICK_TIMEOUTS } from '../cluster/load.ts'
+
+/** Long enough for a JVM to start and restore its state on a busy machine. */
+const CATCH_UP_MS_MAX = 240_000
+const SESSION_MS = 4000
+
+const { classpath, ...options } = parseArgs({
+  options: {
+    classpath: { type: 'string', default: '' },
+    rounds: { type: 'string', default: '20' },
+    seed: { type: 'string', default: '1' },
+    protocol: { type: 'string', default: 'classic' },
+  },
+}).values
+const prng = new Prng(Number(options.seed))
+const brokers = new Brokers(3)
+const bootstrap = brokers.ids.map(kafkaOf).join()
+const stateDirectory = join(brokers.directory, 'state')
+let totals = { written: 0, counted: 0, uncommitted: 0, isWriting: true }
+
+/** Starts a program that must run until it is killed. Its errors go to `name`.log. */
+function start(name: string, command: string, args: readonly string[]): ChildProcess {
+  const log = openSync(join(brokers.directory, `${name}.log`), 'a')
+  const child = spawn(command, args, { stdio: ['pipe', 'pipe', log] })
+  closeSync(log)
+  return child.on('exit', (code) => {
+    if (!child.killed) throw new Error(`The ${name} exited with ${code}: see ${name}.log`)
+  })
+}
+
+function startApplication(): ChildProcess {
+  const settings = {
+    'application.id': 'word-count',
+    'bootstrap.servers': bootstrap,
+    'processing.guarantee': 'exactly_once_v2',
+    'group.protocol': options.protocol,
+    'state.dir': stateDirectory,
+    // Without a cache, every word yields a count.
+    'statestore.cache.max.bytes': 0,
+    // A transaction is open for most of the time, so a kill usually interrupts one.
+    'commit.interval.ms': 300,
+    'producer.linger.ms': 5,
+    ...(options.protocol === 'classic' && {
+      'session.timeout.ms': SESSION_MS,
+      'heartbeat.interval.ms': 500,
+    }),
+  }
+  return start('application', 'java', [
+    ...['-Xmx192m', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-XX:-UsePerfData'],
+    // RocksDB unpacks its library at each start, and a killed JVM leaves the file behind.
+    `-Djava.io.tmpdir=${brokers.directory}`,
+    ...['-Dorg.slf4j.simpleLogger.showDateTime=true', '-cp', classpath, 'WordCount'],
+    ...Object.entries(settings).map(([name, value]) => `${name}=${value}`),
+  ])
+}
+
+function startChecker(): ChildProcess {
+  const settings = { ...QUICK_TIMEOUTS, 'socket.timeout.ms': 10_000, 'bootstrap.servers': bootstrap }
+  const args = [join(import.meta.dirname, 'words.py'), JSON.stringify(settings)]
+  const checker = start('checker', must(process.env['LANE_PYTHON'], 'LANE_PYTHON'), args)
+  createInterface(must(checker.stdout, 'pipe')).on('line', (line) => {
+    totals = JSON.parse(line) as typeof totals
+  })
+  return checker
+}
+
+function counted(words: number): Promise<void> {
+  const pending = (): string[] => (totals.counted < words ? [JSON.stringify(totals)] : [])
+  return until(`${words} counts`, pending, CATCH_UP_MS_MAX)
+}
+
+/** Waits for the count of a word that is not written yet. */
+const catchUp = (): Promise<void> => counted(totals.written + 1)
+
+await brokers.run(async () => {
+  brokers.settings.push(
+    'offsets.topic.num.partitions=3',
+    'transaction.state.log.num.partitions=3',
+    'group.initial.rebalance.delay.ms=0',
+    `group.min.session.timeout.ms=${SESSION_MS}`,
+    'leader.imbalance.check.interval.seconds=3',
+  )
+  brokers.start(brokers.ids)
+  await brokers.healthy()
+  for (const topic of ['lines', 'counts']) {
+    await brokers.createTopic(topic, { partitions: 3, replicas: 3 })
+  }
+  const checker = startChecker()
+  let application = startApplication()
+  await catchUp()
+  for (let round = 0; round < Number(options.rounds); round++) {
+    const victim = 1 + (round % brokers.ids.length)
+    await pause(prng.below(500))
+    await brokers.stop([victim], 'SIGKILL')
+    // The application either outlives the failover or dies during it.
+    await (round % 2 === 0 ? catchUp() : Promise.resolve())
+    await pause(prng.below(500))
+    application.kill('SIGKILL')
+    await once(application, 'exit')
+    if (round % 3 === 1) rmSync(stateDirectory, { recursive: true })
+    application = startApplication()
+    await catchUp()
+    brokers.start([victim])
+    await brokers.healthy()
+    brokers.note(`round ${round}: ${JSON.stringify(totals)}`)
+  }
+  checker.stdin?.end()
+  await until('the last line', () => (totals.isWriting ? ['the checker writes'] : []))
+  await counted(totals.written)
+  brokers.expectNoDeclaredLoss()
+  const aborted = totals.uncommitted - totals.counted
+  return { lane: 'streams', ...options, words: totals.counted, aborted }
+})
