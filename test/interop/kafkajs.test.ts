@@ -1,7 +1,7 @@
 // Runs unmodified kafkajs 2.2.4 against an in-process broker. It uses old protocol versions.
 import type { Consumer, KafkaMessage } from 'kafkajs'
 import kafkajs from 'kafkajs'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import type { RunningBroker } from '../../src/main.ts'
 import { createCompression } from '../../src/platform/compression.ts'
@@ -259,5 +259,53 @@ describe('kafkajs', () => {
     await admin.deleteGroups([groupId])
     const after = await admin.listGroups()
     expect(after.groups.map((group) => group.groupId)).not.toContain(groupId)
+  })
+})
+
+describe('kafkajs transactions', () => {
+  /** Connects a producer whose transactional id is the name of its topic. */
+  async function producerOf(topic: string, transactionTimeout = 60_000) {
+    const producer = kafka.producer({ transactionalId: topic, transactionTimeout })
+    await producer.connect()
+    onTestFinished(() => producer.disconnect())
+    return async (value: string) => {
+      const transaction = await producer.transaction()
+      await transaction.send({ topic, messages: [{ value }] })
+      return transaction
+    }
+  }
+
+  const values = async (topic: string, count: number): Promise<string[]> =>
+    (await read(topic, { count })).map(({ value }) => String(value))
+
+  test('records and offsets follow the outcome', async () => {
+    const topic = await topicOf()
+    const begin = await producerOf(topic)
+    for (const [index, outcome] of (['commit', 'abort', 'commit', 'abort'] as const).entries()) {
+      const transaction = await begin(`${index}`)
+      const topics = [{ topic, partitions: [{ partition: 0, offset: `${index}` }] }]
+      await transaction.sendOffsets({ consumerGroupId: topic, topics })
+      await transaction[outcome]()
+    }
+    expect(await values(topic, 2)).toEqual(['0', '2'])
+    const committed = await admin.fetchOffsets({ groupId: topic, topics: [topic] })
+    expect(committed).toMatchObject([{ partitions: [{ offset: '2' }] }])
+  })
+
+  test('a successor fences a producer', async () => {
+    const topic = await topicOf()
+    const [first, second] = [await producerOf(topic), await producerOf(topic)]
+    const zombie = await first('zombie')
+    await (await second('successor')).commit()
+    await expect(zombie.commit()).rejects.toMatchObject({ type: 'INVALID_PRODUCER_EPOCH' })
+    expect(await values(topic, 1)).toEqual(['successor'])
+  })
+
+  test('a timeout aborts', async () => {
+    const topic = await topicOf()
+    const late = await (await producerOf(topic, 1000))('late')
+    await send(topic, { messages: [{ value: 'behind' }] })
+    expect(await values(topic, 1)).toEqual(['behind'])
+    await expect(late.commit()).rejects.toMatchObject({ type: 'INVALID_PRODUCER_EPOCH' })
   })
 })

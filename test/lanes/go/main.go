@@ -74,6 +74,7 @@ func main() {
 	bootstrap = os.Args[1]
 	franz()
 	saramaChecks()
+	transactions()
 	if failed {
 		os.Exit(1)
 	}

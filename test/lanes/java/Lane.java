@@ -48,7 +48,7 @@ public final class Lane {
       System.out.println("FAIL  java: " + name);
       System.out.println("      " + error);
       for (StackTraceElement at : error.getStackTrace()) {
-        if (at.getClassName().startsWith("Lane")) System.out.println("        " + at);
+        if (!at.getClassName().contains(".")) System.out.println("        " + at);
       }
       for (Throwable cause = error.getCause(); cause != null; cause = cause.getCause()) {
         System.out.println("      caused by " + cause);
@@ -203,6 +203,7 @@ public final class Lane {
     check("admin: groups listed, described, altered, deleted", Lane::groups);
     check("admin: cluster, log directories, features", Lane::cluster);
     check("LogAppendTime", Lane::logAppendTime);
+    Transactions.checkAll();
     admin.close(Duration.ofSeconds(5));
     System.exit(failed == 0 ? 0 : 1);
   }

@@ -114,4 +114,28 @@ def group(bootstrap):
     asyncio.run(share(bootstrap))
 
 
+async def transact(bootstrap):
+    name = await topic(bootstrap)
+    part = TopicPartition(name, 0)
+    async with AIOKafkaProducer(bootstrap_servers=bootstrap, transactional_id=name) as producer:
+        for at, end in enumerate([producer.commit_transaction, producer.abort_transaction] * 2):
+            await producer.begin_transaction()
+            await producer.send_and_wait(name, b"%d" % at)
+            await producer.send_offsets_to_transaction({part: at}, name)
+            await end()
+    async with AIOKafkaConsumer(
+        bootstrap_servers=bootstrap, group_id=name, enable_auto_commit=False, isolation_level="read_committed"
+    ) as reader:
+        reader.assign([part])
+        reader.seek(part, 0)
+        equal([(await asyncio.wait_for(reader.getone(), 15)).value for _ in range(2)], [b"0", b"2"])
+        equal(await reader.committed(part), 2)
+
+
+@check
+def transactions(bootstrap):
+    """records and offsets follow a transaction's outcome"""
+    asyncio.run(transact(bootstrap))
+
+
 run_all("aiokafka")

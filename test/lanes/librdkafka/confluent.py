@@ -423,4 +423,72 @@ def many_producers(bootstrap):
         equal(mine, [b"%d" % at for at in range(500)])
 
 
+def transactional(bootstrap, name, timeout_ms=60_000):
+    """Returns a producer whose transactional id is the name of its topic."""
+    producer = Producer(
+        {"bootstrap.servers": bootstrap, "transactional.id": name, "transaction.timeout.ms": timeout_ms}
+    )
+    producer.init_transactions(30)
+    producer.list_topics(name, 30)
+    return producer
+
+
+def begin(producer, name, value):
+    producer.begin_transaction()
+    producer.produce(name, value, partition=0)
+    equal(producer.flush(30), 0)
+
+
+def values(bootstrap, name, count, isolation="read_committed"):
+    return [each.value() for each in read(bootstrap, name, count, **{"isolation.level": isolation})]
+
+
+def expect_fenced(producer):
+    try:
+        producer.commit_transaction(30)
+    except KafkaException as error:
+        return equal(error.args[0].code(), KafkaError._FENCED)
+    raise AssertionError("the commit succeeded")
+
+
+@check
+def transaction_outcomes(bootstrap):
+    """records and offsets follow a transaction's outcome"""
+    name = topic(bootstrap)
+    producer, member = transactional(bootstrap, name), consumer(bootstrap)
+    for at, end in enumerate([producer.commit_transaction, producer.abort_transaction] * 2):
+        begin(producer, name, b"%d" % at)
+        offsets = [TopicPartition(name, 0, at)]
+        producer.send_offsets_to_transaction(offsets, member.consumer_group_metadata(), 30)
+        end(30)
+    equal(values(bootstrap, name, 2), [b"0", b"2"])
+    equal(values(bootstrap, name, 4, "read_uncommitted"), [b"0", b"1", b"2", b"3"])
+    equal(member.committed([TopicPartition(name, 0)], 30)[0].offset, 2)
+    member.close()
+
+
+@check
+def transaction_fencing(bootstrap):
+    """a successor fences a producer"""
+    name = topic(bootstrap)
+    zombie = transactional(bootstrap, name)
+    begin(zombie, name, b"zombie")
+    successor = transactional(bootstrap, name)
+    begin(successor, name, b"successor")
+    expect_fenced(zombie)
+    successor.commit_transaction(30)
+    equal(values(bootstrap, name, 1), [b"successor"])
+
+
+@check
+def transaction_timeout(bootstrap):
+    """a timeout aborts a transaction"""
+    name = topic(bootstrap)
+    late = transactional(bootstrap, name, 2000)
+    begin(late, name, b"late")
+    produce(bootstrap, name, [(None, b"behind", [])])
+    equal(values(bootstrap, name, 1), [b"behind"])
+    expect_fenced(late)
+
+
 run_all("confluent-kafka")

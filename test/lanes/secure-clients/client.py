@@ -26,6 +26,14 @@ def librdkafka():
     while (message := consumer.poll()).value() != value:
         assert message.error() is None, message.error()
     consumer.commit(message, asynchronous=False)
+    if "transact" in sys.argv:
+        producer = Producer({**settings, "transactional.id": name})
+        producer.init_transactions(30)
+        producer.begin_transaction()
+        producer.produce("orders", value)
+        offsets = consumer.position(consumer.assignment())
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 30)
+        producer.commit_transaction(30)
     consumer.close()
 
 

@@ -1,5 +1,6 @@
 // Runs docs/security.md, and then each client with the settings that the page shows. Every client
-// produces a record, consumes it in a group, and must be denied another topic.
+// produces a record, consumes it in a group, and must be denied another topic. Java and librdkafka
+// also commit a transaction.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -64,13 +65,13 @@ const tool =
 async function checkClients(login: string): Promise<void> {
   await check(`KafkaJS, ${login}`, () => run.runKafkaJs(login))
   if (jars !== undefined) {
-    await check(`Java, ${login}`, () => java(source('Client.java'), properties('Java', login)))
+    await check(`Java, ${login}`, () => java(source('Client.java'), properties('Java', login), 'transact'))
   }
   if (python !== undefined) {
     for (const client of ['librdkafka', 'aiokafka']) {
       const settings = properties('librdkafka', login)
       await check(`${client}, ${login}`, () =>
-        run.exec(python, source('client.py'), client, settings),
+        run.exec(python, source('client.py'), client, settings, 'transact'),
       )
     }
   }
@@ -142,6 +143,9 @@ async function checkTools(): Promise<void> {
 try {
   await run.runShellExamples()
   console.log('ok    the shell examples of docs/security.md')
+  await stratalog(
+    'acl grant Role:shop --operation write --transactional-id shop --resource-pattern-type prefixed',
+  )
   for (const login of LOGINS) await checkClients(login)
   if (jars !== undefined) await checkTools()
 } finally {
