@@ -57,6 +57,22 @@ export async function createAssigned(
   await writeToAll(client, name, layout.length)
 }
 
+/** Changes settings of `__transaction_state`, which the first search for a coordinator creates. */
+export function alterTransactionLog(
+  client: Client,
+  settings: Readonly<Record<string, string>>,
+): Promise<void> {
+  const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value }))
+  const resources = [{ resourceType: 2, resourceName: '__transaction_state', configs }]
+  return until('the transaction log', async () => {
+    await client.callAny(apis.findCoordinator, { keyType: 1, key: 'any', coordinatorKeys: ['any'] })
+    const { responses } = await client.callAny(apis.incrementalAlterConfigs, { resources })
+    const { errorCode, errorMessage } = must(responses[0], 'resource')
+    if (errorCode !== 0) throw new Error(errorMessage ?? `error code ${errorCode}`)
+    return true
+  })
+}
+
 /** Deletes a topic. */
 export async function deleteTopic(client: Client, name: string): Promise<void> {
   await client.callAny(apis.deleteTopics, { topicNames: [name], timeoutMs: 50_000 })

@@ -7,7 +7,7 @@ import { freePorts } from '../process.ts'
 import type { Figures } from '../report.ts'
 import { startOurs, type OurTarget } from '../targets/ours.ts'
 import type { AckAfter, System, Target } from '../targets/target.ts'
-import { awaitBrokers, createAssigned, deleteTopic, withClient } from './admin.ts'
+import { alterTransactionLog, awaitBrokers, createAssigned, deleteTopic, withClient } from './admin.ts'
 
 /** The broker ids. */
 export const IDS: readonly number[] = [1, 2, 3]
@@ -59,6 +59,17 @@ export async function startKafkaCluster({ kafka, systems, plan }: Bench): Promis
 export async function removeCluster(brokers: readonly Target[]): Promise<void> {
   await Promise.all(brokers.map((broker) => broker.stop({ kill: true })))
   for (const broker of brokers) await broker.remove()
+}
+
+/** Gives the coordinators' log the durability level of the topics under load. */
+export function configureTransactionLog(
+  brokers: readonly Target[],
+  ackAfter: AckAfter,
+): Promise<void> {
+  const { port, system } = must(brokers[0], 'broker')
+  const never = system === 'kafka' && { 'flush.messages': String(Number.MAX_SAFE_INTEGER) }
+  const settings = { ...never, ...topicSettings(system, ackAfter) }
+  return withClient(port, (client) => alterTransactionLog(client, settings))
 }
 
 let topics = 0

@@ -7,7 +7,7 @@ import { makeDirectory, removeDirectory, sleep } from '../process.ts'
 import { atMost, medianFigures, type Figures, type RowReport } from '../report.ts'
 import type { Target } from '../targets/target.ts'
 import { measureCluster, removeCluster, startKafkaCluster, startOurCluster } from './clusters.ts'
-import type { ClusterLoad } from './clusters.ts'
+import { configureTransactionLog, type ClusterLoad } from './clusters.ts'
 
 /** Pause between runs, in which Kafka deletes the previous topic's files. */
 const SETTLE_MS = 1_500
@@ -63,6 +63,14 @@ const SPEED: readonly SpeedRow[] = [
     load: SLOW,
     targets: { p50Us: 500, p99Us: 4000 },
   },
+  ...(['write', 'fsync'] as const).map((ackAfter): SpeedRow => ({
+    name: `transactions-${ackAfter}`,
+    title: 'transactions of 100 records, 16 producers',
+    mode: 'transact',
+    ackAfter,
+    load: { connections: 16, records: 100 },
+    targets: { timesKafka: 3 },
+  })),
 ]
 
 const running = new Map<'ours' | 'kafka', readonly Target[]>()
@@ -100,8 +108,16 @@ async function startClusters(bench: Bench): Promise<void> {
 }
 
 async function runRow(bench: Bench, row: SpeedRow): ReturnType<Row['run']> {
-  if (running.size === 0) await startClusters(bench)
   const spec = { ...FULL_LOAD, ...row }
+  if (spec.mode === 'transact' && bench.load.kind !== 'native') {
+    return { figures: {}, checks: [], skipped: 'it needs the native load generator' }
+  }
+  if (running.size === 0) await startClusters(bench)
+  for (const brokers of spec.mode === 'transact' ? running.values() : []) {
+    await configureTransactionLog(brokers, spec.ackAfter)
+    // Transactions run code that the first warm-up has not reached.
+    await warmUp(bench, () => rehearse(bench, brokers, spec))
+  }
   const systems = [...running]
     .filter(([system]) => system === 'ours' || row.p99OfSync === undefined)
     .map(([system, brokers]) => ({ system, brokers, all: [] as Figures[] }))

@@ -155,8 +155,8 @@ function propertiesOf(
     // Deleted topics leave the disk at once, so that runs do not add up.
     'log.segment.delete.delay.ms': '1000',
     'offsets.topic.replication.factor': '1',
-    'transaction.state.log.replication.factor': '1',
-    'transaction.state.log.min.isr': '1',
+    'transaction.state.log.replication.factor': String(nodes.length),
+    'transaction.state.log.min.isr': String(Math.min(nodes.length, 2)),
     'share.coordinator.state.topic.replication.factor': '1',
     'share.coordinator.state.topic.min.isr': '1',
     'group.initial.rebalance.delay.ms': '0',

@@ -13,6 +13,7 @@
 //   load fetch   --port P --topic T [options]  reads [--from, the end), over again with --loop
 //   load random  --port P --topic T --to N     single reads at random offsets of [--from, --to)
 //   load tail    --port P --topic T --rate R   latency from send to delivery
+//   load transact --port P --topic T [options]  commits transactions; see transact.h
 //
 // Options, with their defaults; usage() has the units.
 #define _GNU_SOURCE
@@ -58,7 +59,7 @@ static void die(const char *format, ...) {
 
 static void usage(void) {
   fprintf(stderr,
-          "load produce|fetch|random|tail --port N [options]\n"
+          "load produce|fetch|random|tail|transact --port N [options]\n"
           "  --host IPv4 (127.0.0.1)     --topic NAME (bench)\n"
           "  --partitions N (1)          connection c sends to c, c + connections, ... in turn\n"
           "  --connections N (1)         --depth N (8)        requests in flight on each\n"
@@ -295,15 +296,20 @@ static void watch(Connection *c, int operation, uint32_t events) {
   epoll_ctl(epoll, operation, c->fd, &event);
 }
 
+static int connect_to(int port) {
+  struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
+  if (inet_pton(AF_INET, opt.host, &to.sin_addr) != 1) die("--host takes an IPv4 address");
+  int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+  if (connect(fd, (void *)&to, sizeof to)) die("cannot connect: %s", strerror(errno));
+  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  return fd;
+}
+
 static void open_connections(void) {
   epoll = epoll_create1(0);
   all = calloc((size_t)opt.connections, sizeof *all);
   for (int i = 0; i < opt.connections; i++) {
-    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)opt.port)};
-    if (inet_pton(AF_INET, opt.host, &to.sin_addr) != 1) die("--host takes an IPv4 address");
-    int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
-    if (connect(fd, (void *)&to, sizeof to)) die("cannot connect: %s", strerror(errno));
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    int fd = connect_to(opt.port);
     if (opt.tls) all[i].tls = tls_open(fd);
     fcntl(fd, F_SETFL, O_NONBLOCK);
     all[i].fd = fd;
@@ -444,11 +450,11 @@ static void take_responses(Connection *c) {
 
 static void report_produce(double seconds, double cpu, uint64_t late_ns) {
   double each = (double)responseed / seconds, frame = (double)(head.length + batch.length);
-  printf("{\"op\":\"produce\",\"client\":\"native\",\"connections\":%d,\"depth\":%d,"
+  printf("{\"op\":\"%s\",\"client\":\"native\",\"connections\":%d,\"depth\":%d,"
          "\"request_bytes\":%.0f,\"seconds\":%.3f,\"requests_per_s\":%.1f,\"records_per_s\":%.0f,"
          "\"mib_per_s\":%.2f,\"p50_us\":%.1f,\"p99_us\":%.1f,\"p999_us\":%.1f,\"max_us\":%.1f,"
          "\"late_us\":%.1f,\"client_cpu\":%.3f}\n",
-         opt.connections, opt.depth, frame, seconds, each, each * opt.records,
+         opt.mode, opt.connections, opt.depth, frame, seconds, each, each * opt.records,
          each * frame / 1048576, quantile_us(0.5), quantile_us(0.99), quantile_us(0.999),
          (double)ns_max / 1000, (double)late_ns / 1000, cpu);
 }
@@ -526,6 +532,8 @@ static void run_produce(void) {
   responseed = measured;
   report_produce(seconds, cpu, late);
 }
+
+#include "transact.h"
 
 // ---- fetch, random, tail ---------------------------------------------------------------------
 
@@ -752,6 +760,7 @@ int main(int argc, char **argv) {
   else if (strcmp(opt.mode, "produce") == 0) run_produce();
   else if (strcmp(opt.mode, "fetch") == 0) run_fetch(false);
   else if (strcmp(opt.mode, "random") == 0) run_fetch(true);
+  else if (strcmp(opt.mode, "transact") == 0) run_transact();
   else usage();
   return 0;
 }

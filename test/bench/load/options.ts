@@ -1,8 +1,8 @@
 // Command-line options and JSON result shared by load.c and the TypeScript generator.
 import { parseArgs } from 'node:util'
 
-/** The workload type. See the opening comment of load.c. */
-export type LoadMode = 'produce' | 'fetch' | 'random' | 'tail'
+/** The workload type. See the opening comment of load.c. Only that generator has `transact`. */
+export type LoadMode = 'produce' | 'fetch' | 'random' | 'tail' | 'transact'
 
 /** One run of a generator. Rates and counts are per second, times in seconds, sizes in bytes. */
 export interface LoadOptions {
