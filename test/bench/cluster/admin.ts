@@ -62,7 +62,11 @@ export function alterTransactionLog(
   client: Client,
   settings: Readonly<Record<string, string>>,
 ): Promise<void> {
-  const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value }))
+  const configs = Object.entries(settings).map(([name, value]) => ({
+    name,
+    configOperation: 0,
+    value,
+  }))
   const resources = [{ resourceType: 2, resourceName: '__transaction_state', configs }]
   return until('the transaction log', async () => {
     await client.callAny(apis.findCoordinator, { keyType: 1, key: 'any', coordinatorKeys: ['any'] })

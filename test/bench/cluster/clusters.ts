@@ -7,7 +7,13 @@ import { freePorts } from '../process.ts'
 import type { Figures } from '../report.ts'
 import { startOurs, type OurTarget } from '../targets/ours.ts'
 import type { AckAfter, System, Target } from '../targets/target.ts'
-import { alterTransactionLog, awaitBrokers, createAssigned, deleteTopic, withClient } from './admin.ts'
+import {
+  alterTransactionLog,
+  awaitBrokers,
+  createAssigned,
+  deleteTopic,
+  withClient,
+} from './admin.ts'
 
 /** The broker ids. */
 export const IDS: readonly number[] = [1, 2, 3]

@@ -65,7 +65,9 @@ const tool =
 async function checkClients(login: string): Promise<void> {
   await check(`KafkaJS, ${login}`, () => run.runKafkaJs(login))
   if (jars !== undefined) {
-    await check(`Java, ${login}`, () => java(source('Client.java'), properties('Java', login), 'transact'))
+    await check(`Java, ${login}`, () =>
+      java(source('Client.java'), properties('Java', login), 'transact'),
+    )
   }
   if (python !== undefined) {
     for (const client of ['librdkafka', 'aiokafka']) {

@@ -69,7 +69,11 @@ function startApplication(): ChildProcess {
 }
 
 function startChecker(): ChildProcess {
-  const settings = { ...QUICK_TIMEOUTS, 'socket.timeout.ms': 10_000, 'bootstrap.servers': bootstrap }
+  const settings = {
+    ...QUICK_TIMEOUTS,
+    'socket.timeout.ms': 10_000,
+    'bootstrap.servers': bootstrap,
+  }
   const args = [join(import.meta.dirname, 'words.py'), JSON.stringify(settings)]
   const checker = start('checker', must(process.env['LANE_PYTHON'], 'LANE_PYTHON'), args)
   createInterface(must(checker.stdout, 'pipe')).on('line', (line) => {
