@@ -145,9 +145,8 @@ async function checkTools(): Promise<void> {
 try {
   await run.runShellExamples()
   console.log('ok    the shell examples of docs/security.md')
-  await stratalog(
-    'acl grant Role:shop --operation write --transactional-id shop --resource-pattern-type prefixed',
-  )
+  const ids = '--transactional-id shop --resource-pattern-type prefixed'
+  await stratalog(`acl grant Role:shop --operation write ${ids}`)
   for (const login of LOGINS) await checkClients(login)
   if (jars !== undefined) await checkTools()
 } finally {
