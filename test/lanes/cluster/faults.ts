@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
 import { Brokers } from './brokers.ts'
 import { Load, QUICK_TIMEOUTS } from './load.ts'
-import { CLIENTS, cut, separate } from './network.ts'
+import { outagesOf } from './outages.ts'
 
 const { values } = parseArgs({
   options: {
@@ -19,34 +19,7 @@ const { values } = parseArgs({
 })
 const prng = new Prng(Number(values.seed))
 const brokers = new Brokers(Number(values.brokers))
-
-type Repair = () => void
-type Fault = (victims: number[], others: number[]) => Repair | Promise<Repair>
-
-async function stop(victims: number[], signal: 'SIGKILL' | 'SIGTERM'): Promise<Repair> {
-  await brokers.stop(victims, signal)
-  return () => brokers.start(victims)
-}
-
-const FAULTS: Readonly<Record<string, Fault>> = {
-  kill: (victims) => stop(victims, 'SIGKILL'),
-  restart: (victims) => stop(victims, 'SIGTERM'),
-  pause: (victims) => {
-    brokers.signal(victims, 'SIGSTOP')
-    return () => brokers.signal(victims, 'SIGCONT')
-  },
-  isolate: (victims, others) => separate(victims, [...others, CLIENTS]),
-  // In the remaining faults, clients still reach both sides.
-  partition: separate,
-  'one-way': (victims, others) => (prng.chance(0.5) ? cut(victims, others) : cut(others, victims)),
-  partial: (victims, others) => separate(victims, others.slice(0, 1)),
-  // The victims die with records that no other broker has.
-  'partition-kill': async (victims, others) => {
-    const reconnect = separate(victims, others)
-    await pause(200)
-    return stop(victims, 'SIGKILL').finally(reconnect)
-  },
-}
+const FAULTS = outagesOf(brokers, prng)
 /** Faults that may hit all brokers at once. On one broker, they must not stop any partition. */
 const TOTAL = ['kill', 'restart', 'pause', 'isolate']
 
