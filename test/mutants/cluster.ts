@@ -251,6 +251,38 @@ const GROUPS = {
   ),
 }
 
+const TRANSACTIONS = {
+  'end-with-any-epoch': bug(
+    'transactions',
+    'transaction/state',
+    'if (!isSame(holderOf(state), request)) {',
+    "if (status !== 'Ongoing' && !isSame(holderOf(state), request)) {",
+  ),
+  'forget-transactions-on-load': bug(
+    'transactions',
+    'transaction/shard',
+    'for (const [id, entry] of this.#entries) this.#drive(id, entry)',
+  ),
+  'send-markers-once': bug(
+    'transactions',
+    'broker/transactions/marker-sender',
+    'code === ErrorCode.NONE || code === ErrorCode.INVALID_PRODUCER_EPOCH',
+    'true',
+  ),
+  'ignore-require-stable': bug(
+    'transactions',
+    'group/offset-service',
+    'requireStable && shard',
+    'false && shard',
+  ),
+  'compact-aborted-records': bug(
+    'transactions',
+    'log/compaction/filter',
+    'rules.aborted.has(batch, 0)',
+    'false',
+  ),
+}
+
 /** The mutants by name. */
 export const CLUSTER_MUTANTS: Readonly<Record<string, ClusterMutant>> = {
   ...REPLICATION,
@@ -259,4 +291,5 @@ export const CLUSTER_MUTANTS: Readonly<Record<string, ClusterMutant>> = {
   ...TIER,
   ...TOPIC_SETTINGS,
   ...GROUPS,
+  ...TRANSACTIONS,
 }

@@ -66,6 +66,8 @@ interface Choices {
   /** Whether faults may destroy every copy of a record. */
   readonly exceedsAtlas: boolean
   readonly hasGroup: boolean
+  /** The number of applications that use transactions. */
+  readonly applications: number
   /** The most padding in a record. */
   readonly valueBytes: number
   /** The longest pause between two faults, in session timeouts. Their durations scale with it. */
@@ -98,6 +100,13 @@ const REPLICATED = [
   { ...DURABLE, replicas: 3, mode: 'strong' },
   { ...DURABLE, replicas: 3, minInsync: 3 },
 ] as const
+const TRANSACTIONS = {
+  applications: 4,
+  hasGroup: false,
+  settings: { 'transaction.state.log.num.partitions': '2' },
+  topic: { ...DURABLE, replicas: 3, hasQuorumReads: false },
+  topics: [{ storage: 'local' }, { storage: 'compacted' }, TOMBSTONES, { storage: 'tiered' }],
+} as const
 
 const PROFILES = {
   swarm: {},
@@ -246,6 +255,30 @@ const PROFILES = {
     topic: { ...DURABLE, isUnclean: true },
     topics: [{ storage: 'local' }, { storage: 'tiered' }],
   },
+  transactions: {
+    ...TRANSACTIONS,
+    faults: [...FAILOVER, ...NETWORK, 'blackout', 'stallDisk', 'clockJump'],
+    tasks: ['elect'],
+  },
+  'transactions-moves': {
+    ...TRANSACTIONS,
+    brokers: 5,
+    faults: [...FAILOVER, ...AMNESIA, ...STORE],
+    tasks: ['reassign', 'reassign', 'setFactor', 'drain', 'elect', 'deleteRecords'],
+  },
+  'transactions-damage': {
+    ...TRANSACTIONS,
+    brokers: 3,
+    faults: ['damage'],
+    tasks: ['elect'],
+    pace: 2,
+  },
+  'transactions-storm': {
+    ...TRANSACTIONS,
+    faults: [...COMMON_FAULTS, ...CRASHES],
+    tasks: [...MOVES, 'deleteRecords'],
+    pace: 0.5,
+  },
   balance: {
     brokers: 5,
     faults: [...FAILOVER, 'cutLink', 'wipe', 'storeOutage'],
@@ -272,20 +305,28 @@ export type Profile = keyof typeof PROFILES
 /** All profiles. */
 export const PROFILE_NAMES = Object.keys(PROFILES) as Profile[]
 
-const ROTATION = PROFILE_NAMES.filter((name) => name !== 'wide' && name !== 'balance')
-/** A wide seed costs as much as five others. */
+const TRANSACTIONAL = PROFILE_NAMES.filter((name) => name.startsWith('transactions'))
+const ROTATION = PROFILE_NAMES.filter(
+  (name) => name !== 'wide' && name !== 'balance' && !TRANSACTIONAL.includes(name),
+)
+/** A wide seed costs as much as five others, and so does one with transactions. */
 const SEEDS_PER_WIDE = 100
+const SEEDS_PER_TRANSACTIONAL = 25
+const EPOCH_MAX = 32_766
 
 /** The profile of a seed, unless the caller names one. */
-export const profileOf = (seed: number): Profile =>
-  seed % SEEDS_PER_WIDE === 0
-    ? 'wide'
-    : must(ROTATION[seed % ROTATION.length], 'A seed is a natural number')
+export function profileOf(seed: number): Profile {
+  if (seed % SEEDS_PER_WIDE === 0) return 'wide'
+  const profiles = seed % SEEDS_PER_TRANSACTIONAL === 12 ? TRANSACTIONAL : ROTATION
+  return must(profiles[seed % profiles.length], 'A seed is a natural number')
+}
 
 /** The shape of one run. */
 export interface Plan extends Choices {
   readonly topics: readonly TopicPlan[]
   readonly sessionMs: number
+  /** The highest epoch of a transactional producer. A low one makes overflows frequent. */
+  readonly epochMax: number
   /** The longest sync of a healthy disk. */
   readonly syncMs: number
   /** The duration of the safety phase. */
@@ -308,22 +349,25 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
   const brokers = fixed.brokers ?? pick(prng, [3, 3, 3, 3, 4, 4, 5, 5, 6, 7])
   const sessionMs = pick(prng, [1500, 3000, 6000])
   const pace = fixed.pace ?? 4
-  const topics = Array.from({ length: prng.between(1, 3) }, (): TopicPlan => ({
-    replicas: Math.min(brokers, pick(prng, [2, 3, 3, 3, 3, 4, 5])),
-    mode: pick(prng, [
-      'majority',
-      'majority',
-      'majority',
-      'strong',
-      'strong',
-      'available',
-    ] as const),
-    ackAfter: pick(prng, ['fsync', 'fsync', 'write', 'memory'] as const),
-    storage: pick(prng, ['local', 'local', 'compacted', 'tiered'] as const),
-    hasQuorumReads: prng.chance(0.25),
-    ...topic,
-    ...(variants !== undefined && pick(prng, variants)),
-  }))
+  const topics = Array.from(
+    { length: prng.between(fixed.applications === undefined ? 1 : 2, 3) },
+    (): TopicPlan => ({
+      replicas: Math.min(brokers, pick(prng, [2, 3, 3, 3, 3, 4, 5])),
+      mode: pick(prng, [
+        'majority',
+        'majority',
+        'majority',
+        'strong',
+        'strong',
+        'available',
+      ] as const),
+      ackAfter: pick(prng, ['fsync', 'fsync', 'write', 'memory'] as const),
+      storage: pick(prng, ['local', 'local', 'compacted', 'tiered'] as const),
+      hasQuorumReads: prng.chance(0.25),
+      ...topic,
+      ...(variants !== undefined && pick(prng, variants)),
+    }),
+  )
   const settings = {
     'broker.session.timeout.ms': sessionMs,
     'broker.replacement.delay.ms': pick(prng, [4000, 300_000]),
@@ -351,6 +395,7 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     exceedsAtlas: false,
     lostMax: 1,
     hosts: 0,
+    applications: 0,
     widePartitions: 0,
     hasGroup: prng.chance(0.3),
     ...fixed,
@@ -361,6 +406,8 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     racks: fixed.racks ?? pick(prng, [0, 2, 3]),
     hasGateway: fixed.hasGateway ?? prng.chance(0.2),
     sessionMs,
+    epochMax:
+      fixed.applications === undefined ? EPOCH_MAX : pick(prng, [0, 3, 20, EPOCH_MAX, EPOCH_MAX]),
     syncMs: pick(prng, [1, 4, 20]),
     faultsForMs: (2 + 5 * pace) * sessionMs,
     valueBytes: fixed.valueBytes ?? pick(prng, [1, 100, 600]),

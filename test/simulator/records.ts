@@ -46,10 +46,11 @@ export const encodeBatch = (
     TOOLS,
   )
 
-/** Returns the records from offset `from` on, and the offset after the last batch. */
+/** Returns the records from `from` on in the batches that it `keeps`, and the next offset. */
 export function decodeBatches(
   bytes: Uint8Array | null,
   from: number,
+  keeps: (bytes: Uint8Array, at: number) => boolean = () => true,
 ): { records: FetchedRecord[]; next: number } {
   const records: FetchedRecord[] = []
   let next = from
@@ -59,7 +60,9 @@ export function decodeBatches(
     const covered = bytes.subarray(at + header.Field.attributes, at + header.batchLength(bytes, at))
     const isIntact = TOOLS.crypto.crc32c(covered) === view.getUint32(at + header.Field.crc)
     assert(isIntact, 'INV-33: a fetched batch matches its checksum')
-    for (const { offset, key, value, headers } of readBatch(bytes, at, SOURCE)) {
+    for (const { offset, key, value, headers } of keeps(bytes, at)
+      ? readBatch(bytes, at, SOURCE)
+      : []) {
       if (offset < from) continue
       const id = value === null ? headers[0]?.value : undefined
       const record = { offset, key: textOf(key), value: textOf(id ?? value) }

@@ -130,7 +130,9 @@ export class Run {
     const durationMs = 3 + this.plan.syncMs * 2
     this.#burstUntilMs = this.cluster.nowMs + durationMs
     this.notify('burst')
-    return this.cluster.sleep(this.prng.float() * durationMs)
+    // A series of transactions lasts much longer than a batch.
+    const stretch = this.plan.applications > 0 && this.prng.chance(0.7) ? 8 : 1
+    return this.cluster.sleep(this.prng.float() * durationMs * stretch)
   }
 
   /** Waits between two operations of a client. */

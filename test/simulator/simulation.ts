@@ -10,6 +10,7 @@ import { asError } from '../../src/base/errors.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { Watchdog } from '../../src/replication/watchdog.ts'
 import { OFFSETS_TOPIC } from '../../src/broker/metadata/topic-creator.ts'
+import { STATE_LIMITS } from '../../src/broker/transactions/coordinator.ts'
 import type { Operation } from '../history/history.ts'
 import { checkFinalState } from './checks/final.ts'
 import { converge, eventually } from './checks/liveness.ts'
@@ -26,7 +27,8 @@ import { addBroker, administer } from './workload/admin.ts'
 import { GroupMember } from './workload/group-member.ts'
 import { HttpClient } from './workload/http-client.ts'
 import { addWideTopic } from './workload/sweeper.ts'
-import { addTopic, trackTopic } from './workload/topics.ts'
+import { addTopic, trackInternalTopic } from './workload/topics.ts'
+import { addTransactions } from './workload/transactions/simulated.ts'
 
 /** The result of one seed. */
 export interface Report {
@@ -57,6 +59,8 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
   process.on('unhandledRejection', onRejection)
   // The watchdog would hide a protocol that stalls, so half of the seeds must do without it.
   const enableWatchdog = new Prng(seed + 1).chance(0.5) ? disableWatchdog() : null
+  const { epochMax } = STATE_LIMITS
+  Object.assign(STATE_LIMITS, { epochMax: plan.epochMax })
   try {
     await SimCluster.run(options, (cluster) => {
       run = new Run(cluster, plan)
@@ -72,6 +76,7 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
     violation = `${cause}${damage}\nReplay: ${replay}`
   }
   enableWatchdog?.()
+  Object.assign(STATE_LIMITS, { epochMax })
   // The runtime reports rejections between turns of its event loop.
   await new Promise((resolve) => setImmediate(resolve))
   process.off('unhandledRejection', onRejection)
@@ -122,6 +127,7 @@ function clusterOptions(prng: Prng, plan: Plan): SimClusterOptions {
 
 async function runPhases(run: Run, faults: Faults, monitor: Monitor): Promise<void> {
   await warmUp(run)
+  const transactions = run.plan.applications > 0 ? await addTransactions(run) : null
   run.phase = 'safety'
   while (run.cluster.machines.length < 3) addBroker(run)
   run.spawn('admin', administer(run))
@@ -138,12 +144,14 @@ async function runPhases(run: Run, faults: Faults, monitor: Monitor): Promise<vo
     if (topic.plan.isUnclean === true && topic.isBeyondAtlas)
       run.history.invoke('checker', name, { kind: 'declared-loss' })
   }
+  transactions?.declareCalm()
 
   run.phase = 'ending'
   await run.burst()
   await eventually(run, () => [...run.tasks].map((name) => `${name} does not finish`))
+  await transactions?.settle()
   await converge(run, monitor)
-  await checkFinalState(run)
+  await checkFinalState(run, transactions)
 }
 
 async function warmUp(run: Run): Promise<void> {
@@ -157,21 +165,10 @@ async function warmUp(run: Run): Promise<void> {
   for (const [i, topic] of plan.topics.entries()) await addTopic(run, `t${i}`, topic)
   const first = must(run.partitions[0], 'A plan has a topic')
   if (plan.widePartitions > 0) await addWideTopic(run, first.topic.plan, plan.widePartitions)
-  if (plan.hasGateway) new HttpClient(run, first).start()
+  if (plan.hasGateway && plan.applications === 0) new HttpClient(run, first).start()
   if (plan.hasGroup) {
     await cluster.client.retry(() => cluster.client.coordinatorOf('any'))
-    const { id } = must(run.image.topicByName(OFFSETS_TOPIC), 'A coordinator has its topic')
-    trackTopic(
-      run,
-      { name: OFFSETS_TOPIC, topicId: id },
-      {
-        replicas: 3,
-        mode: 'majority',
-        ackAfter: 'fsync',
-        storage: 'compacted',
-        hasQuorumReads: false,
-      },
-    )
+    trackInternalTopic(run, OFFSETS_TOPIC)
     new GroupMember(run, first).start()
   }
   await eventually(run, () =>

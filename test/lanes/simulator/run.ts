@@ -12,6 +12,7 @@ import { DIRECTED_MUTANTS } from '../../mutants/directed.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
 import { WAYS } from '../../simulator/faults/corruption.ts'
 import { FAULT_NAMES, PROFILE_NAMES, TASK_NAMES, profileOf } from '../../simulator/plan.ts'
+import { TRANSACTION_EVENTS } from '../../simulator/workload/transactions/application.ts'
 import type { Job, MutantResult, SeedResult } from './worker.ts'
 
 const WORKERS = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
@@ -24,8 +25,11 @@ const SEEDS_FOR_COVERAGE = 1000
 const EXPECTED = [
   ...FAULT_NAMES,
   ...TASK_NAMES,
+  ...TRANSACTION_EVENTS,
   'follower read',
   'http record',
+  'committed read over http',
+  'transaction over http',
   'commit',
   'archived prefix',
   'compacted segment',
@@ -101,6 +105,10 @@ async function runSeeds([count = '1100', first = '1', name]: readonly string[]):
     before >= results.length && during >= 10 * before,
     `${before} batches before the faults, ${during} during them`,
   )
+  if (total('transaction') > 0) {
+    const events = ['transaction', ...TRANSACTION_EVENTS].map((name) => `${name} ${total(name)}`)
+    console.log(events.join(', '))
+  }
   if (only === undefined && results.length >= SEEDS_FOR_COVERAGE) {
     judge(
       EXPECTED.every((event) => total(event) > 0),

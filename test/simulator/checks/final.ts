@@ -8,11 +8,15 @@ import { Violation, expiredEnd, mayLose } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
 import { setConfig } from '../workload/admin.ts'
 import { unpadded } from '../workload/consumer.ts'
+import type { TransactionWorkload } from '../workload/transactions/workload.ts'
 import { eventually } from './liveness.ts'
 import { compareReplica, membersOf } from './replicas.ts'
 
 /** Throws a Violation if a check fails. */
-export async function checkFinalState(run: Run): Promise<void> {
+export async function checkFinalState(
+  run: Run,
+  transactions: TransactionWorkload | null,
+): Promise<void> {
   const { cluster, history } = run
   await endRetention(run)
   await eventually(run, () => backgroundWork(run))
@@ -20,7 +24,7 @@ export async function checkFinalState(run: Run): Promise<void> {
   for (const partition of run.partitions) {
     const { topic, index, name, trim } = partition
     const read = history.invoke('checker', name, { kind: 'final-read' })
-    const records = await cluster.client.readAll(topic, index)
+    const records = await (transactions?.readAll(partition) ?? cluster.client.readAll(topic, index))
     read.ok({ records: unpadded(records) })
     contents.set(partition, records)
     if ((records[0]?.offset ?? Infinity) < trim.confirmed && !mayLose(topic)) {
@@ -28,7 +32,10 @@ export async function checkFinalState(run: Run): Promise<void> {
     }
   }
   const names = new Set(run.partitions.map(({ name }) => name))
-  const anomalies = checkHistory(history.operations.filter(({ partition }) => names.has(partition)))
+  // Transactions also have operations without a partition, and their topics are never deleted.
+  const anomalies = checkHistory(
+    history.operations.filter(({ partition }) => transactions !== null || names.has(partition)),
+  )
   if (anomalies.length > 0)
     throw new Violation(anomalies.slice(0, 5).map(describeAnomaly).join('\n'))
   for (const [partition, records] of contents) {

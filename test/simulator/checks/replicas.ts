@@ -11,6 +11,7 @@ import { decodeBatches } from '../records.ts'
 import type { FetchedRecord } from '../records.ts'
 import { Violation } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
+import { readCommitted } from '../workload/transactions/committed.ts'
 
 /** A disk call of a process that dies never completes. */
 const READ_MS_MAX = 5000
@@ -47,6 +48,24 @@ async function readLocal(
   if (log.segments.some((one) => one.recordCount > 0 && one.recordCount < one.end - one.base))
     run.count('compacted segment')
   return { records, start: log.localStart }
+}
+
+/** Only a fetch shows which transactions a replica hides. Retention may cause a retry. */
+async function fetchLocal(
+  run: Run,
+  machine: Machine,
+  partition: Partition,
+): ReturnType<typeof readLocal> {
+  const { client } = run.cluster
+  let { start } = await readLocal(run, machine, partition)
+  return client.retry(async () => {
+    const id = { topicId: partition.topic.topicId, index: partition.index }
+    start = machine.broker.store?.get(id)?.localStart ?? start
+    return {
+      records: await readCommitted(client, partition, { broker: machine.id, from: start }),
+      start,
+    }
+  })
 }
 
 /** Describes the logs on damaged disks that cannot be read from start to end. */
@@ -89,7 +108,8 @@ export async function compareReplica(
   partition: Partition,
   expected: readonly FetchedRecord[],
 ): Promise<void> {
-  const local = await readLocal(run, machine, partition)
+  const read = run.plan.applications > 0 ? fetchLocal : readLocal
+  const local = await read(run, machine, partition)
   // Replicas compact at different times, so only the current value of each key must agree.
   const linesOf = (records: readonly FetchedRecord[]): string[] => {
     const kept = records.filter((one) => one.offset >= local.start)

@@ -1,4 +1,5 @@
 // Creates the topics of a run and starts clients on their partitions.
+import { must } from '../../../src/base/assert.ts'
 import { configsOf } from '../plan.ts'
 import type { TopicPlan } from '../plan.ts'
 import type { TopicRef } from '../../broker/requests.ts'
@@ -18,6 +19,13 @@ export function trackTopic(run: Run, ref: TopicRef, plan: TopicPlan): Topic {
   }
   run.topics.push(topic)
   return topic
+}
+
+/** Adds a coordinator's topic to the run, so that faults aim at its replicas too. */
+export function trackInternalTopic(run: Run, name: string): void {
+  const { id } = must(run.image.topicByName(name), 'A coordinator has its topic')
+  const plan = { replicas: 3, mode: 'majority', ackAfter: 'fsync', storage: 'compacted' } as const
+  trackTopic(run, { name, topicId: id }, { ...plan, hasQuorumReads: false })
 }
 
 /** Creates a topic with one partition. Throws if the outcome is unknown. */
@@ -56,5 +64,6 @@ export function usePartition(run: Run, topic: Topic, index: number): void {
   const producers = run.partitions.length === 1 ? 2 : 1
   for (let i = 1; i <= producers; i++)
     new Producer(run, partition, `producer ${i} of ${name}`).start()
-  new Consumer(run, partition, `consumer of ${name}`).start()
+  // It would read aborted records.
+  if (run.plan.applications === 0) new Consumer(run, partition, `consumer of ${name}`).start()
 }
