@@ -1,10 +1,11 @@
-# librdkafka clients for the cluster lanes. They run until standard input closes and then read every
-# partition once more. Each output line is an operation of test/history/history.ts, an error that the
-# application saw, or the checksum of the bulk records. The argument is `LoadOptions` of load.ts.
+# librdkafka clients for the cluster lanes. They stop at the first line of standard input, and read
+# every partition once more when it closes. Each output line is a `Line` of load.ts, and the argument
+# is its `LoadOptions`.
 import faulthandler
 import itertools
 import json
 import os
+import random
 import re
 import sys
 import threading
@@ -34,8 +35,8 @@ def emit(**fields):
         sys.stdout.flush()
 
 
-def record(kind, partition, invoked, outcome='ok', **fields):
-    emit(kind=kind, client='librdkafka', partition=partition, invokedAt=invoked, completedAt=now(),
+def record(kind, partition, invoked, outcome='ok', client='librdkafka', **fields):
+    emit(kind=kind, client=client, partition=partition, invokedAt=invoked, completedAt=now(),
          outcome=outcome, **fields)
 
 
@@ -49,7 +50,13 @@ def name_of(message):
 
 
 def seen(message):
-    return {'offset': message.offset(), 'value': message.value().decode().rstrip()}
+    # A header identifies a tombstone.
+    value = message.value() or message.headers()[0][1]
+    return {'offset': message.offset(), 'value': value.decode().rstrip()}
+
+
+def is_bulk(message):
+    return message.key() is not None and not options.get('hasTransactions')
 
 
 def consumer(group, **more):
@@ -86,6 +93,49 @@ def produce():
     producer.flush()
 
 
+def transact_once(producer, client, transaction):
+    invoked, names, acknowledged = now(), random.sample(options['partitions'], 2), {}
+
+    def done(error, message):
+        if not error:
+            offset = message.offset()
+            acknowledged[name_of(message)] = {} if offset is None else {'offset': offset}
+
+    try:
+        producer.begin_transaction()
+        for to in map(place, names):
+            producer.produce(to.topic, transaction, transaction, to.partition, on_delivery=done)
+        producer.flush()
+    finally:
+        for name in names:
+            record('send', name, invoked, 'ok' if name in acknowledged else 'unknown', client,
+                   value=transaction, transaction=transaction, **acknowledged.get(name, {}))
+    is_commit = len(acknowledged) == len(names) and random.random() < 0.85
+    requested, outcome = now(), 'unknown'
+    try:
+        (producer.commit_transaction if is_commit else producer.abort_transaction)(20)
+        outcome = 'ok'
+    finally:
+        record('end', 'librdkafka', requested, outcome, client, transaction=transaction,
+               isCommit=is_commit)
+
+
+def transact():
+    """Starts a new producer after any error, as an application that restarts."""
+    names = itertools.count()
+    while not stopping.is_set():
+        client, invoked = f'librdkafka.{next(names)}', now()
+        producer = Producer({**settings, 'transactional.id': 'librdkafka', 'linger.ms': 0,
+                             'transaction.timeout.ms': 3000})
+        try:
+            producer.init_transactions(20)
+            record('init', 'librdkafka', invoked, client=client)
+            while not stopping.wait(1 / options['rate']):
+                transact_once(producer, client, f'r{next(names)}')
+        except KafkaException as error:
+            print(f'{client}: {error}', file=sys.stderr)
+
+
 def is_false_truncation(error, starts):
     """librdkafka may compare a late OffsetForLeaderEpoch response with a newer position. Such a
     response agrees with the epoch starts that were read. The checker still finds a real loss."""
@@ -112,7 +162,7 @@ def follow():
             else:
                 starts.setdefault(name, {}).setdefault(message.leader_epoch(), message.offset())
                 positions[name] = message.offset() + 1
-                if message.key() is None:
+                if not is_bulk(message):
                     polled.setdefault(name, []).append(seen(message))
         for name, records in polled.items():
             record('poll', name, invoked, records=records)
@@ -161,7 +211,7 @@ def read_all():
                 continue
             if message.error():
                 record('final-read', name, invoked, records=unread.pop(name))
-            elif message.key() is None:
+            elif not is_bulk(message):
                 unread[name].append(seen(message))
             else:
                 checksum += zlib.crc32(message.value())
@@ -176,14 +226,18 @@ def crash(failure):
 
 threading.excepthook = crash
 jobs = [produce] if options.get('onlyProduces') else [produce, follow, commit]
+if options.get('hasTransactions'):
+    jobs = [transact, follow]
 threads = [threading.Thread(target=job) for job in jobs]
 for thread in threads:
     thread.start()
-sys.stdin.read()
+sys.stdin.readline()
 stopping.set()
 # If a client hangs, the log shows which.
 faulthandler.dump_traceback_later(40)
 for thread in threads:
     thread.join()
+emit(kind='stopped')
+sys.stdin.read()
 read_all()
 os._exit(0)

@@ -47,11 +47,17 @@ export interface LoadOptions {
   readonly settings: Settings
   /** Whether librdkafka's producer is the only client. */
   readonly onlyProduces?: boolean
+  /** Whether librdkafka writes in transactions. Then keys mark no bulk data, and kafkajs rests. */
+  readonly hasTransactions?: boolean
   /** Whether clients can reach a deposed leader, which may serve an old group offset. */
   readonly hasStaleLeaders?: boolean
 }
 
-type Line = Operation | { kind: 'error'; text: string } | { kind: 'bulk'; checksum: number }
+type Line =
+  | Operation
+  | { kind: 'stopped' }
+  | { kind: 'error'; text: string }
+  | { kind: 'bulk'; checksum: number }
 
 /** Milliseconds on the clock of the history. */
 export const now = (): number => Number(process.hrtime.bigint()) / 1e6
@@ -84,20 +90,24 @@ export class Load {
 
   async start(): Promise<void> {
     const { ids, directory } = this.#brokers
-    const { partitions, lossy = [], onlyProduces = false } = this.#options
+    const { partitions, lossy = [], onlyProduces, hasTransactions } = this.#options
     const options = JSON.stringify({ ...this.#options, bootstrap: ids.map(kafkaOf).join() })
     const command = must(process.env['LANE_PYTHON'], 'isolate.sh names the interpreter')
     const python = spawn(command, [join(import.meta.dirname, 'clients.py'), options], {
       stdio: ['pipe', 'pipe', openSync(join(directory, 'librdkafka.log'), 'a')],
     })
     this.#python = python
+    this.#active.add('librdkafka')
     python.on('close', (code) => {
       if (code !== 0) throw new Error('The Python clients failed. See librdkafka.log.')
       this.#python = null
     })
     const lines = createInterface({ input: must(python.stdout, 'The output is a pipe') })
     lines.on('line', (line) => this.#take(JSON.parse(line) as Line))
-    const shared = onlyProduces ? [] : partitions.filter((name) => name.endsWith('-0'))
+    const shared =
+      onlyProduces === true || hasTransactions === true
+        ? []
+        : partitions.filter((name) => name.endsWith('-0'))
     for (const name of [...shared, ...lossy]) void this.#produce(name, !lossy.includes(name))
     await this.progress()
   }
@@ -126,21 +136,28 @@ export class Load {
     }
   }
 
-  /** Stops the clients and counts their operations. Throws on anomalies and client errors. */
-  async finish(): Promise<Record<string, number>> {
+  /** Stops the clients before the final read. */
+  async stop(): Promise<void> {
     this.#isStopping = true
-    await until('the last kafkajs send', () => [...this.#active])
+    this.#python?.stdin?.write('\n')
+    await until('the clients to stop', () => [...this.#active])
+  }
+
+  /** Checks and counts the operations, with those of `others`. Throws on anomalies and errors. */
+  async finish(others: readonly Operation[] = []): Promise<Record<string, number>> {
+    await this.stop()
     this.#python?.stdin?.end()
     await until('the final read', () => (this.#python === null ? [] : ['librdkafka']))
-    const problems = [...checkHistory(this.operations).map(describeAnomaly), ...this.#errors]
+    const all = [...this.operations, ...others]
+    const problems = [...checkHistory(all).map(describeAnomaly), ...this.#errors]
     if (problems.length > 0) {
-      const lines = this.operations.map((operation) => JSON.stringify(operation))
+      const lines = all.map((operation) => JSON.stringify(operation))
       writeFileSync(join(this.#brokers.directory, 'history.jsonl'), lines.join('\n'))
       throw new Error(`${problems.length} problems:\n${problems.slice(0, 20).join('\n')}`)
     }
     const counts: Record<string, number> = {}
     for (const { client, kind, outcome } of this.operations) {
-      const key = `${client} ${kind} ${outcome}`
+      const key = `${client.split('.')[0]} ${kind} ${outcome}`
       counts[key] = (counts[key] ?? 0) + 1
     }
     return counts
@@ -149,6 +166,8 @@ export class Load {
   #take(line: Line): void {
     if (line.kind === 'bulk') {
       this.bulkChecksum = line.checksum
+    } else if (line.kind === 'stopped') {
+      this.#active.delete('librdkafka')
     } else if (line.kind === 'error') {
       this.#errors.push(line.text)
       this.#brokers.note(line.text)
