@@ -21,18 +21,21 @@ import { outagesOf } from '../cluster/outages.ts'
 
 const APPLICATIONS = 6
 const COMMITS_PER_ROUND = 400
+const ROUND_MS = 10_000
 const COMPACTED = [
   'cleanup.policy=compact',
+  'segment.ms=2000',
   'min.cleanable.dirty.ratio=0.01',
   'delete.retention.ms=1000',
 ]
 const TIERED = [
   'remote.storage.enable=true',
+  'segment.ms=2000',
   'tier.upload.max.lag.ms=1000',
   'local.retention.ms=1000',
 ]
 const TOPICS = [
-  { name: 'local', plan: { storage: 'local' }, settings: [] },
+  { name: 'local', plan: { storage: 'local' }, settings: ['segment.ms=20000'] },
   { name: 'compacted', plan: { storage: 'compacted', hasTombstones: true }, settings: COMPACTED },
   { name: 'tiered', plan: { storage: 'tiered' }, settings: TIERED },
 ] as const
@@ -54,14 +57,12 @@ const counts: Record<string, number> = {}
 const count = (name: string): void => void (counts[name] = (counts[name] ?? 0) + 1)
 const tasks = new Set<string>()
 let isEnding = false
+/** A scrub yields to producers, so they slow down while the lane waits for one. */
+let isHealing = false
 
 async function createTargets(): Promise<Target[]> {
   const size = { partitions: 2, replicas: 3 }
-  await Promise.all(
-    TOPICS.map(({ name, settings }) =>
-      brokers.createTopic(name, size, [...settings, 'segment.ms=2000']),
-    ),
-  )
+  await Promise.all(TOPICS.map(({ name, settings }) => brokers.createTopic(name, size, settings)))
   const { image } = await brokers.healthy()
   return TOPICS.flatMap(({ name, plan }) => {
     const topic = { name, plan, topicId: must(image.topicByName(name), 'The topic exists').id }
@@ -91,7 +92,7 @@ function stageOf(targets: readonly Target[]): Stage {
       client.requestTimeoutMs = pick(own, [1000, 3000])
       return client
     },
-    think: () => pause(own.below(200)),
+    think: () => pause(own.below(isHealing ? 4000 : 200)),
     backOff: (failures) => pause(own.below(Math.min(500, 20 << Math.min(failures, 5)))),
     spawn(name, task) {
       tasks.add(name)
@@ -114,11 +115,13 @@ async function outage([name, fault]: (typeof outages)[number]): Promise<void> {
   await brokers.healthy()
 }
 
-async function commits(more: number): Promise<void> {
+/** Waits for the commits of one round. A slow machine gets by with a tenth of them. */
+async function commits(): Promise<void> {
   const committed = (): number =>
     (counts['commit in version 1'] ?? 0) + (counts['commit in version 2'] ?? 0)
-  const target = committed() + more
-  await until('commits', () => (committed() < target ? [...tasks] : []))
+  const [before, lateMs] = [committed(), now() + ROUND_MS]
+  const wanted = (): number => COMMITS_PER_ROUND / (now() > lateMs ? 10 : 1)
+  await until('commits', () => (committed() - before < wanted() ? [...tasks] : []))
 }
 
 await brokers.run(async () => {
@@ -149,11 +152,13 @@ await brokers.run(async () => {
     process.uptime() > Number(values.seconds)
   // Even a short run has a kill and a damaged file.
   for (let round = 0; round < 2 || !isDone(); round++) {
-    await commits(COMMITS_PER_ROUND)
+    await commits()
     if (round % 3 === 1) {
       const victim = pick(prng, brokers.ids)
       await damage.strike(victim, load)
+      isHealing = true
       await damage.heal(victim, Number(values['heal-seconds']) * 1000)
+      isHealing = false
       count('damage')
     } else
       await outage(
