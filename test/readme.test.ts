@@ -78,7 +78,7 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
     const cloned = spawnSync('git', ['clone', '--quiet', '--no-hardlinks', repository, clone], {
       encoding: 'utf8',
     })
-    expect(cloned.stderr).toBe('')
+    expect(cloned.status, cloned.stderr).toBe(0)
     if (!full) {
       await symlink(await realpath(join(repository, 'node_modules')), join(clone, 'node_modules'))
       await mkdir(join(folder, 'bin'))

@@ -149,13 +149,13 @@ export const Api = {
     m71.getTelemetrySubscriptionsResponse,
   ),
   pushTelemetry: pair(m72.pushTelemetryRequest, m72.pushTelemetryResponse),
-  addRaftVoter: pair(m80.addRaftVoterRequest, m80.addRaftVoterResponse),
-  removeRaftVoter: pair(m81.removeRaftVoterRequest, m81.removeRaftVoterResponse),
   listConfigResources: pair(m74.listConfigResourcesRequest, m74.listConfigResourcesResponse),
   describeTopicPartitions: pair(
     m75.describeTopicPartitionsRequest,
     m75.describeTopicPartitionsResponse,
   ),
+  addRaftVoter: pair(m80.addRaftVoterRequest, m80.addRaftVoterResponse),
+  removeRaftVoter: pair(m81.removeRaftVoterRequest, m81.removeRaftVoterResponse),
 }
 
 /** A topic's name and id. */

@@ -127,6 +127,6 @@ export const secured =
 export function errorCodes(value: unknown): number[] {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return []
   return Object.entries(value).flatMap(([key, inner]) =>
-    key === 'errorCode' && inner !== 0 ? [Number(inner)] : errorCodes(inner),
+    /^(e|partitionE)rrorCode$/.test(key) && inner !== 0 ? [Number(inner)] : errorCodes(inner),
   )
 }

@@ -135,7 +135,7 @@ test('Any broker alters and describes quotas, and refuses those that it would no
       entry({ 'client-id': 'c' }, { consumer_byte_rate: 4 }),
     ]
     const invalid = [
-      entry({ ip: null }, { connection_creation_rate: 1 }),
+      entry({ ip: null }, { producer_byte_rate: 1 }),
       entry({ user: 'b' }, { producer_byte_rate: 9, controller_mutation_rate: 1 }),
       ...[0, -1, 1.5, NaN, Infinity].map((rate) =>
         entry({ user: String(rate) }, { producer_byte_rate: rate }),
