@@ -4,6 +4,9 @@
 //
 // A request that meets the markers of the previous transaction waits for them. Kafka responds with
 // CONCURRENT_TRANSACTIONS, which costs the client a backoff in every transaction.
+//
+// A write proves that the broker still leads. A response without one asks a write quorum, because a
+// deposed shard would take a new commit for a repeated one, or fence a healthy producer.
 import { ErrorCode } from '../base/error-codes.ts'
 import type { KeyValue } from '../coordinator/batches.ts'
 import type { StateMachine } from '../coordinator/options.ts'
@@ -163,12 +166,18 @@ export class Shard implements StateMachine {
 
   /** Adds partitions, which must exist, to a transaction. */
   add(id: string, request: RequestOf<'add'>): Promise<Outcome> {
-    return this.#run(id, (state, context) => transitions.add(state, request, context))
+    const isGuarded = request.version >= 2
+    return this.#run(id, (state, context) => transitions.add(state, request, context), {
+      isGuarded,
+    })
   }
 
   /** Returns the producer's open transaction. It never waits for the next one to begin. */
   verify(id: string, producer: Producer): Promise<Outcome> {
-    return this.#run(id, (state) => transitions.verify(state, producer), 0)
+    return this.#run(id, (state) => transitions.verify(state, producer), {
+      holdMs: 0,
+      isGuarded: true,
+    })
   }
 
   /** Decides a transaction. Its markers follow. */
@@ -197,10 +206,11 @@ export class Shard implements StateMachine {
     })
   }
 
+  /** With `isGuarded`, an outdated success is harmless: the partition's leader fences the write. */
   async #run(
     id: string,
     decide: (state: Transaction | undefined, context: Context) => Step,
-    holdMs = HOLD_MS,
+    { holdMs = HOLD_MS, isGuarded = false } = {},
   ): Promise<Outcome> {
     const { clock } = this.#ports
     const deadlineMs = clock.monotonicMs() + holdMs
@@ -218,9 +228,12 @@ export class Shard implements StateMachine {
         if (freshId < 0) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
       } else if (step === CONCURRENT_TRANSACTIONS && leftMs > 0) {
         if (!(await this.settled(id, leftMs))) return step
+      } else if (step === NONE || step === CONCURRENT_TRANSACTIONS) {
+        return step
+      } else if (typeof step === 'number' || (step === state && !isGuarded)) {
+        return (await this.confirm()) || step
       } else {
-        const refusal = typeof step === 'number' || step === state ? NONE : this.#store(id, step)
-        // An error must also wait, because the state that caused it may never become durable.
+        const refusal = step === state ? NONE : this.#store(id, step)
         return refusal || ((await this.#entries.get(id)?.written) ?? NONE) || step
       }
     }

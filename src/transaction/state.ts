@@ -98,7 +98,11 @@ const isOneBehind = (state: Transaction, producer: Producer, { epochMax }: Conte
 const mismatch = (state: Transaction | undefined, { producerId }: Producer): number =>
   producerId === state?.producerId ? PRODUCER_FENCED : INVALID_PRODUCER_ID_MAPPING
 
-const includes = ({ partitions }: Transaction, topics: readonly TopicPartitions[]): boolean =>
+/** Whether all of `topics` are part of the transaction. */
+export const includes = (
+  { partitions }: Transaction,
+  topics: readonly TopicPartitions[],
+): boolean =>
   topics.every((one) => one.partitions.every((index) => partitions.get(one.topic)?.has(index)))
 
 /**

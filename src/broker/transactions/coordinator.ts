@@ -12,7 +12,7 @@ import { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import type { Writer } from '../../coordinator/writer.ts'
 import { isStorable } from '../../group/records.ts'
 import { Shard, type Outcome, type ShardLimits, type ShardPorts } from '../../transaction/shard.ts'
-import { holderOf, topicsOf, type TopicPartitions } from '../../transaction/state.ts'
+import { holderOf, includes, topicsOf, type TopicPartitions } from '../../transaction/state.ts'
 import { orKafkaError } from '../admin/request-error.ts'
 import type { TransactionDeps } from './context.ts'
 import type { MarkerSender } from './marker-sender.ts'
@@ -125,6 +125,11 @@ export class TransactionCoordinator {
     const { adds, topics } = inquiry
     const outcome = await (adds ? this.#add(inquiry, topics, 2) : this.verify(inquiry))
     if (typeof outcome === 'number') return { code: outcome, stamp: -1, topics: [] }
+    // A successor may have added the missing partitions.
+    const code = includes(outcome, topics)
+      ? ErrorCode.NONE
+      : await this.with(inquiry.transactionalId, (shard) => shard.confirm())
+    if (code !== ErrorCode.NONE) return { code, stamp: -1, topics: [] }
     return { code: 0, stamp: outcome.updatedMs, topics: adds ? topics : topicsOf(outcome) }
   }
 

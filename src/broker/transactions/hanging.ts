@@ -5,6 +5,7 @@
 // A leader asks all coordinators about each transaction that stays open between two scans. The
 // partition joined that transaction before the question, so a coordinator that does not know it
 // never will. A deposed coordinator might not know it either, so each must prove that it leads.
+// A write during the question voids the result, because it may belong to the next transaction.
 import type { Cancel } from '../../ports/clock.ts'
 import type { Partition } from '../../replication/partition.ts'
 import type { Caller, TransactionDeps } from './context.ts'
@@ -31,6 +32,13 @@ interface Open extends Branch {
   readonly firstOffset: number
   /** When a scan first saw it, in monotonic time. */
   readonly seenMs: number
+}
+
+/** Changes with each write of the transaction. Null once it has ended. */
+function progressOf({ leader, producerId, firstOffset }: Open): string | null {
+  const open = leader.log.state.producers.openTransaction(producerId)
+  if (open?.transactionStart !== firstOffset) return null
+  return `${open.producerEpoch}/${open.lastSequence}/${open.lastTimestamp}`
 }
 
 /** Watches the open transactions of the partitions that this broker leads. */
@@ -98,19 +106,18 @@ export class HangingTransactions {
     }
   }
 
-  /** Returns those that are still open and that no coordinator knows. All must respond. */
+  /** Returns the unchanged open ones that no coordinator knows. All must respond. */
   async #unknown(branches: readonly Open[], confirms: boolean): Promise<Open[]> {
     const { coordinator, census } = this.#deps
     const shards = [...(coordinator.topic?.partitions.values() ?? [])]
     const brokers = [...new Set(shards.map(({ leader }) => leader))]
+    const before = branches.map(progressOf)
     const responses = await Promise.all(brokers.map((id) => census(id, { branches, confirms })))
     const searched = new Set(responses.flatMap((response) => response?.searched ?? []))
     if (searched.size < shards.length) return []
     const known = new Set(responses.flatMap((response) => response?.known ?? []))
     return branches.filter(
-      ({ leader, producerId, firstOffset }, at) =>
-        !known.has(at) &&
-        leader.log.state.producers.openTransaction(producerId)?.transactionStart === firstOffset,
+      (branch, at) => !known.has(at) && before[at] !== null && before[at] === progressOf(branch),
     )
   }
 }
