@@ -3,10 +3,14 @@ import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { OFFSETS_TOPIC } from '../../src/cluster/topic-name.ts'
+import { decodeRecord } from '../../src/group/records.ts'
+import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
+import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
 import { Api } from '../broker/requests.ts'
 import { atCoordinator, commit } from '../group/sim-groups.ts'
 import { errorOf, RETRIABLE, succeeded } from '../simulator/client.ts'
 import type { SimCluster } from '../simulator/cluster.ts'
+import { TOOLS } from '../simulator/records.ts'
 import { world, type Producer } from './producer.ts'
 
 const E = ErrorCode
@@ -182,4 +186,94 @@ test.each([true, false])(
       const { lastStable, highWatermark } = await boundsOf(c)
       expect([await fetch(c), lastStable]).toEqual([commits ? 9 : 5, highWatermark])
     })(),
+)
+
+test(
+  'offsets without a producer are refused although verification is off',
+  world(
+    { brokers: 1, settings: { ...settings, 'transaction.partition.verification.enable': 'false' } },
+    async (it, c) => {
+      const producer = await it.producer(1)
+      for (const ids of [{ producerId: -1 }, { producerEpoch: -1 }]) {
+        const nobody = Object.assign(producer.ghost(), ids)
+        expect(await send(c, nobody, 9, 3)).not.toEqual([0])
+      }
+      expect(await fetch(c)).toBe(-1)
+    },
+  ),
+)
+
+const COMPACTING = {
+  ...settings,
+  'offsets.topic.segment.bytes': '600',
+  'log.cleaner.backoff.ms': '200',
+  'log.cleaner.min.cleanable.ratio': '0',
+  'log.cleaner.delete.retention.ms': '300',
+}
+
+/** The number of batches in the groups' partition at its leader. */
+async function batchesOf(c: SimCluster): Promise<number> {
+  const { partitions } = c.machine(await coordinatorOf(c)).broker
+  const { log } = must(partitions.byName(OFFSETS_TOPIC)?.leaders[0], 'The coordinator leads')
+  return (log as PartitionLog).segments.reduce(
+    (sum, { sealed }) => sum + (sealed?.footer.batchCount ?? 0),
+    0,
+  )
+}
+
+test(
+  'a compacted log replays to the same offsets, also if its segments end in empty batches',
+  world({ settings: COMPACTING }, async (it, c) => {
+    const [first, second] = [await it.producer(1, 'first'), await it.producer(2, 'second')]
+    const expectAfterCompaction = async (offset: number, stableOffset: unknown = offset) => {
+      for (let i = 0; i < 20; i++) await Promise.all([commit(c, 'other', i), c.sleep(100)])
+      await failOver(c)
+      expect([await fetch(c, false), await fetch(c)]).toEqual([offset, stableOffset])
+    }
+    for (let offset = 1; offset <= 20; offset++) {
+      await stage(c, second, offset)
+      await second.end(offset <= 10)
+    }
+    await expectAfterCompaction(10)
+    expect(await batchesOf(c)).toBeLessThan(20)
+    // The later record wins, although its marker comes first.
+    await stage(c, first, 21)
+    await stage(c, second, 22)
+    await second.end(true)
+    await expectAfterCompaction(22, UNSTABLE)
+    await first.end(true)
+    await expectAfterCompaction(22)
+    await stage(c, first, 23)
+    await commit(c, groupId, 24)
+    await first.end(true)
+    await stage(c, first, 25)
+    await first.end(false)
+    await expectAfterCompaction(24)
+    expect(await batchesOf(c)).toBeLessThan(20)
+  }),
+)
+
+test(
+  'a bucket snapshot has the offsets of committed transactions only',
+  world(
+    { brokers: 1, settings: { ...settings, 'tier.snapshot.interval.ms': '500' } },
+    async (it, c) => {
+      const saved = async (): Promise<unknown[]> => {
+        await c.sleep(2000)
+        const snapshot = await newestSnapshot(c.bucket.connect(), TOOLS.crypto, () => undefined)
+        return must(snapshot, 'There is a snapshot').groups.flatMap(({ key, value }) => {
+          const record = decodeRecord(key, value)
+          return record?.kind === 'offset' ? [record.committed?.offset] : []
+        })
+      }
+      const producer = await it.producer(2)
+      await stage(c, producer, 1)
+      expect(await saved()).toEqual([])
+      await producer.end(true)
+      await stage(c, producer, 2)
+      expect(await saved()).toEqual([1])
+      await producer.end(false)
+      expect(await saved()).toEqual([1])
+    },
+  ),
 )

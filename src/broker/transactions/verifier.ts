@@ -95,6 +95,8 @@ export class Verifier implements TransactionCheck {
   #isAllowed(claim: Claim, leader: Partition): boolean {
     const { grants, settings, coordinator } = this.#deps
     if (grants.allows(claim, leader)) return true
+    // No marker can end the writes of a producer without an id or epoch.
+    if (claim.producerId < 0 || claim.producerEpoch < 0) return false
     return !claim.adds && !settings.broker.verifiesTransactions && coordinator.topic !== undefined
   }
 
