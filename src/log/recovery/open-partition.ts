@@ -32,6 +32,7 @@ import { seededProducers } from '../truncation/truncation.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
 import { contradictsHistory, recoveredLineage, validPayload } from './history.ts'
 import { SEGMENT_OFFSETS_MAX } from '../segment/sparse-index.ts'
+import { isOrphanedDoubt } from './doubt-file.ts'
 import { lostSegment } from './lost-segment.ts'
 import type { Hole } from './segment-opener.ts'
 import { SegmentOpener } from './segment-opener.ts'
@@ -125,7 +126,8 @@ export class PartitionOpening {
       bases.shift()
     }
     for (const name of names) {
-      if (isUnfinished(name)) await this.#host.disk.remove(`${directory}/${name}`)
+      if (isUnfinished(name) || isOrphanedDoubt(name, names))
+        await this.#host.disk.remove(`${directory}/${name}`)
     }
     const { seed } = this.#entry
     if (seed !== null) {

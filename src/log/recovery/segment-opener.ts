@@ -26,7 +26,9 @@ import { AbortedList } from '../state/aborted.ts'
 import type { Lineage } from '../state/lineage.ts'
 import type { PartitionState } from '../state/partition-state.ts'
 import { PRODUCERS_MAX } from '../state/partition-state.ts'
+import type { Producers } from '../state/producers.ts'
 import { setTransactions } from '../state/producer-rollback.ts'
+import { doubt, doubtPath } from './doubt-file.ts'
 
 /** Bytes of the section that holds an empty list of aborted transactions. */
 const EMPTY_ABORTED_BYTES = 4
@@ -145,14 +147,23 @@ export class SegmentOpener {
     const segment = this.#snapshot
     if (segment === null) return
     this.#snapshot = null
+    const producers = await this.#producersOf(segment)
+    if (producers !== null) this.#state.producers = producers
+    else setTransactions(this.#state.producers, [])
+  }
+
+  /** Reads the snapshot of a sealed segment. Returns null if it is damaged. */
+  async #producersOf(segment: Segment): Promise<Producers | null> {
     const sealed = must(segment.sealed, 'A snapshot is in a sealed segment')
     const producers = await this.#section(segment, sealed.producers(this.#limits()))
-    if (producers !== null) this.#state.producers = producers
-    else {
-      segment.hidesProducers = true
-      segment.doubtFrom = 0
-      setTransactions(this.#state.producers, [])
-    }
+    if (producers !== null) return producers
+    segment.hidesProducers = true
+    await doubt(this.#host.disk, segment)
+    return null
+  }
+
+  #has(path: string): boolean {
+    return this.#names.has(path.slice(path.lastIndexOf('/') + 1))
   }
 
   /**
@@ -197,6 +208,8 @@ export class SegmentOpener {
       const lineage = await this.#section(segment, sealed.lineage())
       if (lineage !== null) this.#mergeLineage(lineage)
     }
+    const isRepaired = this.#has(doubtPath(path)) && (await this.#producersOf(segment)) !== null
+    if (isRepaired) await host.disk.remove(doubtPath(path))
     this.#first = false
     this.#snapshot = segment
     return segment
@@ -309,7 +322,7 @@ export class SegmentOpener {
     const { disk, crypto, openFiles } = this.#host
     const name = tailPath(path)
     const none = { builder: null, aborted: null, tail: null }
-    if (!this.#names.has(name.slice(name.lastIndexOf('/') + 1))) return none
+    if (!this.#has(name)) return none
     const options = { crypto, baseOffset: base, producerLimits: this.#limits() }
     const loaded = await openFiles
       .withFile(

@@ -13,6 +13,7 @@ import { offset, type Offset } from '../../base/units.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
 import type { LogStarts } from '../partition/log-start.ts'
 import { seedAt } from '../partition/transactions.ts'
+import { doubt } from '../recovery/doubt-file.ts'
 import { Segment } from '../segment/segment.ts'
 import { Lineage, type EpochStart } from '../state/lineage.ts'
 import type { PartitionState } from '../state/partition-state.ts'
@@ -149,9 +150,9 @@ async function storedBefore(log: TruncatedLog, index: number): Promise<Producers
   if (previous !== undefined) {
     const sealed = must(previous.sealed, 'The previous segment is sealed')
     const { limits } = state.producers
-    return log.reading(previous, 'read', sealed.producers(limits)).catch((error: unknown) => {
+    return log.reading(previous, 'read', sealed.producers(limits)).catch(async (error: unknown) => {
       if (!isDamage(error)) throw error
-      previous.doubtFrom = 0
+      await doubt(host.disk, previous)
       return new Producers(limits)
     })
   }

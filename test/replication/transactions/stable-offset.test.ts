@@ -1,7 +1,9 @@
 // Tests the last stable offset through failovers, deletions, losses and damage.
 import { expect, test } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { offset } from '../../../src/base/units.ts'
+import { SectionKind, sectionOf } from '../../../src/log/segment/segment-format.ts'
 import { Api } from '../../broker/requests.ts'
 import { succeeded } from '../../simulator/client.ts'
 import { encodeBatch } from '../../simulator/records.ts'
@@ -152,5 +154,41 @@ test(
     expect((await model.fetch(1, 1, 1)).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
     await (await model.leader()).deleteRecords(offset(5))
     await model.check(1)
+  }),
+)
+
+test(
+  'Damaged producer state keeps its transactions in doubt through restarts, until a repair',
+  plain({ brokers: 1, replicas: [1] }, async (model) => {
+    const { it } = model
+    const machine = it.cluster.machine(1)
+    await model.write(1)
+    logOf(it, 1).roll()
+    await model.write(-1)
+    logOf(it, 1).roll()
+    await model.end(1, 'aborted')
+    await it.cluster.sleep(1000)
+    const { path, sealed } = must(logOf(it, 1).segments[1], 'It exists')
+    const section = sectionOf(must(sealed, 'It is sealed').footer, SectionKind.producers)
+    await machine.stop()
+    machine.files.flip(path, must(section, 'It exists').position)
+    // A damaged batch holds the repair up.
+    machine.files.flip(path, 80)
+    for (const tail of machine.files.list(it.topic.topicId, /\.tail$/)) machine.files.remove(tail)
+    for (let start = 0; start < 3; start++) {
+      await machine.start()
+      await model.leader()
+      expect((await model.fetch(1, 0, 1)).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+      await model.fill(1)
+      await machine.stop()
+    }
+    machine.files.flip(path, 80)
+    await machine.start()
+    await model.leader()
+    await healed(it, 1)
+    await machine.stop()
+    await machine.start()
+    await model.check(1)
+    expect(machine.files.list(it.topic.topicId, /\.doubt$/)).toEqual([])
   }),
 )

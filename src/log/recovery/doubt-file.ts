@@ -1,0 +1,21 @@
+// An empty file next to a segment whose producers could not be read. Later sidecars and trailers
+// lack its open transactions until a repair. A start reads only the newest snapshot of the
+// producers, so without this file it would miss the damage and serve aborted records.
+import { replaceFile } from '../../flow/whole-file.ts'
+import type { Disk } from '../../ports/disk.ts'
+import type { Segment } from '../segment/segment.ts'
+import { ignoreTransient } from '../store/free-space.ts'
+
+/** Path of a segment's doubt file. */
+export const doubtPath = (segmentPath: string): string => `${segmentPath.slice(0, -4)}.doubt`
+
+/** Whether `name` is the doubt file of a segment that is not among `names`. */
+export const isOrphanedDoubt = (name: string, names: readonly string[]): boolean =>
+  name.endsWith('.doubt') && !names.includes(name.replace(/doubt$/, 'seg'))
+
+/** Puts the transactions up to the segment's end in doubt. On a full disk, only in memory. */
+export async function doubt(disk: Disk, segment: Segment): Promise<void> {
+  segment.doubtFrom = 0
+  const path = doubtPath(segment.path)
+  await replaceFile(disk, path, new Uint8Array(0), { durable: true }).catch(ignoreTransient)
+}
