@@ -304,7 +304,10 @@ class Rebuild {
         return null
       })
     const derived = this.#state.producers
-    const isDoubted = this.#options.before !== undefined || this.#segment.doubtFrom < Infinity
+    const isDoubted =
+      this.#options.before !== undefined ||
+      this.#segment.doubtFrom < Infinity ||
+      (stored !== null && this.#revives(stored))
     if (stored === null) {
       this.hasMisled = derived.parts.open.count > 0
       keepUnaffected(current, derived, end)
@@ -320,6 +323,22 @@ class Rebuild {
       producers: this.#state.producers,
       ...(isCompacted && { compacted: { endOffset: end, cleanedTo: base, maxEpoch } }),
     })
+  }
+
+  /**
+   * Whether a copy has brought back a transaction that compaction had removed from this log.
+   * Sources omit aborted records only while the topic is compacted.
+   */
+  #revives(stored: Producers): boolean {
+    const { base, aborted } = this.#segment
+    if (this.#log.settings.compaction !== null) return false
+    if (this.#aborted.length > aborted.length) return true
+    return this.#state.producers.parts.open.spans.some(
+      ({ producerId, firstOffset, markerOffset }) => {
+        const known = stored.openTransaction(producerId)?.transactionStart ?? Infinity
+        return markerOffset < 0 && firstOffset >= base && firstOffset < known
+      },
+    )
   }
 
   /** A copy of the state at the segment's end. */

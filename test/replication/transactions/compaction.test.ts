@@ -1,9 +1,11 @@
 // Tests the compaction of transactions on three replicas.
 import { expect, test } from 'vitest'
+import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { CLEAN, scrubAll } from '../../broker/scrub/support.ts'
+import { alter } from '../../simulator/directed/support.ts'
 import { scenario, type ScenarioOptions } from '../scenario.ts'
 import { elect, healed, logOf, offsetsOn, pathOf, restart } from '../segment-damage.ts'
-import { COMPACTED, Model, SETTINGS } from './model.ts'
+import { COMPACTED, Model, SETTINGS, TIERED } from './model.ts'
 
 const compacted = (options: ScenarioOptions, steps: (model: Model) => Promise<void>) =>
   scenario({ settings: SETTINGS, configs: COMPACTED, ...options }, (it) => {
@@ -114,4 +116,49 @@ test(
       await model.checkAll()
     },
   ),
+)
+
+test(
+  'A repair exposes no aborted record after the topic has stopped being compacted',
+  compacted(
+    { settings: lazyThird, configs: { ...COMPACTED, 'delete.retention.ms': '3600000' } },
+    async (model) => {
+      const { it } = model
+      await model.write(-1)
+      await it.cluster.machine(2).stop()
+      await model.write(1)
+      await model.fill(2)
+      await model.end(1, 'aborted')
+      await rounds(model, 1)
+      await it.cluster.machine(2).start()
+      await it.caughtUp(2)
+      await alter(it.cluster, it.topic.name, { 'cleanup.policy': 'delete' })
+      await it.cluster.machine(1).stop()
+      const path = pathOf(it, 2, 0)
+      const { files } = it.cluster.machine(2)
+      // The damage covers the first batch and the hole after it.
+      await restart(it, [2], () => [80, 160].forEach((at) => files.flip(path, at)))
+      await healed(it, 2)
+      await model.checkAll()
+    },
+  ),
+)
+
+// A known limit, see docs/transactions.md.
+test.fails(
+  'An archive that two leaders began from differently compacted logs hides aborted records',
+  compacted({ settings: lazyThird, replicas: [3, 1, 2] }, async (model) => {
+    const { cluster, topic } = model.it
+    await model.write(1)
+    await model.fill(20)
+    const marker = await model.end(1, 'aborted')
+    await rounds(model, 4)
+    await alter(cluster, topic.name, { 'cleanup.policy': 'delete', ...TIERED })
+    const archived = (): number => (model.manifest === null ? 0 : archiveEnd(model.manifest))
+    while (archived() === 0) await cluster.sleep(1)
+    cluster.machine(3).kill()
+    expect(archived()).toBeLessThan(marker)
+    await cluster.until(() => archived() > marker)
+    await model.checkBucket()
+  }),
 )
