@@ -5,7 +5,7 @@
 import { FormatError } from '../../src/base/errors.ts'
 import type { Batches, Call, Place, Upstream } from '../../src/ports/upstream.ts'
 import { touchesTransaction } from '../../src/record/committed.ts'
-import { batchLength, isControl, nextOffset } from '../../src/record/header.ts'
+import { baseOffset, batchLength, isControl, nextOffset } from '../../src/record/header.ts'
 import { readBatch } from '../../src/record/reader.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
 import type { SectionSource } from '../../src/record/section.ts'
@@ -127,6 +127,8 @@ class ReadCursor {
   }
 
   #emitBatch(batch: Uint8Array): void {
+    // Cross the gap before the batch, because the range may end in it.
+    this.at = Math.max(this.at, baseOffset(batch, 0))
     const isOverLimit = this.#bytes > 0 && this.#bytes + batch.length > this.#options.bytesMax
     if (isOverLimit || this.at >= this.#options.to) {
       this.isDone = true
@@ -142,9 +144,10 @@ class ReadCursor {
     try {
       for (const record of readBatch(batch, 0, this.#source)) {
         if (record.offset < this.at) continue
+        this.at = record.offset
         const bytes = bytesOf(record)
         const isOverLimit = this.#records > 0 && this.#bytes + bytes > bytesMax
-        if (isOverLimit || record.offset >= to || this.#records >= recordsMax) {
+        if (isOverLimit || this.at >= to || this.#records >= recordsMax) {
           this.isDone = true
           return
         }

@@ -145,6 +145,21 @@ test('a range is cacheable once its transactions have ended, and each level has 
     expect((await http(`${RECORDS}?offset=0&to=12`, { headers })).status).toBe(200)
   }))
 
+test('a range that ends in a gap is read to its end, and holds no later batch', () =>
+  Stage.run(async (stage, cluster) => {
+    await write(cluster, 'a 1:x 1:abort b')
+    for (const http of [stage.builtIn(1), stage.standalone()]) {
+      for (const [from, expected] of [['a'], [], []].entries()) {
+        const range = `${RECORDS}?offset=${from}&to=3`
+        expect(await json(http, range)).toMatchObject({ nextOffset: 3, end: 3 })
+        expect(await values(http, range)).toEqual(expected)
+        const batches = `${range}&format=batch`
+        expect((await http(batches)).headers.get('stratalog-next-offset')).toBe('3')
+        expect(await batchValues(http, batches)).toEqual(expected)
+      }
+    }
+  }))
+
 test('a reader crosses a long aborted run in bounded steps, which no cache keeps', () =>
   Stage.run(async (stage, cluster) => {
     const http = stage.standalone({ isolated: true })
