@@ -92,6 +92,8 @@ function parseOffsets(body: Uint8Array): GroupOffset[] {
 
 /** Parses the offset at the reader's position. Only a transaction may have `expected`. */
 export function readOffset(reader: JsonReader, allowsExpected: boolean): ConditionalOffset {
+  const optional = allowsExpected ? "'expected' and 'metadata'" : "'metadata'"
+  const members = `An offset needs 'topic', 'partition' and 'offset', and may have ${optional}`
   const from = reader.position()
   let topic: string | null = null
   let metadata = ''
@@ -104,15 +106,13 @@ export function readOffset(reader: JsonReader, allowsExpected: boolean): Conditi
     else if (member === 'expected' && allowsExpected) numbers.expected = readExpected(reader)
     // Ignore `end`, so that a client can PUT a GET response unchanged.
     else if (member === 'end') reader.raw()
-    else throw reader.problem(MEMBERS_MESSAGE, at)
+    else throw reader.problem(members, at)
   })
   if (topic === null || numbers.partition < 0 || numbers.offset < 0) {
-    throw reader.problem(MEMBERS_MESSAGE, from)
+    throw reader.problem(members, from)
   }
   return { topic, ...numbers, metadata }
 }
-
-const MEMBERS_MESSAGE = "An offset needs 'topic', 'partition' and 'offset', and may have 'metadata'"
 
 function readExpected(reader: JsonReader): number {
   if (reader.kind() !== 'null') return readInteger(reader, Number.MAX_SAFE_INTEGER)

@@ -15,7 +15,7 @@ import { readBody } from '../body.ts'
 import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
-import { ProblemError, badRequest, problemOf } from '../problems.ts'
+import { ProblemError, badRequest, problemOf, type Problem } from '../problems.ts'
 import { fillWhole } from '../produce/exactly-once.ts'
 import { tooLarge } from '../produce/produce.ts'
 import { RecordList } from '../produce/records.ts'
@@ -41,11 +41,18 @@ export async function handleTransaction(
   try {
     return await transact(deps, topics, context)
   } catch (error) {
-    const problem = problemOf(error)
-    if (problem === null) throw error
-    const outcome = problem.status === 504 || problem.status === 500 ? 'unknown' : 'aborted'
-    throw new ProblemError({ ...problem, extensions: { ...problem.extensions, outcome } }, error)
+    throw extended(error, ({ status }) => ({
+      outcome: status === 504 || status === 500 ? 'unknown' : 'aborted',
+    }))
   }
+}
+
+/** Adds members to the problem of `error`. Returns a bug unchanged. */
+function extended(error: unknown, membersOf: (problem: Problem) => object): unknown {
+  const problem = problemOf(error)
+  if (problem === null) return error
+  const extensions = { ...problem.extensions, ...membersOf(problem) }
+  return new ProblemError({ ...problem, extensions }, error)
 }
 
 async function transact(
@@ -106,21 +113,26 @@ async function batchesOf(
   const call = callOf(context, clock)
   const batches: PlacedBatch[] = []
   for (const [name, records] of request.records) {
-    const topic = await topics.find(name, false, call)
-    const keyless = topic.stickyPartition(new RecordList(records).bytes)
-    const lists = Map.groupBy(records, ({ partition, key }) => {
-      return (
-        partition ?? (key === null ? keyless : (murmur2(key) & 0x7fffffff) % topic.info.partitions)
-      )
-    })
-    if (batches.length + lists.size > PARTITIONS_MAX) throw tooWide()
-    for (const [partition, list] of lists) {
-      await topics.requirePartition(partition, topic, call)
-      const writer = new BatchWriter(crypto)
-      fillWhole(writer, new RecordList(list), 0, topic.batchBytesMax)
-      // An empty batch takes any record, whatever its size.
-      if (writer.size > topic.batchBytesMax) throw tooLarge(topic)
-      batches.push({ topic: name, partition, batch: writer.finish() })
+    try {
+      const topic = await topics.find(name, false, call)
+      const keyless = topic.stickyPartition(new RecordList(records).bytes)
+      const lists = Map.groupBy(records, ({ partition, key }) => {
+        return (
+          partition ??
+          (key === null ? keyless : (murmur2(key) & 0x7fffffff) % topic.info.partitions)
+        )
+      })
+      if (batches.length + lists.size > PARTITIONS_MAX) throw tooWide()
+      for (const [partition, list] of lists) {
+        await topics.requirePartition(partition, topic, call)
+        const writer = new BatchWriter(crypto)
+        fillWhole(writer, new RecordList(list), 0, topic.batchBytesMax)
+        // An empty batch takes any record, whatever its size.
+        if (writer.size > topic.batchBytesMax) throw tooLarge(topic)
+        batches.push({ topic: name, partition, batch: writer.finish() })
+      }
+    } catch (error) {
+      throw extended(error, () => ({ topic: name }))
     }
   }
   return batches

@@ -170,6 +170,10 @@ describe('POST /v1/transactions', () => {
           outcome: 'aborted',
         })
       }
+      const partly = { records: { orders: [{ value: 'a' }], missing: [{ value: 'a' }] } }
+      expect(await transact(stage.standalone(), partly)).toMatchObject({ topic: 'missing' })
+      const misspelled = { group: 'g', offsets: [{ ...offset, expect: 0 }] }
+      expect(JSON.stringify(await transact(stage.standalone(), misspelled))).toContain("'expected'")
       expect(cluster.machine(1).broker.member.image().topicByName(RECEIPTS)).toBeUndefined()
       const unknown = { ...everywhere('a'), group: 'g', offsets: [{ ...offset, partition: 3 }] }
       expect(await transact(stage.builtIn(1), unknown)).toMatchObject({ status: 404 })
