@@ -215,6 +215,7 @@ describe('consume', () => {
     cluster.aborted = [{ producerId: 7, firstOffset: 0, markerOffset: 1 }]
     expect((await consumeAll()).out).toBe('open\nkept\n')
     expect((await consumeAll('--isolation', 'committed')).out).toBe('kept\n')
+    expect((await consumeAll('--isolation', 'read_committed')).out).toBe('kept\n')
   })
 
   test('refuses a batch that does not match its checksum', async () => {

@@ -132,7 +132,12 @@ function parsePlan(topic: string, flags: Flags): Plan {
         : wholeNumber(partition, '--partition', { min: 0, max: 0x7fffffff }),
     group: group ?? null,
     untilEnd: flags.untilEnd === true,
-    isolation: oneOf(['uncommitted', 'committed'], flags.isolation, '--isolation'),
+    // Kafka and the gateway spell the levels with the prefix.
+    isolation: oneOf(
+      ['uncommitted', 'committed'],
+      flags.isolation.replace(/^read_/, ''),
+      '--isolation',
+    ),
   }
 }
 
