@@ -2,7 +2,7 @@
 // that brokers do not enforce is refused, so that an operator never relies on it.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { QuotaEntity } from '../../security/quota/quota.ts'
-import { QUOTA_KEYS, quotaKey } from '../../security/quota/quota.ts'
+import { CONNECTION_RATE, QUOTA_KEYS, quotaKey } from '../../security/quota/quota.ts'
 import type { Decision, Outcome } from '../decision.ts'
 import { OK, atomic, errorOutcome, findDuplicates } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
@@ -28,6 +28,7 @@ export interface QuotaChange {
 
 function operationFault({ key, value, remove }: QuotaOperation): string | null {
   if (remove) return null
+  if (key === CONNECTION_RATE) return `Quota ${key} applies only to entities of the type ip.`
   if (!ENFORCED.includes(key)) {
     return `Quota ${key.slice(0, 100)} is not enforced; use ${ENFORCED.join(', ')}.`
   }

@@ -46,4 +46,8 @@ test('AlterClientQuotas refuses host names, other keys and rates that are not wh
     ]
     for (const rate of [0, 1.5, NaN, 2 ** 31]) codes.push(await limit(admin, null, rate))
     expect(codes).toEqual([42, 42, 42, 42, 42, 42])
+    const ops = [{ key: 'connection_creation_rate', value: 1, remove: false }]
+    const entries = [{ entity: [{ entityType: 'user', entityName: 'ada' }], ops }]
+    const [ofUser] = (await admin.call(Api.alterClientQuotas, 1, { entries })).entries
+    expect(ofUser?.errorMessage).toContain('only to entities of the type ip')
   }))
