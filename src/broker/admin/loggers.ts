@@ -40,8 +40,10 @@ export function alterLoggers(actor: Loggers, change: ConfigChange, validateOnly:
   const wanted = new Map<string, Parameters<LogLevels['set']>[1]>()
   for (const { name, value, operation } of change.steps) {
     if (wanted.has(name)) return invalid('Error due to duplicate config keys.')
-    if (!known.has(name))
-      return errorOutcome(ErrorCode.INVALID_CONFIG, `Logger ${name} does not exist.`)
+    if (!known.has(name)) {
+      const text = `Logger ${name} does not exist: use root, or an event that has already occurred.`
+      return errorOutcome(ErrorCode.INVALID_CONFIG, text)
+    }
     if (operation === ConfigOperation.DELETE) {
       if (name === ROOT_LOGGER) return invalid('The level of the root logger cannot be removed.')
       wanted.set(name, null)
