@@ -63,10 +63,10 @@ const localStart = (topic: TopicRef): Promise<number> =>
 const replay = (topic: TopicRef, from = 0) => fetchUntil(client, topic, from, RECORDS)
 
 /** Lists matching objects in the default store, a subdirectory of the data directory. */
+/** Unlike a recursive `readdirSync`, a glob survives the removal of a folder during the scan. */
 const objects = (pattern: RegExp): string[] =>
   fs
-    .readdirSync(path.join(must(lab.directory, 'directory'), 'store'), { recursive: true })
-    .map(String)
+    .globSync('**', { cwd: path.join(must(lab.directory, 'directory'), 'store') })
     .filter((name) => pattern.test(name))
 
 const SEGMENT = /seg\/\d{20}-\d+-[0-9a-f]{16}\.seg$/

@@ -12,7 +12,7 @@ const OWN_NAMES = {
     'variable permissions_boundary_arn',
     'variable session_manager',
   ],
-  azure: [],
+  azure: ['variable run_command'],
   gcp: ['variable iap_ssh'],
 }
 const CLOUDS = Object.keys(OWN_NAMES)
