@@ -14,7 +14,7 @@ export interface Gap {
   readonly nextOffset: number
 }
 
-/** What a reader sees of transactions. The default is `read_committed`. */
+/** The isolation level of a reader. The default is `read_committed`. */
 export type Isolation = 'read_committed' | 'read_uncommitted'
 
 /** Options of `Log.consume`. */

@@ -17,7 +17,7 @@ export interface Place {
 }
 
 /**
- * What a reader sees of transactions. `read_committed` ends at the last stable offset, and omits
+ * The isolation level of a reader. `read_committed` ends at the last stable offset, and omits
  * markers and aborted batches. `read_uncommitted` is the log as stored, up to the high watermark.
  */
 export type IsolationLevel = 'read_committed' | 'read_uncommitted'

@@ -44,7 +44,7 @@ export interface ShardLimits {
   readonly expirationCheckMs: number
 }
 
-/** What a shard needs from its broker. */
+/** The ports that a broker gives a shard. */
 export interface ShardPorts {
   readonly clock: Clock
   /** Resolves to an unused producer id, or to -1 if none is available now. */

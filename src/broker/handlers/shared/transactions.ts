@@ -1,4 +1,4 @@
-// What the APIs of the transaction coordinator share: the gate, the rights and the error codes of
+// The APIs of the transaction coordinator share the gate, the rights and the error codes of
 // older versions.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { Operation, ResourceType } from '../../../security/acl/acl.ts'

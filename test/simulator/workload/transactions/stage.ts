@@ -19,7 +19,7 @@ export interface Target {
   readonly trim: { readonly requested: number }
 }
 
-/** What the clients need from a run. */
+/** The parts of a run that the clients need. */
 export interface Stage {
   readonly prng: Prng
   readonly clock: Clock
