@@ -22,6 +22,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/cluster': 6,
   'src/group': 6,
   'src/transaction': 6,
+  'src/share': 6,
   'src/table': 6,
   'src/config': 7,
   'src/broker': 8,
