@@ -44,6 +44,18 @@ interface Range {
   to: number
 }
 
+const MEMBERSHIP = [
+  'Metadata',
+  'MemberMetadata',
+  'TargetAssignmentMetadata',
+  'TargetAssignmentMember',
+  'CurrentMemberAssignment',
+]
+
+/** Returns the key and the value of each record. */
+const records = (prefix: string, names: readonly string[]): string[] =>
+  names.flatMap((name) => [`${prefix}${name}Key`, `${prefix}${name}Value`])
+
 const INTERNAL: readonly { file: string; messages: readonly string[] }[] = [
   {
     file: 'consumer-protocol',
@@ -61,6 +73,16 @@ const INTERNAL: readonly { file: string; messages: readonly string[] }[] = [
     ],
   },
   { file: 'producer-snapshot', messages: ['ProducerSnapshot'] },
+  {
+    file: 'consumer-group',
+    messages: records('ConsumerGroup', [...MEMBERSHIP, 'RegularExpression']),
+  },
+  {
+    file: 'share-group',
+    messages: records('ShareGroup', [...MEMBERSHIP, 'StatePartitionMetadata']),
+  },
+  { file: 'share-state', messages: records('Share', ['Snapshot', 'Update']) },
+  { file: 'streams-group', messages: records('StreamsGroup', [...MEMBERSHIP, 'Topology']) },
   { file: 'transaction-log', messages: ['TransactionLogKey', 'TransactionLogValue'] },
 ]
 
