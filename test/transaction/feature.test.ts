@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import {
   finalizeFeatures,
+  offeredLevel,
   SUPPORTED_FEATURES,
   TRANSACTION_FEATURE,
-  transactionLevel,
 } from '../../src/cluster/decide/features.ts'
 import { imageWith } from '../../src/cluster/decision.ts'
 import { TRANSACTIONS_TOPIC } from '../../src/cluster/topic-name.ts'
@@ -66,7 +66,7 @@ test(
       const details = { id: 3, internal: null, http: null, features }
       const image = imageWith(imageOf(cluster), [{ kind: 'brokerDetails', ...details }])
       const finalized = imageWith(image, finalizeFeatures(image)).state.features
-      return [transactionLevel(image, true), finalized.get(name)]
+      return [offeredLevel(image, TRANSACTION_FEATURE, true), finalized.get(name)]
     }
     expect(withBroker3(1), 'An older broker keeps the gate closed').toEqual([0, undefined])
     expect(withBroker3(Infinity)).toEqual([2, 2])

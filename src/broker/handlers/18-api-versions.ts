@@ -8,8 +8,8 @@ import { FormatError } from '../../base/errors.ts'
 import { Writer } from '../../base/writer.ts'
 import {
   FIXED_FEATURES,
+  OFFERED_FEATURES,
   SUPPORTED_FEATURES,
-  TRANSACTION_FEATURE,
   type FeatureUpdate,
 } from '../../cluster/decide/features.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -41,10 +41,8 @@ export interface ApiVersionsDeps {
   readonly served: readonly ApiVersion[]
   readonly features: readonly SupportedFeature[]
   readonly image: () => ClusterImage
-  /** The levels that are reported without being stored. */
-  readonly fixed?: readonly FeatureUpdate[]
-  /** Transactions are offered before their level is stored. */
-  readonly transactions?: { readonly level: number }
+  /** Returns the levels that are reported without being stored. */
+  readonly offered?: () => readonly FeatureUpdate[]
 }
 
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
@@ -75,9 +73,7 @@ export const apiVersions = (
     const image = deps.image()
     const { features } = image.state
     const levels = new Map([...features.keys()].map((name) => [name, features.get(name) ?? 0]))
-    const offered = deps.transactions?.level ?? 0
-    if (offered > 0) levels.set(TRANSACTION_FEATURE.name, offered)
-    for (const { name, level } of deps.fixed ?? []) if (level > 0) levels.set(name, level)
+    for (const { name, level } of deps.offered?.() ?? []) if (level > 0) levels.set(name, level)
     const finalized = [...levels.keys()].sort()
     return {
       apiKeys,
@@ -97,7 +93,7 @@ export const apiVersions = (
 export const apiVersionsApi: Api = {
   ...RANGE,
   access: unrestricted('Clients need it before they authenticate'),
-  bind({ image, transactions }, apis) {
+  bind({ image, gates }, apis) {
     const served = apis.map(({ key, minVersion, maxVersion }) => ({
       apiKey: key,
       minVersion,
@@ -109,7 +105,11 @@ export const apiVersionsApi: Api = {
       minVersion: min,
       maxVersion: max,
     }))
-    const handler = apiVersions({ served, features, image, transactions, fixed: FIXED_FEATURES })
+    const offered = (): FeatureUpdate[] => [
+      ...FIXED_FEATURES,
+      ...OFFERED_FEATURES.map((feature) => ({ name: feature.name, level: gates.level(feature) })),
+    ]
+    const handler = apiVersions({ served, features, image, offered })
     const supported = serve(RANGE, apiVersionsRequest, apiVersionsResponse, handler)
     return {
       ...supported,

@@ -14,6 +14,7 @@ import { logStoreOptions } from '../components.ts'
 import { DataDirectory } from '../data-directory.ts'
 import { hasPeers, memberOptions } from '../member-options.ts'
 import { warnInvalidSettings } from '../metadata/config-view.ts'
+import { FeatureGates } from '../metadata/feature-gates.ts'
 import type { BrokerOptions, BrokerPorts } from '../options.ts'
 import { FreshPartitions } from '../partitions/fresh-partitions.ts'
 import { Partitions } from '../partitions/partitions.ts'
@@ -39,6 +40,7 @@ export interface Core extends Omit<Boot, 'onMember'> {
   readonly settings: Settings
   readonly directory: DataDirectory
   readonly member: ClusterMember
+  readonly gates: FeatureGates
   readonly partitions: Partitions
   /** Null without an object store. */
   readonly tiering: Tiering | null
@@ -120,7 +122,9 @@ export async function openCore(boot: Boot): Promise<Core> {
   member.subscribe(follow)
   warnInvalidSettings(member.image(), settings, telemetry)
   const fileChecks = sharedFileChecks({ store, member, directory, incomplete })
-  return { ...boot, ports, settings, directory, member, partitions, tiering, audit, fileChecks }
+  const gates = new FeatureGates(member, settings)
+  const opened = { directory, member, gates, partitions, tiering, audit, fileChecks }
+  return { ...boot, ports, settings, ...opened }
 }
 
 async function openMember(

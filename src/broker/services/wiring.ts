@@ -125,6 +125,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     balancer,
     scrubber,
     failovers: watchFailovers(clock, member),
+    gates: core.gates,
     leaders: leaderLookup(partitions),
     directory: options.dataDirectory,
     image,

@@ -7,6 +7,7 @@ import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import type { FeatureGates } from '../metadata/feature-gates.ts'
 import type { ProducerIds } from '../metadata/producer-ids.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import type { BrokerPorts } from '../options.ts'
@@ -20,6 +21,7 @@ export interface TransactionDeps {
   readonly ports: BrokerPorts
   readonly settings: Settings
   readonly member: ClusterMember
+  readonly gates: FeatureGates
   readonly partitions: Partitions
   readonly supervisor: Supervisor
   readonly log: ClusterLog

@@ -31,7 +31,7 @@ export interface TransactionService {
 
 /** Starts the service. */
 export function startTransactions(deps: TransactionDeps): TransactionService {
-  const { member, creator, log, ports } = deps
+  const { gates, creator, log, ports } = deps
   const grants = new Grants()
   const markers = new MarkerWriter(deps, grants)
   const write = serveMethod(deps, WRITE_MARKERS, async (request) => ({
@@ -49,9 +49,7 @@ export function startTransactions(deps: TransactionDeps): TransactionService {
   const isReady = (): boolean => coordinator.topic !== undefined
   const enable = async (): Promise<void> => {
     if (isReady()) return
-    if (!member.image().state.features.has(TRANSACTION_FEATURE.name)) {
-      await member.controller.updateFeatures([TRANSACTION_FEATURE], false)
-    }
+    await gates.open(TRANSACTION_FEATURE)
     const outcome = await creator.createOne(TRANSACTIONS_TOPIC)
     if (!isReady()) await log.fresh.catchUp()
     if (isReady()) return

@@ -3,7 +3,7 @@
 // topic exists or a client asks for it.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import { transactionLevel } from '../../cluster/decide/features.ts'
+import { TRANSACTION_FEATURE } from '../../cluster/decide/features.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
 import type { CommitTransaction } from '../../group/offset-service.ts'
 import type { Partition, Refusal } from '../../replication/partition.ts'
@@ -39,8 +39,7 @@ export class Transactions implements TransactionCheck {
 
   /** The level of `transaction.version` that clients see. At 0, transactions are refused. */
   get level(): number {
-    const { member, settings } = this.#deps
-    return transactionLevel(member.image(), settings.broker.finalizesFeatures)
+    return this.#deps.gates.level(TRANSACTION_FEATURE)
   }
 
   async start(): Promise<void> {

@@ -26,10 +26,31 @@ export const TRANSACTION_FEATURE: MetadataRecord & FeatureUpdate = {
   level: 2,
 }
 
+/** Kafka's feature for consumer groups (KIP-848). */
+export const GROUP_FEATURE: MetadataRecord & FeatureUpdate = {
+  kind: 'feature',
+  name: 'group.version',
+  level: 1,
+}
+
+/** Kafka's feature for share groups (KIP-932). */
+export const SHARE_FEATURE: typeof GROUP_FEATURE = { ...GROUP_FEATURE, name: 'share.version' }
+
+/** Kafka's feature for Streams groups (KIP-1071). */
+export const STREAMS_FEATURE: typeof GROUP_FEATURE = { ...GROUP_FEATURE, name: 'streams.version' }
+
+/** The features that are offered before their level is stored. See `offeredLevel`. */
+export const OFFERED_FEATURES: readonly FeatureUpdate[] = [
+  TRANSACTION_FEATURE,
+  GROUP_FEATURE,
+  SHARE_FEATURE,
+  STREAMS_FEATURE,
+]
+
 /** The features of this build. `stratalog.version` 1 replicates by epochs, and 2 adds security. */
 export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
   { name: STRATALOG_FEATURE, min: 1, max: HEALING_LEVEL },
-  { name: TRANSACTION_FEATURE.name, min: 0, max: TRANSACTION_FEATURE.level },
+  ...OFFERED_FEATURES.map(({ name, level }) => ({ name, min: 0, max: level })),
 ]
 
 /**
@@ -75,7 +96,7 @@ export interface FeatureUpdate {
 const updateFault = (image: ClusterImage, { name, level }: FeatureUpdate): string | null => {
   const current = image.state.features.get(name) ?? 0
   if (level < current) return `${name} is at level ${current} and cannot be downgraded`
-  const isOwn = name === TRANSACTION_FEATURE.name && hasNeverJoined(image)
+  const isOwn = name !== STRATALOG_FEATURE && hasNeverJoined(image)
   for (const { id, features } of image.brokers()) {
     const { min, max } = rangeOf(isOwn ? SUPPORTED_FEATURES : features, name)
     if (max === 0) return `broker ${id} has not registered the feature ${name}`
@@ -87,16 +108,18 @@ const updateFault = (image: ClusterImage, { name, level }: FeatureUpdate): strin
 }
 
 /**
- * The level of transactions that clients may use, or 0. A level that could be finalized is offered
+ * The level of a feature that clients may use, or 0. A level that could be finalized is offered
  * already, and its first use finalizes it. A lone broker keeps its way back until then.
  */
-export function transactionLevel(image: ClusterImage, finalizesFeatures: boolean): number {
-  const finalized = image.state.features.get(TRANSACTION_FEATURE.name)
+export function offeredLevel(
+  image: ClusterImage,
+  feature: FeatureUpdate,
+  finalizesFeatures: boolean,
+): number {
+  const finalized = image.state.features.get(feature.name)
   if (finalized !== undefined) return finalized
   const isAutomatic = finalizesFeatures || hasNeverJoined(image)
-  return isAutomatic && updateFault(image, TRANSACTION_FEATURE) === null
-    ? TRANSACTION_FEATURE.level
-    : 0
+  return isAutomatic && updateFault(image, feature) === null ? feature.level : 0
 }
 
 const upgradeRecords = (image: ClusterImage, updates: readonly FeatureUpdate[]): MetadataRecord[] =>
@@ -131,9 +154,6 @@ export const FIXED_FEATURES: readonly FixedFeature[] = [
   { name: 'metadata.version', level: 30, reason: `${STRATALOG_FEATURE} gates the formats` },
   { name: 'kraft.version', level: 0, reason: 'the cluster chooses its voters itself' },
   { name: 'eligible.leader.replicas.version', level: 0, reason: 'quorums replace the ISR' },
-  { name: 'group.version', level: 0, reason: 'group.protocol=consumer is not served' },
-  { name: 'share.version', level: 0, reason: 'share groups are not served' },
-  { name: 'streams.version', level: 0, reason: 'streams groups are not served' },
 ]
 
 /** Finalizes the given levels. As in Kafka, one invalid update fails all with a KafkaError. */

@@ -10,6 +10,7 @@ import { adminFor, type Admin } from '../../admin/admin.ts'
 import type { ClientMetrics } from '../../client-metrics/client-metrics.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
 import type { Failovers } from '../../metadata/failovers.ts'
+import type { FeatureGates } from '../../metadata/feature-gates.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
 import type { TopicCreator } from '../../metadata/topic-creator.ts'
 import type { Transactions } from '../../transactions/transactions.ts'
@@ -27,6 +28,7 @@ export interface ApiDeps extends AdminDeps {
   readonly transactions: Transactions
   readonly producerIds: ProducerIds
   readonly failovers: Failovers
+  readonly gates: FeatureGates
   readonly creator: TopicCreator
 }
 
