@@ -13,10 +13,13 @@ export const OFFSETS_TOPIC = '__consumer_offsets'
 /** The topic that holds the state of transactional ids. */
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 
+/** The topic that holds the state of share partitions. */
+export const SHARE_STATE_TOPIC = '__share_group_state'
+
 /** The topic that holds the idempotency keys of HTTP transactions. */
 export const HTTP_TRANSACTIONS_TOPIC = '__http_transactions'
 
-type TopicRole = 'coordinator' | 'receipts' | 'reserved' | 'audit'
+type TopicRole = 'coordinator' | 'receipts' | 'audit'
 
 /**
  * Every internal topic with its role. Kafka clients see them as internal, so pattern subscriptions
@@ -25,14 +28,13 @@ type TopicRole = 'coordinator' | 'receipts' | 'reserved' | 'audit'
  *   coordinator  Hidden. Created on first use, compacted, and sized by `offsets.topic.*`, or by
  *                `transaction.state.log.*`.
  *   receipts     Hidden. Created on first use, and limited by age and size.
- *   reserved     Hidden. Kafka uses the name, and Stratalog does not create the topic.
  *   audit        Readable by all clients. Only brokers create, change and write it.
  */
 export const TOPIC_ROLES: ReadonlyMap<string, TopicRole> = new Map([
   [OFFSETS_TOPIC, 'coordinator'],
   [TRANSACTIONS_TOPIC, 'coordinator'],
   [HTTP_TRANSACTIONS_TOPIC, 'receipts'],
-  ['__share_group_state', 'reserved'],
+  [SHARE_STATE_TOPIC, 'coordinator'],
   [AUDIT_TOPIC, 'audit'],
 ])
 
@@ -50,7 +52,7 @@ export function replicasWanted(
 ): number {
   if (name === TRANSACTIONS_TOPIC || name === HTTP_TRANSACTIONS_TOPIC)
     return factors.transactionsReplicas
-  return isInternalTopic(name) && TOPIC_ROLES.get(name) !== 'reserved' ? factors.offsetsReplicas : 0
+  return isInternalTopic(name) ? factors.offsetsReplicas : 0
 }
 
 /** Kafka's own metadata topic: no client may create it. */

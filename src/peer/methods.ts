@@ -44,6 +44,11 @@ export const PEER_METHODS = {
   // src/broker/http-transactions/
   ForwardTransaction: [95, 'forward'],
   CommitOffsetsIf: [96, 'forward'],
+  // src/broker/share-state/
+  RunShareState: [100, 'forward'],
+  AttachShareGroup: [101, 'calls'],
+  NotifyShareReset: [102, 'calls'],
+  ReadShareStates: [103, 'forward'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

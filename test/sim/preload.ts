@@ -5,12 +5,14 @@ import * as clientMetrics from '../../src/broker/client-metrics/receiver.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
 import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.ts'
 import * as httpTransactions from '../../src/broker/http-transactions/service.ts'
+import * as shareState from '../../src/broker/share-state/service.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
 import * as transactions from '../../src/broker/transactions/service.ts'
 
 const LOADED: typeof OPTIONAL = {
   audit: () => Promise.resolve(audit),
   clientMetrics: () => Promise.resolve(clientMetrics),
+  shareState: () => Promise.resolve(shareState),
   tiering: () => Promise.resolve(tiering),
   transactions: () => Promise.resolve(transactions),
 }

@@ -7,6 +7,7 @@ import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
 import {
   HTTP_TRANSACTIONS_TOPIC,
   OFFSETS_TOPIC,
+  SHARE_STATE_TOPIC,
   TOPIC_ROLES,
   TRANSACTIONS_TOPIC,
 } from '../../cluster/topic-name.ts'
@@ -16,6 +17,9 @@ export { OFFSETS_TOPIC }
 
 /** Maximum creations in flight. Further topics are skipped until the client retries. */
 export const CREATIONS_MAX = 100
+
+/** Their services create these topics with `createOne`, once their feature is finalized. */
+const GATED = [TRANSACTIONS_TOPIC, HTTP_TRANSACTIONS_TOPIC, SHARE_STATE_TOPIC]
 
 /** The number of brokers that can run HTTP transactions at the same time. */
 export const HTTP_TRANSACTIONS_PARTITIONS = 8
@@ -45,18 +49,13 @@ export class TopicCreator {
     this.#deps = deps
   }
 
-  /** Starts creating the topics that are neither pending nor reserved. Names must be valid. */
+  /** Starts creating the topics that are neither pending nor gated. Names must be valid. */
   create(names: readonly string[]): void {
-    // Transactions create their topics with `createOne`, once their feature is finalized.
-    this.#start(
-      names.filter((name) => name !== TRANSACTIONS_TOPIC && name !== HTTP_TRANSACTIONS_TOPIC),
-    )
+    this.#start(names.filter((name) => !GATED.includes(name)))
   }
 
   #start(names: readonly string[]): void {
-    const wanted = names.filter(
-      (name) => !this.#pending.has(name) && TOPIC_ROLES.get(name) !== 'reserved',
-    )
+    const wanted = names.filter((name) => !this.#pending.has(name))
     const started = wanted.slice(0, Math.max(0, CREATIONS_MAX - this.#pending.size))
     if (started.length === 0) return
     const topics = started.map((name) => this.#spec(name))

@@ -2,6 +2,7 @@
 // because an import takes real time.
 import type * as audit from '../audit/broker-audit.ts'
 import type * as clientMetrics from '../client-metrics/receiver.ts'
+import type * as shareState from '../share-state/service.ts'
 import type * as tiering from '../tier/tiering.ts'
 import type * as transactions from '../transactions/service.ts'
 
@@ -9,6 +10,7 @@ import type * as transactions from '../transactions/service.ts'
 export const OPTIONAL = {
   audit: (): Promise<typeof audit> => import('../audit/broker-audit.ts'),
   clientMetrics: (): Promise<typeof clientMetrics> => import('../client-metrics/receiver.ts'),
+  shareState: (): Promise<typeof shareState> => import('../share-state/service.ts'),
   tiering: (): Promise<typeof tiering> => import('../tier/tiering.ts'),
   transactions: (): Promise<typeof transactions> => import('../transactions/service.ts'),
 }

@@ -28,6 +28,7 @@ import { leaderLookup } from '../partitions/leader-lookup.ts'
 import { Maintenance } from '../partitions/maintenance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
 import { createSecurity, type Security } from '../security/security.ts'
+import { ShareStates } from '../share-state/share-states.ts'
 import { serveDiagnostics } from '../telemetry/diagnostics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
 import { Transactions } from '../transactions/transactions.ts'
@@ -40,6 +41,7 @@ export interface Wired extends Shared {
   readonly address: Address
   readonly security: Security
   readonly transactions: Transactions
+  readonly shareStates: ShareStates
   readonly upstream: BrokerUpstream
   readonly transactor: Transactor
   readonly probes: HealthProbes
@@ -89,6 +91,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   })
   const producerIds = new ProducerIds(() => controller.allocateProducerIds(member.identity))
   const transactions = new Transactions({ ...core, log, creator, groups, producerIds })
+  const shareStates = new ShareStates({ ...core, log, creator, groups })
   const upstream = new BrokerUpstream({
     log,
     peers,
@@ -120,6 +123,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     clientMetrics: new ClientMetrics({ clock, compression, telemetry, settings, image }),
     authentication,
     transactions,
+    shareStates,
     producerIds,
     creator,
     balancer,
@@ -150,6 +154,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
   services.add(coordinators)
   services.add(transactions)
+  services.add(shareStates)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
     const sources = { coordinators, security: security.http, log }
@@ -198,6 +203,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     address,
     security,
     transactions,
+    shareStates,
     upstream,
     transactor,
     probes,

@@ -8,7 +8,8 @@
 // A write during the question voids the result, because it may belong to the next transaction.
 import type { Cancel } from '../../ports/clock.ts'
 import type { Partition } from '../../replication/partition.ts'
-import type { Caller, TransactionDeps } from './context.ts'
+import type { Caller } from '../cluster-log/serve-method.ts'
+import type { TransactionDeps } from './context.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { Grants } from './grants.ts'
 import type { MarkerWriter } from './marker-writer.ts'

@@ -4,7 +4,8 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { Transaction } from '../../transaction/state.ts'
-import type { Caller, TransactionDeps } from './context.ts'
+import type { Caller } from '../cluster-log/serve-method.ts'
+import type { TransactionDeps } from './context.ts'
 import type { MarkerWrite } from './methods.ts'
 
 const BACKOFF = { firstMs: 5, waitMsMax: 200 }

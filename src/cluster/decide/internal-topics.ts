@@ -5,7 +5,7 @@
 // The values are stored as overrides, so brokers of every version and with any defaults agree.
 import type { ControllerPolicy } from '../decision.ts'
 import type { ClusterImage, ConfigMap } from '../image.ts'
-import { isInternalTopic, TRANSACTIONS_TOPIC } from '../topic-name.ts'
+import { isInternalTopic, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../topic-name.ts'
 
 /** Adds the overrides that topic `name` must have. Returns `configs` itself if none is missing. */
 export function withPinnedSettings(
@@ -29,8 +29,10 @@ export function withPinnedSettings(
       configs.get('write.caching')?.trim().toLowerCase() === 'true' ? 'memory' : 'fsync',
     ],
     ...(image.isAlone ? [] : replicated),
-    // Under an earlier release, only a client could have created this topic.
-    ...(name === TRANSACTIONS_TOPIC ? [['cleanup.policy', 'compact'] as const] : []),
+    // Under an earlier release, only a client could have created these topics.
+    ...(name === TRANSACTIONS_TOPIC || name === SHARE_STATE_TOPIC
+      ? [['cleanup.policy', 'compact'] as const]
+      : []),
     ...configs,
   ])
   return pinned.size === configs.size ? configs : pinned

@@ -14,6 +14,7 @@ import {
   collisionKey,
   METADATA_TOPIC,
   OFFSETS_TOPIC,
+  SHARE_STATE_TOPIC,
   TRANSACTIONS_TOPIC,
   validateTopicName,
 } from '../topic-name.ts'
@@ -460,8 +461,9 @@ const validateNewPartitions = (
         'groups would lose their committed offsets.',
     )
   }
-  if (topic.name === TRANSACTIONS_TOPIC) {
-    const message = `Cannot add partitions to ${topic.name}: producers would lose their state.`
+  if (topic.name === TRANSACTIONS_TOPIC || topic.name === SHARE_STATE_TOPIC) {
+    const users = topic.name === TRANSACTIONS_TOPIC ? 'producers' : 'share groups'
+    const message = `Cannot add partitions to ${topic.name}: ${users} would lose their state.`
     return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
   }
   const addedCount = request.count - currentCount

@@ -1,0 +1,70 @@
+// Wires the share coordinator and its client. share-states.ts loads this file on first use.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { OFFSETS_TOPIC } from '../../cluster/topic-name.ts'
+import { partitionFor } from '../../coordinator/hash.ts'
+import type { SharePartitionKey, ShareStateStore } from '../../ports/share-state.ts'
+import { Step } from '../../share-state/shard.ts'
+import { failureCode, requireCoordinator, ShareStateClient } from './client.ts'
+import type { ShareStateDeps } from './context.ts'
+import { ShareCoordinator } from './coordinator.ts'
+import { ATTACH, RUN } from './methods.ts'
+
+/** The running share state service of one broker. */
+export interface ShareStateService extends Omit<ShareStateStore, 'onReset'> {
+  readonly coordinator: ShareCoordinator
+  readonly client: ShareStateClient
+}
+
+/** Starts the service. */
+export function startShareState(
+  deps: ShareStateDeps,
+  onReset: (key: SharePartitionKey) => void,
+): ShareStateService {
+  const { member, log, creator } = deps
+  const coordinator = new ShareCoordinator(deps, onReset)
+  const client = new ShareStateClient(deps, coordinator)
+  const attachHere = async (groupId: string, topicId: string): Promise<{ code: number }> => {
+    const length = member.image().topicById(topicId)?.partitions.size ?? 0
+    const results = await Promise.all(
+      Array.from({ length }, (_, partition) =>
+        client.run(Step.CREATE, { groupId, topicId, partition }),
+      ),
+    )
+    const code = results.find((one) => one.code !== 0)?.code ?? ErrorCode.NONE
+    requireCoordinator(code)
+    return { code }
+  }
+  const attach = async (groupId: string, topicId: string): Promise<number> => {
+    await client.enable()
+    if (member.image().topicByName(OFFSETS_TOPIC) === undefined) {
+      await creator.createOne(OFFSETS_TOPIC)
+      await log.fresh.catchUp()
+    }
+    const topic = member.image().topicByName(OFFSETS_TOPIC)
+    if (topic === undefined) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    const at = { topicId: topic.id, partition: partitionFor(groupId, topic.partitions.size) }
+    const { code } = await log.route(
+      at,
+      {},
+      {
+        kind: 'idempotent write',
+        local: () => attachHere(groupId, topicId),
+        remote: (send) => send(ATTACH, { groupId, topicId }),
+      },
+    )
+    return code
+  }
+  member.peers.handle(RUN, async ({ requests }) => ({ results: await coordinator.run(requests) }))
+  member.peers.handle(ATTACH, ({ groupId, topicId }) => attachHere(groupId, topicId))
+  coordinator.follow(false)
+  return {
+    coordinator,
+    client,
+    async read(key, leaderEpoch) {
+      const result = await client.run(Step.READ, key, { leaderEpoch })
+      return result.code === ErrorCode.NONE ? result : result.code
+    },
+    write: async (key, change) => (await client.run(Step.WRITE, key, change)).code,
+    attach: (groupId, topicId) => attach(groupId, topicId).catch(failureCode),
+  }
+}
