@@ -25,6 +25,8 @@ export interface StateMachine {
   settledRecords?(): Iterator<KeyValue | null>
   /** The approximate length of `records`. */
   readonly liveRecords: number
+  /** Imports the code that the replayed state needs. Returns null if it needs none. */
+  prepare?(): Promise<unknown> | null
   /** Called after the last `replay`, with the duration of the load. */
   loaded?(ms: number): void
   /** Called before the first request. Timers start here. */

@@ -249,6 +249,8 @@ export class CoordinatorRuntime<State extends StateMachine> {
           loaded.rewrite.replayed()
         }
       }
+      const preparing = loaded.state.prepare?.()
+      if (preparing) await preparing
       if (!isCurrent()) return
       loaded.state.loaded?.(Math.round(clock.monotonicMs() - startMs))
       slot.loaded = loaded

@@ -7,9 +7,17 @@ import { CoordinatorRuntime } from '../coordinator/runtime.ts'
 import type { ProducerMarker } from '../log/state/producers.ts'
 import type { Cancel } from '../ports/clock.ts'
 import { joinFailed, syncFailed } from './classic/types.ts'
-import type { GroupDescription, JoinReply, MemberIdentity, SyncReply } from './classic/types.ts'
+import type {
+  GroupDescription,
+  Instant,
+  JoinReply,
+  MemberIdentity,
+  SyncReply,
+} from './classic/types.ts'
 import { groupCounters } from './metrics.ts'
 import type { GroupCounters } from './metrics.ts'
+import { GroupTypes } from './modern/host.ts'
+import type { ModernGroup, Refusal } from './modern/types.ts'
 import { checkDelete } from './offsets.ts'
 import type { GroupLimits, GroupPorts } from './options.ts'
 import { GroupPartition } from './partition.ts'
@@ -44,19 +52,27 @@ export interface LeaveReply {
   readonly codes: readonly number[]
 }
 
+const refused = (errorCode: number, errorMessage: string | null = null): Refusal => ({
+  errorCode,
+  errorMessage,
+})
+
 /** The coordinator of all groups on this broker. */
 export class GroupCoordinator {
   readonly limits: GroupLimits
   readonly counters: GroupCounters
   readonly runtime: CoordinatorRuntime<GroupPartition>
   readonly ports: GroupPorts
+  readonly #types: GroupTypes
   #cancelExpiry: Cancel | null = null
 
   constructor(limits: GroupLimits, ports: GroupPorts) {
     this.limits = limits
     this.counters = groupCounters(ports.telemetry)
     this.ports = ports
+    this.#types = new GroupTypes(ports.modern)
     const shared: PartitionDeps = {
+      types: this.#types,
       ports,
       limits,
       counters: this.counters,
@@ -101,6 +117,34 @@ export class GroupCoordinator {
     return isMoving ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : partition
   }
 
+  /**
+   * Runs a request on a modern group, and resolves once the state that it saw or wrote is durable.
+   * `join` creates a missing group, and `read` must write nothing. The caller checks the feature.
+   */
+  async change<G extends ModernGroup, R>(
+    { type, groupId, mode }: { type: G['type']; groupId: string; mode: 'join' | 'write' | 'read' },
+    run: (group: G, at: Instant) => R,
+  ): Promise<R | Refusal> {
+    if (mode === 'join' && !isStorable(groupId)) return refused(ErrorCode.INVALID_GROUP_ID)
+    if (mode === 'join') await this.#types.load(type)
+    const partition = this.locate(groupId)
+    if (typeof partition === 'number') return refused(partition)
+    const { shard, writer } = partition
+    if (mode !== 'read' && writer.isFull) return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    const old = shard.get(groupId)?.group
+    const isReplaced = old?.type === 'classic' && old.state === 'Empty' && type !== 'share'
+    if (old?.type !== type && !(mode === 'join' && (old === undefined || isReplaced))) {
+      const reason = old === undefined ? 'not found' : `is not a ${type} group`
+      return refused(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} ${reason}.`)
+    }
+    const entry = partition.getOrCreate(groupId)
+    if (entry === null) return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    const group = (old?.type === type ? old : partition.build(entry, type)) as G
+    const result = partition.change(entry, group, (at) => run(group, at))
+    const code = await writer.durable()
+    return code === ErrorCode.NONE ? result : refused(code)
+  }
+
   /** Handles a JoinGroup. Resolves when the join phase ends. Retains the request's bytes. */
   join(groupId: string, request: JoinRequest): Promise<JoinReply> | JoinReply {
     const { memberId } = request
@@ -116,6 +160,13 @@ export class GroupCoordinator {
     const partition = this.locate(groupId)
     if (typeof partition === 'number') return joinFailed(partition, memberId)
     if (partition.writer.isFull) return joinFailed(ErrorCode.COORDINATOR_NOT_AVAILABLE, memberId)
+    const old = partition.shard.get(groupId)
+    if (old !== undefined && old.group.type !== 'classic') {
+      const isReplaced = old.group.state === 'Empty' && old.group.type !== 'share'
+      if (!isReplaced) return joinFailed(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, memberId)
+      if (memberId !== '') return joinFailed(ErrorCode.UNKNOWN_MEMBER_ID, memberId)
+      partition.makeClassic(old)
+    }
     // Only a join without a member id may create a group.
     const entry = memberId === '' ? partition.getOrCreate(groupId) : partition.shard.get(groupId)
     if (entry === undefined) return joinFailed(ErrorCode.UNKNOWN_MEMBER_ID, memberId)
@@ -128,7 +179,7 @@ export class GroupCoordinator {
     const found = this.#find(groupId)
     if (typeof found === 'number') return syncFailed(found)
     const { partition, entry } = found
-    if (entry === undefined) return syncFailed(ErrorCode.UNKNOWN_MEMBER_ID)
+    if (entry?.group.type !== 'classic') return syncFailed(ErrorCode.UNKNOWN_MEMBER_ID)
     return new Promise((resolve) => partition.sync(entry, request, resolve))
   }
 
@@ -138,7 +189,7 @@ export class GroupCoordinator {
     if (found === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return ErrorCode.NONE
     if (typeof found === 'number') return found
     const { partition, entry } = found
-    if (entry === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
+    if (entry?.group.type !== 'classic') return ErrorCode.UNKNOWN_MEMBER_ID
     // A heartbeat only extends a deadline, so the group's timer needs no update.
     return entry.group.heartbeat(identity, generation, partition.now())
   }
@@ -149,16 +200,17 @@ export class GroupCoordinator {
     if (typeof found === 'number') return { code: found, codes: [] }
     const { partition, entry } = found
     const unknown = ErrorCode.UNKNOWN_MEMBER_ID
-    if (entry === undefined) return { code: ErrorCode.NONE, codes: leaving.map(() => unknown) }
+    if (entry?.group.type !== 'classic') return { code: 0, codes: leaving.map(() => unknown) }
     const codes = partition.leave(entry, leaving)
     return partition.writer.durable().then((code) => ({ code, codes: code === 0 ? codes : [] }))
   }
 
-  /** Returns the group's description, null if it does not exist, or an error code. */
+  /** Returns a classic group's description, null if there is none, or an error code. */
   describe(groupId: string): GroupDescription | null | number {
     const partition = this.locate(groupId)
     if (typeof partition === 'number') return partition
-    return partition.shard.get(groupId)?.group.describe() ?? null
+    const group = partition.shard.get(groupId)?.group
+    return group?.type === 'classic' ? group.describe() : null
   }
 
   /** Lists this broker's groups. Returns an error code until all its partitions are loaded. */

@@ -36,6 +36,8 @@ export interface CommitRequest {
   readonly retentionMs: number
   /** The code for an unknown group with a generation. GROUP_ID_NOT_FOUND from version 9 [O1]. */
   readonly unknownGroupCode: number
+  /** Whether this is an OffsetCommit before version 9, which cannot carry a member epoch. */
+  readonly isBeforeEpochs?: boolean
   readonly items: readonly CommitItem[]
 }
 
@@ -138,7 +140,7 @@ function commit(
   }
   if (entry === null) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const at = partition.now()
-  const code = entry.group.checkCommit(member, generation, at, producer !== null)
+  const code = entry.group.checkCommit(member, generation, at, producer !== null, request)
   if (code !== ErrorCode.NONE) return failAll(code)
   const { metadataLengthMax } = coordinator.limits
   const expireMs = request.retentionMs < 0 ? -1 : at.wallMs + request.retentionMs
@@ -174,11 +176,17 @@ export function fetchOffsets(
   groupId: string,
   topics: readonly FetchTopic[] | null,
   requireStable: boolean,
+  member?: { readonly memberId: string | null; readonly memberEpoch: number },
 ): Promise<FetchReply> | FetchReply {
   const partition = coordinator.locate(groupId)
   if (typeof partition === 'number') return { code: partition, topics: [] }
   const { shard, writer } = partition
-  const offsets = shard.get(groupId)?.offsets
+  const { group, offsets } = shard.get(groupId) ?? {}
+  const { memberId = null, memberEpoch = -1 } = member ?? {}
+  if (group !== undefined && group.type !== 'classic' && (memberId !== null || memberEpoch >= 0)) {
+    const code = group.checkFetch(memberId ?? '', memberEpoch)
+    if (code !== ErrorCode.NONE) return { code, topics: [] }
+  }
   const found = (topics ?? allTopics(offsets)).map(({ topic, topicId, partitions }) => ({
     topic,
     partitions: partitions.map((index) =>

@@ -3,7 +3,6 @@
 // writes the tombstones. pending-offsets.ts holds the commits of open transactions.
 import { ErrorCode } from '../base/error-codes.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic/subscription.ts'
-import type { GroupState } from './classic/types.ts'
 
 /** A position that a group committed. */
 export interface CommittedOffset {
@@ -80,7 +79,9 @@ export class GroupOffsets {
 
 /** The group state that the expiry and deletion rules depend on. */
 export interface OffsetOwner {
-  readonly state: GroupState
+  readonly type?: string
+  /** Spelled as in ListGroups. */
+  readonly state: string
   /** null for a simple group. */
   readonly protocolType: string | null
   /** The subscribed topics, or null if the subscriptions cannot be parsed. */
@@ -97,9 +98,9 @@ export function checkDelete(group: OffsetOwner): number {
 
 /** Returns 0 if the group allows offset deletion. Check `isSubscribed` per topic too [G22]. */
 export function checkOffsetDelete(group: OffsetOwner): number {
-  if (group.state === 'Dead') return ErrorCode.GROUP_ID_NOT_FOUND
+  if (group.state === 'Dead' || group.type === 'share') return ErrorCode.GROUP_ID_NOT_FOUND
   if (group.state === 'Empty') return ErrorCode.NONE
-  const isConsumer = group.protocolType === CONSUMER_PROTOCOL_TYPE
+  const isConsumer = group.protocolType === CONSUMER_PROTOCOL_TYPE || group.type === 'streams'
   return isConsumer ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP
 }
 

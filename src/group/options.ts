@@ -3,6 +3,7 @@
 import type { CoordinatorLimits, CoordinatorPorts } from '../coordinator/options.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { ClassicLimits } from './classic/types.ts'
+import type { ModernPorts } from './modern/types.ts'
 
 /** Bounds and delays of the whole coordinator. */
 export interface GroupLimits extends ClassicLimits, CoordinatorLimits {
@@ -26,6 +27,7 @@ export interface GroupLimits extends ClassicLimits, CoordinatorLimits {
 /** The ports of a coordinator. */
 export interface GroupPorts extends CoordinatorPorts {
   readonly crypto: Pick<Crypto, 'crc32c' | 'uuid'>
+  readonly modern: ModernPorts
   /** Whether a topic has been deleted. With an id, a new topic of the same name does not count. */
   isDeleted(topic: string, topicId: string | null): boolean
 }

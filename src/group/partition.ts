@@ -1,12 +1,13 @@
 // The state machine that the coordinator runtime keeps for one `__consumer_offsets` partition.
 // Requests change memory immediately. A response that depends on a change waits until the change is
 // durable. Each group has one timer, set to its earliest deadline.
-import { assert } from '../base/assert.ts'
+import { assert, must } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { fits, type KeyValue, type Marker, type Producer } from '../coordinator/batches.ts'
 import type { StateMachine } from '../coordinator/options.ts'
 import type { Writer } from '../coordinator/writer.ts'
 import type { Cancel } from '../ports/clock.ts'
+import { ClassicGroup } from './classic/group.ts'
 import type {
   GroupEffect,
   Instant,
@@ -17,16 +18,24 @@ import type {
   SyncReply,
 } from './classic/types.ts'
 import type { GroupCounters } from './metrics.ts'
+import { createHost, isChange } from './modern/host.ts'
+import type { GroupTypes } from './modern/host.ts'
+import type { ModernGroup, ModernType, Refusal } from './modern/types.ts'
 import type { GroupLimits, GroupPorts } from './options.ts'
-import { decodeRecord, encodeRecord } from './records.ts'
-import type { GroupRecord, OffsetRecord } from './records.ts'
-import { Shard } from './shard.ts'
+import { decodeRecord, encodeRecord, MODERN_RECORDS } from './records.ts'
+import type { GroupRecord, ModernRecord, OffsetRecord } from './records.ts'
+import { isPortable, isStored, modernTombstones, modernTypeOf, Shard } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
 /** The client-supplied fields of a JoinGroup. */
 export type JoinRequest = Omit<JoinEvent, 'at' | 'ticket' | 'freshMemberId'>
 /** The client-supplied fields of a SyncGroup. */
 export type SyncRequest = Omit<SyncEvent, 'at' | 'ticket'>
+
+const TOO_LARGE: Refusal = {
+  errorCode: ErrorCode.UNKNOWN_SERVER_ERROR,
+  errorMessage: 'A record of the group exceeds max.message.bytes of __consumer_offsets.',
+}
 
 interface Timer {
   readonly dueMs: number
@@ -38,6 +47,7 @@ export interface PartitionDeps {
   readonly ports: GroupPorts
   readonly limits: GroupLimits
   readonly counters: GroupCounters
+  readonly types: GroupTypes
   /** Whether this broker may take one more group. */
   readonly hasRoomForGroup: () => boolean
   /** Returns the partition that a group belongs to. */
@@ -55,6 +65,8 @@ export class GroupPartition implements StateMachine {
   readonly #joins = new Map<number, (reply: JoinReply) => void>()
   readonly #syncs = new Map<number, (reply: SyncReply) => void>()
   readonly #timers = new Map<string, Timer>()
+  /** The records of the modern group that is being changed. */
+  readonly #staged: ModernRecord[] = []
   #lastTicket = 0
 
   constructor(writer: Writer, index: number, shared: PartitionDeps) {
@@ -82,12 +94,25 @@ export class GroupPartition implements StateMachine {
     for (const record of this.shard.records()) yield encodeRecord(record)
   }
 
+  /** The records that belong in a snapshot. */
+  portableRecords(): KeyValue[] {
+    return [...this.shard.records()].filter(isPortable).map(encodeRecord)
+  }
+
   *settledRecords(): Generator<KeyValue | null, void, undefined> {
     for (const record of this.shard.settledRecords()) yield record && encodeRecord(record)
   }
 
   get liveRecords(): number {
     return this.shard.liveRecords
+  }
+
+  prepare(): Promise<unknown> | null {
+    const types = new Set<ModernType | null>()
+    for (const entry of this.shard.entries()) types.add(modernTypeOf(entry))
+    const needed = [...types].filter((type) => type !== null)
+    if (needed.length === 0) return null
+    return Promise.all(needed.map((type) => this.#shared.types.load(type)))
   }
 
   loaded(ms: number): void {
@@ -102,7 +127,10 @@ export class GroupPartition implements StateMachine {
   open(): void {
     const { ports } = this.#shared
     this.shard.activate(this.now())
-    for (const entry of this.shard.entries()) this.#arm(entry)
+    for (const entry of this.shard.entries()) {
+      if (entry.modern !== null) this.#restoreModern(entry)
+      this.#arm(entry)
+    }
     // The previous coordinator may have stopped before it wrote the tombstones.
     this.deleteTopicOffsets(ports.isDeleted)
     const groups = this.shard.strayCount
@@ -122,22 +150,60 @@ export class GroupPartition implements StateMachine {
     return this.#shared.hasRoomForGroup() ? this.shard.getOrCreate(groupId) : null
   }
 
+  /** Builds a modern group from the entry's records. It replaces the entry's group in `change`. */
+  build(entry: GroupEntry, type: ModernType): ModernGroup {
+    const host = createHost(entry, this.#shared.ports.modern, this.#staged)
+    return this.#shared.types.get(type).restore(host, this.now())
+  }
+
+  /** Runs a change of a modern group, and writes its records. */
+  change<R>(entry: GroupEntry, group: ModernGroup, run: (at: Instant) => R): R | Refusal {
+    const { ports, counters } = this.#shared
+    const at = this.now()
+    const result = run(at)
+    const records = this.#staged.splice(0)
+    const old = entry.group
+    if (!records.every((record) => fits(encodeRecord(record), ports.log.batchBytesMax(), ports))) {
+      counters.refusedStores.value++
+      if (old === group) entry.group = this.build(entry, group.type)
+      this.refresh(entry)
+      return TOO_LARGE
+    }
+    for (const record of records) if (isChange(entry, record)) this.#apply([record])
+    if (old.type === 'classic' && entry.modern !== null) {
+      entry.group = group
+      if (entry.stored !== null)
+        this.#apply([{ kind: 'group', groupId: entry.groupId, group: null }])
+      this.#sendReplies(old.end(ErrorCode.REBALANCE_IN_PROGRESS, at))
+    }
+    this.refresh(entry)
+    return result
+  }
+
+  /** Replaces an empty modern group with an empty classic one. Its offsets stay. */
+  makeClassic(entry: GroupEntry): void {
+    entry.group = new ClassicGroup(entry.groupId, this.#shared.limits)
+    this.#apply(modernTombstones(entry))
+    this.refresh(entry)
+  }
+
   join(entry: GroupEntry, request: JoinRequest, done: (reply: JoinReply) => void): void {
     const ticket = ++this.#lastTicket
     this.#joins.set(ticket, done)
     const prefix = request.instanceId ?? request.clientId
     const freshMemberId = `${prefix}-${this.#shared.ports.crypto.uuid()}`
-    this.#runEffects(entry, entry.group.join({ ...request, at: this.now(), ticket, freshMemberId }))
+    const group = classicOf(entry)
+    this.#runEffects(entry, group.join({ ...request, at: this.now(), ticket, freshMemberId }))
   }
 
   sync(entry: GroupEntry, request: SyncRequest, done: (reply: SyncReply) => void): void {
     const ticket = ++this.#lastTicket
     this.#syncs.set(ticket, done)
-    this.#runEffects(entry, entry.group.sync({ ...request, at: this.now(), ticket }))
+    this.#runEffects(entry, classicOf(entry).sync({ ...request, at: this.now(), ticket }))
   }
 
   leave(entry: GroupEntry, leaving: readonly MemberIdentity[]): readonly number[] {
-    const { codes, effects } = entry.group.leave(leaving, this.now())
+    const { codes, effects } = classicOf(entry).leave(leaving, this.now())
     this.#runEffects(entry, effects)
     return codes
   }
@@ -149,10 +215,7 @@ export class GroupPartition implements StateMachine {
 
   /** Applies and writes commits, which take effect with the producer's transaction if any. */
   commit(records: readonly OffsetRecord[], producer: Producer | null): void {
-    if (producer === null || records.length === 0) {
-      for (const record of records) this.shard.apply(record)
-      return this.write(records)
-    }
+    if (producer === null || records.length === 0) return this.#apply(records)
     for (const record of records) this.shard.stage(record, producer.producerId)
     this.writer.appendPending(records.map(encodeRecord), producer)
   }
@@ -196,16 +259,33 @@ export class GroupPartition implements StateMachine {
     const records = this.shard.tombstones(entry)
     this.shard.remove(entry)
     this.#disarm(entry.groupId)
-    this.#runEffects(entry, entry.group.end(ErrorCode.GROUP_ID_NOT_FOUND, this.now()))
+    this.#end(entry, ErrorCode.GROUP_ID_NOT_FOUND)
     this.write(records)
   }
 
   close(code: number): void {
     for (const { cancel } of this.#timers.values()) cancel()
     this.#timers.clear()
-    for (const { group } of this.shard.entries()) this.#sendReplies(group.end(code, this.now()))
+    for (const entry of this.shard.entries()) this.#end(entry, code)
     assert(this.#joins.size === 0, 'Partition closed with pending JoinGroup requests')
     assert(this.#syncs.size === 0, 'Partition closed with pending SyncGroup requests')
+  }
+
+  #end({ group }: GroupEntry, code: number): void {
+    if (group.type === 'classic') this.#sendReplies(group.end(code, this.now()))
+  }
+
+  #apply(records: readonly GroupRecord[]): void {
+    for (const record of records) this.shard.apply(record)
+    this.write(records)
+  }
+
+  /** Builds a replayed group, and deletes the records that an interrupted change left behind. */
+  #restoreModern(entry: GroupEntry): void {
+    const type = modernTypeOf(entry)
+    const own: readonly number[] = type === null ? [] : MODERN_RECORDS[type]
+    this.#apply(modernTombstones(entry).filter((record) => !own.includes(record.type)))
+    if (type !== null) entry.group = this.build(entry, type)
   }
 
   /** Runs a group's effects and updates its timer. Removes the group if it has no state left. */
@@ -217,7 +297,7 @@ export class GroupPartition implements StateMachine {
     const current = this.shard.get(entry.groupId)
     if (current === undefined) this.#disarm(entry.groupId)
     if (current !== entry) return
-    const hasNoRecords = entry.stored === null && !this.shard.hasOffsets(entry)
+    const hasNoRecords = !isStored(entry) && !this.shard.hasOffsets(entry)
     if (hasNoRecords && entry.group.isVacant) {
       this.shard.remove(entry)
       this.#disarm(entry.groupId)
@@ -244,6 +324,7 @@ export class GroupPartition implements StateMachine {
     const { groupId } = entry
     const record = encodeRecord({ kind: 'group', groupId, group: effect.group })
     const { token } = effect
+    const group = classicOf(entry)
     const { log } = this.#shared.ports
     if (!fits(record, log.batchBytesMax(), this.#shared.ports)) {
       const code = ErrorCode.UNKNOWN_SERVER_ERROR
@@ -251,7 +332,7 @@ export class GroupPartition implements StateMachine {
       // Defer the failure, because the group's current effects are still being processed.
       this.#shared.ports.clock.turn(() => {
         if (this.writer.isClosed) return
-        this.#runEffects(entry, entry.group.onStoreRejected(token, code, this.now()))
+        this.#runEffects(entry, group.onStoreRejected(token, code, this.now()))
       })
       return
     }
@@ -259,7 +340,7 @@ export class GroupPartition implements StateMachine {
     this.#shared.counters.stores.value++
     this.writer.append([record])
     this.writer.whenDurable((code) => {
-      if (code === ErrorCode.NONE) this.#runEffects(entry, entry.group.onStored(token, this.now()))
+      if (code === ErrorCode.NONE) this.#runEffects(entry, group.onStored(token, this.now()))
     })
   }
 
@@ -292,6 +373,11 @@ export class GroupPartition implements StateMachine {
       this.#shared.counters.lateTimers.value++
       entry.group.extendDeadlines(lateMs + lateTimerMs, at)
     }
-    this.#runEffects(entry, entry.group.expire(at))
+    const { group } = entry
+    if (group.type === 'classic') this.#runEffects(entry, group.expire(at))
+    else this.change(entry, group, () => group.expire(at))
   }
 }
+
+const classicOf = ({ group }: GroupEntry): ClassicGroup =>
+  must(group.type === 'classic' ? group : null, 'The group is not classic')

@@ -1,6 +1,7 @@
 // Encodes the keys and values of `__consumer_offsets` in Kafka's format. Kafka's tools can read
 // these records, and the coordinator can load a log that Kafka wrote. A key starts with its kind (0
-// or 1 for an offset, 2 for a group). A value starts with its version.
+// or 1 for an offset, 2 for a classic group, more for a modern one). A value starts with its
+// version. The values of modern groups stay bytes here.
 //
 // Groups are written as version 3. Offsets are written as version 1 if the client requested a
 // retention, as version 4 if the topic id is known, and otherwise as version 3. All versions are
@@ -16,12 +17,21 @@ import { offsetCommitKey, offsetCommitValue } from '../wire/messages/internal/of
 import type { Input, Schema } from '../wire/schema.ts'
 import { ZERO_UUID } from '../wire/schema.ts'
 import type { StoredGroup } from './classic/types.ts'
+import type { ModernType } from './modern/types.ts'
 import type { CommittedOffset } from './offsets.ts'
 
 /** Kind of an offset before Kafka 0.8.2; laid out like kind 1. */
 const KIND_OFFSET_LEGACY = 0
 const KIND_OFFSET = 1
 const KIND_GROUP = 2
+
+/** The record types of each type of modern group. The first is the group's metadata record. */
+export const MODERN_RECORDS: Readonly<Record<ModernType, readonly [number, ...number[]]>> = {
+  consumer: [3, 5, 6, 7, 8, 16],
+  share: [11, 10, 12, 13, 14, 15],
+  streams: [17, 19, 20, 21, 22, 23],
+}
+const MODERN_KINDS = new Set(Object.values(MODERN_RECORDS).flat())
 
 const GROUP_VERSION = 3
 const OFFSET_VERSION = 3
@@ -37,10 +47,20 @@ export interface OffsetRecord {
   readonly committed: CommittedOffset | null
 }
 
+/** A record of a modern group. `GroupHost` explains its type and name. */
+export interface ModernRecord {
+  readonly kind: 'modern'
+  readonly groupId: string
+  readonly type: number
+  readonly name: string | null
+  readonly value: Uint8Array | null
+}
+
 /** One change of a coordinator's state. A null value is a tombstone. */
 export type GroupRecord =
   | { readonly kind: 'group'; readonly groupId: string; readonly group: StoredGroup | null }
   | OffsetRecord
+  | ModernRecord
 
 /**
  * Whether `record` is newer than a record with the same key in another partition. Log offsets are
@@ -61,6 +81,8 @@ export function isNewer(record: GroupRecord, other: GroupRecord): boolean {
 /** Maximum size of a string in a record. The length prefix is an int16. */
 export const TEXT_BYTES_MAX = 32_767
 
+const UNKNOWN_VERSION = 'A value of __consumer_offsets has an unknown version'
+
 const utf8 = new TextEncoder()
 
 /** Whether `text` fits in a record's string field with `suffixBytes` to spare. */
@@ -70,8 +92,16 @@ export function isStorable(text: string, suffixBytes = 0): boolean {
   return text.length <= bytesMax && utf8.encode(text).length <= bytesMax
 }
 
-/** Encodes a record into new arrays that the caller owns. */
+/** Encodes a record. The result stays valid, and must not be changed. */
 export function encodeRecord(record: GroupRecord): KeyValue {
+  if (record.kind === 'modern') {
+    scratch.reset()
+    scratch.int16(record.type)
+    // Each field of these keys is a string, like the only field of a classic group's key.
+    encode(groupMetadataKey, 0, { group: record.groupId }, scratch)
+    if (record.name !== null) encode(groupMetadataKey, 0, { group: record.name }, scratch)
+    return { key: scratch.copy(), value: record.value }
+  }
   if (record.kind === 'group') {
     const { groupId, group } = record
     const key = encodeTagged(KIND_GROUP, groupMetadataKey, 0, { group: groupId })
@@ -92,6 +122,12 @@ export function decodeRecord(key: Uint8Array, value: Uint8Array | null): GroupRe
   if (kind === KIND_GROUP) {
     const groupId = decode(groupMetadataKey, 0, reader).group
     return { kind: 'group', groupId, group: value === null ? null : decodeGroup(groupId, value) }
+  }
+  if (MODERN_KINDS.has(kind)) {
+    const groupId = decode(groupMetadataKey, 0, reader).group
+    const name = reader.left === 0 ? null : decode(groupMetadataKey, 0, reader).group
+    if (value !== null && new Reader(value).int16() !== 0) throw new FormatError(UNKNOWN_VERSION)
+    return { kind: 'modern', groupId, type: kind, name, value: value && new Uint8Array(value) }
   }
   if (kind !== KIND_OFFSET && kind !== KIND_OFFSET_LEGACY) return null
   const { group: groupId, topic, partition } = decode(offsetCommitKey, 0, reader)
@@ -178,7 +214,7 @@ function decodeOffset(bytes: Uint8Array): CommittedOffset {
 const scratch = new Writer(1024)
 
 /** Encodes an int16 tag (a key's kind or a value's version) followed by the message. */
-function encodeTagged<T>(
+export function encodeTagged<T>(
   tag: number,
   schema: Schema<T>,
   version: number,
@@ -191,11 +227,10 @@ function encodeTagged<T>(
   return writer.copy()
 }
 
-function decodeVersioned<T>(schema: Schema<T>, bytes: Uint8Array): T {
+/** Decodes a value that starts with its version. */
+export function decodeVersioned<T>(schema: Schema<T>, bytes: Uint8Array): T {
   const reader = new Reader(bytes)
   const version = reader.int16()
-  if (version < schema.min || version > schema.max) {
-    throw new FormatError('A value of __consumer_offsets has an unknown version')
-  }
+  if (version < schema.min || version > schema.max) throw new FormatError(UNKNOWN_VERSION)
   return decode(schema, version, reader)
 }

@@ -7,23 +7,55 @@
 import { assert, must } from '../base/assert.ts'
 import { ClassicGroup } from './classic/group.ts'
 import type { ClassicLimits, Instant, StoredGroup } from './classic/types.ts'
+import type { ModernGroup, ModernType } from './modern/types.ts'
 import { GroupOffsets } from './offsets.ts'
 import type { GroupPorts } from './options.ts'
 import { PendingOffsets } from './pending-offsets.ts'
-import { isNewer } from './records.ts'
-import type { GroupRecord, OffsetRecord } from './records.ts'
+import { isNewer, MODERN_RECORDS } from './records.ts'
+import type { GroupRecord, ModernRecord, OffsetRecord } from './records.ts'
 
 /** A group of any protocol. Each protocol has a folder with its state machine. */
-export type Group = ClassicGroup
+export type Group = ClassicGroup | ModernGroup
 
 /** A group with its offsets. */
 export interface GroupEntry {
   readonly groupId: string
   group: Group
   readonly offsets: GroupOffsets
-  /** The group's last logged state, or null if the log has no group record. */
+  /** The last logged state of a classic group, or null if the log has no such record. */
   stored: StoredGroup | null
+  /** The live records of a modern group by `slotOf`, or null if there are none. */
+  modern: Map<string, ModernRecord> | null
 }
+
+/** Identifies a record within its modern group. */
+export const slotOf = (type: number, name: string | null): string => `${type}:${name ?? ''}`
+
+/** Whether the log has a record of the group itself. */
+export const isStored = (entry: GroupEntry): boolean =>
+  entry.stored !== null || entry.modern !== null
+
+/**
+ * The type of a group's records, or null if it is classic. A conversion writes the classic record
+ * first or deletes it last, so that record wins after a crash.
+ */
+export function modernTypeOf({ stored, modern }: GroupEntry): ModernType | null {
+  if (stored !== null || modern === null) return null
+  const types = Object.keys(MODERN_RECORDS) as ModernType[]
+  return types.find((type) => modern.has(slotOf(MODERN_RECORDS[type][0], null))) ?? null
+}
+
+/** Returns the tombstones of a modern group. The one of its metadata record is first. */
+export function modernTombstones({ modern }: GroupEntry): ModernRecord[] {
+  const firsts = Object.values(MODERN_RECORDS).map(([type]) => type)
+  const rank = ({ type }: ModernRecord): number => (firsts.includes(type) ? 0 : 1)
+  const tombstones = Array.from(modern?.values() ?? [], (record) => ({ ...record, value: null }))
+  return tombstones.sort((a, b) => rank(a) - rank(b))
+}
+
+/** Whether a record belongs in another partition or in a snapshot. A modern member's does not. */
+export const isPortable = (record: GroupRecord): boolean =>
+  record.kind !== 'modern' || record.name === null
 
 /**
  * A record that keeps an empty group alive after its last offset is deleted. As in Kafka, tools
@@ -50,8 +82,8 @@ export class Shard {
   readonly #limits: ClassicLimits
   readonly #entries = new Map<string, GroupEntry>()
   readonly #strays = new Map<string, GroupEntry>()
-  /** Number of offsets, including those of strays. */
-  #offsetCount = 0
+  /** Number of offsets and of modern groups' records, including those of strays. */
+  #recordCount = 0
 
   constructor(limits: ClassicLimits) {
     this.#limits = limits
@@ -64,7 +96,7 @@ export class Shard {
 
   /** Approximate number of records in a fully compacted log. */
   get liveRecords(): number {
-    return this.#entries.size + this.#strays.size + this.#offsetCount
+    return this.#entries.size + this.#strays.size + this.#recordCount
   }
 
   get strayCount(): number {
@@ -88,20 +120,13 @@ export class Shard {
   /** Removes a stray from memory. The caller must write its `tombstones`. */
   removeStray(entry: GroupEntry): void {
     assert(this.#strays.get(entry.groupId) === entry, 'Cannot remove an unknown stray')
-    this.#offsetCount -= entry.offsets.size
+    this.#recordCount -= entry.offsets.size + (entry.modern?.size ?? 0)
     this.#strays.delete(entry.groupId)
   }
 
   /** Applies a relocated record if it is newer than the local one. Call it before `activate`. */
   adopt(record: GroupRecord): boolean {
-    const existing = this.#entries.get(record.groupId)
-    const isNew =
-      record.kind === 'group'
-        ? isNewer(record, { ...record, group: existing?.stored ?? null })
-        : isNewer(record, {
-            ...record,
-            committed: existing?.offsets.get(record.topic, record.partition) ?? null,
-          })
+    const isNew = supersedes(record, this.#entries.get(record.groupId))
     if (isNew) this.apply(record)
     return isNew
   }
@@ -119,7 +144,7 @@ export class Shard {
     let entry = this.#entries.get(groupId)
     if (entry === undefined) {
       const group = new ClassicGroup(groupId, this.#limits)
-      entry = { groupId, group, offsets: new GroupOffsets(), stored: null }
+      entry = { groupId, group, offsets: new GroupOffsets(), stored: null, modern: null }
       this.#entries.set(groupId, entry)
     }
     return entry
@@ -128,7 +153,7 @@ export class Shard {
   /** Removes a group from memory. The caller must write its `tombstones`. */
   remove(entry: GroupEntry): void {
     assert(this.#entries.get(entry.groupId) === entry, 'Cannot remove an unknown group')
-    this.#offsetCount -= entry.offsets.size
+    this.#recordCount -= entry.offsets.size + (entry.modern?.size ?? 0)
     this.#entries.delete(entry.groupId)
     for (const record of this.pending.of(entry.groupId)) this.pending.delete(record)
   }
@@ -140,11 +165,11 @@ export class Shard {
 
   /** Applies a live or replayed record. Members are rebuilt only by `activate`. */
   apply(record: GroupRecord): void {
-    if (record.kind === 'group') {
+    if (record.kind !== 'offset') {
       const entry = this.getOrCreate(record.groupId)
-      entry.stored = record.group
-      if (record.group === null && !this.hasOffsets(entry)) this.remove(entry)
-      return
+      if (record.kind === 'group') entry.stored = record.group
+      else this.#setModern(entry, record)
+      return this.#removeIfUnused(entry)
     }
     if (record.committed !== null) {
       this.pending.supersede(record)
@@ -174,7 +199,7 @@ export class Shard {
     return entries
   }
 
-  /** Restores every group from its stored state after replay. Sessions start at `at`. */
+  /** Restores every classic group from its stored state after replay. Sessions start at `at`. */
   activate(at: Instant): void {
     for (const entry of this.#entries.values()) {
       if (entry.stored === null) continue
@@ -228,7 +253,7 @@ export class Shard {
       if (!isCommitted) records.push({ ...record, committed: null })
     }
     if (entry.stored !== null) records.push({ kind: 'group', groupId, group: null })
-    return records
+    return records.concat(modernTombstones(entry))
   }
 
   /**
@@ -267,7 +292,7 @@ export class Shard {
         if (!isDeleted(record.topic, record.committed?.topicId ?? null)) continue
         records.push(this.#deleteOffset(entry, { ...record, committed: null }))
       }
-      if (records.length === before || offsets.size > 0 || entry.stored !== null) continue
+      if (records.length === before || offsets.size > 0 || isStored(entry)) continue
       const placeholder = placeholderGroup(groupId)
       entry.stored = placeholder.group
       records.push(placeholder)
@@ -279,30 +304,55 @@ export class Shard {
     return this.#entries.get(groupId) ?? this.#strays.get(groupId)
   }
 
+  #setModern(entry: GroupEntry, record: ModernRecord): void {
+    const records = entry.modern ?? new Map<string, ModernRecord>()
+    const before = records.size
+    if (record.value === null) records.delete(slotOf(record.type, record.name))
+    else records.set(slotOf(record.type, record.name), record)
+    this.#recordCount += records.size - before
+    entry.modern = records.size === 0 ? null : records
+  }
+
   #setOffset({ offsets }: GroupEntry, { topic, partition, committed }: OffsetRecord): void {
     assert(committed !== null, 'A tombstone sets no offset')
     const before = offsets.size
     offsets.set(topic, partition, committed)
-    this.#offsetCount += offsets.size - before
+    this.#recordCount += offsets.size - before
   }
 
   /** Applies and returns a tombstone. As in Kafka, it deletes the pending offsets too. */
   #deleteOffset({ offsets }: GroupEntry, tombstone: OffsetRecord): OffsetRecord {
-    if (offsets.delete(tombstone.topic, tombstone.partition)) this.#offsetCount--
+    if (offsets.delete(tombstone.topic, tombstone.partition)) this.#recordCount--
     this.pending.delete(tombstone)
     return tombstone
   }
 
   #removeIfUnused(entry: GroupEntry): void {
-    const isUnused = entry.stored === null && !this.hasOffsets(entry) && entry.group.isVacant
+    const isUnused = !isStored(entry) && !this.hasOffsets(entry) && entry.group.isVacant
     if (isUnused && this.#entries.get(entry.groupId) === entry) this.remove(entry)
   }
+}
+
+/** Whether a relocated record replaces the local state. A local group keeps its type. */
+function supersedes(record: GroupRecord, local: GroupEntry | undefined): boolean {
+  if (local === undefined) return isPortable(record)
+  if (record.kind === 'modern') {
+    const type = modernTypeOf(local)
+    const isOwn = type === null ? local.stored === null : MODERN_RECORDS[type].includes(record.type)
+    return isOwn && isPortable(record) && !local.modern?.has(slotOf(record.type, null))
+  }
+  if (record.kind === 'group') {
+    return local.modern === null && isNewer(record, { ...record, group: local.stored })
+  }
+  const committed = local.offsets.get(record.topic, record.partition) ?? null
+  return isNewer(record, { ...record, committed })
 }
 
 /** Yields a group's live records. */
 export function* recordsOf(entry: GroupEntry): Generator<GroupRecord, void, undefined> {
   const { groupId, stored, offsets } = entry
   if (stored !== null) yield { kind: 'group', groupId, group: stored }
+  yield* entry.modern?.values() ?? []
   for (const [topic, partitions] of offsets.topics()) {
     for (const [partition, committed] of partitions) {
       yield { kind: 'offset', groupId, topic, partition, committed }

@@ -3,9 +3,18 @@
 import { crc32c } from '../../src/base/crc32c.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { OperatingErrorKind } from '../../src/base/errors.ts'
+import { groupSetting } from '../../src/config/resources/group-settings.ts'
+import { groupValues } from '../../src/config/resources/group-values.ts'
 import type { Marker, Producer } from '../../src/coordinator/batches.ts'
 import type { CoordinatorLog } from '../../src/coordinator/options.ts'
 import { GroupCoordinator } from '../../src/group/coordinator.ts'
+import type {
+  GroupType,
+  KnownTopic,
+  ModernPorts,
+  ModernSettings,
+  ModernType,
+} from '../../src/group/modern/types.ts'
 import type { GroupLimits } from '../../src/group/options.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
 import type { Counter, Labels, Telemetry } from '../../src/ports/telemetry.ts'
@@ -216,6 +225,41 @@ export class KeptTelemetry implements Telemetry {
   }
 }
 
+/** The topics, settings and code of modern groups. A test adds the types that it uses. */
+export class FakeModern implements ModernPorts {
+  readonly types: Partial<Record<ModernType, GroupType>> = {}
+  values: ModernSettings = groupValues((name) => groupSetting(name)?.default ?? '')
+  readonly #byName = new Map<string, KnownTopic>()
+  readonly #byId = new Map<string, KnownTopic>()
+  #version = 0
+  readonly topics = {
+    byName: (topic: string) => this.#byName.get(topic),
+    byId: (topicId: string) => this.#byId.get(topicId),
+    names: () => this.#byName.keys(),
+    version: () => this.#version,
+  }
+
+  /** Creates or grows a topic, and returns its id. 0 partitions delete it. */
+  setTopic(topic: string, partitions: number): string {
+    const fresh = `00000000-0000-4000-8000-${String(++this.#version).padStart(12, '0')}`
+    const known = { topic, topicId: this.#byName.get(topic)?.topicId ?? fresh, partitions }
+    this.#byName.set(topic, known)
+    this.#byId.set(known.topicId, known)
+    if (partitions === 0) this.#byName.delete(topic)
+    if (partitions === 0) this.#byId.delete(known.topicId)
+    return known.topicId
+  }
+
+  settings(): ModernSettings {
+    return this.values
+  }
+
+  load(type: ModernType): Promise<GroupType> {
+    const code = this.types[type]
+    return code ? Promise.resolve(code) : Promise.reject(new Error(`The test lacks ${type} groups`))
+  }
+}
+
 /** A broker's coordinator over a log that may be shared with another's. */
 export class Broker {
   readonly clock: ManualClock
@@ -224,15 +268,17 @@ export class Broker {
   readonly coordinator: GroupCoordinator
   readonly partitions: number
   readonly deletedTopics = new Set<string>()
+  readonly modern: FakeModern
   #uuids = 0
 
   constructor(
     { partitions = PARTITIONS, ...limits }: Partial<GroupLimits> & { partitions?: number } = {},
-    shared: { clock?: ManualClock; log?: MemoryLog; name?: string } = {},
+    shared: { clock?: ManualClock; log?: MemoryLog; name?: string; modern?: FakeModern } = {},
   ) {
     this.partitions = partitions
     this.clock = shared.clock ?? new ManualClock()
     this.log = shared.log ?? new MemoryLog()
+    this.modern = shared.modern ?? new FakeModern()
     const name = shared.name ?? 'u'
     this.coordinator = new GroupCoordinator(
       { ...LIMITS, ...limits },
@@ -243,6 +289,7 @@ export class Broker {
         telemetry: this.telemetry,
         crypto: { crc32c, uuid: () => `${name}${++this.#uuids}` },
         compression: COMPRESSION,
+        modern: this.modern,
       },
     )
     this.coordinator.runtime.resize(partitions)

@@ -173,7 +173,7 @@ describe('decodeRecord()', () => {
   })
 
   test('skips kinds it does not know', () => {
-    expect(decodeRecord(unhex('0003000167'), unhex('0000'))).toBeNull()
+    expect(decodeRecord(unhex('0063000167'), unhex('0000'))).toBeNull()
   })
 
   test('answers hostile bytes with FormatError only', () => {

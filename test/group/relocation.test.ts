@@ -75,7 +75,7 @@ const served = (broker: Broker): string[] =>
           new Map(offsets.topics()).get('orders') ?? [],
           ([, at]) => at.offset,
         )
-        return `${groupId} ${String(group.generation)} ${found.join()}`
+        return `${groupId} ${String(group.type === 'classic' && group.generation)} ${found.join()}`
       }),
     )
     .sort()

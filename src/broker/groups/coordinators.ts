@@ -103,7 +103,7 @@ export class Coordinators {
 
   #records(index: number): KeyValue[] | null {
     const found = this.#deps.groups.runtime.at(index)
-    return typeof found === 'number' ? null : [...found.records()]
+    return typeof found === 'number' ? null : found.portableRecords()
   }
 
   /** Groups partitions by their leader. Omits those without one. */

@@ -1,6 +1,7 @@
 // Topic lookup for requests that commit, fetch or delete the offsets of a group.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
+import type { KnownTopic, TopicLookup } from '../../group/modern/types.ts'
 import type { CommitItem } from '../../group/offset-service.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Rights } from '../../security/acl/guard.ts'
@@ -10,19 +11,7 @@ import type {
 } from '../../wire/messages/08-offset-commit.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 
-/** A topic that exists in the metadata. */
-export interface KnownTopic {
-  readonly topic: string
-  readonly topicId: string
-  /** Partitions are numbered [0, partitions). */
-  readonly partitions: number
-}
-
-/** Finds topics by name or id. Returns undefined for an unknown topic. */
-export interface TopicLookup {
-  byName(topic: string): KnownTopic | undefined
-  byId(topicId: string): KnownTopic | undefined
-}
+export type { KnownTopic, TopicLookup }
 
 /** Whether a topic is known and has the partition. */
 export const hasPartition = (known: KnownTopic | number, partition: number): known is KnownTopic =>

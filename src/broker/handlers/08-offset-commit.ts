@@ -1,6 +1,6 @@
 // OffsetCommit stores a group's offsets. Unknown and unreadable topics fail individually.
-// v5 drops the retention time · v6 leader epoch · v7 static members · v9 GROUP_ID_NOT_FOUND · v10
-// topic ids replace names.
+// v5 drops the retention time · v6 leader epoch · v7 static members · v9 member epochs and
+// GROUP_ID_NOT_FOUND · v10 topic ids replace names.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { commitOffsets } from '../../group/offset-service.ts'
@@ -45,6 +45,7 @@ export const offsetCommitHandler =
           version >= GROUP_ID_NOT_FOUND_FROM
             ? ErrorCode.GROUP_ID_NOT_FOUND
             : ErrorCode.ILLEGAL_GENERATION,
+        isBeforeEpochs: version < GROUP_ID_NOT_FOUND_FROM,
         items,
       }),
     )

@@ -28,15 +28,25 @@ const TOP_LEVEL_ERROR_FROM = 2
 const SEVERAL_GROUPS_FROM = 8
 
 /** Reads a group's offsets, with one result per requested topic. Null selects all topics. */
-type ReadOffsets = (groupId: string, requested: readonly FetchTopic[] | null) => Promise<FetchReply>
+type ReadOffsets = (
+  groupId: string,
+  requested: readonly FetchTopic[] | null,
+  member?: OffsetFetchRequestGroup,
+) => Promise<FetchReply>
 
 const authorizedReader =
   (coordinator: GroupCoordinator, access: Access, requireStable: boolean): ReadOffsets =>
-  async (groupId, requested) => {
+  async (groupId, requested, member) => {
     if (!access.check(Operation.DESCRIBE, ResourceType.GROUP, groupId)) {
       return { code: ErrorCode.GROUP_AUTHORIZATION_FAILED, topics: [] }
     }
-    const { code, topics } = await fetchOffsets(coordinator, groupId, requested, requireStable)
+    const { code, topics } = await fetchOffsets(
+      coordinator,
+      groupId,
+      requested,
+      requireStable,
+      member,
+    )
     const visible = topics.flatMap((found) => {
       const { topic, partitions } = found
       if (requested === null) {
@@ -94,7 +104,7 @@ async function byNames(
   const requested = group.topics?.map(({ name, partitionIndexes }) =>
     toFetchTopic(topics, name, partitionIndexes),
   )
-  const reply = await read(groupId, requested ?? null)
+  const reply = await read(groupId, requested ?? null, group)
   return {
     groupId,
     topics: reply.topics.map(({ topic, partitions }) => ({
@@ -119,7 +129,7 @@ async function byIds(
     if (topic !== undefined) requested.push({ topic, topicId, partitions: partitionIndexes })
   })
   const isAll = group.topics === null
-  const reply = await read(groupId, isAll ? null : requested)
+  const reply = await read(groupId, isAll ? null : requested, group)
   if (reply.code !== ErrorCode.NONE) return { groupId, topics: [], errorCode: reply.code }
   if (group.topics === null) {
     const found = reply.topics.flatMap(({ topic, partitions }) => {

@@ -97,7 +97,10 @@ export class ConditionalOffsets {
       if (groups.locate(groupId) !== located || !conditions.every(isSame))
         return UNSTABLE_OFFSET_COMMIT
       // Kafka lets any transaction move the offsets of a group's members. A gateway never does.
-      return shard.get(groupId)?.group.checkCommit(OUTSIDER, -1, located.now(), false) ?? NONE
+      return (
+        shard.get(groupId)?.group.checkCommit(OUTSIDER, -1, located.now(), false, { items: [] }) ??
+        NONE
+      )
     }
     const producer = transactions.forOffsets(commit, true)
     const verify = async (index: number): Promise<() => number> => {

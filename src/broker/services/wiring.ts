@@ -16,6 +16,7 @@ import { ClusterLog } from '../cluster-log/cluster-log.ts'
 import { kafkaListener } from '../components.ts'
 import { Coordinators, isDeletedTopic } from '../groups/coordinators.ts'
 import { groupLimits } from '../groups/group-limits.ts'
+import { modernPorts } from '../groups/modern-ports.ts'
 import type { ApiDeps } from '../handlers/shared/api.ts'
 import { HealthProbes } from '../health/probes.ts'
 import { httpTransactions } from '../http-transactions/entrance.ts'
@@ -79,6 +80,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     telemetry,
     isDeleted: (topic, topicId) => isDeletedTopic(image(), topic, topicId),
     log: log.forCoordinator(OFFSETS_TOPIC),
+    modern: modernPorts({ settings, image }),
   })
   const seriesMax = settings.broker.metricsSeriesMax
   registerStateGauges(telemetry, { partitions, groups, seriesMax })
