@@ -112,6 +112,11 @@ export class BrokerConnection {
     return this.#failure === null
   }
 
+  /** Whether the broker serves any version of an API. */
+  serves<Request, Response>({ api }: Operation<Request, Response>): boolean {
+    return this.#versions.has(api.key)
+  }
+
   /** How long the oldest request has waited for its response, or 0 if none is in flight. */
   get waitingMs(): number {
     const [oldest] = this.#inFlight.values()

@@ -108,7 +108,8 @@ export async function committedOffsets(
   })
 }
 
-function compareByPartition(a: PartitionOffset, b: PartitionOffset): number {
+/** Orders by topic, then by partition. */
+export function compareByPartition(a: TopicPartition, b: TopicPartition): number {
   if (a.topic !== b.topic) return a.topic < b.topic ? -1 : 1
   return a.partition - b.partition
 }

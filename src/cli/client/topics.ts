@@ -1,10 +1,14 @@
-// Admin requests for topics: create, list, describe, alter and delete. The functions return plain
-// objects, which the commands format.
+// Admin requests for topics: create, list, describe, alter and delete. Groups share the requests
+// for settings. The functions return plain objects, which the commands format.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { canonical } from '../../config/setting.ts'
 import { topicSetting } from '../../config/topic-settings.ts'
 import type { MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
-import type { DescribeConfigsResponse } from '../../wire/messages/32-describe-configs.ts'
+import type {
+  DescribeConfigsRequest,
+  DescribeConfigsResponse,
+} from '../../wire/messages/32-describe-configs.ts'
+import type { Input } from '../../wire/schema.ts'
 import {
   createPartitions,
   createTopics,
@@ -17,13 +21,23 @@ import { checkTopic } from './client.ts'
 import type { Client } from './client.ts'
 import { check, isRetriableCode, leaderCode, retrying } from './retry.ts'
 
-const TOPIC_RESOURCE = 2
+const RESOURCES = { topic: 2, group: 32 }
 const TIERED = 'remote.storage.enable'
 const SET = 0
 const DELETE = 1
 const TIMEOUT_MS = 20_000
 /** Names of the DescribeConfigs source codes, indexed by code. */
-const SOURCES = ['unknown', 'topic', 'broker', 'cluster', 'static', 'default', 'group', 'client']
+const SOURCES = [
+  'unknown',
+  'topic',
+  'broker',
+  'cluster',
+  'static',
+  'default',
+  'logger',
+  'client',
+  'group',
+]
 
 /** A topic to create. Absent fields use the broker's defaults. */
 export interface NewTopic {
@@ -98,9 +112,7 @@ export async function describeTopic(client: Client, name: string): Promise<Metad
 
 /** Returns a topic's settings, sorted by name. */
 export async function topicSettings(client: Client, name: string): Promise<TopicSetting[]> {
-  const request = {
-    resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configurationKeys: null }],
-  }
+  const request = settingsRequest('topic', name)
   const settings = settingsOf(await client.callAny(describeConfigs, request), name)
   const isTiered = settings.some((one) => one.name === TIERED && one.value === 'true')
   if (!isTiered || hasTierError(settings) || client.brokers.length < 2) return settings
@@ -114,6 +126,17 @@ export async function topicSettings(client: Client, name: string): Promise<Topic
   const all = replies.flatMap((reply) => (reply.status === 'fulfilled' ? [reply.value] : []))
   return all.find(hasTierError) ?? settings
 }
+
+/** Returns a group's settings, sorted by name. The group need not exist. */
+export const groupSettings = async (client: Client, name: string): Promise<TopicSetting[]> =>
+  settingsOf(await client.callAny(describeConfigs, settingsRequest('group', name)), name)
+
+const settingsRequest = (
+  kind: keyof typeof RESOURCES,
+  resourceName: string,
+): Input<DescribeConfigsRequest> => ({
+  resources: [{ resourceType: RESOURCES[kind], resourceName, configurationKeys: null }],
+})
 
 const hasTierError = (settings: readonly TopicSetting[]): boolean =>
   settings.some(({ name }) => name === 'tier.error')
@@ -131,9 +154,10 @@ function settingsOf(response: DescribeConfigsResponse, name: string): TopicSetti
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Sets and unsets topic settings atomically. */
-export async function alterTopicSettings(
+/** Sets and unsets the settings of a topic or a group atomically. */
+export async function alterSettings(
   client: Client,
+  kind: keyof typeof RESOURCES,
   name: string,
   change: {
     readonly set: readonly (readonly [string, string])[]
@@ -143,7 +167,7 @@ export async function alterTopicSettings(
   const response = await client.callController(incrementalAlterConfigs, {
     resources: [
       {
-        resourceType: TOPIC_RESOURCE,
+        resourceType: RESOURCES[kind],
         resourceName: name,
         configs: [
           ...change.set.map(([key, value]) => ({ name: key, configOperation: SET, value })),
@@ -153,7 +177,7 @@ export async function alterTopicSettings(
     ],
   })
   const [result] = response.responses
-  check(result?.errorCode ?? 0, `Cannot alter topic ${name}`, result?.errorMessage)
+  check(result?.errorCode ?? 0, `Cannot alter ${kind} ${name}`, result?.errorMessage)
 }
 
 /** Raises a topic's number of partitions to `count`. */

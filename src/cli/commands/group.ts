@@ -1,75 +1,162 @@
-// `group list | describe | reset | delete` manage consumer groups. A reset requires an empty group,
-// because active members would overwrite the new offsets.
-import { Command } from 'commander'
+// The `group` commands manage classic, consumer, share and streams groups alike. They use only the
+// Kafka protocol. A reset requires an empty group, because active members would overwrite the new
+// offsets.
+import { Command, Option } from 'commander'
+import { UsageError } from '../../base/errors.ts'
 import type { Client } from '../client/client.ts'
-import { allGroups, deleteGroup, describeGroup, groupPartitions } from '../client/groups.ts'
-import { committedOffsets, commitOffsets, resolvePosition } from '../client/offsets.ts'
+import { allGroups, deleteGroup } from '../client/groups/admin.ts'
+import { GROUP_TYPES, describeGroup, findGroup } from '../client/groups/describe.ts'
+import type { GroupType, Member } from '../client/groups/describe.ts'
+import {
+  deletePositions,
+  groupPartitions,
+  movePositions,
+  positionsOf,
+  type Named,
+} from '../client/groups/positions.ts'
+import { resolvePosition } from '../client/offsets.ts'
 import type { PartitionOffset } from '../client/offsets.ts'
+import { alterSettings, groupSettings } from '../client/topics.ts'
 import type { Io } from '../io.ts'
 import { printFields, printRows, printStatus } from '../output.ts'
-import type { Row } from '../output.ts'
-import { position, wholeNumber } from '../values.ts'
+import type { Cell, Row } from '../output.ts'
+import { keyValue, position, wholeNumber } from '../values.ts'
 import type { Position } from '../values.ts'
-import { withBootstrap, withClient, withListing } from './common.ts'
+import { collect, withBootstrap, withClient, withListing } from './common.ts'
 import type { ClientFlags, ListingFlags } from './common.ts'
 
 /** The `group` command with its subcommands. */
 export function groupCommand(io: Io): Command {
   return new Command('group')
-    .description('list, describe, reset and delete consumer groups')
+    .description('list, describe, configure, reset and delete groups')
     .addCommand(listCommand(io))
     .addCommand(describeCommand(io))
+    .addCommand(settingsCommand(io))
+    .addCommand(alterCommand(io))
     .addCommand(resetCommand(io))
+    .addCommand(deleteOffsetsCommand(io))
     .addCommand(deleteCommand(io))
+}
+
+interface ListFlags extends ListingFlags {
+  readonly type?: GroupType
+  readonly state?: string
 }
 
 function listCommand(io: Io): Command {
   return withListing(new Command('list'))
-    .description('list consumer groups')
-    .action(async (flags: ListingFlags) => {
+    .description('list groups of all types')
+    .addOption(new Option('--type <type>', 'list only this type').choices(GROUP_TYPES))
+    .option('--state <state>', 'list only this state, such as stable or empty')
+    .action(async (flags: ListFlags) => {
       const groups = await withClient(flags, io, allGroups)
-      const rows = groups.map(({ groupId, groupState, groupType, protocolType, coordinator }) => ({
-        group: groupId,
-        state: groupState,
-        type: groupType === '' ? 'classic' : groupType,
-        protocol: protocolType,
-        coordinator,
-      }))
+      // Older brokers cannot filter, and report no type.
+      const rows = groups
+        .map(({ groupId, groupState, groupType, protocolType, coordinator }) => ({
+          group: groupId,
+          state: groupState,
+          type: groupType.toLowerCase() || 'classic',
+          protocol: protocolType,
+          coordinator,
+        }))
+        .filter(({ type }) => type === (flags.type ?? type))
+        .filter(({ state }) => state.toLowerCase() === (flags.state ?? state).toLowerCase())
       await printRows(io, rows, { json: flags.json === true, empty: 'there are no groups' })
     })
 }
 
 function describeCommand(io: Io): Command {
   return withListing(new Command('describe'))
-    .description('show the offsets, lag and members of a group')
+    .description('show the offsets, lag, members and assignments of a group')
     .argument('<group>')
     .action(async (name: string, flags: ListingFlags) => {
       await withClient(flags, io, async (client) => {
         const group = await describeGroup(client, name)
         const partitions = await groupPartitions(client, group)
+        const { groupEpoch: epoch, assignmentEpoch } = group
         const summary = {
           group: name,
+          type: group.type,
           state: group.groupState,
-          protocol: group.protocolData,
+          protocol: group.assignorName,
+          ...(epoch !== null && { epoch, assignmentEpoch }),
           members: group.members.length,
           lag: partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0),
         }
         if (flags.json === true) {
-          await io.out.write(`${JSON.stringify({ ...summary, partitions }, null, 2)}\n`)
+          const assignments = group.members.map((member) => memberRow(member, (list) => list))
+          await io.out.write(
+            `${JSON.stringify({ ...summary, partitions, assignments }, null, 2)}\n`,
+          )
           return
         }
         await printFields(io, summary, false)
         await io.out.write('\n')
         const rows = partitions.map((row): Row => ({ ...row }))
         await printRows(io, rows, { json: false, empty: 'the group has committed nothing' })
+        if (group.members.length === 0) return
+        await io.out.write('\n')
+        const members = group.members.map((member) => memberRow(member, (list) => list.join(' ')))
+        await printRows(io, members, { json: false, empty: '' })
       })
     })
 }
+
+const memberRow = (member: Member, format: (entries: readonly string[]) => Cell): Row => ({
+  member: member.memberId,
+  instance: member.instanceId,
+  client: member.clientId,
+  host: member.clientHost,
+  ...(member.memberEpoch !== null && { epoch: member.memberEpoch }),
+  assignment: format(member.assignment),
+  ...(member.target !== null && { target: format(member.target) }),
+})
+
+function settingsCommand(io: Io): Command {
+  return withListing(new Command('settings'))
+    .description("print a group's settings")
+    .argument('<group>')
+    .option('--all', 'include settings that the group does not override')
+    .action(async (name: string, flags: ListingFlags & { readonly all?: true }) => {
+      const settings = await withClient(flags, io, (client) => groupSettings(client, name))
+      const rows = settings
+        .filter(({ source }) => flags.all === true || source === 'group')
+        .map((setting): Row => ({ ...setting }))
+      const empty = 'all settings are at their defaults'
+      await printRows(io, rows, { json: flags.json === true, empty })
+    })
+}
+
+interface AlterFlags extends ClientFlags {
+  readonly config: readonly string[]
+  readonly unset: readonly string[]
+}
+
+function alterCommand(io: Io): Command {
+  return withBootstrap(new Command('alter'))
+    .description('change the settings of a group, also before it exists')
+    .argument('<group>')
+    .option('--config <key=value>', 'override a setting; repeatable', collect, [])
+    .option('--unset <key>', 'reset a setting to its default; repeatable', collect, [])
+    .action(async (name: string, { config, unset, ...flags }: AlterFlags) => {
+      const set = config.map((text) => keyValue(text, '--config'))
+      if (set.length + unset.length === 0) {
+        throw new UsageError('group alter changes nothing; give --config or --unset')
+      }
+      await withClient(flags, io, (client) => alterSettings(client, 'group', name, { set, unset }))
+      await printStatus(io, false, `altered group ${name}`)
+    })
+}
+
+/** Tells share groups from the other types, which all commit offsets. */
+const named = async (client: Client, groupId: string): Promise<Named> =>
+  (await findGroup(client, groupId, ['share'])) ?? { groupId, type: 'classic' }
 
 interface ResetFlags extends ClientFlags {
   readonly topic: string
   readonly partition?: string
   readonly to: string
+  readonly share?: true
   readonly dryRun?: true
   readonly json?: true
 }
@@ -81,17 +168,19 @@ function resetCommand(io: Io): Command {
     .requiredOption('--topic <name>', 'topic to reset')
     .option('--partition <n>', 'reset only this partition')
     .requiredOption('--to <position>', 'start, end, an offset, an ISO time, or -15m')
+    .option('--share', 'create a share group if the group does not exist')
     .option('--dry-run', 'show the new offsets without committing them')
-    .action(async (group: string, flags: ResetFlags) => {
+    .action(async (groupId: string, flags: ResetFlags) => {
       const to = position(flags.to, '--to', Date.now())
       const only =
         flags.partition === undefined
           ? null
           : wholeNumber(flags.partition, '--partition', { min: 0, max: 0x7fffffff })
       await withClient(flags, io, async (client) => {
-        const before = await committedOffsets(client, group)
+        const group: Named = flags.share ? { groupId, type: 'share' } : await named(client, groupId)
+        const before = await positionsOf(client, group)
         const after = await newOffsets(client, { topic: flags.topic, only }, to)
-        if (flags.dryRun !== true) await commitOffsets(client, group, after)
+        if (flags.dryRun !== true) await movePositions(client, group, after)
         const old = new Map(
           before
             .filter(({ topic }) => topic === flags.topic)
@@ -128,6 +217,19 @@ async function newOffsets(
       return { topic, partition, offset: Math.min(Math.max(wanted, start), end) }
     }),
   )
+}
+
+function deleteOffsetsCommand(io: Io): Command {
+  return withBootstrap(new Command('delete-offsets'))
+    .description("delete a group's offsets in a topic that no member reads")
+    .argument('<group>')
+    .requiredOption('--topic <name>', 'topic whose offsets are deleted')
+    .action(async (name: string, { topic, ...flags }: ClientFlags & { readonly topic: string }) => {
+      await withClient(flags, io, async (client) =>
+        deletePositions(client, await named(client, name), topic),
+      )
+      await printStatus(io, false, `deleted the offsets of group ${name} in ${topic}`)
+    })
 }
 
 function deleteCommand(io: Io): Command {

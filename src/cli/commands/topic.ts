@@ -9,7 +9,7 @@ import { resolvePosition } from '../client/offsets.ts'
 import { isRetriable } from '../client/retry.ts'
 import {
   addPartitions,
-  alterTopicSettings,
+  alterSettings,
   createTopic,
   deleteTopic,
   describeTopic,
@@ -207,7 +207,7 @@ function alterCommand(io: Io): Command {
             ({ replicaNodes }) => replicaNodes.length < factor,
           )
         if (grows) await resize(factor)
-        if (settings > 0) await alterTopicSettings(client, name, { set, unset: flags.unset })
+        if (settings > 0) await alterSettings(client, 'topic', name, { set, unset: flags.unset })
         await warnOfLoss(io, set)
         if (factor !== null && !grows) await resize(factor)
         if (count !== null) await addPartitions(client, name, count)
