@@ -61,6 +61,8 @@ import { getTelemetrySubscriptionsApi } from './handlers/71-get-telemetry-subscr
 import { pushTelemetryApi } from './handlers/72-push-telemetry.ts'
 import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitionsApi } from './handlers/75-describe-topic-partitions.ts'
+import { shareFetchApi } from './handlers/78-share-fetch.ts'
+import { shareAcknowledgeApi } from './handlers/79-share-acknowledge.ts'
 import { addRaftVoterApi } from './handlers/80-add-raft-voter.ts'
 import { removeRaftVoterApi } from './handlers/81-remove-raft-voter.ts'
 import { describeReplicasApi } from './handlers/1000-describe-replicas.ts'
@@ -134,6 +136,8 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   pushTelemetryApi,
   listConfigResourcesApi,
   describeTopicPartitionsApi,
+  shareFetchApi,
+  shareAcknowledgeApi,
   addRaftVoterApi,
   removeRaftVoterApi,
 ]

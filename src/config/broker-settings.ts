@@ -199,6 +199,7 @@ const network: readonly Setting[] = [
   int('max.incremental.fetch.session.cache.slots', 1000, 'Maximum number of fetch sessions.', {
     min: 0,
   }),
+  int('group.share.max.share.sessions', 2000, 'Maximum number of share sessions.', { min: 1 }),
   int(
     'max.request.partition.size.limit',
     2000,
@@ -317,6 +318,18 @@ const tier: readonly Setting[] = [
 
 const topics: readonly Setting[] = [
   boolean('auto.create.topics.enable', 'true', 'Whether unknown topics are created on first use.'),
+  boolean(
+    'errors.deadletterqueue.auto.create.topics.enable',
+    'false',
+    "Whether a share group's dead-letter topic is created on first use.",
+    { dynamic: true },
+  ),
+  string(
+    'errors.deadletterqueue.topic.name.prefix',
+    'dlq.',
+    'The prefix that the names of dead-letter topics must have.',
+    { dynamic: true },
+  ),
   boolean('delete.topic.enable', 'true', 'Whether topics can be deleted.'),
   int('num.partitions', 1, 'Default partition count of new topics.', { min: 1, dynamic: true }),
   int(

@@ -69,6 +69,9 @@ export interface BrokerSettings {
   readonly connectionResponseBytesMax: number
   readonly fetchBytesMax: number
   readonly fetchSessionsMax: number
+  readonly shareSessionsMax: number
+  readonly createsDeadLetterTopics: boolean
+  readonly deadLetterPrefix: string
   readonly describedPartitionsMax: number
   readonly autoCreatesTopics: boolean
   readonly allowsTopicDeletion: boolean
@@ -250,6 +253,9 @@ export const brokerValues = (
     connectionResponseBytesMax: number('connection.response.max.bytes'),
     fetchBytesMax: number('fetch.max.bytes'),
     fetchSessionsMax: number('max.incremental.fetch.session.cache.slots'),
+    shareSessionsMax: number('group.share.max.share.sessions'),
+    createsDeadLetterTopics: boolean('errors.deadletterqueue.auto.create.topics.enable'),
+    deadLetterPrefix: text('errors.deadletterqueue.topic.name.prefix'),
     describedPartitionsMax: number('max.request.partition.size.limit'),
     autoCreatesTopics: boolean('auto.create.topics.enable'),
     allowsTopicDeletion: boolean('delete.topic.enable'),

@@ -78,7 +78,7 @@ const RANGES = {
 } as const
 
 /** Trims like Java's String.trim(), which strips all characters up to U+0020. */
-const javaTrim = (value: string): string => {
+export const javaTrim = (value: string): string => {
   let from = 0
   let to = value.length
   while (from < to && value.charCodeAt(from) <= 0x20) from++

@@ -301,6 +301,11 @@ const durability: readonly Setting[] = [
     { min: 1, max: 32_767 },
   ),
   boolean(
+    'errors.deadletterqueue.group.enable',
+    'false',
+    'Whether share groups may write dead letters to the topic.',
+  ),
+  boolean(
     'unclean.leader.election.enable',
     'false',
     'Whether a partition continues when too few replicas survive. Can lose acknowledged records.',

@@ -41,6 +41,7 @@ export interface TopicSettings {
   readonly readQuorum: number
   /** The write quorum, or -1 if it follows from the mode. */
   readonly writeQuorum: number
+  readonly acceptsDeadLetters: boolean
   readonly allowsUncleanElection: boolean
   readonly minInsyncReplicas: number
   readonly replicationMode: (typeof REPLICATION_MODES)[number]
@@ -95,6 +96,7 @@ export const topicValues = (
     flushBytes: number('flush.bytes'),
     readQuorum: number('read.quorum'),
     writeQuorum: number('write.quorum'),
+    acceptsDeadLetters: booleanOf(text('errors.deadletterqueue.group.enable')),
     allowsUncleanElection: booleanOf(text('unclean.leader.election.enable')),
     minInsyncReplicas: number('min.insync.replicas'),
     replicationMode: text('replication.mode') as TopicSettings['replicationMode'],

@@ -2,6 +2,7 @@
 // the order of simulated events.
 import * as audit from '../../src/broker/audit/broker-audit.ts'
 import * as clientMetrics from '../../src/broker/client-metrics/receiver.ts'
+import * as delivery from '../../src/broker/delivery/service.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
 import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.ts'
 import * as httpTransactions from '../../src/broker/http-transactions/service.ts'
@@ -13,6 +14,7 @@ const LOADED: typeof OPTIONAL = {
   audit: () => Promise.resolve(audit),
   clientMetrics: () => Promise.resolve(clientMetrics),
   shareState: () => Promise.resolve(shareState),
+  delivery: () => Promise.resolve(delivery),
   tiering: () => Promise.resolve(tiering),
   transactions: () => Promise.resolve(transactions),
 }

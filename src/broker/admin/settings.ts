@@ -20,6 +20,7 @@ import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import { describedSetting, type DescribedSetting } from '../metadata/config-view.ts'
 import { demand, record, refusal, resultsOf, splitByAccess, takeBy, type Actor } from './actor.ts'
 import { brokerView, topicView } from './config-sources.ts'
+import { deadLetterDenial, withoutUnseenCopy } from './dead-letter-rights.ts'
 import { alterLoggers, describeLoggers } from './loggers.ts'
 
 /** A resource that has settings. Its type codes differ from those of ACLs. */
@@ -127,13 +128,19 @@ export class SettingAdmin {
     return { ...OK, configs }
   }
 
-  /** Returns one outcome per resource. Needs AlterConfigs on each. */
+  /** Returns one outcome per resource. Needs AlterConfigs on each, and see dead-letter-rights.ts. */
   async alter(changes: readonly ConfigChange[], validateOnly = false): Promise<ChangedConfigs[]> {
-    const { controller } = this.#actor
-    const { allowed, refused } = splitByAccess(changes, (change) =>
-      this.#refusal(Operation.ALTER_CONFIGS, change),
+    const { controller, access } = this.#actor
+    const image = this.#actor.image()
+    const { allowed, refused } = splitByAccess(
+      changes,
+      (change) =>
+        this.#refusal(Operation.ALTER_CONFIGS, change) ??
+        refusal(resourceOf(change), deadLetterDenial(access, image, change)),
     )
-    const stored = allowed.filter((change) => !isLogger(change))
+    const stored = allowed
+      .filter((change) => !isLogger(change))
+      .map((change) => withoutUnseenCopy(access, image, change))
     const decided =
       stored.length === 0
         ? []

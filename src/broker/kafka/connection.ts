@@ -18,7 +18,7 @@ import type { Identity } from '../../security/identity.ts'
 import type { ClientIdCache } from '../../wire/headers.ts'
 import { clientIdCache, readRequestHeader } from '../../wire/headers.ts'
 import { FrameInput } from './frame-input.ts'
-import type { RequestContext } from '../handlers/shared/handler.ts'
+import type { ClientConnection, RequestContext } from '../handlers/shared/handler.ts'
 import type { ResponseSlot } from './response-queue.ts'
 import { ResponseQueue } from './response-queue.ts'
 import type { Admission, ConnectionHost, SaslExchange } from './connection-host.ts'
@@ -52,7 +52,7 @@ const STALLED_MS = 10_000
 const FRAME_MS = 5000
 
 /** The connection of one client. */
-export class KafkaConnection implements ConnectionHandler {
+export class KafkaConnection implements ConnectionHandler, ClientConnection {
   readonly id: number
   readonly #host: ConnectionHost
   /** The advertised address of the listener that accepted this connection. */
@@ -73,6 +73,9 @@ export class KafkaConnection implements ConnectionHandler {
   /** An asynchronous request is blocking later requests. */
   #muted = false
   #closed = false
+  #closing: AbortController | null = null
+  /** The function of `afterResponse`, until its response has a slot. */
+  #release: (() => void) | null = null
   #ending = false
   /** The connection is closed and has no received requests left to run. */
   #done = false
@@ -118,6 +121,19 @@ export class KafkaConnection implements ConnectionHandler {
 
   get closed(): boolean {
     return this.#closed
+  }
+
+  get closing(): AbortSignal {
+    return this.#closed ? AbortSignal.abort() : (this.#closing ??= new AbortController()).signal
+  }
+
+  get responseMemory(): ClientConnection['responseMemory'] {
+    return this.#host.responseMemory
+  }
+
+  afterResponse(release: () => void): void {
+    if (this.#closed) release()
+    else this.#release = release
   }
 
   get identity(): Identity {
@@ -190,6 +206,8 @@ export class KafkaConnection implements ConnectionHandler {
     if (this.#closed) return
     this.#closed = true
     this.responses.clear()
+    this.#closing?.abort()
+    this.#release?.()
     this.#sasl?.close()
     if (this.awaitsSasl) this.#ending = true
     this.#throttle?.cancel()
@@ -431,6 +449,7 @@ export class KafkaConnection implements ConnectionHandler {
       advertised: this.advertised,
       software: this.#software,
       meter: this.meter,
+      connection: this,
     }
     if (apiKey === FETCH) {
       if (this.#closed) return
@@ -455,6 +474,8 @@ export class KafkaConnection implements ConnectionHandler {
     if (this.#closed) return
     this.#unsentBytes += frame.length
     slot.parts = [frame]
+    slot.release = this.#release
+    this.#release = null
     slot.state = 2
     this.responseReady()
   }

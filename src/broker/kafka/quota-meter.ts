@@ -11,7 +11,7 @@ import type { ClientQuotas } from '../../security/quota/client-quotas.ts'
 import type { QuotaKind } from '../../security/quota/quota.ts'
 
 /** The byte quotas by API key. */
-const BYTE_QUOTAS: readonly QuotaKind[] = ['produce', 'fetch']
+const BYTE_QUOTAS: Readonly<Record<number, QuotaKind>> = { 0: 'produce', 1: 'fetch', 78: 'fetch' }
 /** Position of the client id in a request header. Its length precedes it. */
 const CLIENT_ID_AT = 10
 /** Interval at which a waiting request checks whether its quota was raised. */

@@ -3,6 +3,7 @@
 import type * as audit from '../audit/broker-audit.ts'
 import type * as clientMetrics from '../client-metrics/receiver.ts'
 import type * as shareState from '../share-state/service.ts'
+import type * as delivery from '../delivery/service.ts'
 import type * as tiering from '../tier/tiering.ts'
 import type * as transactions from '../transactions/service.ts'
 
@@ -11,6 +12,7 @@ export const OPTIONAL = {
   audit: (): Promise<typeof audit> => import('../audit/broker-audit.ts'),
   clientMetrics: (): Promise<typeof clientMetrics> => import('../client-metrics/receiver.ts'),
   shareState: (): Promise<typeof shareState> => import('../share-state/service.ts'),
+  delivery: (): Promise<typeof delivery> => import('../delivery/service.ts'),
   tiering: (): Promise<typeof tiering> => import('../tier/tiering.ts'),
   transactions: (): Promise<typeof transactions> => import('../transactions/service.ts'),
 }

@@ -14,6 +14,7 @@ import { Balancer } from '../balance/balancer.ts'
 import { ClientMetrics } from '../client-metrics/client-metrics.ts'
 import { ClusterLog } from '../cluster-log/cluster-log.ts'
 import { kafkaListener } from '../components.ts'
+import { Deliveries } from '../delivery/deliveries.ts'
 import { Coordinators, isDeletedTopic } from '../groups/coordinators.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import { modernPorts } from '../groups/modern-ports.ts'
@@ -43,6 +44,7 @@ export interface Wired extends Shared {
   readonly security: Security
   readonly transactions: Transactions
   readonly shareStates: ShareStates
+  readonly deliveries: Deliveries
   readonly upstream: BrokerUpstream
   readonly transactor: Transactor
   readonly probes: HealthProbes
@@ -94,6 +96,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const producerIds = new ProducerIds(() => controller.allocateProducerIds(member.identity))
   const transactions = new Transactions({ ...core, log, creator, groups, producerIds })
   const shareStates = new ShareStates({ ...core, log, creator, groups })
+  const deliveries = new Deliveries({ ...core, log, store: shareStates })
   const upstream = new BrokerUpstream({
     log,
     peers,
@@ -126,6 +129,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     authentication,
     transactions,
     shareStates,
+    deliveries,
     producerIds,
     creator,
     balancer,
@@ -157,6 +161,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(coordinators)
   services.add(transactions)
   services.add(shareStates)
+  services.add(deliveries)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
     const sources = { coordinators, security: security.http, log }
@@ -206,6 +211,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     security,
     transactions,
     shareStates,
+    deliveries,
     upstream,
     transactor,
     probes,

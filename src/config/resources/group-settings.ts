@@ -75,20 +75,18 @@ const share: readonly GroupSetting[] = [
   inheriting(
     int('share.record.lock.duration.ms', 30_000, 'How long a consumer holds a record.', {
       min: 1000,
-      ...SHARE,
     }),
     15_000,
     60_000,
   ),
   inheriting(
-    int('share.delivery.count.limit', 5, 'Maximum deliveries of a record.', { min: 2, ...SHARE }),
+    int('share.delivery.count.limit', 5, 'Maximum deliveries of a record.', { min: 2 }),
     2,
     10,
   ),
   inheriting(
     int('share.partition.max.record.locks', 2000, 'Maximum records in flight per partition.', {
       min: 100,
-      ...SHARE,
     }),
     100,
     4000,
@@ -98,17 +96,21 @@ const share: readonly GroupSetting[] = [
       offsetResetOf(value) === null
         ? 'it must be earliest, latest, or a duration such as by_duration:P1DT12H'
         : null,
-    ...SHARE,
   }),
   string('share.isolation.level', 'read_uncommitted', 'Whether aborted records are delivered.', {
     oneOf: ['read_committed', 'read_uncommitted'],
-    ...SHARE,
+  }),
+  rowsOf('boolean')('share.renew.acknowledge.enable', 'true', 'Whether locks can be renewed.'),
+  string('errors.deadletterqueue.topic.name', '', 'The topic for rejected and exhausted records.', {
+    check: (value) =>
+      /^(?!__)[A-Za-z0-9._-]{0,249}$/.test(value)
+        ? null
+        : 'it must be empty, or a topic name that does not start with __',
   }),
   rowsOf('boolean')(
-    'share.renew.acknowledge.enable',
-    'true',
-    'Whether locks can be renewed.',
-    SHARE,
+    'errors.deadletterqueue.copy.record.enable',
+    'false',
+    'Whether a dead letter has the key, value and headers of its record.',
   ),
 ]
 

@@ -19,6 +19,9 @@ export interface GroupSettings {
   readonly shareOffsetReset: 'earliest' | 'latest' | number
   readonly shareReadsCommitted: boolean
   readonly shareAllowsRenewal: boolean
+  /** Empty if the group has none. */
+  readonly deadLetterTopic: string
+  readonly deadLettersCopy: boolean
   readonly streamsSessionMs: number
   readonly streamsHeartbeatMs: number
   readonly streamsAssignmentIntervalMs: number
@@ -42,6 +45,8 @@ export function groupValues(text: (name: string) => string): GroupSettings {
     shareOffsetReset: must(offsetResetOf(text('share.auto.offset.reset')), 'The value is valid'),
     shareReadsCommitted: text('share.isolation.level') === 'read_committed',
     shareAllowsRenewal: booleanOf(text('share.renew.acknowledge.enable')),
+    deadLetterTopic: text('errors.deadletterqueue.topic.name'),
+    deadLettersCopy: booleanOf(text('errors.deadletterqueue.copy.record.enable')),
     streamsSessionMs: number('streams.session.timeout.ms'),
     streamsHeartbeatMs: number('streams.heartbeat.interval.ms'),
     streamsAssignmentIntervalMs: number('streams.assignment.interval.ms'),

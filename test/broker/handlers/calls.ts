@@ -5,6 +5,7 @@ import { decodeBytes, encodeBytes } from '../../wire/support.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
 import type { ManualClock } from '../../group/fakes.ts'
 import { openAccess } from '../../security/acl/support.ts'
+import { OPEN_CONNECTION } from './support.ts'
 
 /** Every version of a message. */
 export const versionsOf = ({ min, max }: Schema<unknown>): number[] =>
@@ -29,6 +30,7 @@ export const api =
       clientId: 'client',
       access: openAccess(),
       connectionId: 1,
+      connection: OPEN_CONNECTION,
       identity: anonymousIdentity({ host: '127.0.0.1', listener: 'PLAINTEXT' }),
       peer: '127.0.0.1:50000',
       advertised: { host: 'localhost', port: 9092 },

@@ -1,5 +1,6 @@
 // Test support for handlers. Requests and responses pass through the wire format, which catches
 // fields that a version cannot carry.
+import { ResponseMemory } from '../../../src/broker/kafka/response-memory.ts'
 import { anonymousIdentity } from '../../../src/security/identity.ts'
 import { must } from '../../../src/base/assert.ts'
 import type { Api, ApiDeps } from '../../../src/broker/handlers/shared/api.ts'
@@ -55,11 +56,19 @@ export const ask = async <Q, R>(
     clientId: 'test',
     access: openAccess(),
     connectionId: 1,
+    connection: OPEN_CONNECTION,
     identity: anonymousIdentity({ host: '127.0.0.1', listener: 'PLAINTEXT' }),
     peer: '127.0.0.1:5000',
     advertised,
   }
   return roundTrip(response, version, await handler(roundTrip(request, version, body), context))
+}
+
+/** A connection that never closes. */
+export const OPEN_CONNECTION: HandlerContext['connection'] = {
+  closing: new AbortController().signal,
+  responseMemory: new ResponseMemory(1 << 20),
+  afterResponse: (release) => release(),
 }
 
 /** All versions of an API. */

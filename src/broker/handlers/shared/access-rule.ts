@@ -35,12 +35,12 @@ export const onCluster = <Request, Response>(
 })
 
 /** Requires an operation on the request's group. */
-export const onGroup = <Request extends { readonly groupId: string }, Response>(
+export const onGroup = <Request extends { readonly groupId: string | null }, Response>(
   operation: number,
   refusal: Refusal<Request, Response>,
 ): AccessRule<Request, Response> => ({
   refuse(request, access) {
-    const denial = access.denial(operation, ResourceType.GROUP, request.groupId)
+    const denial = access.denial(operation, ResourceType.GROUP, request.groupId ?? '')
     return denial === null ? null : refusal(request, denial)
   },
 })

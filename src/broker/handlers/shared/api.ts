@@ -8,6 +8,7 @@ import type { Input, Schema } from '../../../wire/schema.ts'
 import type { AdminDeps } from '../../admin/actor.ts'
 import { adminFor, type Admin } from '../../admin/admin.ts'
 import type { ClientMetrics } from '../../client-metrics/client-metrics.ts'
+import type { Deliveries } from '../../delivery/deliveries.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
 import type { Failovers } from '../../metadata/failovers.ts'
 import type { FeatureGates } from '../../metadata/feature-gates.ts'
@@ -26,6 +27,7 @@ export interface ApiDeps extends AdminDeps {
   readonly clientMetrics: ClientMetrics
   readonly coordinators: Coordinators
   readonly transactions: Transactions
+  readonly deliveries: Deliveries
   readonly producerIds: ProducerIds
   readonly failovers: Failovers
   readonly gates: FeatureGates

@@ -2,6 +2,19 @@
 // connection and the dispatcher do the decoding, ordering, backpressure and encoding.
 import type { Access } from '../../../security/acl/guard.ts'
 import type { Identity } from '../../../security/identity.ts'
+import type { QuotaMeter } from '../../kafka/quota-meter.ts'
+import type { ResponseMemory } from '../../kafka/response-memory.ts'
+
+type RequestMeter = Pick<QuotaMeter, 'throttle' | 'throttleBytes' | 'fetchBytesMax'>
+
+/** The connection of a request, for handlers that keep state or send records. */
+export interface ClientConnection {
+  /** Aborts when the connection closes. */
+  readonly closing: AbortSignal
+  readonly responseMemory: ResponseMemory
+  /** Runs `release` once the response of an asynchronous handler is sent or dropped. */
+  afterResponse(release: () => void): void
+}
 
 /** Header and connection details of a request. */
 export interface RequestContext {
@@ -19,8 +32,9 @@ export interface RequestContext {
   readonly advertised: { readonly host: string; readonly port: number }
   /** The client library. The connection owns the object, and ApiVersions fills it in (KIP-511). */
   readonly software?: { name: string; version: string }
-  /** Mutes the connection and returns the throttle time. Set while the cluster has quotas. */
-  readonly meter?: { throttle(): number } | null
+  /** Set while the cluster has quotas. */
+  readonly meter?: RequestMeter | null
+  readonly connection: ClientConnection
 }
 
 /** A request's context with its authorization checks. */
