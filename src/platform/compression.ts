@@ -1,6 +1,6 @@
 // Implements the Compression port for Node, Deno and Bun. gzip and zstd use node:zlib. LZ4 and
-// Snappy compress with a WebAssembly library but decompress with base/codecs, because the library's
-// decoders have no output limit and trap on malformed input.
+// Snappy compress with a WebAssembly library. They decompress with codecs/fast-path.ts and then
+// base/codecs, because the library's decoders have no output limit and trap on malformed input.
 //
 // Every codec enforces the limit while decoding. A declared size is only an allocation hint and is
 // capped at the limit. Like libzstd, this accepts zstd windows up to 128 MiB. The decoder touches
@@ -22,6 +22,7 @@ import { FormatError } from '../base/errors.ts'
 import { xerialFrame } from '../base/codecs/snappy.ts'
 import type { Codec, Compression } from '../ports/compression.ts'
 import { zstdFrames } from '../base/codecs/zstd-frames.ts'
+import { decompressFast } from './codecs/fast-path.ts'
 
 /** Deflate's maximum expansion ratio: 258 bytes per two bits. */
 const DEFLATE_EXPANSION_MAX = 1032
@@ -34,9 +35,18 @@ const SHARED_OUTPUT_BYTES_MAX = 64 * 1024
 /** An empty LZ4 frame. The library does not reliably handle empty input. */
 const LZ4_EMPTY = Uint8Array.of(0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82, 0, 0, 0, 0)
 
-/** Creates the codecs. The result is stateless and can be shared. */
+/** Creates the codecs. The result can be shared. */
 export function createCompression(): Compression {
-  return { compress, ...decompressWith({ gzip: gunzip, zstd: unzstd }) }
+  const { decompress, decompressProduced } = decompressWith({ gzip: gunzip, zstd: unzstd })
+  return {
+    compress,
+    decompress(codec, bytes, limit) {
+      const view = decompressFast(codec, bytes, limit)
+      return view === null ? decompress(codec, bytes, limit) : new Uint8Array(view)
+    },
+    decompressProduced: (codec, bytes, limit) =>
+      decompressFast(codec, bytes, limit) ?? decompressProduced(codec, bytes, limit),
+  }
 }
 
 function compress(codec: Codec, bytes: Uint8Array): Uint8Array {

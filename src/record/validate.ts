@@ -286,7 +286,7 @@ function checkEach(
   )
 }
 
-/** Returns the decompressed records, or null if they are malformed or too large. */
+/** Returns a view of the decompressed records, or null if they are malformed or too large. */
 function decompress(
   bytes: Uint8Array,
   codec: Codec,

@@ -29,8 +29,19 @@ interface Block {
  * reject the frame or the output would exceed `limit` bytes.
  */
 export function lz4DecompressProduced(bytes: Uint8Array, limit: number): Uint8Array {
-  const blocks = readBlocks(bytes, readFrame(bytes), limit)
-  const out = new Uint8Array(blocks.reduce((sum, block) => sum + block.size, 0))
+  const blocks: Block[] = []
+  let total = 0
+  lz4Blocks(bytes, (from, end, plain, sizeMax) => {
+    const size = plain ? end - from : measureBlock(bytes, from, end)
+    // As in Kafka, an empty compressed block ends the frame.
+    if (size === 0) return false
+    if (size > sizeMax) throw new FormatError('An LZ4 block is above its maximum')
+    total += size
+    if (total > limit) throw new FormatError('LZ4 content is larger than allowed')
+    blocks.push({ from, end, plain, size })
+    return true
+  })
+  const out = new Uint8Array(total)
   let to = 0
   for (const { from, end, plain, size } of blocks) {
     if (plain) out.set(bytes.subarray(from, end), to)
@@ -61,11 +72,16 @@ function readFrame(bytes: Uint8Array): Frame {
   return { flags, blockMax: 1 << (8 + 2 * sizeCode), blocksAt: checkAt + 1 }
 }
 
-/** Lists the blocks before the end mark. As in Kafka, an empty compressed block ends the frame. */
-function readBlocks(bytes: Uint8Array, frame: Frame, limit: number): Block[] {
-  const blocks: Block[] = []
+/**
+ * Calls `block` with the range of each block's data, until it returns false. Returns the end of the
+ * frame, or -1 if `block` stopped. Throws FormatError if Kafka's reader would reject the framing.
+ */
+export function lz4Blocks(
+  bytes: Uint8Array,
+  block: (from: number, end: number, isPlain: boolean, sizeMax: number) => boolean,
+): number {
+  const frame = readFrame(bytes)
   const checksumBytes = frame.flags & Flag.blockChecksums ? 4 : 0
-  let left = limit
   for (let at = frame.blocksAt; ;) {
     if (bytes.length - at < 4) throw new FormatError('An LZ4 frame is cut off')
     const word = uint32(bytes, at)
@@ -74,21 +90,16 @@ function readBlocks(bytes: Uint8Array, frame: Frame, limit: number): Block[] {
     const from = at + 4
     const end = from + length
     if (length === 0) {
-      const isTruncated = frame.flags & Flag.checksum && bytes.length - from < 4
-      if (isTruncated) throw new FormatError('An LZ4 frame is cut off')
-      return blocks
+      const frameEnd = frame.flags & Flag.checksum ? from + 4 : from
+      if (frameEnd > bytes.length) throw new FormatError('An LZ4 frame is cut off')
+      return frameEnd
     }
     if (length > frame.blockMax) throw new FormatError('An LZ4 block is above its maximum')
     if (end + checksumBytes > bytes.length) throw new FormatError('An LZ4 block is cut off')
     if (checksumBytes > 0 && uint32(bytes, end) !== xxhash32(bytes, from, end)) {
       throw new FormatError('An LZ4 block has a wrong checksum')
     }
-    const size = plain ? length : measureBlock(bytes, from, end)
-    if (size === 0) return blocks
-    if (size > frame.blockMax) throw new FormatError('An LZ4 block is above its maximum')
-    left -= size
-    if (left < 0) throw new FormatError('LZ4 content is larger than allowed')
-    blocks.push({ from, end, plain, size })
+    if (!block(from, end, plain, frame.blockMax)) return -1
     at = end + checksumBytes
   }
 }

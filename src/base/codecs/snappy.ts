@@ -30,25 +30,17 @@ export function snappyDecompressProduced(bytes: Uint8Array, limit: number): Uint
 }
 
 function decompressFramed(bytes: Uint8Array, limit: number, strict: boolean): Uint8Array {
-  if (!isXerial(bytes, 0)) {
-    const size = declaredSize(bytes, 0, bytes.length)
-    if (size > limit) throw new FormatError('Snappy content is larger than allowed')
-    const out = new Uint8Array(size)
-    fillRaw(bytes, 0, bytes.length, out, 0, size)
-    return out
+  let total = 0
+  for (const { size } of snappyChunks(bytes, strict)) {
+    total += size
+    if (total > limit) throw new FormatError('Snappy content is larger than allowed')
   }
-  let size = 0
-  eachChunk(bytes, strict, (from, end) => {
-    size += declaredSize(bytes, from, end)
-    if (size > limit) throw new FormatError('Snappy content is larger than allowed')
-  })
-  const out = new Uint8Array(size)
+  const out = new Uint8Array(total)
   let to = 0
-  eachChunk(bytes, strict, (from, end) => {
-    const chunkTo = to
-    to += declaredSize(bytes, from, end)
-    fillRaw(bytes, from, end, out, chunkTo, to)
-  })
+  for (const { from, end, size } of snappyChunks(bytes, strict)) {
+    fillRaw(bytes, from, end, out, to, to + size)
+    to += size
+  }
   return out
 }
 
@@ -83,15 +75,19 @@ function isXerial(bytes: Uint8Array, at: number): boolean {
   return XERIAL_MAGIC.every((byte, i) => bytes[at + i] === byte)
 }
 
+/** Raw Snappy that declares `size` bytes, with its elements at `[from, end)`. */
+export interface SnappyChunk {
+  readonly from: number
+  readonly end: number
+  readonly size: number
+}
+
 /**
- * Calls `chunk` with the range of each raw chunk. Streams may be concatenated. Like Kafka's reader,
- * `strict` rejects empty chunks, and versions below 1 in any header but the first.
+ * Yields the raw input, or each chunk of its xerial streams. Like Kafka's reader, `strict` rejects
+ * empty chunks, and versions below 1 in any header but the first. Throws FormatError.
  */
-function eachChunk(
-  bytes: Uint8Array,
-  strict: boolean,
-  chunk: (from: number, end: number) => void,
-): void {
+export function* snappyChunks(bytes: Uint8Array, strict: boolean): Generator<SnappyChunk, void> {
+  if (!isXerial(bytes, 0)) return yield chunkAt(bytes, 0, bytes.length)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; bytes.length - at > TAIL_BYTES_MAX;) {
     if (isXerial(bytes, at)) {
@@ -105,19 +101,19 @@ function eachChunk(
     const size = view.getInt32(at)
     at += 4
     if (size < 0 || size > bytes.length - at) throw new FormatError('A Snappy chunk is cut off')
-    if (size > 0) chunk(at, at + size)
+    if (size > 0) yield chunkAt(bytes, at, at + size)
     else if (strict) throw new FormatError('A Snappy chunk has no bytes')
     at += size
   }
 }
 
-/** Returns the size declared by raw Snappy at `bytes[from, end)`. Throws if it is impossible. */
-function declaredSize(bytes: Uint8Array, from: number, end: number): number {
+/** Reads the size declared by raw Snappy at `bytes[from, end)`. Throws if it is impossible. */
+function chunkAt(bytes: Uint8Array, from: number, end: number): SnappyChunk {
   const prefix = prefixBytes(bytes, from, end)
   let size = 0
   for (let i = prefix - 1; i >= 0; i--) size = size * 128 + ((bytes[from + i] as number) & 0x7f)
   if (size > (end - from) * EXPANSION_MAX) throw new FormatError('Snappy declares a false size')
-  return size
+  return { from: from + prefix, end, size }
 }
 
 /** Returns the length of the varint that holds the declared size. */
@@ -130,7 +126,7 @@ function prefixBytes(bytes: Uint8Array, from: number, end: number): number {
 }
 
 /**
- * Decompresses raw Snappy in `bytes[from, end)` to exactly `out[start, stop)`. The input is a list
+ * Decompresses the elements in `bytes[from, end)` to exactly `out[start, stop)`. They are a list
  * of literals and of copies from earlier output: "ababab" is the literal "ab", then a copy of 4
  * bytes from distance 2. The low two bits of each element's tag byte give its kind:
  *
@@ -147,7 +143,7 @@ function fillRaw(
   start: number,
   stop: number,
 ): void {
-  let at = from + prefixBytes(bytes, from, end)
+  let at = from
   let to = start
   while (at < end) {
     const tag = bytes[at++] as number

@@ -1,0 +1,92 @@
+// The WebAssembly decoders against the reference decoders, on random and damaged input.
+// CODEC_ROUNDS sets the number of inputs for a longer run.
+import { expect, test } from 'vitest'
+import { createScriptCompression } from '../../adapters/compression/script.ts'
+import { concatBytes } from '../../src/base/bytes.ts'
+import { xxhash32 } from '../../src/base/codecs/xxhash32.ts'
+import { Prng } from '../../src/base/prng.ts'
+import { decompressFast } from '../../src/platform/codecs/fast-path.ts'
+import { createCompression } from '../../src/platform/compression.ts'
+
+const ROUNDS = Number(process.env['CODEC_ROUNDS'] ?? 6000)
+const reference = createScriptCompression()
+const compression = createCompression()
+const isEqual = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+  a === null || b === null ? a === b : Buffer.compare(a, b) === 0
+
+/** Literals and repetitions of every short length and distance, and some long ones. */
+function content(prng: Prng): Uint8Array {
+  const bytes = prng.bytes(1 + prng.below(prng.chance(0.01) ? 200_000 : 1500))
+  for (let at = 1; at < bytes.length; at += prng.below(prng.chance(0.1) ? 400 : 20)) {
+    const distance = 1 + prng.below(Math.min(at, prng.chance(0.7) ? 40 : 70_000))
+    const end = Math.min(bytes.length, at + 4 + prng.below(prng.chance(0.1) ? 700 : 40))
+    for (; at < end; at++) bytes[at] = bytes[at - distance] ?? 0
+  }
+  return bytes
+}
+
+/** Compresses with the framings that clients use: raw or xerial, with or without a checksum. */
+function packed(prng: Prng, codec: 'lz4' | 'snappy', plain: Uint8Array): Uint8Array {
+  const bytes = compression.compress(codec, plain)
+  if (prng.chance(0.5)) return bytes
+  if (codec === 'snappy') return plain.length <= 32_768 ? bytes.subarray(20) : bytes
+  bytes[4] = (bytes[4] ?? 0) | 0x04
+  bytes[6] = xxhash32(bytes, 4, 6) >>> 8
+  const checksum = Uint32Array.of(xxhash32(plain, 0, plain.length))
+  return concatBytes([bytes, new Uint8Array(checksum.buffer)])
+}
+
+function damaged(prng: Prng, bytes: Uint8Array): Uint8Array {
+  if (prng.chance(0.1)) return bytes.subarray(0, prng.below(bytes.length))
+  if (prng.chance(0.1)) return concatBytes([bytes, prng.chance(0.5) ? bytes : prng.bytes(3)])
+  const at = prng.chance(0.3)
+    ? Math.max(0, bytes.length - prng.below(24))
+    : prng.below(bytes.length)
+  const value = [0, 0xff, 0xf0, 0xfc, prng.below(256), prng.below(256)][prng.below(6)] ?? 0
+  return new Uint8Array(bytes).fill(value, at, at + (prng.chance(0.7) ? 1 : prng.below(9)))
+}
+
+function attempt(decompress: () => Uint8Array): Uint8Array | null {
+  try {
+    return decompress()
+  } catch (error) {
+    if ((error as Error).name !== 'FormatError') throw error
+    return null
+  }
+}
+
+test.each(['lz4', 'snappy'] as const)('%s gives the results of the reference decoders', (codec) => {
+  const prng = new Prng(1)
+  const counts = { accepted: 0, refused: 0 }
+  for (let round = 0; round < ROUNDS; round += 10) {
+    const plain = content(prng)
+    const intact = packed(prng, codec, plain)
+    expect(isEqual(decompressFast(codec, intact, plain.length), plain), `${round}`).toBe(true)
+    expect(decompressFast(codec, intact, plain.length - 1)).toBeNull()
+    for (let variant = 0; variant < 10; variant++) {
+      const bytes = damaged(prng, intact)
+      const limit = prng.chance(0.5) ? plain.length : 1 << 30
+      for (const method of ['decompress', 'decompressProduced'] as const) {
+        const expected = attempt(() => reference[method](codec, bytes, limit))
+        const actual = attempt(() => compression[method](codec, bytes, limit))
+        counts[expected === null ? 'refused' : 'accepted']++
+        if (!isEqual(actual, expected)) expect.fail(`${method} differs in round ${round}`)
+      }
+    }
+  }
+  expect(Math.min(counts.accepted, counts.refused)).toBeGreaterThan(ROUNDS / 4)
+})
+
+test.each(['lz4', 'snappy'] as const)('%s beyond the reused memory still decompresses', (codec) => {
+  const plain = new Uint8Array(17 * 1024 * 1024).fill(7)
+  const bytes = compression.compress(codec, plain)
+  expect(decompressFast(codec, bytes, plain.length)).toBeNull()
+  expect(isEqual(compression.decompressProduced(codec, bytes, plain.length), plain)).toBe(true)
+})
+
+test('decompress() returns bytes that a later call leaves alone', () => {
+  const [first] = [1, 2].map((byte) => {
+    return compression.decompress('lz4', compression.compress('lz4', Uint8Array.of(byte)), 1)
+  })
+  expect(first).toEqual(Uint8Array.of(1))
+})
