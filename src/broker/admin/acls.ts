@@ -14,6 +14,7 @@ import {
   PatternType,
   ResourceType,
   WILDCARD,
+  wireFilter,
 } from '../../security/acl/acl.ts'
 import type { Membership } from '../../security/acl/authorizer.ts'
 import { aclText, resourceText } from '../../security/acl/names.ts'
@@ -35,17 +36,6 @@ const aclChange = (acl: Acl, code: number): Change => [
   code,
   aclText(acl),
 ]
-
-/** The audit log shows a filter with Kafka's field names. */
-const auditedFilter = (filter: AclFilter): object => ({
-  resourceTypeFilter: filter.resourceType,
-  resourceNameFilter: filter.resourceName,
-  patternTypeFilter: filter.patternType,
-  principalFilter: filter.principal,
-  hostFilter: filter.host,
-  operation: filter.operation,
-  permissionType: filter.permission,
-})
 
 const codeAt = (outcomes: readonly Outcome[], at: number): number =>
   must(outcomes[at], 'Each change has an outcome').code
@@ -91,7 +81,7 @@ export class AclAdmin {
     await record(this.#actor, () =>
       filters.flatMap((filter, at): Change[] => {
         const { code, acls } = must(results[at], 'Each filter has an outcome')
-        if (code !== ErrorCode.NONE) return [[CLUSTER, code, auditedFilter(filter)]]
+        if (code !== ErrorCode.NONE) return [[CLUSTER, code, wireFilter(filter)]]
         return acls.map((acl) => aclChange(acl, code))
       }),
     )

@@ -1,5 +1,6 @@
 // Access control entries, with the numeric codes of Kafka's protocol (KIP-140, KIP-290).
 // A role is the principal `Role:name`. Its ACLs apply to every member of the role.
+import type { DeleteAclsFilter } from '../../wire/messages/31-delete-acls.ts'
 
 /** Resource types. `ANY` is valid only in a filter. */
 export const ResourceType = {
@@ -86,6 +87,17 @@ export const aclKey = (acl: Acl): string =>
     acl.operation,
     acl.permission,
   ])
+
+/** A filter under the field names of Kafka's requests. */
+export const wireFilter = (filter: AclFilter): DeleteAclsFilter => ({
+  resourceTypeFilter: filter.resourceType,
+  resourceNameFilter: filter.resourceName,
+  patternTypeFilter: filter.patternType,
+  principalFilter: filter.principal,
+  hostFilter: filter.host,
+  operation: filter.operation,
+  permissionType: filter.permission,
+})
 
 /** Whether a filter selects an ACL. `MATCH` selects every pattern that covers the name. */
 export function matchesFilter(acl: Acl, filter: AclFilter): boolean {

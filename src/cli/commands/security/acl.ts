@@ -10,10 +10,10 @@ import {
   Permission,
   ResourceType,
   WILDCARD,
+  wireFilter,
 } from '../../../security/acl/acl.ts'
 import type { Acl, AclFilter } from '../../../security/acl/acl.ts'
 import { aclText, nameOf } from '../../../security/acl/names.ts'
-import type { DeleteAclsFilter } from '../../../wire/messages/31-delete-acls.ts'
 import type { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import { createAcls, deleteAcls, describeAcls } from '../../client/security-apis.ts'
@@ -132,16 +132,6 @@ async function remove(io: Io, flags: Flags): Promise<void> {
     throw new CheckFailedError("No ACL matches; compare name and pattern with 'stratalog acl list'")
   }
 }
-
-const wireFilter = (filter: AclFilter): DeleteAclsFilter => ({
-  resourceTypeFilter: filter.resourceType,
-  resourceNameFilter: filter.resourceName,
-  patternTypeFilter: filter.patternType,
-  principalFilter: filter.principal,
-  hostFilter: filter.host,
-  operation: filter.operation,
-  permissionType: filter.permission,
-})
 
 function printAcls(io: Io, flags: Flags, acls: readonly Acl[]): Promise<void> {
   const rows = [...new Map(acls.map((acl) => [aclKey(acl), acl]))]
