@@ -4,6 +4,7 @@ import type { Row } from './bench.ts'
 import { clusterScaleRows } from './cluster/scale.ts'
 import { clusterSpeedRows } from './cluster/speed.ts'
 import { clusterStabilityRows } from './cluster/stability.ts'
+import { compressedRows } from './measures/compressed.ts'
 import { withIdleConnections, withIdlePartitions } from './measures/idle-overhead.ts'
 import { withEncryptedDisk } from './measures/encrypted-disk.ts'
 import { coldGateway, streamsPeer } from './measures/gateway-peers.ts'
@@ -96,6 +97,7 @@ export const ROWS: readonly Row[] = [
   ...CORE.slice(0, 2).map(withTls),
   partitionsRow,
   ...SIZES.map(produceRow),
+  ...compressedRows,
   ...PACED.map(produceRow),
   deliveryRow,
   fetchFromCache,

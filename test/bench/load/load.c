@@ -38,7 +38,7 @@
 #include <unistd.h>
 
 static struct {
-  const char *mode, *host, *topic;
+  const char *mode, *host, *topic, *batch_file;
   int port, partitions, connections, depth, records, bytes, acks;
   double seconds, warmup, rate;
   int64_t max_bytes, from, to;
@@ -67,6 +67,7 @@ static void usage(void) {
           "  --acks -1|0|1 (-1)          --seconds S (5)      after --warmup S (1)\n"
           "  --rate N (0: unlimited)     requests a second in all; latency counts from when one\n"
           "                              was due, so that a stall is not hidden\n"
+          "  --batch-file PATH           produce this batch, which has --records records\n"
           "  --tls                       produce over TLS 1.3; see tls.h\n"
           "  --max-bytes N (8388608)     --from OFFSET (0)    --to OFFSET    --loop\n");
   exit(2);
@@ -349,8 +350,18 @@ static Bytes head, batch;
 static size_t response_length; // of a Produce v7 response for one partition, without its prefix
 static uint64_t responseed;
 
+static Bytes read_batch(void) {
+  FILE *file = fopen(opt.batch_file, "rb");
+  if (file == NULL) die("cannot open %s", opt.batch_file);
+  Bytes b = {0};
+  uint8_t chunk[4096];
+  for (size_t count; (count = fread(chunk, 1, sizeof chunk, file)) > 0;) put(&b, chunk, count);
+  fclose(file);
+  return b;
+}
+
 static void prepare_produce(void) {
-  batch = make_batch();
+  batch = opt.batch_file && *opt.batch_file ? read_batch() : make_batch();
   head = produce_head(batch.length);
   response_length = 4 + 4 + 2 + strlen(opt.topic) + 4 + 4 + 2 + 8 + 8 + 8 + 4;
   for (int i = 0; i < opt.connections; i++) {
@@ -717,7 +728,8 @@ static void parse(int argc, char **argv) {
       {"records", 1, 0, 'r'},  {"bytes", 1, 0, 'b'},       {"acks", 1, 0, 'a'},
       {"seconds", 1, 0, 's'},  {"warmup", 1, 0, 'w'},      {"rate", 1, 0, 'R'},
       {"max-bytes", 1, 0, 'm'}, {"from", 1, 0, 'f'},       {"to", 1, 0, 'T'},
-      {"loop", 0, 0, 'l'},     {"tls", 0, 0, 'S'},         {0}};
+      {"loop", 0, 0, 'l'},     {"tls", 0, 0, 'S'},         {"batch-file", 1, 0, 'F'},
+      {0}};
   if (argc < 2) usage();
   opt.mode = argv[1];
   optind = 2;
@@ -740,6 +752,7 @@ static void parse(int argc, char **argv) {
     case 'T': opt.to = atoll(optarg); break;
     case 'l': opt.loop = true; break;
     case 'S': opt.tls = true; break;
+    case 'F': opt.batch_file = optarg; break;
     default: usage();
     }
   }

@@ -16,6 +16,8 @@ export interface LoadOptions {
   /** Records per batch, and bytes per record value. */
   readonly records: number
   readonly bytes: number
+  /** A batch of `records` records to produce instead of random ones, or ''. */
+  readonly batchFile: string
   readonly acks: number
   readonly seconds: number
   readonly warmup: number
@@ -39,6 +41,7 @@ export const LOAD_DEFAULTS: LoadOptions = {
   depth: 8,
   records: 158,
   bytes: 100,
+  batchFile: '',
   acks: -1,
   seconds: 5,
   warmup: 1,
@@ -72,7 +75,7 @@ export interface LoadResult {
   readonly client_cpu?: number
 }
 
-const TEXT = new Set<keyof LoadOptions>(['host', 'topic'])
+const TEXT = new Set<keyof LoadOptions>(['host', 'topic', 'batchFile'])
 const NAMES = Object.keys(LOAD_DEFAULTS) as (keyof LoadOptions)[]
 
 const flagOf = (name: string): string => name.replace(/[A-Z]/g, (c) => `-${c.toLowerCase()}`)

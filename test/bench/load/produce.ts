@@ -1,6 +1,7 @@
 // Produce workload of the TypeScript generator. Each connection holds one encoded request per
 // in-flight slot, patches it in place and sends adjacent slots in one write. At a fixed rate it
 // spins, because timers have 1 ms resolution. Prefer the native generator for latency figures.
+import { readFileSync } from 'node:fs'
 import { createNetwork } from '../../../src/platform/network.ts'
 import type { Connection, ConnectionHandler } from '../../../src/ports/network.ts'
 import { CORRELATION_AT, checkResponse, encodeBatch } from './frames.ts'
@@ -166,7 +167,8 @@ export async function runProduce(
   share: { readonly first: number; readonly count: number; readonly rate: number },
   histogram: Histogram,
 ): Promise<Produced> {
-  const request = encodeProduce(options, encodeBatch(options))
+  const batch = options.batchFile === '' ? encodeBatch(options) : readFileSync(options.batchFile)
+  const request = encodeProduce(options, batch)
   let requests = 0
   const onResponse: OnResponse = ({ dueMs, nowMs }) => {
     histogram.add(nowMs - dueMs)
