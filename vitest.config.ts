@@ -12,8 +12,8 @@ export default defineConfig({
       test: {
         name,
         include,
-        // Unit tests share a process, which then loads the source only once.
-        isolate: name !== 'unit',
+        // The other files share a process, which loads and optimizes the source only once.
+        isolate: name === 'system',
         pool: 'forks',
         testTimeout: 120_000,
         hookTimeout: 60_000,

@@ -9,7 +9,8 @@ const PROCESSES =
 const GLOBAL_MOCKS = /\bvi\.(mock|stub|useFake|spyOn)|process\.env\[.*\] = /
 /** Measures time or memory, which the garbage of other files would distort. */
 const MEASURES = /performance\.now|cpuUsage|memoryUsage/
-const SIMULATION = /\b(SimCluster|loadMutant)\b/
+const SIMULATION = /\bSimCluster\b/
+const MUTANTS = /\bloadMutant\b/
 /** Files that explore many seeds or states without a whole cluster. */
 const SEARCH = /\b(simulation|crash|model|chaos|fuzz|million|scale|agreement)\b/
 /** Other files that take several seconds each. */
@@ -42,9 +43,9 @@ export function projectFiles(): Record<'simulation' | 'system' | 'unit', string[
     if (file.startsWith('test/lanes/')) continue
     const sources = sourcesOf(file)
     const uses = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text))
-    if (uses(SIMULATION)) files.simulation.push(file)
-    else if ([PROCESSES, GLOBAL_MOCKS, MEASURES].some(uses)) files.system.push(file)
-    else files[SEARCH.test(file) || SLOW.test(file) ? 'simulation' : 'unit'].push(file)
+    if ([PROCESSES, GLOBAL_MOCKS, MEASURES, MUTANTS].some(uses)) files.system.push(file)
+    else if (uses(SIMULATION) || SEARCH.test(file) || SLOW.test(file)) files.simulation.push(file)
+    else files.unit.push(file)
   }
   return files
 }
