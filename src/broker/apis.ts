@@ -61,10 +61,20 @@ import { getTelemetrySubscriptionsApi } from './handlers/71-get-telemetry-subscr
 import { pushTelemetryApi } from './handlers/72-push-telemetry.ts'
 import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitionsApi } from './handlers/75-describe-topic-partitions.ts'
+import { shareGroupHeartbeatApi } from './handlers/76-share-group-heartbeat.ts'
+import { shareGroupDescribeApi } from './handlers/77-share-group-describe.ts'
 import { shareFetchApi } from './handlers/78-share-fetch.ts'
 import { shareAcknowledgeApi } from './handlers/79-share-acknowledge.ts'
 import { addRaftVoterApi } from './handlers/80-add-raft-voter.ts'
 import { removeRaftVoterApi } from './handlers/81-remove-raft-voter.ts'
+import { initializeShareGroupStateApi } from './handlers/83-initialize-share-group-state.ts'
+import { readShareGroupStateApi } from './handlers/84-read-share-group-state.ts'
+import { writeShareGroupStateApi } from './handlers/85-write-share-group-state.ts'
+import { deleteShareGroupStateApi } from './handlers/86-delete-share-group-state.ts'
+import { readShareGroupStateSummaryApi } from './handlers/87-read-share-group-state-summary.ts'
+import { describeShareGroupOffsetsApi } from './handlers/90-describe-share-group-offsets.ts'
+import { alterShareGroupOffsetsApi } from './handlers/91-alter-share-group-offsets.ts'
+import { deleteShareGroupOffsetsApi } from './handlers/92-delete-share-group-offsets.ts'
 import { describeReplicasApi } from './handlers/1000-describe-replicas.ts'
 import { alterClusterApi } from './handlers/1001-alter-cluster.ts'
 import { describeRolesApi } from './handlers/1002-describe-roles.ts'
@@ -136,10 +146,20 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   pushTelemetryApi,
   listConfigResourcesApi,
   describeTopicPartitionsApi,
+  shareGroupHeartbeatApi,
+  shareGroupDescribeApi,
   shareFetchApi,
   shareAcknowledgeApi,
   addRaftVoterApi,
   removeRaftVoterApi,
+  initializeShareGroupStateApi,
+  readShareGroupStateApi,
+  writeShareGroupStateApi,
+  deleteShareGroupStateApi,
+  readShareGroupStateSummaryApi,
+  describeShareGroupOffsetsApi,
+  alterShareGroupOffsetsApi,
+  deleteShareGroupOffsetsApi,
 ]
 
 /** Stratalog's own APIs. They are served but not advertised. */

@@ -40,6 +40,7 @@ export class Broker {
   readonly partitions: Partitions
   readonly log: Wired['log']
   readonly transactions: Wired['transactions']
+  readonly shareStates: Wired['shareStates']
   readonly security: Security
   readonly probes: HealthProbes
   /** The upstream for a gateway in the same process. */
@@ -58,6 +59,7 @@ export class Broker {
     this.partitions = parts.partitions
     this.log = parts.log
     this.transactions = parts.transactions
+    this.shareStates = parts.shareStates
     this.security = parts.security
     this.probes = parts.probes
     this.upstream = parts.upstream

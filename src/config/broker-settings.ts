@@ -482,6 +482,10 @@ const groups: readonly Setting[] = [
     floor: 1,
   }),
   int('group.max.size', INT_MAX, 'Maximum number of members in a group.', { min: 1 }),
+  int('group.share.max.size', 200, 'Maximum number of members in a share group.', {
+    min: 1,
+    max: 1000,
+  }),
   int('offset.metadata.max.bytes', 4096, 'Maximum metadata size in an offset commit.', {
     floor: 0,
   }),

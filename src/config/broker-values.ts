@@ -96,6 +96,7 @@ export interface BrokerSettings {
   readonly groupSessionMinMs: number
   readonly groupSessionMaxMs: number
   readonly groupMembersMax: number
+  readonly shareMembersMax: number
   readonly offsetMetadataBytesMax: number
   readonly offsetsPartitions: number
   readonly offsetsReplicas: number
@@ -280,6 +281,7 @@ export const brokerValues = (
     groupSessionMinMs: number('group.min.session.timeout.ms'),
     groupSessionMaxMs: number('group.max.session.timeout.ms'),
     groupMembersMax: number('group.max.size'),
+    shareMembersMax: number('group.share.max.size'),
     offsetMetadataBytesMax: number('offset.metadata.max.bytes'),
     offsetsPartitions: number('offsets.topic.num.partitions'),
     offsetsReplicas: number('offsets.topic.replication.factor'),

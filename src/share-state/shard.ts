@@ -62,6 +62,9 @@ const idOf = (key: SharePartitionKey): string => `${key.topicId}${key.partition}
 const bytesOf = (entry: Entry | undefined): number =>
   entry ? 400 + 4 * entry.key.groupId.length + 64 * entry.state.stateBatches.length : 0
 
+const isStale = ({ stateEpoch }: ShareState, state: ShareState): boolean =>
+  stateEpoch !== -1 && stateEpoch !== state.stateEpoch
+
 const isValid = (batch: StateBatch): boolean =>
   batch.firstOffset >= 0 &&
   batch.firstOffset <= batch.lastOffset &&
@@ -128,7 +131,10 @@ export class StateShard implements StateMachine {
       return outcome(this.#reset(key, state, request))
     }
     if (state === undefined) return outcome(ErrorCode.GROUP_ID_NOT_FOUND)
-    if (step === Step.DELETE) this.#change({ key, state: null })
+    if (step === Step.DELETE) {
+      if (isStale(request, state)) return outcome(ErrorCode.FENCED_STATE_EPOCH)
+      this.#change({ key, state: null })
+    }
     if (step !== Step.READ && step !== Step.WRITE) return { ...state, stateBatches: [], code: 0 }
     const { leaderEpoch } = request
     // As in Kafka, -1 skips the check.
@@ -141,9 +147,7 @@ export class StateShard implements StateMachine {
   }
 
   #write(key: SharePartitionKey, state: ShareSnapshotValue, change: ShareState): number {
-    if (change.stateEpoch !== -1 && change.stateEpoch !== state.stateEpoch) {
-      return ErrorCode.FENCED_STATE_EPOCH
-    }
+    if (isStale(change, state)) return ErrorCode.FENCED_STATE_EPOCH
     const { stateBatches } = change
     if (stateBatches.length > BATCHES_MAX || !stateBatches.every(isValid)) {
       return ErrorCode.INVALID_REQUEST

@@ -60,10 +60,20 @@ import * as m71 from '../../src/wire/messages/71-get-telemetry-subscriptions.ts'
 import * as m72 from '../../src/wire/messages/72-push-telemetry.ts'
 import * as m74 from '../../src/wire/messages/74-list-config-resources.ts'
 import * as m75 from '../../src/wire/messages/75-describe-topic-partitions.ts'
+import * as m76 from '../../src/wire/messages/76-share-group-heartbeat.ts'
+import * as m77 from '../../src/wire/messages/77-share-group-describe.ts'
 import * as m78 from '../../src/wire/messages/78-share-fetch.ts'
 import * as m79 from '../../src/wire/messages/79-share-acknowledge.ts'
 import * as m80 from '../../src/wire/messages/80-add-raft-voter.ts'
 import * as m81 from '../../src/wire/messages/81-remove-raft-voter.ts'
+import * as m83 from '../../src/wire/messages/83-initialize-share-group-state.ts'
+import * as m84 from '../../src/wire/messages/84-read-share-group-state.ts'
+import * as m85 from '../../src/wire/messages/85-write-share-group-state.ts'
+import * as m86 from '../../src/wire/messages/86-delete-share-group-state.ts'
+import * as m87 from '../../src/wire/messages/87-read-share-group-state-summary.ts'
+import * as m90 from '../../src/wire/messages/90-describe-share-group-offsets.ts'
+import * as m91 from '../../src/wire/messages/91-alter-share-group-offsets.ts'
+import * as m92 from '../../src/wire/messages/92-delete-share-group-offsets.ts'
 import type { Caller, Pair } from './harness.ts'
 
 const pair = <Q, R>(request: Pair<Q, R>['request'], response: Pair<Q, R>['response']) => ({
@@ -156,8 +166,33 @@ export const Api = {
     m75.describeTopicPartitionsRequest,
     m75.describeTopicPartitionsResponse,
   ),
+  shareGroupHeartbeat: pair(m76.shareGroupHeartbeatRequest, m76.shareGroupHeartbeatResponse),
+  shareGroupDescribe: pair(m77.shareGroupDescribeRequest, m77.shareGroupDescribeResponse),
   addRaftVoter: pair(m80.addRaftVoterRequest, m80.addRaftVoterResponse),
   removeRaftVoter: pair(m81.removeRaftVoterRequest, m81.removeRaftVoterResponse),
+  initializeShareGroupState: pair(
+    m83.initializeShareGroupStateRequest,
+    m83.initializeShareGroupStateResponse,
+  ),
+  readShareGroupState: pair(m84.readShareGroupStateRequest, m84.readShareGroupStateResponse),
+  writeShareGroupState: pair(m85.writeShareGroupStateRequest, m85.writeShareGroupStateResponse),
+  deleteShareGroupState: pair(m86.deleteShareGroupStateRequest, m86.deleteShareGroupStateResponse),
+  readShareGroupStateSummary: pair(
+    m87.readShareGroupStateSummaryRequest,
+    m87.readShareGroupStateSummaryResponse,
+  ),
+  describeShareGroupOffsets: pair(
+    m90.describeShareGroupOffsetsRequest,
+    m90.describeShareGroupOffsetsResponse,
+  ),
+  alterShareGroupOffsets: pair(
+    m91.alterShareGroupOffsetsRequest,
+    m91.alterShareGroupOffsetsResponse,
+  ),
+  deleteShareGroupOffsets: pair(
+    m92.deleteShareGroupOffsetsRequest,
+    m92.deleteShareGroupOffsetsResponse,
+  ),
 }
 
 /** A topic's name and id. */

@@ -9,10 +9,12 @@ import * as httpTransactions from '../../src/broker/http-transactions/service.ts
 import * as shareState from '../../src/broker/share-state/service.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
 import * as transactions from '../../src/broker/transactions/service.ts'
+import * as shareGroups from '../../src/group/share/group.ts'
 
 const LOADED: typeof OPTIONAL = {
   audit: () => Promise.resolve(audit),
   clientMetrics: () => Promise.resolve(clientMetrics),
+  shareGroups: () => Promise.resolve(shareGroups),
   shareState: () => Promise.resolve(shareState),
   delivery: () => Promise.resolve(delivery),
   tiering: () => Promise.resolve(tiering),

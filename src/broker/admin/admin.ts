@@ -14,6 +14,7 @@ import { GroupAdmin } from './groups.ts'
 import { PartitionAdmin } from './partitions.ts'
 import { QuotaAdmin } from './quotas.ts'
 import { SettingAdmin } from './settings.ts'
+import { ShareGroupAdmin } from './share-groups.ts'
 import { TokenAdmin } from './tokens.ts'
 import { TopicAdmin } from './topics.ts'
 import { UserAdmin } from './users.ts'
@@ -24,6 +25,7 @@ export interface Admin {
   readonly partitions: PartitionAdmin
   readonly settings: SettingAdmin
   readonly groups: GroupAdmin
+  readonly shareGroups: ShareGroupAdmin
   readonly users: UserAdmin
   readonly tokens: TokenAdmin
   readonly acls: AclAdmin
@@ -39,6 +41,7 @@ export function adminFor(deps: AdminDeps, access: Rights): Admin {
     partitions: new PartitionAdmin(actor),
     settings: new SettingAdmin(actor),
     groups: new GroupAdmin(actor),
+    shareGroups: new ShareGroupAdmin(actor),
     users: new UserAdmin(actor),
     tokens: new TokenAdmin(actor),
     acls: new AclAdmin(actor),

@@ -4,6 +4,7 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import { scopedConfigs } from '../../cluster/scopes.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { GroupType, ModernPorts, ModernType, TopicCatalog } from '../../group/modern/types.ts'
+import { OPTIONAL } from '../services/optional.ts'
 import { topicLookup } from './group-topics.ts'
 
 /** Dependencies of the ports. */
@@ -14,7 +15,9 @@ export interface ModernDeps {
 
 /** Creates the ports of one broker. */
 export function modernPorts({ settings, image }: ModernDeps): ModernPorts {
-  const loaders: Partial<Record<ModernType, () => Promise<GroupType>>> = {}
+  const loaders: Partial<Record<ModernType, () => Promise<GroupType>>> = {
+    share: async () => (await OPTIONAL.shareGroups()).shareGroupType,
+  }
   return {
     topics: topicCatalog(image),
     settings: (groupId) => settings.group(scopedConfigs(image(), 'group', groupId)),

@@ -1,16 +1,16 @@
-// FindCoordinator returns the coordinator of a group or a transactional id: the leader of the
-// partition of an internal topic that the id hashes to.
+// FindCoordinator returns the coordinator of a group, a transactional id or a share partition: the
+// leader of the partition of an internal topic that the key hashes to.
 // v1 key types · v3 flexible · v4 batched keys (KIP-699) · v6 share groups (KIP-932).
 //
-// Share group keys get UNSUPPORTED_VERSION, as do transactional ids before their feature is on.
-// Clients report it at once. COORDINATOR_NOT_AVAILABLE would make them retry until a timeout.
+// A key whose feature is off gets UNSUPPORTED_VERSION, which clients report at once.
+// COORDINATOR_NOT_AVAILABLE would make them retry until a timeout.
 //
 // The response waits while the coordinator loads the group. The client's next request would
 // otherwise get COORDINATOR_LOAD_IN_PROGRESS, which KafkaJS passes on to the application.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
+import { SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
 import { partitionFor } from '../../coordinator/hash.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Access, Denial } from '../../security/acl/guard.ts'
@@ -30,6 +30,7 @@ import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import { ListenerView } from '../metadata/topic-view.ts'
 import { orKafkaError } from '../admin/request-error.ts'
+import type { ShareStates } from '../share-state/share-states.ts'
 import { NOT_ENABLED, type Transactions } from '../transactions/transactions.ts'
 import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
@@ -42,11 +43,15 @@ export interface FindCoordinatorDeps {
   readonly creator: Pick<TopicCreator, 'create'>
   readonly coordinators: Pick<Coordinators, 'awaitLoad'>
   readonly transactions: Pick<Transactions, 'level' | 'service'>
+  readonly shareStates: Pick<ShareStates, 'offered'>
 }
 
 const GROUP = 0
 const TRANSACTION = 1
 const SHARE = 2
+
+/** GROUP:TOPIC_ID:PARTITION. The group id may contain colons (KAFKA-20183). */
+const SHARE_KEY = /.:[\w-]{22}:(?:0|[1-9]\d{0,9})$/s
 
 const refused = (key: string, errorCode: number, errorMessage: string): Coordinator => ({
   key,
@@ -59,6 +64,12 @@ const refused = (key: string, errorCode: number, errorMessage: string): Coordina
 
 function denialOf(access: Access, keyType: number, key: string): Denial | null {
   if (keyType === GROUP) return access.denial(Operation.DESCRIBE, ResourceType.GROUP, key)
+  if (keyType === SHARE) {
+    const errorMessage = 'The key of a share partition is GROUP:TOPIC_ID:PARTITION'
+    const invalid = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
+    const denial = access.denial(Operation.CLUSTER_ACTION, ResourceType.CLUSTER)
+    return denial ?? (SHARE_KEY.test(key) ? null : invalid)
+  }
   if (keyType !== TRANSACTION) return null
   return access.denial(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, key)
 }
@@ -81,13 +92,19 @@ const findIn = (
   return { key, nodeId, host, port, errorCode: ErrorCode.NONE, errorMessage: null }
 }
 
-/** Prepares the first use of transactions. Returns the error for all keys, if there is one. */
-async function enable({
-  transactions,
-}: FindCoordinatorDeps): Promise<{ readonly code: number; readonly message: string } | null> {
-  if (transactions.level === 0) return NOT_ENABLED
-  const outcome = await orKafkaError((await transactions.service()).enable())
+/** Prepares the first use of a coordinator. Returns the error for all keys, if there is one. */
+async function enable(
+  { transactions, shareStates }: FindCoordinatorDeps,
+  keyType: number,
+): Promise<{ readonly code: number; readonly message: string } | null> {
+  if (keyType === TRANSACTION && transactions.level === 0) return NOT_ENABLED
+  const outcome = await orKafkaError(
+    keyType === TRANSACTION
+      ? transactions.service().then((service) => service.enable())
+      : shareStates.offered().then(({ client }) => client.enable()),
+  )
   if (!(outcome instanceof KafkaError)) return null
+  if (outcome.code === ErrorCode.UNSUPPORTED_VERSION) return outcome
   return { code: ErrorCode.COORDINATOR_NOT_AVAILABLE, message: outcome.message }
 }
 
@@ -96,11 +113,13 @@ export const findCoordinator =
   (deps: FindCoordinatorDeps): Handler<FindCoordinatorRequest, Input<FindCoordinatorResponse>> =>
   async (request, { version, advertised, access }) => {
     const keys = version >= 4 ? request.coordinatorKeys : [request.key]
-    const denials = new Map(keys.map((key) => [key, denialOf(access, request.keyType, key)]))
+    const keyType = request.keyType === SHARE && version < 6 ? -1 : request.keyType
+    const denials = new Map(keys.map((key) => [key, denialOf(access, keyType, key)]))
     const groupIds = keys.filter((key) => request.keyType === GROUP && denials.get(key) === null)
     if (groupIds.length > 0) await deps.coordinators.awaitLoad(groupIds)
-    const isWanted = request.keyType === TRANSACTION && [...denials.values()].includes(null)
-    const failure = isWanted ? await enable(deps) : null
+    const isGated = keyType === TRANSACTION || keyType === SHARE
+    const isWanted = isGated && [...denials.values()].includes(null)
+    const failure = isWanted ? await enable(deps, keyType) : null
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)
     const find = (key: string): Coordinator => {
@@ -108,10 +127,7 @@ export const findCoordinator =
       if (denial !== null) return refused(key, denial.errorCode, denial.errorMessage)
       if (failure !== null) return refused(key, failure.code, failure.message)
       if (request.keyType === TRANSACTION) return findIn(TRANSACTIONS_TOPIC, image, view, key)
-      if (request.keyType === SHARE && version >= 6) {
-        const message = 'This broker does not serve share groups'
-        return refused(key, ErrorCode.UNSUPPORTED_VERSION, message)
-      }
+      if (keyType === SHARE) return findIn(SHARE_STATE_TOPIC, image, view, key)
       if (request.keyType !== GROUP) {
         const message = `There is no coordinator for key type ${request.keyType}`
         return refused(key, ErrorCode.INVALID_REQUEST, message)
@@ -133,6 +149,6 @@ export const findCoordinatorApi: Api = defineApi({
   maxVersion: 6,
   request: findCoordinatorRequest,
   response: findCoordinatorResponse,
-  access: perResource('Describe on each group or transactional id'),
+  access: perResource('Describe on each group or transactional id; ClusterAction for share keys'),
   handler: findCoordinator,
 })

@@ -53,7 +53,7 @@ export const joinGroupHandler =
   }
 
 /** Formats the peer's address as Java does, with a leading slash and no port. */
-const hostOf = (peer: string): string => {
+export const hostOf = (peer: string): string => {
   const end = peer.lastIndexOf(':')
   return `/${end < 0 ? peer : peer.slice(0, end)}`
 }

@@ -10,9 +10,9 @@ import { COORDINATOR_LIMITS } from '../../coordinator/options.ts'
 import { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import type { Writer } from '../../coordinator/writer.ts'
 import { isStorable } from '../../group/records.ts'
-import type { SharePartitionKey } from '../../ports/share-state.ts'
+import type { SharePartitionKey, ShareState } from '../../ports/share-state.ts'
 import { coordinatorKey } from '../../share-state/records.ts'
-import { outcome, StateShard, Step } from '../../share-state/shard.ts'
+import { NO_STATE, outcome, StateShard, Step } from '../../share-state/shard.ts'
 import type { StateRequest, StateResult } from '../../share-state/shard.ts'
 import { orKafkaError } from '../admin/request-error.ts'
 import { serveMethod, type Caller } from '../cluster-log/serve-method.ts'
@@ -86,6 +86,21 @@ export class ShareCoordinator {
       }),
     )
     return requests.map((request) => results.get(request) ?? outcome(ErrorCode.INVALID_GROUP_ID))
+  }
+
+  /** Like `run`, with the results of Kafka's APIs. Only a read or a write misses an absent state. */
+  async serve(
+    name: keyof typeof Step,
+    requests: readonly (SharePartitionKey & Partial<ShareState>)[],
+  ): Promise<(ShareState & { readonly errorCode: number })[]> {
+    const step = Step[name]
+    const needsState = step === Step.READ || step === Step.WRITE
+    const results = await this.run(requests.map((fields) => ({ ...NO_STATE, ...fields, step })))
+    return results.map((result) => {
+      if (result.code !== ErrorCode.GROUP_ID_NOT_FOUND) return { ...result, errorCode: result.code }
+      const errorCode = needsState ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE
+      return { ...result, stateEpoch: 0, leaderEpoch: 0, errorCode }
+    })
   }
 
   /** Reads the records of each state partition, or null where its coordinator is unavailable. */

@@ -1,18 +1,24 @@
-// Wires the share coordinator and its client. share-states.ts loads this file on first use.
+// Wires the share coordinator, its client and the share groups.
+// share-states.ts loads this file on first use.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { OFFSETS_TOPIC } from '../../cluster/topic-name.ts'
 import { partitionFor } from '../../coordinator/hash.ts'
 import type { SharePartitionKey, ShareStateStore } from '../../ports/share-state.ts'
 import { Step } from '../../share-state/shard.ts'
+import { topicLookup } from '../groups/group-topics.ts'
 import { failureCode, requireCoordinator, ShareStateClient } from './client.ts'
 import type { ShareStateDeps } from './context.ts'
 import { ShareCoordinator } from './coordinator.ts'
+import { ShareGroups } from './groups.ts'
 import { ATTACH, RUN } from './methods.ts'
+import { readProgress, type Progress } from './progress.ts'
 
 /** The running share state service of one broker. */
 export interface ShareStateService extends Omit<ShareStateStore, 'onReset'> {
   readonly coordinator: ShareCoordinator
   readonly client: ShareStateClient
+  readonly groups: ShareGroups
+  progress(keys: readonly SharePartitionKey[]): Promise<Progress[]>
 }
 
 /** Starts the service. */
@@ -23,14 +29,15 @@ export function startShareState(
   const { member, log, creator } = deps
   const coordinator = new ShareCoordinator(deps, onReset)
   const client = new ShareStateClient(deps, coordinator)
+  const groups = new ShareGroups(deps, client)
+  const topics = topicLookup(() => member.image())
   const attachHere = async (groupId: string, topicId: string): Promise<{ code: number }> => {
-    const length = member.image().topicById(topicId)?.partitions.size ?? 0
-    const results = await Promise.all(
-      Array.from({ length }, (_, partition) =>
-        client.run(Step.CREATE, { groupId, topicId, partition }),
-      ),
-    )
-    const code = results.find((one) => one.code !== 0)?.code ?? ErrorCode.NONE
+    if (topics.byId(topicId) === undefined) await log.fresh.catchUp()
+    const topic = topics.byId(topicId)
+    if (topic === undefined) return { code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+    const { runtime } = deps.groups
+    await runtime.awaitLoad([runtime.partitionFor(groupId)])
+    const code = (await groups.attach(groupId, topic))?.errorCode ?? ErrorCode.NONE
     requireCoordinator(code)
     return { code }
   }
@@ -54,17 +61,30 @@ export function startShareState(
     )
     return code
   }
+  // The partitions of a topic ask at the same time, and share one call.
+  const attaching = new Map<string, Promise<number>>()
   member.peers.handle(RUN, async ({ requests }) => ({ results: await coordinator.run(requests) }))
   member.peers.handle(ATTACH, ({ groupId, topicId }) => attachHere(groupId, topicId))
   coordinator.follow(false)
   return {
     coordinator,
     client,
+    groups,
+    progress: (keys) => readProgress({ client, log }, keys),
     async read(key, leaderEpoch) {
       const result = await client.run(Step.READ, key, { leaderEpoch })
       return result.code === ErrorCode.NONE ? result : result.code
     },
     write: async (key, change) => (await client.run(Step.WRITE, key, change)).code,
-    attach: (groupId, topicId) => attach(groupId, topicId).catch(failureCode),
+    attach(groupId, topicId) {
+      const id = topicId + groupId
+      const call =
+        attaching.get(id) ??
+        attach(groupId, topicId)
+          .catch(failureCode)
+          .finally(() => attaching.delete(id))
+      attaching.set(id, call)
+      return call
+    },
   }
 }

@@ -1,5 +1,6 @@
 // The entrance to the state of share partitions, and the only part of it that every broker loads.
 // It loads the service once the coordinators' topic exists or a caller needs it.
+import { SHARE_FEATURE } from '../../cluster/decide/features.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { SHARE_STATE_TOPIC } from '../../cluster/topic-name.ts'
 import type { SharePartitionKey, ShareState, ShareStateStore } from '../../ports/share-state.ts'
@@ -46,6 +47,13 @@ export class ShareStates implements ShareStateStore {
       if (this.#isClosed) this.close()
       return this.#service
     }))
+  }
+
+  /** Like `service`, but throws UNSUPPORTED_VERSION while the cluster lacks share groups. */
+  async offered(): Promise<ShareStateService> {
+    const { gates } = this.#deps
+    if (gates.level(SHARE_FEATURE) === 0) await gates.open(SHARE_FEATURE)
+    return this.service()
   }
 
   async read(key: SharePartitionKey, leaderEpoch: number): Promise<ShareState | number> {

@@ -136,7 +136,7 @@ const streams: readonly GroupSetting[] = [
 /** All group settings, sorted by name. */
 export const GROUP_SETTINGS: readonly GroupSetting[] = [
   ...membership('consumer', CONSUMER),
-  ...membership('share', SHARE),
+  ...membership('share', {}),
   ...membership('streams', STREAMS),
   ...share,
   ...streams,

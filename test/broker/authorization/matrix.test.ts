@@ -71,6 +71,7 @@ class Matrix {
     const title = `${row.title} v${version}`
     const principals = PRINCIPALS.filter(({ right = '' }) => IS_FULL || row.needs.includes(right))
     const allowed = principals.filter((principal) => expected(row, principal) === 'allowed')
+    await row.prepare?.(this.#it.admin, must(this.#fixture, 'The fixture exists'))
     const before = await this.#state()
     await this.#sendUnauthenticated(row, version)
     for (const one of principals) if (!allowed.includes(one)) await this.#send(row, version, one)

@@ -38,6 +38,8 @@ export interface Row extends Options {
   readonly key: number
   readonly title: string
   readonly needs: string
+  /** Extends the fixture as a super user. */
+  prepare?(admin: SimClient, fixture: Fixture): Promise<unknown>
   send(client: SimClient, version: number, fixture: Fixture): Promise<unknown>
 }
 
@@ -355,5 +357,54 @@ const SECURITY: readonly Row[] = [
   ),
 ]
 
+const shareGroup = (f: Fixture): string => `${f.groupId}-share`
+const shareTopics = (f: Fixture) => ({
+  groupId: shareGroup(f),
+  topics: [{ topicName: f.name, partitions }],
+})
+const shareState = (f: Fixture) => ({
+  groupId: shareGroup(f),
+  topics: [{ topicId: f.topicId, partitions: [{ partition: 0 }] }],
+})
+
+const SHARE_GROUPS: readonly Row[] = [
+  row(
+    Api.findCoordinator,
+    'Cluster.ClusterAction=31',
+    () => ({ keyType: 2, coordinatorKeys: [`g:${'A'.repeat(22)}:0`] }),
+    { from: 6 },
+  ),
+  row(
+    Api.shareGroupHeartbeat,
+    'Group.Read=30 Topic.Describe=29',
+    (f) => ({ groupId: shareGroup(f), memberId: 'm', subscribedTopicNames: [f.name] }),
+    { changes },
+  ),
+  row(Api.shareGroupDescribe, 'Group.Describe=30', (f) => ({ groupIds: [shareGroup(f)] })),
+  row(Api.initializeShareGroupState, 'Cluster.ClusterAction=31', shareState, { changes }),
+  row(Api.readShareGroupState, 'Cluster.ClusterAction=31', shareState),
+  row(Api.writeShareGroupState, 'Cluster.ClusterAction=31', shareState),
+  row(Api.deleteShareGroupState, 'Cluster.ClusterAction=31', shareState),
+  row(Api.readShareGroupStateSummary, 'Cluster.ClusterAction=31', shareState),
+  row(Api.describeShareGroupOffsets, 'Group.Describe=30 Topic.Describe=29', (f) => ({
+    groups: [{ groupId: shareGroup(f), topics: [{ topicName: f.name, partitions: [0] }] }],
+  })),
+  row(Api.alterShareGroupOffsets, 'Group.Read=30 Topic.Read=29', shareTopics, { changes }),
+  {
+    ...row(Api.deleteShareGroupOffsets, 'Group.Delete=30 Topic.Read=29', shareTopics),
+    // A group that is missing fails as a whole, which would hide the topic's refusal.
+    prepare: (admin, f) => admin.call(1, Api.alterShareGroupOffsets, 0, shareTopics(f)),
+    changes,
+  },
+]
+
 /** Every kind of request. */
-export const TABLE: readonly Row[] = [RECORDS, TOPICS, GROUPS, SETTINGS, CLUSTER, SECURITY].flat()
+export const TABLE: readonly Row[] = [
+  RECORDS,
+  TOPICS,
+  GROUPS,
+  SHARE_GROUPS,
+  SETTINGS,
+  CLUSTER,
+  SECURITY,
+].flat()

@@ -1,6 +1,7 @@
 // Tests coordinator lookup, auto-creation, producer ids and the cluster description handlers.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
+import { KafkaError } from '../../../src/base/errors.ts'
 import { findCoordinator } from '../../../src/broker/handlers/10-find-coordinator.ts'
 import { initProducerId } from '../../../src/broker/handlers/22-init-producer-id.ts'
 import { describeLogDirsApi } from '../../../src/broker/handlers/35-describe-log-dirs.ts'
@@ -45,6 +46,9 @@ describe('FindCoordinator', () => {
       ...made,
       coordinators,
       transactions,
+      shareStates: {
+        offered: () => Promise.reject(new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'off')),
+      },
       creator: creation.creator,
     })
     const { findCoordinatorRequest: request, findCoordinatorResponse: response } = m10
@@ -99,8 +103,9 @@ describe('FindCoordinator', () => {
 
   it('refuses disabled transactions, share groups and unknown kinds of key at once [G18]', async () => {
     const { api } = start()
+    const coordinatorKeys = [`x:${'A'.repeat(22)}:0`]
     const codeOf = async (keyType: number, version = 6) =>
-      (await ask(api, version, { keyType, coordinatorKeys: ['x'] })).coordinators[0]?.errorCode
+      (await ask(api, version, { keyType, coordinatorKeys })).coordinators[0]?.errorCode
     expect(await codeOf(1)).toBe(ErrorCode.UNSUPPORTED_VERSION)
     expect(await codeOf(2)).toBe(ErrorCode.UNSUPPORTED_VERSION)
     expect(await codeOf(2, 5)).toBe(ErrorCode.INVALID_REQUEST)

@@ -1,0 +1,42 @@
+// ShareGroupHeartbeat joins or leaves a share group, or renews a session. The response carries the
+// member's partitions when they change (KIP-932). Version 0 was Kafka's early access.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import {
+  shareGroupHeartbeatRequest,
+  shareGroupHeartbeatResponse,
+} from '../../wire/messages/76-share-group-heartbeat.ts'
+import { orKafkaError } from '../admin/request-error.ts'
+import { hostOf } from './11-join-group.ts'
+import { onGroup } from './shared/access-rule.ts'
+import { defineApi, type Api } from './shared/api.ts'
+
+/** The ShareGroupHeartbeat API. */
+export const shareGroupHeartbeatApi: Api = defineApi({
+  key: 76,
+  minVersion: 1,
+  maxVersion: 1,
+  request: shareGroupHeartbeatRequest,
+  response: shareGroupHeartbeatResponse,
+  access: onGroup(Operation.READ, (_, denial) => denial),
+  handler:
+    ({ shareStates, settings }) =>
+    async (request, { access, clientId, peer }) => {
+      const names = request.subscribedTopicNames ?? []
+      if (!names.every((name) => access.check(Operation.DESCRIBE, ResourceType.TOPIC, name))) {
+        return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
+      }
+      const service = await orKafkaError(shareStates.offered())
+      if (service instanceof KafkaError) {
+        return { errorCode: service.code, errorMessage: service.message }
+      }
+      const membersMax = settings.broker.shareMembersMax
+      return service.groups.heartbeat({
+        ...request,
+        clientId,
+        clientHost: hostOf(peer),
+        membersMax,
+      })
+    },
+})

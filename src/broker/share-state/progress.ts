@@ -1,0 +1,47 @@
+// Reads how far a share group has come in its partitions: the start offset from the share
+// coordinator, and the lag from the partition's leader (KIP-1226).
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
+import type { SharePartitionKey } from '../../ports/share-state.ts'
+import { UNCOMMITTED } from '../../ports/upstream.ts'
+import { Step } from '../../share-state/shard.ts'
+import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import { requireCoordinator, type ShareStateClient } from './client.ts'
+import { CONCURRENCY } from './groups.ts'
+
+/** A share partition's progress. The offset and the lag are -1 if they are unknown. */
+export interface Progress {
+  readonly startOffset: number
+  readonly leaderEpoch: number
+  /** The offsets from `startOffset` to the high watermark that are not done. */
+  readonly lag: number
+}
+
+/** Returns the progress of each key. Throws a KafkaError if a share coordinator is unavailable. */
+export async function readProgress(
+  { client, log }: { readonly client: ShareStateClient; readonly log: ClusterLog },
+  keys: readonly SharePartitionKey[],
+): Promise<Progress[]> {
+  const endOf = (key: SharePartitionKey): Promise<number> =>
+    log.bounds({ topicId: key.topicId, partition: key.partition }, UNCOMMITTED).then(
+      ({ end }) => end,
+      (error: unknown) => {
+        if (error instanceof KafkaError || error instanceof OperatingError) return -1
+        throw error
+      },
+    )
+  const found: Progress[] = []
+  await forEachConcurrent([...keys.entries()], CONCURRENCY, async ([at, key]) => {
+    const state = await client.run(Step.SUMMARY, key)
+    requireCoordinator(state.code)
+    const { startOffset, deliveryCompleteCount: done } = state
+    const end = startOffset === -1 || done === -1 ? -1 : await endOf(key)
+    found[at] = {
+      startOffset,
+      leaderEpoch: state.code === ErrorCode.NONE ? state.leaderEpoch : 0,
+      lag: end === -1 ? -1 : Math.max(0, end - startOffset - done),
+    }
+  })
+  return found
+}
