@@ -4,7 +4,8 @@ import type { Guard } from './auth/guard.ts'
 import type { Clock } from '../src/ports/clock.ts'
 import type { Compression } from '../src/ports/compression.ts'
 import type { Crypto } from '../src/ports/crypto.ts'
-import type { Transactor } from '../src/ports/transactor.ts'
+import type { Queues } from '../src/ports/gateway/queues.ts'
+import type { Transactor } from '../src/ports/gateway/transactor.ts'
 import type { Upstream } from '../src/ports/upstream.ts'
 import type { Brokers } from './upstream/brokers.ts'
 import type { Relay } from './upstream/relay.ts'
@@ -65,7 +66,9 @@ export interface GatewayDeps {
   readonly isolated?: boolean
   /** Runs transactions. Only a gateway inside a broker has one. */
   readonly transactor?: Transactor
-  /** The brokers to which a standalone gateway forwards transactions. */
+  /** Serves queues. Only a gateway inside a broker has them. */
+  readonly queues?: Queues
+  /** The brokers to which a standalone gateway forwards transactions and queue requests. */
   readonly forwarder?: Pick<Brokers, 'send'>
   /** Forwards requests to a broker if they would need many subrequests here. */
   readonly relay?: Relay

@@ -17,6 +17,7 @@ import { groupRoutes } from './routes/groups.ts'
 import { produceRoutes } from './routes/produce.ts'
 import { mountOpenapi } from './routes/openapi.ts'
 import { mountPages } from './routes/pages.ts'
+import { queueRoutes } from './routes/queues.ts'
 import { readRoutes } from './routes/read.ts'
 import { receiptRoutes } from './routes/receipts.ts'
 import { tailRoutes } from './routes/tail.ts'
@@ -99,6 +100,7 @@ export function createGateway(deps: GatewayDeps): Hono {
     ...archiveRoutes(fallbackDeps, topics),
     ...groupRoutes(deps),
     ...transactionRoutes(deps, topics),
+    ...queueRoutes(deps),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
     ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),

@@ -105,6 +105,8 @@ const KAFKA_PROBLEMS: Readonly<Record<number, readonly [ContentfulStatusCode, st
   [ErrorCode.COORDINATOR_NOT_AVAILABLE]: [503, 'no-coordinator', 'Coordinator unavailable'],
   [ErrorCode.NOT_COORDINATOR]: [503, 'no-coordinator', 'Coordinator unavailable'],
   [ErrorCode.UNKNOWN_MEMBER_ID]: [409, 'group-in-use', 'The group has members'],
+  [ErrorCode.INCONSISTENT_GROUP_PROTOCOL]: [409, 'group-type', 'The group is of another type'],
+  [ErrorCode.INVALID_SESSION_TIMEOUT]: [400, 'invalid-lease', 'Invalid lease duration'],
   [ErrorCode.INVALID_GROUP_ID]: [400, 'invalid-group', 'Invalid group name'],
   [ErrorCode.OFFSET_METADATA_TOO_LARGE]: [413, 'too-large', 'Too large'],
   [ErrorCode.INVALID_RECORD]: [400, 'invalid-record', 'Invalid record'],

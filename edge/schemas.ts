@@ -1,5 +1,6 @@
 // JSON Schemas of request and response bodies, used only for the OpenAPI document. Bodies are
 // validated by dedicated parsers, which report error positions and avoid copies.
+import { QUEUE_ACTIONS, QUEUE_OUTCOMES } from '../src/ports/gateway/queues.ts'
 import { LINK_S_MAX, TOKEN_S_MAX } from './auth/permissions.ts'
 import type { Schema } from './route.ts'
 
@@ -222,6 +223,44 @@ export const GROUP_POSITION: Schema = object(
     },
   },
   ['topic', 'partition', 'offset', 'metadata', 'end'],
+)
+
+const receipt: Schema = { type: 'string', description: 'Names one lease on one record.' }
+
+const LEASE: Schema = object(
+  {
+    receipt,
+    partition: unsigned('Partition that holds the record.'),
+    deliveries: unsigned('Deliveries of the record, including this one.'),
+  },
+  ['receipt', 'partition', 'deliveries'],
+)
+
+/** The response to a receive. */
+export const RECEIVED: Schema = object(
+  {
+    records: { type: 'array', items: { allOf: [LEASE, RECORD] } },
+    leaseMs: unsigned('Time after which an unsettled record is delivered again.'),
+  },
+  ['records', 'leaseMs'],
+)
+
+/** Receipts by action. */
+export const SETTLEMENTS: Schema = object(
+  Object.fromEntries(QUEUE_ACTIONS.map((action) => [action, { type: 'array', items: receipt }])),
+  [],
+)
+
+/** The response to a settle request. */
+export const SETTLED: Schema = object(
+  {
+    results: {
+      type: 'array',
+      description: 'One result for each receipt, in the order of the request.',
+      items: object({ receipt, outcome: { enum: QUEUE_OUTCOMES } }, ['receipt', 'outcome']),
+    },
+  },
+  ['results'],
 )
 
 const ttlSeconds = (maximum: number): Schema => ({ type: 'integer', minimum: 1, maximum })

@@ -18,6 +18,7 @@ export type Need =
   | 'initialize'
   | 'fetchOffsets'
   | 'commitOffsets'
+  | 'consume'
   | 'monitor'
 
 type Rule = readonly [type: number, operation: number, grants: readonly Action[], phrase: string]
@@ -37,6 +38,7 @@ const RULES: Readonly<Record<Need, Rule>> = {
   initialize: [TOPIC, Operation.WRITE, ['admin'], 'write this topic'],
   fetchOffsets: [GROUP, Operation.DESCRIBE, [], 'describe this group'],
   commitOffsets: [GROUP, Operation.READ, [], 'commit offsets for this group'],
+  consume: [GROUP, Operation.READ, [], 'consume in this group'],
   monitor: [CLUSTER, Operation.DESCRIBE, [], 'describe the cluster'],
 }
 

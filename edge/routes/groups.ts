@@ -2,7 +2,11 @@
 // the same offsets that Kafka clients and tools use, so a commit through either protocol is visible
 // through the other.
 import type { Context } from 'hono'
-import { ANY_OFFSET, NO_OFFSET, type ConditionalOffset } from '../../src/ports/transactor.ts'
+import {
+  ANY_OFFSET,
+  NO_OFFSET,
+  type ConditionalOffset,
+} from '../../src/ports/gateway/transactor.ts'
 import type { GroupOffset, GroupPosition } from '../../src/ports/upstream.ts'
 import { checkAllowed, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'

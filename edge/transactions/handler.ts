@@ -5,9 +5,13 @@
 // Every response of this handler states the `outcome`: committed, aborted or unknown.
 import type { Context } from 'hono'
 import { toBase64 } from '../../src/base/base64.ts'
-import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import { OperatingError } from '../../src/base/errors.ts'
 import { MiB } from '../../src/base/units.ts'
-import { NO_OFFSET, type PlacedBatch, type TransactionResult } from '../../src/ports/transactor.ts'
+import {
+  NO_OFFSET,
+  type PlacedBatch,
+  type TransactionResult,
+} from '../../src/ports/gateway/transactor.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import { murmur2 } from '../../src/record/partitioner.ts'
 import { callerOf, checkAllowed } from '../auth/guard.ts'
@@ -20,7 +24,7 @@ import { fillWhole } from '../produce/exactly-once.ts'
 import { tooLarge } from '../produce/produce.ts'
 import { RecordList } from '../produce/records.ts'
 import { checkTopicName, type TopicCache } from '../topic-cache.ts'
-import { invalidResponse, jsonOf, responseOfError } from '../upstream/responses.ts'
+import { invalidResponse, jsonOf, passedOn } from '../upstream/responses.ts'
 import { PARTITIONS_MAX, parseTransaction, tooWide, type TransactionRequest } from './request.ts'
 
 /** The route's path. */
@@ -187,26 +191,6 @@ async function forward(
     if (json['outcome'] !== 'committed') throw invalidResponse(true)
     return context.json(json)
   } catch (error) {
-    const rejection = error instanceof KafkaError ? responseOfError(error) : null
-    if (rejection === null) throw error
-    const { type, title, detail, status: _, ...extensions } = jsonOf(rejection)
-    if (type === 'urn:stratalog:problem:not-found') throw brokersTooOld()
-    const retryAfter = rejection.headers.get('retry-after')
-    throw new ProblemError({
-      status: rejection.status as ProblemError['problem']['status'],
-      type: String(type).replace(/^.*:/, ''),
-      title: String(title),
-      detail: String(detail),
-      extensions,
-      headers: retryAfter === null ? {} : { 'retry-after': retryAfter },
-    })
+    throw passedOn(error, 'transactions')
   }
 }
-
-const brokersTooOld = (): ProblemError =>
-  new ProblemError({
-    status: 501,
-    type: 'unsupported',
-    title: 'Not supported by the brokers',
-    detail: 'The brokers are of a release without transactions: upgrade all of them.',
-  })

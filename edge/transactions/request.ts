@@ -3,7 +3,7 @@
 //   {"records": {"invoices": [{"key": "ada", "value": "…"}]},
 //    "group": "billing",
 //    "offsets": [{"topic": "orders", "partition": 0, "offset": 18, "expected": 17}]}
-import type { ConditionalOffset } from '../../src/ports/transactor.ts'
+import type { ConditionalOffset } from '../../src/ports/gateway/transactor.ts'
 import { JsonReader } from '../json/json-reader.ts'
 import { jsonText } from '../json/json-text.ts'
 import { readRecord, type IncomingRecord } from '../json/records-in.ts'

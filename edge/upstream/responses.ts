@@ -3,6 +3,7 @@
 // whether the broker applied the request.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import { ProblemError } from '../problems.ts'
 
 /** A broker's HTTP response. */
 export interface BrokerResponse {
@@ -83,6 +84,33 @@ function classify(response: BrokerResponse, isWrite: boolean): KafkaError | Oper
   if (code !== undefined) return new KafkaError(code, text)
   if (response.status < 500) return new KafkaError(ErrorCode.INVALID_REQUEST, text)
   return new OperatingError(isWrite ? 'fenced' : 'retry', text)
+}
+
+/**
+ * Converts the failure of a forwarded request, so that the client gets the broker's own problem.
+ * `feature` names what a broker without the route lacks.
+ */
+export function passedOn(error: unknown, feature: string): unknown {
+  const rejection = error instanceof KafkaError ? responseOfError(error) : null
+  if (rejection === null) return error
+  const { type, title, detail, status: _, ...extensions } = jsonOf(rejection)
+  if (type === `${TYPE_PREFIX}not-found`) {
+    return new ProblemError({
+      status: 501,
+      type: 'unsupported',
+      title: 'Not supported by the brokers',
+      detail: `The brokers are of a release without ${feature}: upgrade all of them.`,
+    })
+  }
+  const retryAfter = rejection.headers.get('retry-after')
+  return new ProblemError({
+    status: rejection.status as ProblemError['problem']['status'],
+    type: String(type).slice(TYPE_PREFIX.length),
+    title: String(title),
+    detail: String(detail),
+    extensions,
+    headers: retryAfter === null ? {} : { 'retry-after': retryAfter },
+  })
 }
 
 /** Creates the error for a response that does not follow the gateway's protocol. */

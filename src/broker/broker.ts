@@ -46,6 +46,7 @@ export class Broker {
   /** The upstream for a gateway in the same process. */
   readonly upstream: Upstream
   readonly transactor: Wired['transactor']
+  readonly queues: Wired['queues']
   /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: Wired['admin']
   readonly #services: Services
@@ -64,6 +65,7 @@ export class Broker {
     this.probes = parts.probes
     this.upstream = parts.upstream
     this.transactor = parts.transactor
+    this.queues = parts.queues
     this.admin = parts.admin
     this.#services = parts.services
   }

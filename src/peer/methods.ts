@@ -49,6 +49,9 @@ export const PEER_METHODS = {
   AttachShareGroup: [101, 'calls'],
   NotifyShareReset: [102, 'calls'],
   ReadShareStates: [103, 'forward'],
+  // src/broker/http-queues/
+  LeaseRecords: [115, 'forward'],
+  SettleLeases: [116, 'forward'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

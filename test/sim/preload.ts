@@ -4,6 +4,8 @@ import * as audit from '../../src/broker/audit/broker-audit.ts'
 import * as clientMetrics from '../../src/broker/client-metrics/receiver.ts'
 import * as delivery from '../../src/broker/delivery/service.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
+import { HTTP_QUEUES } from '../../src/broker/http-queues/entrance.ts'
+import * as httpQueues from '../../src/broker/http-queues/service.ts'
 import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.ts'
 import * as httpTransactions from '../../src/broker/http-transactions/service.ts'
 import * as shareState from '../../src/broker/share-state/service.ts'
@@ -21,4 +23,5 @@ const LOADED: typeof OPTIONAL = {
   transactions: () => Promise.resolve(transactions),
 }
 Object.assign(OPTIONAL, LOADED)
+HTTP_QUEUES.load = () => Promise.resolve(httpQueues)
 HTTP_TRANSACTIONS.load = () => Promise.resolve(httpTransactions)

@@ -28,6 +28,19 @@ export interface DeliveryDeps {
 export const groupSettings = ({ settings, member }: DeliveryDeps, groupId: string): GroupSettings =>
   settings.group(scopedConfigs(member.image(), 'group', groupId))
 
+/**
+ * Returns a group's settings for HTTP workers. Two defaults differ from Kafka's, because a queue
+ * must deliver what was sent before its first receive, and HTTP reads hide aborted records.
+ */
+export function queueSettings(deps: DeliveryDeps, groupId: string): GroupSettings {
+  const own = scopedConfigs(deps.member.image(), 'group', groupId)
+  return {
+    ...deps.settings.group(own),
+    ...(!own.has('share.auto.offset.reset') && { shareOffsetReset: 'earliest' }),
+    ...(!own.has('share.isolation.level') && { shareReadsCommitted: true }),
+  }
+}
+
 /** Success. */
 export const DONE: Verdict = { code: ErrorCode.NONE, message: null }
 

@@ -13,6 +13,8 @@ export interface Holder {
   readonly holder: string
   /** The duration of new and renewed locks. Defaults to `share.record.lock.duration.ms`. */
   readonly lockMs?: number
+  /** Marks an HTTP worker, for which `queueSettings` apply. */
+  readonly isQueue?: boolean
 }
 
 /** A request for records. */

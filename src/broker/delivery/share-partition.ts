@@ -24,7 +24,14 @@ import { ShareWindow } from '../../share/window.ts'
 import type { Claim, Counts, Rules, Taken } from '../../share/window.ts'
 import { leaderOf } from '../cluster-log/partition-lookup.ts'
 import type { ResponseMemory } from '../kafka/response-memory.ts'
-import { DONE, NOT_LEADER, NO_COORDINATOR, groupSettings, type DeliveryDeps } from './context.ts'
+import {
+  DONE,
+  NOT_LEADER,
+  NO_COORDINATOR,
+  groupSettings,
+  queueSettings,
+  type DeliveryDeps,
+} from './context.ts'
 import { writeDeadLetters } from './dead-letters.ts'
 import type { Verdict } from './deliverer.ts'
 import { ReadAhead } from './read-ahead.ts'
@@ -96,9 +103,9 @@ export class SharePartition {
     this.usedMs = deps.ports.clock.monotonicMs()
   }
 
-  /** Starts loading. */
-  open(): void {
-    this.#loading = this.#load().catch((error: unknown) => {
+  /** Starts loading. The first consumer's kind selects the default of the start offset. */
+  open(isQueue: boolean): void {
+    this.#loading = this.#load(isQueue).catch((error: unknown) => {
       if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
       const isStorage =
         !(error instanceof KafkaError) || error.code === ErrorCode.KAFKA_STORAGE_ERROR
@@ -108,7 +115,7 @@ export class SharePartition {
     this.#deps.supervisor.watch('load share partition', this.#loading)
   }
 
-  async #load(): Promise<void> {
+  async #load(isQueue: boolean): Promise<void> {
     const { partitions, store, ports, counts, supervisor, memory } = this.#deps
     const leader = await leaderOf(partitions, this.key)
     if (!leader.isOpen) return this.close(NOT_LEADER)
@@ -117,12 +124,12 @@ export class SharePartition {
     if (typeof stored === 'number') return this.close(stateError(stored))
     const epochs = { leaderEpoch, stateEpoch: stored.stateEpoch }
     if (stored.startOffset < 0) {
-      const startOffset = await this.#firstOffset(leader)
+      const startOffset = await this.#firstOffset(leader, isQueue)
       if (!this.#leads(leader, leaderEpoch)) return this.close(NOT_LEADER)
       // The start must be durable before any delivery. Another leader would choose a later one.
       const first = { ...epochs, startOffset, deliveryCompleteCount: 0, stateBatches: [] }
       const code = await store.write(this.key, first)
-      return code === ErrorCode.NONE ? this.#load() : this.close(stateError(code))
+      return code === ErrorCode.NONE ? this.#load(isQueue) : this.close(stateError(code))
     }
     if (this.closed !== null) return
     const window = new ShareWindow(stored, () => this.#rules(), counts)
@@ -133,8 +140,8 @@ export class SharePartition {
   }
 
   /** Applies `share.auto.offset.reset`. */
-  async #firstOffset(leader: Partition): Promise<number> {
-    const reset = this.#settings.shareOffsetReset
+  async #firstOffset(leader: Partition, isQueue: boolean): Promise<number> {
+    const reset = this.#settings(isQueue).shareOffsetReset
     if (reset === 'earliest') return leader.offsets.logStart
     await leader.readable()
     const { highWatermark } = leader.offsets
@@ -143,16 +150,16 @@ export class SharePartition {
     return (await leader.findTimestamp(sinceMs, 0))?.offset ?? highWatermark
   }
 
-  get #settings(): GroupSettings {
-    return groupSettings(this.#deps, this.key.groupId)
+  #settings(isQueue = false): GroupSettings {
+    return (isQueue ? queueSettings : groupSettings)(this.#deps, this.key.groupId)
   }
 
-  get #isolation(): Isolation {
-    return this.#settings.shareReadsCommitted ? 1 : 0
+  #isolation(isQueue = false): Isolation {
+    return this.#settings(isQueue).shareReadsCommitted ? 1 : 0
   }
 
   #rules(): Rules {
-    const { shareDeliveriesMax, shareLocksMax, deadLetterTopic } = this.#settings
+    const { shareDeliveriesMax, shareLocksMax, deadLetterTopic } = this.#settings()
     const hasDeadLetters = deadLetterTopic !== ''
     return { deliveriesMax: shareDeliveriesMax, locksMax: shareLocksMax, hasDeadLetters }
   }
@@ -186,7 +193,7 @@ export class SharePartition {
   get readableBytes(): number {
     const next = this.active?.window.next ?? Infinity
     const replica = this.#deps.partitions.byId(this.key.topicId)?.replicas[this.key.partition]
-    return next < Infinity ? (replica?.view.readableBytes(offset(next), this.#isolation) ?? 0) : 0
+    return next < Infinity ? (replica?.view.readableBytes(offset(next), this.#isolation()) ?? 0) : 0
   }
 
   /** Calls `wake` when records may have become available, or when the partition closes. */
@@ -207,13 +214,13 @@ export class SharePartition {
    * Locks records of one read, whose copy the caller owns. Returns null if there are none now, or
    * the error of the read.
    */
-  take(claim: Claim): Taken | Verdict | null {
+  take(claim: Claim, isQueue = false): Taken | Verdict | null {
     const { active } = this
     if (active === null || this.#writeFailures > 0 || !this.#isConfirmed(active)) return null
     const { window, reader, leader } = active
     for (;;) {
       const { next, version } = window
-      const offer = reader.offer(next, this.#isolation)
+      const offer = reader.offer(next, this.#isolation(isQueue))
       if (offer === null || 'code' in offer) return offer
       const taken = window.acquire(offer, claim)
       const batches = [concatBytes(taken.batches)]

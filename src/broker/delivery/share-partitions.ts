@@ -123,7 +123,10 @@ export class SharePartitions implements Deliverer {
   }
 
   /** Returns the share partition, which may still be loading, or why this broker has none. */
-  #find(groupId: string, { topicId, partition }: Target): SharePartition | Verdict {
+  #find(
+    { groupId, isQueue = false }: Holder,
+    { topicId, partition }: Target,
+  ): SharePartition | Verdict {
     const { member, partitions, ports } = this.#deps
     const key = { groupId, topicId, partition }
     const name = nameOf(key)
@@ -140,7 +143,7 @@ export class SharePartitions implements Deliverer {
     this.#groups.set(groupId, group.set(name, share))
     this.#size++
     this.#cancelSweep ??= ports.clock.after(SWEEP_MS, () => this.#sweep())
-    share.open()
+    share.open(isQueue)
     return share
   }
 
@@ -150,7 +153,7 @@ export class SharePartitions implements Deliverer {
 
   async acquire(request: FetchRequest): Promise<Acquisition> {
     const { ports, log, settings } = this.#deps
-    const { groupId, signal, memory, bytesMin = 0 } = request
+    const { signal, memory, bytesMin = 0 } = request
     const startMs = ports.clock.monotonicMs()
     const deadlineMs = startMs + request.waitMs
     // Even a request that does not wait for new records waits for a load or a read.
@@ -159,7 +162,7 @@ export class SharePartitions implements Deliverer {
     const lockMs = this.#lockMs(request)
     let deliveries: Delivery[] = []
     while (signal?.aborted !== true && request.recordsMax > 0) {
-      for (const part of parts) this.#resolve(groupId, part, request.refusal)
+      for (const part of parts) this.#resolve(request, part)
       const nowMs = ports.clock.monotonicMs()
       const isDue =
         bytesMin <= 1 ||
@@ -188,10 +191,10 @@ export class SharePartitions implements Deliverer {
   }
 
   /** An error lasts for the rest of the request. A partition that was only unloaded loads again. */
-  #resolve(groupId: string, part: Part, refusal: FetchRequest['refusal']): void {
+  #resolve(request: FetchRequest, part: Part): void {
     const { target, found } = part
     if (found !== null && 'code' in found) return
-    part.found = refusal?.(target) ?? found?.loadFailure ?? this.#find(groupId, target)
+    part.found = request.refusal?.(target) ?? found?.loadFailure ?? this.#find(request, target)
   }
 
   /** Unless `isStrict`, offsets below the window count as settled, as in Kafka. */
@@ -211,7 +214,7 @@ export class SharePartitions implements Deliverer {
       const isRenewal = type === AcknowledgeType.RENEW
       if (isRenewal && !groupSettings(this.#deps, by.groupId).shareAllowsRenewal) return NO_RENEWAL
     }
-    const share = this.#find(by.groupId, of)
+    const share = this.#find(by, of)
     if ('code' in share) return share
     const expiresMs = this.#deps.ports.clock.monotonicMs() + this.#lockMs(by)
     return share.acknowledge({ holder: by.holder, expiresMs, isStrict }, acknowledgements)
@@ -234,7 +237,7 @@ function take(parts: readonly Part[], request: FetchRequest, expiresMs: number):
     if (!(found instanceof SharePartition)) continue
     const reads: Taken[] = []
     while (recordsMax > 0 && (bytesMax > 0 || claim.isFirst)) {
-      const taken = found.take({ ...claim, recordsMax, bytesMax })
+      const taken = found.take({ ...claim, recordsMax, bytesMax }, request.isQueue)
       if (taken !== null && 'code' in taken && reads.length === 0) part.found = taken
       if (taken === null || 'code' in taken) break
       reads.push(taken)

@@ -1,7 +1,7 @@
 // The Transactor of a broker. It loads the service once a request arrives or the service's topic
 // exists, so a cluster without HTTP transactions pays nothing for them.
 import { HTTP_TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
-import type { Transactor } from '../../ports/transactor.ts'
+import type { Transactor } from '../../ports/gateway/transactor.ts'
 import type { Service } from '../services/services.ts'
 import type * as loaded from './service.ts'
 

@@ -1,7 +1,7 @@
 // The calls between brokers that run an HTTP transaction.
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
-import type { Transaction, TransactionResult } from '../../ports/transactor.ts'
+import type { Transaction, TransactionResult } from '../../ports/gateway/transactor.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { Session } from '../transactions/methods.ts'
 

@@ -8,7 +8,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import type { PlacedRange } from '../../ports/transactor.ts'
+import type { PlacedRange } from '../../ports/gateway/transactor.ts'
 import { UNCOMMITTED } from '../../ports/upstream.ts'
 import type { NewRecord } from '../../record/builder.ts'
 import { batchLength } from '../../record/header.ts'

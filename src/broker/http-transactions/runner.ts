@@ -14,7 +14,7 @@ import type {
   PlacedRange,
   Transaction,
   TransactionResult,
-} from '../../ports/transactor.ts'
+} from '../../ports/gateway/transactor.ts'
 import type { GroupOffset, Place } from '../../ports/upstream.ts'
 import { buildBatch, inTransaction } from '../../record/builder.ts'
 import { hasCode, type Target } from '../cluster-log/partition-lookup.ts'

@@ -3,7 +3,8 @@
 import type { ClusterImage } from '../../cluster/image.ts'
 import { GroupCoordinator } from '../../group/coordinator.ts'
 import type { Address } from '../../ports/network.ts'
-import type { Transactor } from '../../ports/transactor.ts'
+import type { Queues } from '../../ports/gateway/queues.ts'
+import type { Transactor } from '../../ports/gateway/transactor.ts'
 import type { Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../security/audit/audit-event.ts'
 import type { OverdueReport } from '../../wire/cluster-admin.ts'
@@ -20,6 +21,7 @@ import { groupLimits } from '../groups/group-limits.ts'
 import { modernPorts } from '../groups/modern-ports.ts'
 import type { ApiDeps } from '../handlers/shared/api.ts'
 import { HealthProbes } from '../health/probes.ts'
+import { httpQueues } from '../http-queues/entrance.ts'
 import { httpTransactions } from '../http-transactions/entrance.ts'
 import { Dispatch } from '../kafka/dispatch.ts'
 import { watchAddresses } from '../metadata/address-conflicts.ts'
@@ -47,6 +49,7 @@ export interface Wired extends Shared {
   readonly deliveries: Deliveries
   readonly upstream: BrokerUpstream
   readonly transactor: Transactor
+  readonly queues: Queues
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
 }
@@ -173,6 +176,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const transactor = services.add(
     httpTransactions({ ...core, log, creator, groups, producerIds, transactions }),
   )
+  const queues = services.add(httpQueues({ ...core, log, deliveries, shareStates }))
   services.add({
     start: () => authentication.start(options.initialCredentials ?? []),
     close: () => authentication.close(),
@@ -214,6 +218,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     deliveries,
     upstream,
     transactor,
+    queues,
     probes,
     admin,
   }

@@ -148,8 +148,8 @@ export class Stage {
   #appOf({ broker, clock, id }: Machine): HttpApp {
     const known = this.#apps.get(broker)
     if (known !== undefined) return known
-    const { upstream, transactor } = broker
-    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream, transactor })
+    const { upstream, transactor, queues } = broker
+    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream, transactor, queues })
     const app = createHttpApp({
       about: () => ({ version: '1', nodeId: id, clusterId: broker.clusterId }),
       cluster: broker.member,

@@ -78,6 +78,8 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   'POST /v1/links': [ISSUERS, { path: '/v1/archive/t', ttlSeconds: 60 }],
   'GET /v1/groups/:group/offsets': ['consumer member viewer token'],
   'PUT /v1/groups/:group/offsets': ['consumer token', [{ topic: 't', partition: 0, offset: 0 }]],
+  'POST /v1/topics/:topic/queues/:group/receive': ['consumer token'],
+  'POST /v1/topics/:topic/queues/:group/settle': ['consumer token', { acknowledge: ['r'] }],
   'DELETE /v1/topics/:topic': ['deleter adminKey'],
   'PUT /v1/stream/*': ['owner adminKey', []],
   'POST /v1/stream/*': [WRITERS, [1]],
@@ -163,6 +165,7 @@ async function checkAll(door: Door, table: typeof SHARED): Promise<void> {
     const line = route
       .replace('ALL', 'PATCH')
       .replace(':partition', '0')
+      .replace('queues/:group', 'queues/q')
       .replace(/:\w+|\*/, 't')
     for (const request of new Set([line, table === BROKER ? line.replace('GET', 'HEAD') : line])) {
       for (const [name, credentials] of principals) {

@@ -3,7 +3,7 @@
 //
 // Errors are those of the Upstream port. After `fenced` the outcome is unknown, and the same call
 // finds it out. After any other error this call has committed nothing, and never will.
-import type { GroupOffset, Place } from './upstream.ts'
+import type { GroupOffset, Place } from '../upstream.ts'
 
 /** One batch without a producer id. A transaction has at most one for each partition. */
 export interface PlacedBatch extends Place {

@@ -1,0 +1,149 @@
+// Handles the requests of queue workers. The gateway checks the rights and charges the quotas. A
+// broker holds the leases, so a standalone gateway forwards the request and keeps nothing.
+import type { Context } from 'hono'
+import { OperatingError } from '../../src/base/errors.ts'
+import { MiB } from '../../src/base/units.ts'
+import { QUEUE_ACTIONS } from '../../src/ports/gateway/queues.ts'
+import type { QueueCall, Received, Settlement } from '../../src/ports/gateway/queues.ts'
+import { callerOf, checkAllowed } from '../auth/guard.ts'
+import { readBody } from '../body.ts'
+import type { GatewayDeps } from '../deps.ts'
+import { JsonReader } from '../json/json-reader.ts'
+import { jsonText } from '../json/json-text.ts'
+import { recordJson } from '../json/records-out.ts'
+import { JSON_TYPE } from '../media-types.ts'
+import { badRequest } from '../problems.ts'
+import { integerParameter, type IntegerRange } from '../query.ts'
+import { checkTopicName } from '../topic-cache.ts'
+import type { BrokerRequest } from '../upstream/brokers.ts'
+import { invalidResponse, jsonOf, passedOn, type BrokerResponse } from '../upstream/responses.ts'
+
+/** Maximum number of records in a response, and of receipts in a request. */
+const RECORDS_MAX = 1000
+const RECORDS_DEFAULT = 10
+const GROUP_LENGTH_MAX = 1024
+const HEADERS = { 'content-type': JSON_TYPE, 'cache-control': 'no-store' }
+const encoder = new TextEncoder()
+
+/** The ranges of the query parameters. A long poll ends well before a forwarded write times out. */
+export const RANGES: Readonly<Record<'limit' | 'maxBytes' | 'waitMs' | 'leaseMs', IntegerRange>> = {
+  limit: { min: 1, max: RECORDS_MAX },
+  maxBytes: { min: 1, max: 8 * MiB },
+  waitMs: { min: 0, max: 20_000 },
+  leaseMs: { min: 1000, max: 0x7fffffff },
+}
+
+const parameter = (context: Context, name: keyof typeof RANGES): number | null =>
+  integerParameter(context, name, RANGES[name])
+
+/** Handles `POST …/receive`. */
+export async function handleReceive(deps: GatewayDeps, context: Context): Promise<Response> {
+  const queue = queueOf(context)
+  const recordsMax = parameter(context, 'limit') ?? RECORDS_DEFAULT
+  const bytesMax = parameter(context, 'maxBytes') ?? MiB
+  const waitMs = parameter(context, 'waitMs') ?? 0
+  const { signal } = context.req.raw
+  let body: Uint8Array
+  if (deps.queues === undefined) {
+    const path = `${pathOf(queue, 'receive')}&limit=${recordsMax}&maxBytes=${bytesMax}`
+    ;({ body } = await forward(deps, { path, waitMs, call: { signal } }))
+  } else body = encode(await deps.queues.receive(queue, { recordsMax, bytesMax, waitMs }, signal))
+  try {
+    await callerOf(context)?.respond(body.length)
+  } catch (error) {
+    // The client has lost its rights while it waited.
+    const { records } = JSON.parse(new TextDecoder().decode(body)) as Received
+    const undone = records.map(({ receipt }): Settlement => ({ receipt, action: 'undo' }))
+    if (undone.length > 0) await settle(deps, queue, undone).catch(() => null)
+    throw error
+  }
+  // The cast is safe because the body is never backed by a SharedArrayBuffer.
+  return context.body(body as Uint8Array<ArrayBuffer>, 200, HEADERS)
+}
+
+/** Handles `POST …/settle`. */
+export async function handleSettle(deps: GatewayDeps, context: Context): Promise<Response> {
+  checkAllowed(context, 'read', context.req.param('topic') ?? '')
+  const queue = queueOf(context)
+  const body = await readBody(context, { compression: deps.compression, bodyBytesMax: MiB })
+  const settlements = parseSettlements(body, callerOf(context)?.principal.isGateway === true)
+  return context.json({ results: await settle(deps, queue, settlements) }, 200, HEADERS)
+}
+
+function queueOf(context: Context): QueueCall {
+  const { topic = '', group = '' } = context.req.param()
+  checkTopicName(topic)
+  if (group.trim() === '' || group.length > GROUP_LENGTH_MAX) {
+    throw badRequest(`A group name must have 1 to ${GROUP_LENGTH_MAX} characters.`)
+  }
+  checkAllowed(context, 'consume', group)
+  return { topic, group, leaseMs: parameter(context, 'leaseMs') ?? 0 }
+}
+
+function encode({ records, leaseMs }: Received): Uint8Array {
+  const items = records.map((record) => {
+    const { receipt, partition, deliveries } = record
+    const lease = `"receipt":"${receipt}","deliveries":${deliveries},"partition":${partition},`
+    return recordJson(record, lease)
+  })
+  return encoder.encode(`{"records":[${items.join(',')}],"leaseMs":${leaseMs}}`)
+}
+
+/** Only a gateway may undo, because a worker could then evade the delivery limit. */
+function parseSettlements(body: Uint8Array, mayUndo: boolean): Settlement[] {
+  const reader = new JsonReader(jsonText(body))
+  const actions = mayUndo ? [...QUEUE_ACTIONS, 'undo' as const] : QUEUE_ACTIONS
+  const settlements = new Map<string, Settlement>()
+  reader.object((member, at) => {
+    const action = actions.find((name) => name === member)
+    if (action === undefined) throw reader.problem(`Expected ${QUEUE_ACTIONS.join(', ')}`, at)
+    reader.array(() => {
+      const from = reader.position()
+      const receipt = reader.string()
+      if (settlements.has(receipt)) throw reader.problem('A receipt can appear only once', from)
+      if (settlements.size === RECORDS_MAX) {
+        throw reader.problem(`A request can hold at most ${RECORDS_MAX} receipts`, from)
+      }
+      settlements.set(receipt, { receipt, action })
+    })
+  })
+  reader.finish()
+  return [...settlements.values()]
+}
+
+async function settle(
+  deps: GatewayDeps,
+  queue: QueueCall,
+  settlements: readonly Settlement[],
+): Promise<unknown> {
+  if (deps.queues !== undefined) {
+    const outcomes = await deps.queues.settle(queue, settlements)
+    return settlements.map(({ receipt }, index) => ({ receipt, outcome: outcomes[index] }))
+  }
+  const lists: Record<string, string[]> = {}
+  for (const { action, receipt } of settlements) (lists[action] ??= []).push(receipt)
+  const request = { path: pathOf(queue, 'settle'), type: JSON_TYPE, body: JSON.stringify(lists) }
+  return jsonOf(await forward(deps, { ...request, call: {} }))['results']
+}
+
+const pathOf = ({ topic, group, leaseMs }: QueueCall, verb: string): string =>
+  `/v1/topics/${topic}/queues/${encodeURIComponent(group)}/${verb}?` +
+  (leaseMs > 0 ? `leaseMs=${leaseMs}` : '')
+
+/** Both requests are safe to repeat: a lost lease expires, and a receipt settles only once. */
+async function forward(
+  { forwarder }: GatewayDeps,
+  request: Omit<BrokerRequest, 'method'>,
+): Promise<BrokerResponse> {
+  if (forwarder === undefined) {
+    throw new OperatingError('retry', 'A queue needs a broker: start the gateway with --brokers')
+  }
+  try {
+    const response = await forwarder.send({ ...request, method: 'POST', isIdempotent: true })
+    if (response.headers.get('content-type')?.startsWith(JSON_TYPE) === true) return response
+    throw invalidResponse(false)
+  } catch (error) {
+    if (!(error instanceof OperatingError)) throw passedOn(error, 'queues')
+    throw new OperatingError('retry', `A queue needs a broker. ${error.message}`, error)
+  }
+}

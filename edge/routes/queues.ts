@@ -1,0 +1,60 @@
+// The queue routes and their OpenAPI description. The handlers are in edge/queues.
+import type { GatewayDeps } from '../deps.ts'
+import { JSON_TYPE } from '../media-types.ts'
+import { RANGES, handleReceive, handleSettle } from '../queues/handlers.ts'
+import type { Parameter, Route } from '../route.ts'
+import { RECEIVED, SETTLED, SETTLEMENTS } from '../schemas.ts'
+
+const PATH = '/v1/topics/{topic}/queues/{group}'
+
+function query(name: keyof typeof RANGES, description: string): Parameter {
+  const { min: minimum, max: maximum } = RANGES[name]
+  return { name, in: 'query', description, schema: { type: 'integer', minimum, maximum } }
+}
+
+const LEASE = query('leaseMs', "Duration of the leases. Defaults to the group's lock duration")
+const FAILURES = {
+  501: { description: 'The brokers do not support share groups yet' },
+  503: { description: 'No broker can serve the queue now. The request is safe to repeat' },
+}
+
+/** Returns the queue routes. */
+export function queueRoutes(deps: GatewayDeps): Route[] {
+  return [
+    {
+      method: 'POST',
+      path: `${PATH}/receive`,
+      needs: 'read',
+      summary: 'Lease records of a topic for a share group, which is created if necessary',
+      parameters: [
+        query('limit', 'Maximum number of records. Defaults to 10'),
+        query(
+          'maxBytes',
+          'Maximum size of the records. Defaults to 1 MiB. The first may exceed it',
+        ),
+        query('waitMs', 'How long to wait if no record is available. Defaults to 0'),
+        LEASE,
+      ],
+      responses: {
+        200: { description: 'The leased records, if any', content: { [JSON_TYPE]: RECEIVED } },
+        409: { description: 'The group exists, but is not a share group' },
+        ...FAILURES,
+      },
+      handle: (context) => handleReceive(deps, context),
+    },
+    {
+      method: 'POST',
+      path: `${PATH}/settle`,
+      // The handler checks the rights, because a fetch quota must not make leases expire.
+      needs: 'login',
+      summary: 'Acknowledge, release or reject leased records, or extend their leases',
+      parameters: [LEASE],
+      body: { [JSON_TYPE]: SETTLEMENTS },
+      responses: {
+        200: { description: 'The outcome of each receipt', content: { [JSON_TYPE]: SETTLED } },
+        ...FAILURES,
+      },
+      handle: (context) => handleSettle(deps, context),
+    },
+  ]
+}
