@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { Queue } from '../edge/client/client.ts'
 import { services } from '../src/cli/wiring.ts'
 import { runCli } from './cli/harness.ts'
 
@@ -57,6 +58,9 @@ function start(runtime: string, dataDir: string): Promise<Running> {
 
 const kafkaOf = ({ bootstrap }: Running): Kafka =>
   new Kafka({ brokers: [bootstrap], logLevel: logLevel.NOTHING, retry: { initialRetryTime: 50 } })
+
+const queueOf = ({ http }: Running): Queue =>
+  new Queue({ url: `http://${http}`, topic: 'library', group: 'workers' })
 
 const values = Array.from({ length: 200 }, (_, i) => `value ${String(i)} ${'x'.repeat(i)}`)
 
@@ -122,12 +126,19 @@ describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
       const read = await runCli([...consume, ...at], { services })
       expect(Buffer.compare(read.bytes, whole)).toBe(0)
 
+      const jobs = await queueOf(first).receive({ limit: 50 })
+      expect(jobs.map((job) => job.text())).toEqual(values.slice(0, 50))
+      const queue = queueOf(first)
+      await Promise.all(jobs.slice(1).map((job) => queue.acknowledge(job)))
+
       first.child.kill('SIGKILL')
       expect(await first.ended).toMatchObject({ signal: 'SIGKILL' })
       const second = await start(runtime, dataDir)
       const again = await runCli([...consume, '--bootstrap', second.bootstrap], { services })
       expect(Buffer.compare(again.bytes, whole)).toBe(0)
       expect(await consumeAsGroup(second, 'others')).toEqual(values)
+      const rest = await queueOf(second).receive({ limit: 1000, waitMs: 10_000 })
+      expect(rest.map((job) => job.text())).toEqual(values.toSpliced(1, 49))
       const described = await runCli(
         ['group', 'describe', 'readers', '--json', '--bootstrap', second.bootstrap],
         { services },

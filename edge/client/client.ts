@@ -5,7 +5,8 @@
 //   for await (const record of log.consume('orders', { from: 'start' })) record.json<Order>()
 //
 // `produce` retries idempotently. `consume` reconnects and resumes at the next record.
-// `Producer` batches and pipelines single records. A bundler drops it if it is not used.
+// `Producer` batches and pipelines single records, and `Queue` shares records among workers. A
+// bundler drops either if it is not used.
 import { consume } from './consume.ts'
 import type { ConsumeOptions, Isolation } from './consume.ts'
 import { IntakeOrder } from './intake-order.ts'
@@ -18,6 +19,10 @@ import { LogRecord, bodyOf } from './records.ts'
 import type { NewRecord, RecordJson } from './records.ts'
 
 export { StratalogError } from './error.ts'
+export { Queue } from './queue/queue.ts'
+export type { Lease, QueueOptions, ReceiveOptions } from './queue/queue.ts'
+export type { Outcome, QueueRecord } from './queue/record.ts'
+export type { Handler, WorkOptions } from './queue/work.ts'
 export { Producer } from './producer/producer.ts'
 export type { ProducerOptions, Sent } from './producer/producer.ts'
 export type { Partitioner } from './producer/partitioner.ts'

@@ -10,6 +10,7 @@ import { AUTH, GUARDED, authHeaders } from './auth.ts'
 import { Fleet, RUNTIMES } from './gateways.ts'
 import { EAGER, OUTAGE, PLANS, fillArchive } from './outage.ts'
 import { PRODUCE } from './produce.ts'
+import { QUEUES, QUEUE_OUTAGE } from './queues.ts'
 import { READ } from './read.ts'
 import { REFUSALS } from './refusals.ts'
 import { GatewayClient, type Cases, type Setup } from './gateway-client.ts'
@@ -57,12 +58,12 @@ const run = (cases: Cases): void => {
 }
 
 describe('a gateway', () => {
-  run({ ...PRODUCE, ...READ, ...STREAMS, ...TRANSACTIONS, ...REFUSALS, ...GUARDED })
+  run({ ...PRODUCE, ...READ, ...STREAMS, ...TRANSACTIONS, ...QUEUES, ...REFUSALS, ...GUARDED })
 })
 
 describe('a gateway whose brokers are gone', () => {
   beforeAll(() => broker.close())
-  run({ ...OUTAGE, ...PLANS, ...LEDGER_OUTAGE })
+  run({ ...OUTAGE, ...PLANS, ...LEDGER_OUTAGE, ...QUEUE_OUTAGE })
 })
 
 test('the Worker is small', async () => {
