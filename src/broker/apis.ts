@@ -57,6 +57,8 @@ import { describeProducersApi } from './handlers/61-describe-producers.ts'
 import { unregisterBrokerApi } from './handlers/64-unregister-broker.ts'
 import { describeTransactionsApi } from './handlers/65-describe-transactions.ts'
 import { listTransactionsApi } from './handlers/66-list-transactions.ts'
+import { consumerGroupHeartbeatApi } from './handlers/68-consumer-group-heartbeat.ts'
+import { consumerGroupDescribeApi } from './handlers/69-consumer-group-describe.ts'
 import { getTelemetrySubscriptionsApi } from './handlers/71-get-telemetry-subscriptions.ts'
 import { pushTelemetryApi } from './handlers/72-push-telemetry.ts'
 import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
@@ -142,6 +144,8 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   unregisterBrokerApi,
   describeTransactionsApi,
   listTransactionsApi,
+  consumerGroupHeartbeatApi,
+  consumerGroupDescribeApi,
   getTelemetrySubscriptionsApi,
   pushTelemetryApi,
   listConfigResourcesApi,

@@ -481,11 +481,32 @@ const groups: readonly Setting[] = [
   int('group.max.session.timeout.ms', 1_800_000, 'Maximum session timeout of a group member.', {
     floor: 1,
   }),
-  int('group.max.size', INT_MAX, 'Maximum number of members in a group.', { min: 1 }),
+  int('group.max.size', INT_MAX, 'Maximum number of members in a classic group.', { min: 1 }),
   int('group.share.max.size', 200, 'Maximum number of members in a share group.', {
     min: 1,
     max: 1000,
   }),
+  int('group.consumer.max.size', INT_MAX, 'Maximum members of a consumer-protocol group.', {
+    min: 1,
+  }),
+  list('group.consumer.assignors', 'uniform,range', 'Server assignors. The first is the default.'),
+  string(
+    'group.consumer.migration.policy',
+    'bidirectional',
+    'Conversions of live groups: bidirectional, upgrade, downgrade or disabled.',
+    {
+      check: (value) =>
+        /^(bidirectional|upgrade|downgrade|disabled)$/i.test(value.trim())
+          ? null
+          : 'it must be bidirectional, upgrade, downgrade or disabled',
+    },
+  ),
+  int(
+    'group.consumer.regex.refresh.interval.ms',
+    600_000,
+    'How often subscribed patterns are checked against the ACLs again.',
+    { min: 10_000 },
+  ),
   int('offset.metadata.max.bytes', 4096, 'Maximum metadata size in an offset commit.', {
     floor: 0,
   }),

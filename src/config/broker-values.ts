@@ -97,6 +97,12 @@ export interface BrokerSettings {
   readonly groupSessionMaxMs: number
   readonly groupMembersMax: number
   readonly shareMembersMax: number
+  readonly consumerMembersMax: number
+  /** Not empty. The first is the default. */
+  readonly consumerAssignors: readonly ('uniform' | 'range')[]
+  /** In lower case. */
+  readonly consumerMigrationPolicy: string
+  readonly consumerPatternRefreshMs: number
   readonly offsetMetadataBytesMax: number
   readonly offsetsPartitions: number
   readonly offsetsReplicas: number
@@ -282,6 +288,10 @@ export const brokerValues = (
     groupSessionMaxMs: number('group.max.session.timeout.ms'),
     groupMembersMax: number('group.max.size'),
     shareMembersMax: number('group.share.max.size'),
+    consumerMembersMax: number('group.consumer.max.size'),
+    consumerAssignors: assignorsOf(text('group.consumer.assignors')),
+    consumerMigrationPolicy: text('group.consumer.migration.policy').trim().toLowerCase(),
+    consumerPatternRefreshMs: number('group.consumer.regex.refresh.interval.ms'),
     offsetMetadataBytesMax: number('offset.metadata.max.bytes'),
     offsetsPartitions: number('offsets.topic.num.partitions'),
     offsetsReplicas: number('offsets.topic.replication.factor'),
@@ -325,3 +335,12 @@ export const brokerValues = (
 /** Whether `cluster.peers` or `cluster.join` names a broker, even if only this one. */
 export const namesCluster = ({ peers, join }: BrokerSettings): boolean =>
   peers.length + join.length > 0
+
+/** Accepts the names of Kafka's classes too, and skips custom ones, which cannot run here. */
+function assignorsOf(list: string): ('uniform' | 'range')[] {
+  const known = ['uniform', 'range'] as const
+  const named = listItems(list).flatMap((item) =>
+    known.filter((name) => item === name || item.toLowerCase().endsWith(`.${name}assignor`)),
+  )
+  return named.length > 0 ? named : [...known]
+}

@@ -93,9 +93,8 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
     'transaction.two.phase.commit.enable',
   ],
   [
-    'groups follow the classic protocol: see group.min.session.timeout.ms and related settings',
-    `group.consumer.assignors group.consumer.max.size group.consumer.migration.policy
-     group.consumer.regex.refresh.interval.ms group.coordinator.append.linger.ms
+    'the group coordinator serves all protocols and needs no tuning',
+    `group.coordinator.append.linger.ms
      group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable
      group.coordinator.rebalance.protocols group.share.* group.streams.* share.coordinator.*`,
   ],

@@ -17,7 +17,7 @@ import type {
 import { groupCounters } from './metrics.ts'
 import type { GroupCounters } from './metrics.ts'
 import { GroupTypes } from './modern/host.ts'
-import type { ModernGroup, Refusal } from './modern/types.ts'
+import type { ClassicService, ModernGroup, Refusal } from './modern/types.ts'
 import { checkDelete } from './offsets.ts'
 import type { GroupLimits, GroupPorts } from './options.ts'
 import { GroupPartition } from './partition.ts'
@@ -132,15 +132,18 @@ export class GroupCoordinator {
     const { shard, writer } = partition
     if (mode !== 'read' && writer.isFull) return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     const old = shard.get(groupId)?.group
-    const isReplaced = old?.type === 'classic' && old.state === 'Empty' && type !== 'share'
-    if (old?.type !== type && !(mode === 'join' && (old === undefined || isReplaced))) {
-      const reason = old === undefined ? 'not found' : `is not a ${type} group`
-      return refused(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} ${reason}.`)
-    }
+    const notFound = (reason: string): Refusal =>
+      refused(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} ${reason}.`)
+    if (old === undefined && mode !== 'join') return notFound('not found')
     const entry = partition.getOrCreate(groupId)
     if (entry === null) return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    const group = (old?.type === type ? old : partition.build(entry, type)) as G
-    const result = partition.change(entry, group, (at) => run(group, at))
+    let group: ModernGroup | Refusal | null = null
+    if (old === undefined) group = partition.build(entry, type)
+    else if (old.type !== 'classic' && old.type === type) group = old
+    else if (mode === 'join') group = partition.convert(entry, type)
+    if (group === null) return notFound(`is not a ${type} group`)
+    if ('errorCode' in group) return group
+    const result = partition.change(entry, group, (at) => run(group as G, at))
     const code = await writer.durable()
     return code === ErrorCode.NONE ? result : refused(code)
   }
@@ -163,7 +166,16 @@ export class GroupCoordinator {
     const old = partition.shard.get(groupId)
     if (old !== undefined && old.group.type !== 'classic') {
       const isReplaced = old.group.state === 'Empty' && old.group.type !== 'share'
-      if (!isReplaced) return joinFailed(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, memberId)
+      if (!isReplaced) {
+        const failed = (code: number): JoinReply => joinFailed(code, memberId)
+        const freshId = partition.newMemberId(request)
+        const reply = partition.serveClassic(
+          old,
+          (one, at) => one.join(request, freshId, at),
+          failed,
+        )
+        return partition.whenDurable(reply ?? failed(ErrorCode.INCONSISTENT_GROUP_PROTOCOL), failed)
+      }
       if (memberId !== '') return joinFailed(ErrorCode.UNKNOWN_MEMBER_ID, memberId)
       partition.makeClassic(old)
     }
@@ -179,6 +191,8 @@ export class GroupCoordinator {
     const found = this.#find(groupId)
     if (typeof found === 'number') return syncFailed(found)
     const { partition, entry } = found
+    const reply = partition.serveClassic(entry, (one, at) => one.sync(request, at), syncFailed)
+    if (reply !== null) return partition.whenDurable(reply, syncFailed)
     if (entry?.group.type !== 'classic') return syncFailed(ErrorCode.UNKNOWN_MEMBER_ID)
     return new Promise((resolve) => partition.sync(entry, request, resolve))
   }
@@ -189,7 +203,11 @@ export class GroupCoordinator {
     if (found === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return ErrorCode.NONE
     if (typeof found === 'number') return found
     const { partition, entry } = found
-    if (entry?.group.type !== 'classic') return ErrorCode.UNKNOWN_MEMBER_ID
+    if (entry?.group.type !== 'classic') {
+      const run = (one: ClassicService, at: Instant): number =>
+        one.heartbeat(identity, generation, at)
+      return partition.serveClassic(entry, run, (code) => code) ?? ErrorCode.UNKNOWN_MEMBER_ID
+    }
     // A heartbeat only extends a deadline, so the group's timer needs no update.
     return entry.group.heartbeat(identity, generation, partition.now())
   }
@@ -199,10 +217,14 @@ export class GroupCoordinator {
     const found = this.#find(groupId)
     if (typeof found === 'number') return { code: found, codes: [] }
     const { partition, entry } = found
-    const unknown = ErrorCode.UNKNOWN_MEMBER_ID
-    if (entry?.group.type !== 'classic') return { code: 0, codes: leaving.map(() => unknown) }
-    const codes = partition.leave(entry, leaving)
-    return partition.writer.durable().then((code) => ({ code, codes: code === 0 ? codes : [] }))
+    const failed = (code: number): LeaveReply => ({ code, codes: [] })
+    const left = (codes: readonly number[]): LeaveReply => ({ code: ErrorCode.NONE, codes })
+    const reply =
+      entry?.group.type === 'classic'
+        ? left(partition.leave(entry, leaving))
+        : partition.serveClassic(entry, (one, at) => left(one.leave(leaving, at)), failed)
+    if (reply === null) return left(leaving.map(() => ErrorCode.UNKNOWN_MEMBER_ID))
+    return partition.whenDurable(reply, failed)
   }
 
   /** Returns a classic group's description, null if there is none, or an error code. */

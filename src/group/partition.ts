@@ -8,19 +8,21 @@ import type { StateMachine } from '../coordinator/options.ts'
 import type { Writer } from '../coordinator/writer.ts'
 import type { Cancel } from '../ports/clock.ts'
 import { ClassicGroup } from './classic/group.ts'
+import { noBytes } from './classic/types.ts'
 import type {
   GroupEffect,
   Instant,
   JoinEvent,
   JoinReply,
   MemberIdentity,
+  StoredGroup,
   SyncEvent,
   SyncReply,
 } from './classic/types.ts'
 import type { GroupCounters } from './metrics.ts'
 import { createHost, isChange } from './modern/host.ts'
 import type { GroupTypes } from './modern/host.ts'
-import type { ModernGroup, ModernType, Refusal } from './modern/types.ts'
+import type { ClassicService, ModernGroup, ModernType, Refusal } from './modern/types.ts'
 import type { GroupLimits, GroupPorts } from './options.ts'
 import { decodeRecord, encodeRecord, MODERN_RECORDS } from './records.ts'
 import type { GroupRecord, ModernRecord, OffsetRecord } from './records.ts'
@@ -156,6 +158,39 @@ export class GroupPartition implements StateMachine {
     return this.#shared.types.get(type).restore(host, this.now())
   }
 
+  /** Builds the modern group that replaces a classic one. Returns null if the type cannot. */
+  convert(entry: GroupEntry, type: ModernType): ModernGroup | Refusal | null {
+    const { group } = entry
+    if (group.type !== 'classic') return null
+    if (group.state === 'Empty') return type === 'share' ? null : this.build(entry, type)
+    const host = createHost(entry, this.#shared.ports.modern, this.#staged)
+    return this.#shared.types.get(type).convert?.(group, host, this.now()) ?? null
+  }
+
+  /** Runs a classic request in a modern group. Returns null if the group serves none. */
+  serveClassic<R>(
+    entry: GroupEntry | undefined,
+    run: (service: ClassicService, at: Instant) => R,
+    failed: (code: number) => R,
+  ): R | null {
+    if (entry === undefined || entry.group.type === 'classic') return null
+    const { classic } = entry.group
+    if (classic === undefined) return null
+    if (this.writer.isFull) return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    const result = this.change(entry, entry.group, (at) => [run(classic, at)] as const)
+    return 'errorCode' in result ? failed(result.errorCode) : result[0]
+  }
+
+  /** Resolves with `reply` once all changes so far are durable. */
+  async whenDurable<R>(reply: R, failed: (code: number) => R): Promise<R> {
+    const code = await this.writer.durable()
+    return code === ErrorCode.NONE ? reply : failed(code)
+  }
+
+  newMemberId({ instanceId, clientId }: JoinRequest): string {
+    return `${instanceId ?? clientId}-${this.#shared.ports.crypto.uuid()}`
+  }
+
   /** Runs a change of a modern group, and writes its records. */
   change<R>(entry: GroupEntry, group: ModernGroup, run: (at: Instant) => R): R | Refusal {
     const { ports, counters } = this.#shared
@@ -176,6 +211,8 @@ export class GroupPartition implements StateMachine {
         this.#apply([{ kind: 'group', groupId: entry.groupId, group: null }])
       this.#sendReplies(old.end(ErrorCode.REBALANCE_IN_PROGRESS, at))
     }
+    const downgraded = group.classic?.takeDowngrade(at)
+    if (downgraded) this.#downgrade(entry, downgraded, at)
     this.refresh(entry)
     return result
   }
@@ -190,8 +227,7 @@ export class GroupPartition implements StateMachine {
   join(entry: GroupEntry, request: JoinRequest, done: (reply: JoinReply) => void): void {
     const ticket = ++this.#lastTicket
     this.#joins.set(ticket, done)
-    const prefix = request.instanceId ?? request.clientId
-    const freshMemberId = `${prefix}-${this.#shared.ports.crypto.uuid()}`
+    const freshMemberId = this.newMemberId(request)
     const group = classicOf(entry)
     this.#runEffects(entry, group.join({ ...request, at: this.now(), ticket, freshMemberId }))
   }
@@ -278,6 +314,22 @@ export class GroupPartition implements StateMachine {
   #apply(records: readonly GroupRecord[]): void {
     for (const record of records) this.shard.apply(record)
     this.write(records)
+  }
+
+  /**
+   * Replaces a consumer group with a classic one, which must rebalance to get a leader. It is stored
+   * with an extra member that leaves at once. After a crash, that member's timeout has this effect.
+   */
+  #downgrade(entry: GroupEntry, { members, ...rest }: StoredGroup, at: Instant): void {
+    const { ports, limits } = this.#shared
+    const first = must(members[0], 'A downgraded group has a member')
+    const extra = { ...first, memberId: ports.crypto.uuid(), instanceId: null, assignment: noBytes }
+    const stored = { ...rest, members: [...members, extra] }
+    const record = { kind: 'group', groupId: entry.groupId, group: stored } as const
+    if (!fits(encodeRecord(record), ports.log.batchBytesMax(), ports)) return
+    entry.group = ClassicGroup.restore(stored, limits, at)
+    this.#apply([record, ...modernTombstones(entry)])
+    this.leave(entry, [extra])
   }
 
   /** Builds a replayed group, and deletes the records that an interrupted change left behind. */

@@ -56,6 +56,8 @@ import * as m61 from '../../src/wire/messages/61-describe-producers.ts'
 import * as m64 from '../../src/wire/messages/64-unregister-broker.ts'
 import * as m65 from '../../src/wire/messages/65-describe-transactions.ts'
 import * as m66 from '../../src/wire/messages/66-list-transactions.ts'
+import * as m68 from '../../src/wire/messages/68-consumer-group-heartbeat.ts'
+import * as m69 from '../../src/wire/messages/69-consumer-group-describe.ts'
 import * as m71 from '../../src/wire/messages/71-get-telemetry-subscriptions.ts'
 import * as m72 from '../../src/wire/messages/72-push-telemetry.ts'
 import * as m74 from '../../src/wire/messages/74-list-config-resources.ts'
@@ -156,6 +158,11 @@ export const Api = {
   unregisterBroker: pair(m64.unregisterBrokerRequest, m64.unregisterBrokerResponse),
   describeTransactions: pair(m65.describeTransactionsRequest, m65.describeTransactionsResponse),
   listTransactions: pair(m66.listTransactionsRequest, m66.listTransactionsResponse),
+  consumerGroupHeartbeat: pair(
+    m68.consumerGroupHeartbeatRequest,
+    m68.consumerGroupHeartbeatResponse,
+  ),
+  consumerGroupDescribe: pair(m69.consumerGroupDescribeRequest, m69.consumerGroupDescribeResponse),
   getTelemetrySubscriptions: pair(
     m71.getTelemetrySubscriptionsRequest,
     m71.getTelemetrySubscriptionsResponse,

@@ -9,6 +9,7 @@ import * as httpQueues from '../../src/broker/http-queues/service.ts'
 import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.ts'
 import * as httpTransactions from '../../src/broker/http-transactions/service.ts'
 import * as shareState from '../../src/broker/share-state/service.ts'
+import * as consumerGroups from '../../src/broker/groups/consumer-groups.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
 import * as transactions from '../../src/broker/transactions/service.ts'
 import * as shareGroups from '../../src/group/share/group.ts'
@@ -19,6 +20,7 @@ const LOADED: typeof OPTIONAL = {
   shareGroups: () => Promise.resolve(shareGroups),
   shareState: () => Promise.resolve(shareState),
   delivery: () => Promise.resolve(delivery),
+  consumerGroups: () => Promise.resolve(consumerGroups),
   tiering: () => Promise.resolve(tiering),
   transactions: () => Promise.resolve(transactions),
 }

@@ -10,6 +10,7 @@ import { FormatError } from '../errors.ts'
 const SOURCE_LENGTH_MAX = 1024
 /** A match costs at most this many steps per character. */
 const STATES_MAX = 4096
+const COSTLY_STATES = 32
 
 const CLASS = /\[\^?(?:\\.|[^\\\][])+\]/
 const ESCAPE = /\\(?:[pP](?:\{\w+\}|[A-Z])|x[\da-fA-F]{2}|[dDsSwWfnrt]|[^a-zA-Z\d])/
@@ -132,12 +133,21 @@ function expand(states: Set<State>, isStart: boolean, isEnd: boolean): Set<State
  * if the pattern is invalid, unsupported or too large.
  */
 export function compileRegex(source: string): (text: string) => boolean {
+  const matches = compileStepwise(source)
+  return (text) => {
+    const steps = matches(text)
+    for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value
+  }
+}
+
+/** Like `compileRegex`, but a match yields after each costly character, so that it can pause. */
+export function compileStepwise(source: string): (text: string) => Generator<void, boolean> {
   if (source.length > SOURCE_LENGTH_MAX) {
     throw new FormatError(`it is longer than ${SOURCE_LENGTH_MAX} characters`)
   }
   const end: State = { condition: null, next: [] }
   const start = new Compiler(source).compile(end)
-  return (text) => {
+  return function* (text) {
     let states = new Set([start])
     let isStart = true
     for (const character of text) {
@@ -147,6 +157,7 @@ export function compileRegex(source: string): (text: string) => boolean {
         for (const state of next) reached.add(state)
       }
       if (reached.size === 0) return false
+      if (states.size > COSTLY_STATES) yield
       states = reached
       isStart = false
     }

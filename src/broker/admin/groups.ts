@@ -3,7 +3,9 @@
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { GroupDescription } from '../../group/classic/types.ts'
+import type { ConsumerDescription, ConsumerGroup } from '../../group/consumer/group.ts'
 import type { ListedGroup } from '../../group/coordinator.ts'
+import type { Refusal } from '../../group/modern/types.ts'
 import { deleteOffsets } from '../../group/offset-service.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import { hasPartition, partitionError, readableTopic, topicLookup } from '../groups/group-topics.ts'
@@ -38,6 +40,24 @@ export class GroupAdmin {
     return access.check(Operation.DESCRIBE, GROUP, groupId)
       ? (groups.describe(groupId) ?? ErrorCode.GROUP_ID_NOT_FOUND)
       : ErrorCode.GROUP_AUTHORIZATION_FAILED
+  }
+
+  /** Describes a group of the consumer protocol. Needs Describe on it and on its assigned topics. */
+  async describeConsumerGroup(groupId: string): Promise<ConsumerDescription | Refusal> {
+    const { access, groups } = this.#actor
+    if (!access.check(Operation.DESCRIBE, GROUP, groupId)) {
+      return { errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED, errorMessage: null }
+    }
+    const request = { type: 'consumer', groupId, mode: 'read' } as const
+    const group = await groups.change(request, (found: ConsumerGroup) => found.describe())
+    const topics = ('members' in group ? group.members : [])
+      .flatMap(({ assignment, targetAssignment }) => [assignment, targetAssignment])
+      .flatMap(({ topicPartitions }) => topicPartitions.map(({ topicName }) => topicName))
+    const isVisible = (topic: string): boolean =>
+      access.check(Operation.DESCRIBE, ResourceType.TOPIC, topic)
+    if ([...new Set(topics)].every(isVisible)) return group
+    const errorMessage = 'The group reads a topic that the client may not describe.'
+    return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, errorMessage }
   }
 
   /** Deletes empty groups and their offsets. Needs Delete on each group. */

@@ -4,18 +4,21 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import { scopedConfigs } from '../../cluster/scopes.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { GroupType, ModernPorts, ModernType, TopicCatalog } from '../../group/modern/types.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
 import { OPTIONAL } from '../services/optional.ts'
 import { topicLookup } from './group-topics.ts'
 
 /** Dependencies of the ports. */
 export interface ModernDeps {
   readonly settings: Settings
+  readonly telemetry: Telemetry
   readonly image: () => ClusterImage
 }
 
 /** Creates the ports of one broker. */
-export function modernPorts({ settings, image }: ModernDeps): ModernPorts {
+export function modernPorts({ settings, telemetry, image }: ModernDeps): ModernPorts {
   const loaders: Partial<Record<ModernType, () => Promise<GroupType>>> = {
+    consumer: async () => (await OPTIONAL.consumerGroups()).consumerGroups(settings, telemetry),
     share: async () => (await OPTIONAL.shareGroups()).shareGroupType,
   }
   return {

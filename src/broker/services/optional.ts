@@ -5,6 +5,7 @@ import type * as audit from '../audit/broker-audit.ts'
 import type * as clientMetrics from '../client-metrics/receiver.ts'
 import type * as shareState from '../share-state/service.ts'
 import type * as delivery from '../delivery/service.ts'
+import type * as consumerGroups from '../groups/consumer-groups.ts'
 import type * as tiering from '../tier/tiering.ts'
 import type * as transactions from '../transactions/service.ts'
 
@@ -15,6 +16,7 @@ export const OPTIONAL = {
   shareGroups: (): Promise<typeof shareGroups> => import('../../group/share/group.ts'),
   shareState: (): Promise<typeof shareState> => import('../share-state/service.ts'),
   delivery: (): Promise<typeof delivery> => import('../delivery/service.ts'),
+  consumerGroups: (): Promise<typeof consumerGroups> => import('../groups/consumer-groups.ts'),
   tiering: (): Promise<typeof tiering> => import('../tier/tiering.ts'),
   transactions: (): Promise<typeof transactions> => import('../transactions/service.ts'),
 }

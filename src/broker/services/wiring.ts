@@ -85,7 +85,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     telemetry,
     isDeleted: (topic, topicId) => isDeletedTopic(image(), topic, topicId),
     log: log.forCoordinator(OFFSETS_TOPIC),
-    modern: modernPorts({ settings, image }),
+    modern: modernPorts({ settings, telemetry, image }),
   })
   const seriesMax = settings.broker.metricsSeriesMax
   registerStateGauges(telemetry, { partitions, groups, seriesMax })

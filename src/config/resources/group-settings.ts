@@ -15,7 +15,6 @@ const string = rowsOf('string')
 const unserved = (kind: string): SettingExtras => ({
   noEffect: `${kind} are not served. Remove the setting.`,
 })
-const CONSUMER = unserved('Groups with group.protocol=consumer')
 const SHARE = unserved('Share groups')
 const STREAMS = unserved('Streams groups')
 
@@ -135,7 +134,7 @@ const streams: readonly GroupSetting[] = [
 
 /** All group settings, sorted by name. */
 export const GROUP_SETTINGS: readonly GroupSetting[] = [
-  ...membership('consumer', CONSUMER),
+  ...membership('consumer', {}),
   ...membership('share', {}),
   ...membership('streams', STREAMS),
   ...share,

@@ -193,6 +193,10 @@ export class ClassicGroup {
     return storedForm(this.#core, null)
   }
 
+  members(): Iterable<Readonly<Member>> {
+    return this.#core.roster.values()
+  }
+
   describe(): GroupDescription {
     return describeGroup(this.#core)
   }

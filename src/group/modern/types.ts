@@ -10,7 +10,9 @@
 //
 // Only the records without a name move to another partition or into a snapshot. Members rejoin.
 import type { Input, Schema } from '../../wire/schema.ts'
-import type { Instant, MemberIdentity } from '../classic/types.ts'
+import type { ClassicGroup } from '../classic/group.ts'
+import type { Instant, JoinEvent, JoinReply, MemberIdentity } from '../classic/types.ts'
+import type { StoredGroup, SyncEvent, SyncReply } from '../classic/types.ts'
 import type { OffsetOwner, TopicPartition } from '../offsets.ts'
 
 /** The types of modern groups, spelled as in ListGroups. */
@@ -91,12 +93,27 @@ export interface CommitScope {
   readonly isBeforeEpochs?: boolean
 }
 
+/** Serves the classic protocol within a modern group. Each request is a change of the group. */
+export interface ClassicService {
+  join(
+    request: Omit<JoinEvent, 'at' | 'ticket' | 'freshMemberId'>,
+    freshMemberId: string,
+    at: Instant,
+  ): JoinReply
+  sync(request: Omit<SyncEvent, 'at' | 'ticket'>, at: Instant): SyncReply
+  heartbeat(identity: MemberIdentity, generation: number, at: Instant): number
+  leave(leaving: readonly MemberIdentity[], at: Instant): readonly number[]
+  /** Returns the classic group that should replace this one after the last change, or null. */
+  takeDowngrade(at: Instant): StoredGroup | null
+}
+
 /**
  * A modern group. It may write records only in `expire` and within `GroupCoordinator.change`.
  * `state` must be "Empty" exactly if it has no members.
  */
 export interface ModernGroup extends OffsetOwner {
   readonly type: ModernType
+  readonly classic?: ClassicService
   readonly memberCount: number
   /** Whether the group may expire once it has no offsets. */
   readonly isVacant: boolean
@@ -125,4 +142,6 @@ export interface GroupType {
    * group has no records, and exists only once a change has written its metadata record.
    */
   restore(host: GroupHost, at: Instant): ModernGroup
+  /** Builds a group from a classic one with members. It writes nothing if it refuses. */
+  convert?(classic: ClassicGroup, host: GroupHost, at: Instant): ModernGroup | Refusal
 }

@@ -88,6 +88,11 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
   ],
   'groups.list': [(a) => a.groups.list(), 'empty', 'ok'],
   'groups.describe': [(a) => a.groups.describe('g'), GROUP, 'ok'],
+  'groups.describeConsumerGroup': [
+    async (a) => (await a.groups.describeConsumerGroup('g')).errorCode,
+    GROUP,
+    69,
+  ],
   'groups.deleteOffsets': [
     (a) => a.groups.deleteOffsets('h', first(0)),
     GROUP,

@@ -234,6 +234,13 @@ const GROUPS: readonly Row[] = [
   row(Api.leaveGroup, 'Group.Read=30', member),
   row(Api.syncGroup, 'Group.Read=30', member),
   row(Api.describeGroups, 'Group.Describe=30', (f) => ({ groups: [f.groupId] })),
+  row(Api.consumerGroupHeartbeat, 'Group.Read=30 Topic.Describe=29', ({ groupId, name }) => ({
+    groupId,
+    memberId: 'm',
+    memberEpoch: 1,
+    subscribedTopicNames: [name],
+  })),
+  row(Api.consumerGroupDescribe, 'Group.Describe=30', (f) => ({ groupIds: [f.groupId] })),
   row(Api.listGroups, 'Cluster.Describe|Group.Describe=hidden', none, { lists: 'groupId' }),
   row(Api.deleteGroups, 'Group.Delete=30', (f) => ({ groupsNames: [f.groupId] }), { changes }),
 ]
