@@ -74,6 +74,8 @@ import { readShareGroupStateApi } from './handlers/84-read-share-group-state.ts'
 import { writeShareGroupStateApi } from './handlers/85-write-share-group-state.ts'
 import { deleteShareGroupStateApi } from './handlers/86-delete-share-group-state.ts'
 import { readShareGroupStateSummaryApi } from './handlers/87-read-share-group-state-summary.ts'
+import { streamsGroupHeartbeatApi } from './handlers/88-streams-group-heartbeat.ts'
+import { streamsGroupDescribeApi } from './handlers/89-streams-group-describe.ts'
 import { describeShareGroupOffsetsApi } from './handlers/90-describe-share-group-offsets.ts'
 import { alterShareGroupOffsetsApi } from './handlers/91-alter-share-group-offsets.ts'
 import { deleteShareGroupOffsetsApi } from './handlers/92-delete-share-group-offsets.ts'
@@ -161,6 +163,8 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   writeShareGroupStateApi,
   deleteShareGroupStateApi,
   readShareGroupStateSummaryApi,
+  streamsGroupHeartbeatApi,
+  streamsGroupDescribeApi,
   describeShareGroupOffsetsApi,
   alterShareGroupOffsetsApi,
   deleteShareGroupOffsetsApi,

@@ -489,6 +489,7 @@ const groups: readonly Setting[] = [
   int('group.consumer.max.size', INT_MAX, 'Maximum members of a consumer-protocol group.', {
     min: 1,
   }),
+  int('group.streams.max.size', INT_MAX, 'Maximum members of a streams group.', { min: 1 }),
   list('group.consumer.assignors', 'uniform,range', 'Server assignors. The first is the default.'),
   string(
     'group.consumer.migration.policy',

@@ -97,6 +97,7 @@ export interface BrokerSettings {
   readonly groupSessionMaxMs: number
   readonly groupMembersMax: number
   readonly shareMembersMax: number
+  readonly streamsMembersMax: number
   readonly consumerMembersMax: number
   /** Not empty. The first is the default. */
   readonly consumerAssignors: readonly ('uniform' | 'range')[]
@@ -287,6 +288,7 @@ export const brokerValues = (
     groupSessionMinMs: number('group.min.session.timeout.ms'),
     groupSessionMaxMs: number('group.max.session.timeout.ms'),
     groupMembersMax: number('group.max.size'),
+    streamsMembersMax: number('group.streams.max.size'),
     shareMembersMax: number('group.share.max.size'),
     consumerMembersMax: number('group.consumer.max.size'),
     consumerAssignors: assignorsOf(text('group.consumer.assignors')),

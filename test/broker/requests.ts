@@ -73,6 +73,8 @@ import * as m84 from '../../src/wire/messages/84-read-share-group-state.ts'
 import * as m85 from '../../src/wire/messages/85-write-share-group-state.ts'
 import * as m86 from '../../src/wire/messages/86-delete-share-group-state.ts'
 import * as m87 from '../../src/wire/messages/87-read-share-group-state-summary.ts'
+import * as m88 from '../../src/wire/messages/88-streams-group-heartbeat.ts'
+import * as m89 from '../../src/wire/messages/89-streams-group-describe.ts'
 import * as m90 from '../../src/wire/messages/90-describe-share-group-offsets.ts'
 import * as m91 from '../../src/wire/messages/91-alter-share-group-offsets.ts'
 import * as m92 from '../../src/wire/messages/92-delete-share-group-offsets.ts'
@@ -188,6 +190,8 @@ export const Api = {
     m87.readShareGroupStateSummaryRequest,
     m87.readShareGroupStateSummaryResponse,
   ),
+  streamsGroupHeartbeat: pair(m88.streamsGroupHeartbeatRequest, m88.streamsGroupHeartbeatResponse),
+  streamsGroupDescribe: pair(m89.streamsGroupDescribeRequest, m89.streamsGroupDescribeResponse),
   describeShareGroupOffsets: pair(
     m90.describeShareGroupOffsetsRequest,
     m90.describeShareGroupOffsetsResponse,

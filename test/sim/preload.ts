@@ -10,6 +10,7 @@ import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.t
 import * as httpTransactions from '../../src/broker/http-transactions/service.ts'
 import * as shareState from '../../src/broker/share-state/service.ts'
 import * as consumerGroups from '../../src/broker/groups/consumer-groups.ts'
+import * as streamsGroups from '../../src/broker/groups/streams-groups.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
 import * as transactions from '../../src/broker/transactions/service.ts'
 import * as shareGroups from '../../src/group/share/group.ts'
@@ -21,6 +22,7 @@ const LOADED: typeof OPTIONAL = {
   shareState: () => Promise.resolve(shareState),
   delivery: () => Promise.resolve(delivery),
   consumerGroups: () => Promise.resolve(consumerGroups),
+  streamsGroups: () => Promise.resolve(streamsGroups),
   tiering: () => Promise.resolve(tiering),
   transactions: () => Promise.resolve(transactions),
 }

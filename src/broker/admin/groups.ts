@@ -7,6 +7,7 @@ import type { ConsumerDescription, ConsumerGroup } from '../../group/consumer/gr
 import type { ListedGroup } from '../../group/coordinator.ts'
 import type { Refusal } from '../../group/modern/types.ts'
 import { deleteOffsets } from '../../group/offset-service.ts'
+import type { StreamsDescription, StreamsGroup } from '../../group/streams/group.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import { hasPartition, partitionError, readableTopic, topicLookup } from '../groups/group-topics.ts'
 import type { NamedPartitions } from '../partitions/named-partitions.ts'
@@ -43,21 +44,36 @@ export class GroupAdmin {
   }
 
   /** Describes a group of the consumer protocol. Needs Describe on it and on its assigned topics. */
-  async describeConsumerGroup(groupId: string): Promise<ConsumerDescription | Refusal> {
+  describeConsumerGroup(groupId: string): Promise<ConsumerDescription | Refusal> {
+    return this.#describeModern<ConsumerGroup>('consumer', groupId, ({ members }) =>
+      members
+        .flatMap(({ assignment, targetAssignment }) => [assignment, targetAssignment])
+        .flatMap(({ topicPartitions }) => topicPartitions.map(({ topicName }) => topicName)),
+    )
+  }
+
+  /** Describes a streams group. Needs Describe on it and on the topics of its topology. */
+  describeStreamsGroup(groupId: string): Promise<StreamsDescription | Refusal> {
+    return this.#describeModern<StreamsGroup>('streams', groupId, ({ topics }) => topics)
+  }
+
+  async #describeModern<G extends ConsumerGroup | StreamsGroup>(
+    type: G['type'],
+    groupId: string,
+    topicsOf: (group: ReturnType<G['describe']>) => readonly string[],
+  ): Promise<ReturnType<G['describe']> | Refusal> {
     const { access, groups } = this.#actor
     if (!access.check(Operation.DESCRIBE, GROUP, groupId)) {
       return { errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED, errorMessage: null }
     }
-    const request = { type: 'consumer', groupId, mode: 'read' } as const
-    const group = await groups.change(request, (found: ConsumerGroup) => found.describe())
-    const topics = ('members' in group ? group.members : [])
-      .flatMap(({ assignment, targetAssignment }) => [assignment, targetAssignment])
-      .flatMap(({ topicPartitions }) => topicPartitions.map(({ topicName }) => topicName))
     const isVisible = (topic: string): boolean =>
       access.check(Operation.DESCRIBE, ResourceType.TOPIC, topic)
-    if ([...new Set(topics)].every(isVisible)) return group
-    const errorMessage = 'The group reads a topic that the client may not describe.'
-    return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, errorMessage }
+    return groups.change({ type, groupId, mode: 'read' }, (found: G) => {
+      const group = found.describe() as ReturnType<G['describe']>
+      if ([...new Set(topicsOf(group))].every(isVisible)) return group
+      const errorMessage = 'The group reads a topic that the client may not describe.'
+      return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, errorMessage }
+    })
   }
 
   /** Deletes empty groups and their offsets. Needs Delete on each group. */

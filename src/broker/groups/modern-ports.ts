@@ -1,5 +1,4 @@
 // Gives consumer, share and streams groups the cluster's topics, their settings and their code.
-import { must } from '../../base/assert.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { scopedConfigs } from '../../cluster/scopes.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -17,14 +16,15 @@ export interface ModernDeps {
 
 /** Creates the ports of one broker. */
 export function modernPorts({ settings, telemetry, image }: ModernDeps): ModernPorts {
-  const loaders: Partial<Record<ModernType, () => Promise<GroupType>>> = {
+  const loaders: Record<ModernType, () => Promise<GroupType>> = {
     consumer: async () => (await OPTIONAL.consumerGroups()).consumerGroups(settings, telemetry),
     share: async () => (await OPTIONAL.shareGroups()).shareGroupType,
+    streams: async () => (await OPTIONAL.streamsGroups()).streamsGroups(settings),
   }
   return {
     topics: topicCatalog(image),
     settings: (groupId) => settings.group(scopedConfigs(image(), 'group', groupId)),
-    load: (type) => must(loaders[type], 'Each type of group has a loader')(),
+    load: (type) => loaders[type](),
   }
 }
 

@@ -6,6 +6,7 @@ import type * as clientMetrics from '../client-metrics/receiver.ts'
 import type * as shareState from '../share-state/service.ts'
 import type * as delivery from '../delivery/service.ts'
 import type * as consumerGroups from '../groups/consumer-groups.ts'
+import type * as streamsGroups from '../groups/streams-groups.ts'
 import type * as tiering from '../tier/tiering.ts'
 import type * as transactions from '../transactions/service.ts'
 
@@ -17,6 +18,7 @@ export const OPTIONAL = {
   shareState: (): Promise<typeof shareState> => import('../share-state/service.ts'),
   delivery: (): Promise<typeof delivery> => import('../delivery/service.ts'),
   consumerGroups: (): Promise<typeof consumerGroups> => import('../groups/consumer-groups.ts'),
+  streamsGroups: (): Promise<typeof streamsGroups> => import('../groups/streams-groups.ts'),
   tiering: (): Promise<typeof tiering> => import('../tier/tiering.ts'),
   transactions: (): Promise<typeof transactions> => import('../transactions/service.ts'),
 }

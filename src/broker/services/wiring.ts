@@ -139,6 +139,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     scrubber,
     failovers: watchFailovers(clock, member),
     gates: core.gates,
+    background,
     leaders: leaderLookup(partitions),
     directory: options.dataDirectory,
     image,

@@ -1,7 +1,7 @@
 // The table of group settings (KIP-848, KIP-932, KIP-1071), under Kafka's names and defaults. Most
 // rows inherit from the broker setting `group.NAME`, and further broker settings bound the value
 // that a group may choose. Those broker rows are derived from this table.
-import type { Setting, SettingExtras } from '../setting.ts'
+import type { Setting } from '../setting.ts'
 import { rowsOf } from '../setting.ts'
 
 /** A group setting with the broker settings that hold its inclusive bounds. */
@@ -11,12 +11,6 @@ export interface GroupSetting extends Setting {
 
 const int = rowsOf('int')
 const string = rowsOf('string')
-
-const unserved = (kind: string): SettingExtras => ({
-  noEffect: `${kind} are not served. Remove the setting.`,
-})
-const SHARE = unserved('Share groups')
-const STREAMS = unserved('Streams groups')
 
 /** Makes `row` inherit from the broker. The bounds are `group.TYPE.min.REST` and `max.REST`. */
 function inheriting(row: Setting, min: number | null, max: number | null): GroupSetting {
@@ -37,9 +31,9 @@ function inheriting(row: Setting, min: number | null, max: number | null): Group
 }
 
 /** The settings that every type of group has. */
-function membership(type: string, extras: SettingExtras): GroupSetting[] {
+function membership(type: string): GroupSetting[] {
   const row = (name: string, value: number, min: number, doc: string): Setting =>
-    int(`${type}.${name}`, value, doc, { min, ...extras })
+    int(`${type}.${name}`, value, doc, { min })
   return [
     inheriting(
       row('session.timeout.ms', 45_000, 1, 'Silence after which a member is removed.'),
@@ -115,17 +109,13 @@ const share: readonly GroupSetting[] = [
 
 const streams: readonly GroupSetting[] = [
   inheriting(
-    int('streams.num.standby.replicas', 0, 'Standby replicas of each stateful task.', {
-      min: 0,
-      ...STREAMS,
-    }),
+    int('streams.num.standby.replicas', 0, 'Standby replicas of each stateful task.', { min: 0 }),
     null,
     2,
   ),
   inheriting(
     int('streams.initial.rebalance.delay.ms', 3000, 'How long a new group waits for members.', {
       min: 0,
-      ...STREAMS,
     }),
     null,
     null,
@@ -134,9 +124,9 @@ const streams: readonly GroupSetting[] = [
 
 /** All group settings, sorted by name. */
 export const GROUP_SETTINGS: readonly GroupSetting[] = [
-  ...membership('consumer', {}),
-  ...membership('share', {}),
-  ...membership('streams', STREAMS),
+  ...membership('consumer'),
+  ...membership('share'),
+  ...membership('streams'),
   ...share,
   ...streams,
 ].sort((a, b) => (a.name < b.name ? -1 : 1))

@@ -88,6 +88,11 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
   ],
   'groups.list': [(a) => a.groups.list(), 'empty', 'ok'],
   'groups.describe': [(a) => a.groups.describe('g'), GROUP, 'ok'],
+  'groups.describeStreamsGroup': [
+    async (a) => (await a.groups.describeStreamsGroup('g')).errorCode,
+    GROUP,
+    69,
+  ],
   'groups.describeConsumerGroup': [
     async (a) => (await a.groups.describeConsumerGroup('g')).errorCode,
     GROUP,

@@ -241,6 +241,11 @@ const GROUPS: readonly Row[] = [
     subscribedTopicNames: [name],
   })),
   row(Api.consumerGroupDescribe, 'Group.Describe=30', (f) => ({ groupIds: [f.groupId] })),
+  row(Api.streamsGroupHeartbeat, 'Group.Read=30 Topic.Describe=29', ({ groupId, name }) => ({
+    groupId,
+    topology: { subtopologies: [{ sourceTopics: [name] }] },
+  })),
+  row(Api.streamsGroupDescribe, 'Group.Describe=30', (f) => ({ groupIds: [f.groupId] })),
   row(Api.listGroups, 'Cluster.Describe|Group.Describe=hidden', none, { lists: 'groupId' }),
   row(Api.deleteGroups, 'Group.Delete=30', (f) => ({ groupsNames: [f.groupId] }), { changes }),
 ]

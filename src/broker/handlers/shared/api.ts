@@ -32,6 +32,8 @@ export interface ApiDeps extends AdminDeps {
   readonly failovers: Failovers
   readonly gates: FeatureGates
   readonly creator: TopicCreator
+  /** Supervises work that outlasts its request. A failure is logged under `name`. */
+  readonly background: (name: string, work: Promise<unknown>) => void
 }
 
 /** A Kafka API that is not yet bound to a broker. */

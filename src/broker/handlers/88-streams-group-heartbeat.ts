@@ -1,0 +1,28 @@
+// StreamsGroupHeartbeat joins, keeps or leaves a streams group, and carries the member's tasks
+// (KIP-1071). groups/streams-groups.ts handles it.
+import { Operation } from '../../security/acl/acl.ts'
+import {
+  streamsGroupHeartbeatRequest,
+  streamsGroupHeartbeatResponse,
+} from '../../wire/messages/88-streams-group-heartbeat.ts'
+import { OPTIONAL } from '../services/optional.ts'
+import { hostOf } from './11-join-group.ts'
+import { onGroup } from './shared/access-rule.ts'
+import { defineApi, type Api } from './shared/api.ts'
+
+/** The StreamsGroupHeartbeat API. */
+export const streamsGroupHeartbeatApi: Api = defineApi({
+  key: 88,
+  minVersion: 0,
+  maxVersion: 0,
+  request: streamsGroupHeartbeatRequest,
+  response: streamsGroupHeartbeatResponse,
+  access: onGroup(Operation.READ, (_, denial) => denial),
+  handler(deps) {
+    let code: ReturnType<typeof OPTIONAL.streamsGroups> | undefined
+    return async (request, { access, clientId, peer }) => {
+      const { heartbeat } = await (code ??= OPTIONAL.streamsGroups())
+      return heartbeat({ ...deps, access }, { ...request, clientId, clientHost: hostOf(peer) })
+    }
+  },
+})
