@@ -41,6 +41,7 @@ export class Broker {
   readonly log: Wired['log']
   readonly transactions: Wired['transactions']
   readonly shareStates: Wired['shareStates']
+  readonly deliveries: Wired['deliveries']
   readonly security: Security
   readonly probes: HealthProbes
   /** The upstream for a gateway in the same process. */
@@ -61,6 +62,7 @@ export class Broker {
     this.log = parts.log
     this.transactions = parts.transactions
     this.shareStates = parts.shareStates
+    this.deliveries = parts.deliveries
     this.security = parts.security
     this.probes = parts.probes
     this.upstream = parts.upstream

@@ -177,6 +177,8 @@ export const Api = {
   ),
   shareGroupHeartbeat: pair(m76.shareGroupHeartbeatRequest, m76.shareGroupHeartbeatResponse),
   shareGroupDescribe: pair(m77.shareGroupDescribeRequest, m77.shareGroupDescribeResponse),
+  shareFetch: pair(m78.shareFetchRequest, m78.shareFetchResponse),
+  shareAcknowledge: pair(m79.shareAcknowledgeRequest, m79.shareAcknowledgeResponse),
   addRaftVoter: pair(m80.addRaftVoterRequest, m80.addRaftVoterResponse),
   removeRaftVoter: pair(m81.removeRaftVoterRequest, m81.removeRaftVoterResponse),
   initializeShareGroupState: pair(

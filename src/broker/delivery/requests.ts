@@ -98,7 +98,14 @@ export class ShareRequests {
     context: HandlerContext,
   ): Promise<Input<fetch.ShareFetchResponse>> {
     const session = fetchFault(request) ?? this.#begin(request, context, request)
-    if ('code' in session) return coded(session)
+    if ('code' in session) {
+      // Clients repeat this request without a delay.
+      if (session.code === ErrorCode.SHARE_SESSION_LIMIT_REACHED) {
+        const untilMs = this.#deps.ports.clock.monotonicMs() + request.maxWaitMs
+        await this.#deps.log.waits.until(untilMs, context.connection.closing, () => () => undefined)
+      }
+      return coded(session)
+    }
     const acknowledging = this.#acknowledge(session, request, context)
     const isFetching = request.shareSessionEpoch !== CLOSING && !request.isRenewAck
     const deliveries = isFetching ? await this.#acquire(session, request, context) : []

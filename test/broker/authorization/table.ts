@@ -62,6 +62,11 @@ const batch = () => encodeBatch([{ key: 'k', value: 'v' }], 0)
 const partitions = [{ partitionIndex: 0 }]
 const configs = [{ name: 'retention.ms', value: '123456789' }]
 const member = ({ groupId }: Fixture) => ({ groupId, memberId: 'm', members: [{ memberId: 'm' }] })
+const sharing = ({ groupId, topicId }: Fixture) => ({
+  groupId,
+  memberId: 'm',
+  topics: [{ topicId, partitions }],
+})
 const topicConfigs = ({ name }: Fixture) => ({
   resources: [{ resourceType: 2, resourceName: name, configs }],
 })
@@ -143,6 +148,15 @@ const RECORDS: readonly Row[] = [
     transactionalIds: [f.fresh],
   })),
   row(Api.listTransactions, '', none),
+  row(Api.shareFetch, 'Group.Read=30 Topic.Read=29', (f) => ({ ...sharing(f), maxRecords: 1 })),
+  {
+    ...row(Api.shareAcknowledge, 'Group.Read=30 Topic.Read=29', sharing),
+    async send(client, version, fixture) {
+      await client.call(1, Api.shareFetch, version, sharing(fixture))
+      const body = { ...sharing(fixture), shareSessionEpoch: -1 }
+      return client.call(1, Api.shareAcknowledge, version, body)
+    },
+  },
 ]
 
 const TOPICS: readonly Row[] = [
