@@ -435,7 +435,7 @@ async function work(
 const SEEDS = Array.from({ length: Number(process.env['SHARE_SEEDS'] ?? 1) }, (_, i) => i + 1)
 const TIERED = {
   'remote.storage.enable': 'true',
-  'segment.bytes': String(1 << 20),
+  'tier.upload.max.lag.ms': '1000',
   'local.retention.bytes': '1',
 }
 
@@ -458,7 +458,7 @@ test.for(SEEDS)(
           for (const at of [0, 1])
             await client.produce(topic, values(20, String(at).repeat(bytes)), at)
         }
-        for (let round = 0; round < 6; round++) await produce(12_000)
+        for (let round = 0; round < 6; round++) await produce(1000).then(() => cluster.sleep(2000))
         const leaders = () => cluster.running.flatMap(({ broker }) => [...broker.partitions.open()])
         await cluster.until(() =>
           leaders().every(({ topic, log }) => topic !== 'jobs' || log.localStart > 0),

@@ -75,6 +75,7 @@ func main() {
 	franz()
 	saramaChecks()
 	transactions()
+	queues()
 	if failed {
 		os.Exit(1)
 	}

@@ -4,12 +4,14 @@ import time
 import uuid
 
 from confluent_kafka import (
+    AcknowledgeType,
     Consumer,
     ConsumerGroupTopicPartitions,
     IsolationLevel,
     KafkaError,
     KafkaException,
     Producer,
+    ShareConsumer,
     TopicPartition,
 )
 from confluent_kafka.admin import (
@@ -489,6 +491,28 @@ def transaction_timeout(bootstrap):
     produce(bootstrap, name, [(None, b"behind", [])])
     equal(values(bootstrap, name, 1), [b"behind"])
     expect_fenced(late)
+
+
+@check
+def share_group(bootstrap):
+    """a share group accepts, releases and rejects"""
+    name = topic(bootstrap)
+    entry = ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=AlterConfigOpType.SET)
+    group = ConfigResource(ResourceType.GROUP, name, incremental_configs=[entry])
+    admin(bootstrap).incremental_alter_configs([group])[group].result(15)
+    produce(bootstrap, name, [(None, value, []) for value in (b"a", b"b", b"c")])
+    verdicts = {(b"b", 1): AcknowledgeType.RELEASE, (b"c", 1): AcknowledgeType.REJECT}
+    seen = []
+    config = {"bootstrap.servers": bootstrap, "group.id": name, "share.acknowledgement.mode": "explicit"}
+    with ShareConsumer(config) as worker:
+        worker.subscribe([name])
+        deadline = time.monotonic() + 30
+        while len(seen) < 4 and time.monotonic() < deadline:
+            for message in worker.poll(0.2):
+                seen.append((message.value(), message.delivery_count()))
+                worker.acknowledge(message, verdicts.get(seen[-1], AcknowledgeType.ACCEPT))
+            equal([error for error in worker.commit_sync(15).values() if error], [])
+    equal(sorted(seen), [(b"a", 1), (b"b", 1), (b"b", 2), (b"c", 1)])
 
 
 run_all("confluent-kafka")
