@@ -5,7 +5,7 @@ import { readBatch } from '../../src/record/reader.ts'
 import { batchLength } from '../../src/record/header.ts'
 import type * as fetch from '../../src/wire/messages/78-share-fetch.ts'
 import type { Input } from '../../src/wire/schema.ts'
-import { Api, type TopicRef } from '../broker/requests.ts'
+import { Api, fetchBody, type TopicRef } from '../broker/requests.ts'
 import { succeeded, type SimClient } from '../simulator/client.ts'
 import type { SimCluster } from '../simulator/cluster.ts'
 import { TOOLS } from '../simulator/records.ts'
@@ -46,17 +46,21 @@ export async function lettersIn(
   topic: TopicRef,
 ): Promise<Record<string, string>[]> {
   const leader = await client.leaderOf(topic)
-  const partitions = [{ partition: 0, partitionMaxBytes: 1 << 30 }]
-  const body = { maxBytes: 1 << 30, topics: [{ topicId: topic.topicId, partitions }] }
-  const { responses } = await client.call(leader, Api.fetch, 16, body)
-  const bytes = succeeded(responses[0]?.partitions[0]).records ?? new Uint8Array(0)
+  const end = await client.offsetFrom(leader, topic, 'latest')
   const text = (field: Uint8Array | null): string =>
     field ? Buffer.from(field).toString() : 'null'
   const letters: Record<string, string>[] = []
-  for (let at = 0; at < bytes.length; at += batchLength(bytes, at)) {
-    for (const { value, headers } of readBatch(bytes, at, { ...TOOLS, decompressedMax: 1 << 24 })) {
-      const fields = headers.map((each) => [text(each.key), text(each.value)] as const)
-      letters.push({ value: text(value), ...Object.fromEntries(fields) })
+  while (letters.length < end) {
+    const { responses } = await client.call(leader, Api.fetch, 16, fetchBody(topic, letters.length))
+    const bytes = succeeded(responses[0]?.partitions[0]).records ?? new Uint8Array(0)
+    for (let at = 0; at < bytes.length; at += batchLength(bytes, at)) {
+      for (const { value, headers } of readBatch(bytes, at, {
+        ...TOOLS,
+        decompressedMax: 1 << 24,
+      })) {
+        const fields = headers.map((each) => [text(each.key), text(each.value)] as const)
+        letters.push({ value: text(value), ...Object.fromEntries(fields) })
+      }
     }
   }
   return letters

@@ -504,7 +504,7 @@ test.for(SEEDS)(
           letters = new Map(
             found.map((one) => [`${one['__dlq.errors.partition']}/${one[OFFSET]}`, one['value']]),
           )
-          return ![...all.keys()].some(isLeft) && total('stratalog_share_lag') === 0
+        return ![...all.keys()].some(isLeft) && total('stratalog_share_lag') === 0
         }, 400_000)
         seen.isDone = true
         await Promise.all(workers)

@@ -128,7 +128,7 @@ export class SettingAdmin {
     return { ...OK, configs }
   }
 
-  /** Returns one outcome per resource. Needs AlterConfigs on each, and see dead-letter-rights.ts. */
+  /** Returns one outcome per resource. Needs AlterConfigs on each, and more for dead letters. */
   async alter(changes: readonly ConfigChange[], validateOnly = false): Promise<ChangedConfigs[]> {
     const { controller, access } = this.#actor
     const image = this.#actor.image()

@@ -19,7 +19,7 @@ export interface Holder {
 
 /** A request for records. */
 export interface AcquireRequest extends Holder {
-  /** Earlier partitions are served first, so callers rotate them. The group must have their state. */
+  /** Earlier partitions are served first, so callers rotate them. */
   readonly partitions: readonly Target[]
   readonly recordsMax: number
   /** The first batch may exceed it. */
@@ -61,8 +61,8 @@ export interface Deliverer {
   acquire(request: AcquireRequest): Promise<Acquisition>
   /**
    * Applies all of the ascending `acknowledgements` or none, and resolves once they are durable.
-   * Concurrent calls share one write. INVALID_RECORD_STATE means that the holder lacks a lock. After
-   * NOT_LEADER_OR_FOLLOWER or COORDINATOR_NOT_AVAILABLE, the records may be settled or come again.
+   * Concurrent calls share one write. INVALID_RECORD_STATE means that the holder lacks a lock.
+   * After NOT_LEADER_OR_FOLLOWER or COORDINATOR_NOT_AVAILABLE, the records may come again.
    */
   acknowledge(
     by: Holder,

@@ -1,5 +1,5 @@
-// The entrance to the records of share groups, and the only part of their delivery that every broker
-// loads. The first request loads the service.
+// The entrance to the records of share groups, and the only part of their delivery that every
+// broker loads. The first request loads the service.
 import { OPTIONAL } from '../services/optional.ts'
 import type { DeliveryDeps } from './context.ts'
 import type { Deliverer } from './deliverer.ts'

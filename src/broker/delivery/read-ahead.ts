@@ -130,7 +130,8 @@ export class ReadAhead {
     if (read.code === ErrorCode.NONE) {
       this.#held = { ...position, to: read.nextOffset, batches: offeredBatches(read) }
     } else if (position.from >= this.#leader.offsets.logStart) {
-      const message = `The records cannot be read now: ${read.why ?? 'the log of the broker says why'}`
+      const why = read.why ?? 'the log of the broker says why'
+      const message = `The records cannot be read now: ${why}`
       this.#failure = { code: ErrorCode.KAFKA_STORAGE_ERROR, message }
     }
   }

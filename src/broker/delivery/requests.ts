@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import { AcknowledgeType, type Acknowledgement } from '../../share/delivery.ts'
-import type * as fetch from '../../wire/messages/78-share-fetch.ts'
+import type { ShareFetchRequest, ShareFetchResponse } from '../../wire/messages/78-share-fetch.ts'
 import type * as acknowledge from '../../wire/messages/79-share-acknowledge.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Target } from '../cluster-log/partition-lookup.ts'
@@ -66,7 +66,7 @@ function acknowledgementsOf(batches: Batches, mayRenew: boolean): Acknowledgemen
   return runs
 }
 
-function fetchFault(request: fetch.ShareFetchRequest): Verdict | null {
+function fetchFault(request: ShareFetchRequest): Verdict | null {
   const { maxBytes, minBytes, maxRecords, maxWaitMs, shareAcquireMode: mode } = request
   if (mode !== BATCH_OPTIMIZED && mode !== RECORD_LIMIT) return invalid('Unknown acquire mode')
   if (request.isRenewAck && (maxBytes | minBytes | maxRecords | maxWaitMs) !== 0) {
@@ -93,10 +93,10 @@ export class ShareRequests {
     )
   }
 
-  async fetch(
-    request: fetch.ShareFetchRequest,
+  async shareFetch(
+    request: ShareFetchRequest,
     context: HandlerContext,
-  ): Promise<Input<fetch.ShareFetchResponse>> {
+  ): Promise<Input<ShareFetchResponse>> {
     const session = fetchFault(request) ?? this.#begin(request, context, request)
     if ('code' in session) {
       // Clients repeat this request without a delay.
@@ -137,7 +137,7 @@ export class ShareRequests {
     return { throttleTimeMs, ...this.#response(session, rows, context) }
   }
 
-  async acknowledge(
+  async shareAcknowledge(
     request: Request,
     context: HandlerContext,
   ): Promise<Input<acknowledge.ShareAcknowledgeResponse>> {
@@ -152,7 +152,7 @@ export class ShareRequests {
   #begin(
     request: Request,
     { access, connection }: HandlerContext,
-    fetching: fetch.ShareFetchRequest | null,
+    fetching: ShareFetchRequest | null,
   ): Session | Verdict {
     const { groupId, memberId, shareSessionEpoch: epoch } = request
     if (groupId === null || groupId === '' || groupId.length > GROUP_ID_LENGTH_MAX) {
@@ -200,7 +200,7 @@ export class ShareRequests {
 
   async #acquire(
     session: Session,
-    request: fetch.ShareFetchRequest,
+    request: ShareFetchRequest,
     context: HandlerContext,
   ): Promise<readonly Delivery[]> {
     const targets = [...session.partitions.values()]

@@ -137,6 +137,7 @@ export class SharePartition {
     const reader = new ReadAhead(reading, leader, () => this.#wake(), this.#closing.signal)
     this.active = { leader, epochs, window, reader }
     this.#changed(this.active)
+    this.#wake()
   }
 
   /** Applies `share.auto.offset.reset`. */
@@ -308,7 +309,7 @@ export class SharePartition {
       this.#isArchiving = true
       supervisor.watch('write dead letters', this.#archive(active))
     }
-    this.#wake()
+    if (window.next < active.leader.offsets.highWatermark) this.#wake()
   }
 
   #expireAt(active: Active, atMs: number): void {

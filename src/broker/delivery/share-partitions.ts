@@ -1,5 +1,5 @@
-// The share partitions that this broker leads. Each is loaded by its first request and unloaded when
-// it is idle. A request for records takes what its partitions have, or waits for any to change.
+// The share partitions that this broker leads. Each is loaded by its first request and unloaded
+// when it is idle. A request for records takes what its partitions have, or waits for a change.
 import { concatBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FailureLog } from '../../flow/failure-log.ts'

@@ -16,5 +16,5 @@ export const shareFetchApi: Api = defineApi({
   handler:
     ({ deliveries }) =>
     (request, context) =>
-      deliveries.with(({ requests }) => requests.fetch(request, context)),
+      deliveries.with(({ requests }) => requests.shareFetch(request, context)),
 })

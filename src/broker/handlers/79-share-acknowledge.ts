@@ -19,5 +19,5 @@ export const shareAcknowledgeApi: Api = defineApi({
   handler:
     ({ deliveries }) =>
     (request, context) =>
-      deliveries.with(({ requests }) => requests.acknowledge(request, context)),
+      deliveries.with(({ requests }) => requests.shareAcknowledge(request, context)),
 })
