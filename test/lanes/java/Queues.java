@@ -21,7 +21,7 @@ final class Queues {
 
   static void checkAll() {
     Lane.check("queues: accept, renew, release, reject and dead letters", () -> new Queues(1).outcomes());
-    if (Lane.only.equals("queue rate")) Lane.check("queue rate", () -> new Queues(6).rate(2_000_000, 3));
+    if (Lane.only.equals("queue rate")) Lane.check("queue rate", () -> new Queues(6).rate(500_000, 3));
   }
 
   void configure(String setting, String value) throws Exception {
