@@ -96,8 +96,9 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
     'the group coordinator serves all protocols and needs no tuning',
     `group.coordinator.append.linger.ms
      group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable
-     group.coordinator.rebalance.protocols group.share.* group.streams.* share.coordinator.*`,
+     group.coordinator.rebalance.protocols group.share.* group.streams.*`,
   ],
+  ['the settings offsets.topic.* also size __share_group_state', 'share.coordinator.*'],
   [
     'store.url names the object store of tiered topics',
     `remote.list.offsets.request.timeout.ms remote.log.index.file.cache.total.size.bytes

@@ -168,7 +168,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(deliveries)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
-    const sources = { coordinators, security: security.http, log }
+    const sources = { coordinators, shareStates, security: security.http, log }
     services.add(tiering.service(partitions, sources))
   }
   services.add(listener)

@@ -11,6 +11,7 @@ import { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import type { Writer } from '../../coordinator/writer.ts'
 import { isStorable } from '../../group/records.ts'
 import type { SharePartitionKey, ShareState } from '../../ports/share-state.ts'
+import { fromArchived, toArchived } from '../../share-state/archive.ts'
 import { coordinatorKey } from '../../share-state/records.ts'
 import { NO_STATE, outcome, StateShard, Step } from '../../share-state/shard.ts'
 import type { StateRequest, StateResult } from '../../share-state/shard.ts'
@@ -88,7 +89,7 @@ export class ShareCoordinator {
     return requests.map((request) => results.get(request) ?? outcome(ErrorCode.INVALID_GROUP_ID))
   }
 
-  /** Like `run`, with the results of Kafka's APIs. Only a read or a write misses an absent state. */
+  /** Like `run`, with the results of Kafka's APIs. Only a read or a write needs a state. */
   async serve(
     name: keyof typeof Step,
     requests: readonly (SharePartitionKey & Partial<ShareState>)[],
@@ -101,6 +102,19 @@ export class ShareCoordinator {
       const errorCode = needsState ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE
       return { ...result, stateEpoch: 0, leaderEpoch: 0, errorCode }
     })
+  }
+
+  /**
+   * Returns the states of all brokers for a snapshot. The states of an unavailable coordinator come
+   * from the records of the `previous` snapshot.
+   */
+  async archive(previous: () => Promise<readonly KeyValue[]>): Promise<KeyValue[]> {
+    const collected = await this.collect()
+    const earlier = (collected.includes(null) ? await previous() : []).filter((record) => {
+      const key = fromArchived(record)?.key
+      return key !== undefined && collected[this.partitionFor(key)] === null
+    })
+    return [...earlier, ...collected.flatMap((records) => records?.map(toArchived) ?? [])]
   }
 
   /** Reads the records of each state partition, or null where its coordinator is unavailable. */

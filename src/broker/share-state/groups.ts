@@ -1,6 +1,6 @@
 // Runs the requests of the share groups that this broker coordinates, and keeps each group and the
 // share coordinators in step. The group records an intent (group/share/topics.ts), this file acts
-// on it, and the group records the result. After a crash, the group's next request resumes the work.
+// on it, and the group records the result. After a crash, the next request resumes the work.
 //
 // One job runs per group at a time. This file checks no rights.
 import { ErrorCode } from '../../base/error-codes.ts'
@@ -97,7 +97,9 @@ export class ShareGroups {
       this.#closed.has(groupId) ? BUSY : group.admit(request)
     const first = await this.with(groupId, mode, (group, at) => {
       const refused = admit(group)
-      const waits = memberEpoch !== LEAVE_EPOCH && group.stateTopics.work().length > 0
+      const { stateTopics } = group
+      if (group.memberCount === 0 && refused === null) stateTopics.doubt(stateTopics.ids())
+      const waits = memberEpoch !== LEAVE_EPOCH && stateTopics.work().length > 0
       return refused ?? (waits ? null : group.heartbeat(request, at))
     })
     if (first !== null) return first
@@ -110,17 +112,14 @@ export class ShareGroups {
     return this.with(groupId, mode, (group, at) => admit(group) ?? group.heartbeat(request, at))
   }
 
-  /** Implements `ShareStateStore.attach`. It also replaces state that was deleted from outside. */
+  /** Implements `ShareStateStore.attach`. */
   attach(groupId: string, topic: KnownTopic): Promise<Refusal | null> {
-    const { topicId, partitions } = topic
     return this.#enqueue(groupId, async () => {
-      const claimed = await this.with(groupId, 'join', (group) => {
+      const refused = await this.with(groupId, 'join', (group) => {
         group.claim([topic])
-        return { ready: group.stateTopics.readyCount(topicId) }
+        group.stateTopics.doubt([topic.topicId])
       })
-      if (isRefusal(claimed)) return claimed
-      const work = { topicId, deletes: false, from: 0, to: Math.min(claimed.ready, partitions) }
-      return (await this.#perform(groupId, [work])) ?? this.#settle(groupId)
+      return refused ?? this.#settle(groupId)
     })
   }
 

@@ -3,6 +3,7 @@
 import { SHARE_FEATURE } from '../../cluster/decide/features.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { SHARE_STATE_TOPIC } from '../../cluster/topic-name.ts'
+import type { KeyValue } from '../../coordinator/batches.ts'
 import type { SharePartitionKey, ShareState, ShareStateStore } from '../../ports/share-state.ts'
 import { OPTIONAL } from '../services/optional.ts'
 import type { ShareStateDeps } from './context.ts'
@@ -20,18 +21,17 @@ export class ShareStates implements ShareStateStore {
     this.#deps = deps
   }
 
-  /** Whether the coordinators' topic exists. */
-  get isInUse(): boolean {
+  get #isInUse(): boolean {
     return this.#deps.member.image().topicByName(SHARE_STATE_TOPIC) !== undefined
   }
 
   async start(): Promise<void> {
-    if (this.isInUse) await this.service()
+    if (this.#isInUse) await this.service()
   }
 
   onMetadata({ removedTopics }: ImageDelta): void {
     this.#service?.coordinator.follow(removedTopics.length > 0)
-    if (this.#loading !== null || !this.isInUse) return
+    if (this.#loading !== null || !this.#isInUse) return
     this.#deps.supervisor.watch('load the share coordinator', this.service())
   }
 
@@ -54,6 +54,11 @@ export class ShareStates implements ShareStateStore {
     const { gates } = this.#deps
     if (gates.level(SHARE_FEATURE) === 0) await gates.open(SHARE_FEATURE)
     return this.service()
+  }
+
+  /** Returns the states for a snapshot. See `ShareCoordinator.archive`. */
+  async archive(previous: () => Promise<readonly KeyValue[]>): Promise<KeyValue[]> {
+    return this.#isInUse ? (await this.service()).coordinator.archive(previous) : []
   }
 
   async read(key: SharePartitionKey, leaderEpoch: number): Promise<ShareState | number> {

@@ -8,7 +8,11 @@
 //   read snapshot ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark directory clean
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
-import { SECURITY_FEATURE, TRANSACTION_FEATURE } from '../../cluster/decide/features.ts'
+import {
+  SECURITY_FEATURE,
+  SHARE_FEATURE,
+  TRANSACTION_FEATURE,
+} from '../../cluster/decide/features.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
@@ -17,6 +21,12 @@ import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/recor
 import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { isUserNote, notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
+import {
+  OFFSETS_TOPIC,
+  SHARE_STATE_TOPIC,
+  TOPIC_ROLES,
+  TRANSACTIONS_TOPIC,
+} from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { packBatch } from '../../coordinator/batches.ts'
@@ -45,7 +55,7 @@ import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { saveLife } from './bucket-claims.ts'
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
+import { restoredStates, withRestoredIds, type RestoredTopics } from './restore-shares.ts'
 
 /** The ports that a restore needs. */
 export interface RestorePorts {
@@ -89,6 +99,11 @@ const REPLICA_COUNTS: ReadonlySet<string> = new Set([
   'default.replication.factor',
 ])
 
+const SHARE_ADVICE =
+  'Share groups resume as of the snapshot, and get later records again. A group that first read ' +
+  'a partition after the snapshot starts at its share.auto.offset.reset, and skips the backlog ' +
+  'if that is latest: reset its offsets before you start its consumers'
+
 /**
  * Restores into `given.disk`, which must be empty. Calls `warn` for each damaged snapshot and each
  * setting that it removes.
@@ -130,8 +145,19 @@ export async function restoreCluster(
     })
     try {
       const emptyTopics = await writeMetadata(node, image, found, { nodeId, crypto, warn })
-      const groups = snapshot.groups.map((entry) => movedOffset(entry, node.image(), found))
-      const groupRecords = await writeGroups(ports, settings, node.image(), groups)
+      const restored = node.image()
+      const topics: RestoredTopics = {
+        idOf: (oldId) => restored.topicByName(image.topicById(oldId)?.name ?? '')?.id,
+        rangeOf: (id, index) => found.get(keyOf(id, index)) ?? { archivedEnd: 0, nextOffset: 0 },
+      }
+      const groups = snapshot.groups.map((entry) =>
+        withRestoredIds(movedOffset(entry, restored, found), topics),
+      )
+      const groupRecords = await writeLogs(ports, settings, restored, {
+        [OFFSETS_TOPIC]: (count) => groupLogs(groups, settings, count),
+        [SHARE_STATE_TOPIC]: (count) => restoredStates(snapshot.groups, topics, count),
+      })
+      if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) warn(SHARE_ADVICE)
       const users = notedUsers(image.security)
       const isSecured = snapshot.policy !== undefined || image.security.acls.size > 0
       for (const message of userAdvice(users, isSecured)) warn(message)
@@ -282,7 +308,7 @@ async function writeMetadata(
     )
     if (isKept) continue
     ids.set(topic.id, crypto.uuid())
-    if (topic.name !== OFFSETS_TOPIC && topic.name !== TRANSACTIONS_TOPIC) empty.push(topic.name)
+    if (TOPIC_ROLES.get(topic.name) !== 'coordinator') empty.push(topic.name)
   }
   const records: MetadataRecord[] = []
   const wasCluster = !image.isAlone
@@ -299,9 +325,8 @@ async function writeMetadata(
     if (next !== null) records.push(next)
   }
   if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
-  if (records.some((one) => one.kind === 'topic' && one.name === TRANSACTIONS_TOPIC)) {
-    records.unshift(TRANSACTION_FEATURE)
-  }
+  if (image.topicByName(TRANSACTIONS_TOPIC) !== undefined) records.unshift(TRANSACTION_FEATURE)
+  if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) records.unshift(SHARE_FEATURE)
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
     const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
     await node.propose(encodeEntry(chunk))
@@ -375,26 +400,45 @@ function movedOffset(
 }
 
 /**
- * Writes group state to the offsets topic and returns the record count. If the snapshot has the
- * same offset key from several partitions, the latest commit wins.
+ * Returns the records of the offsets topic by partition. If the snapshot has the same offset key
+ * from several partitions, the latest commit wins.
  */
-async function writeGroups(
-  ports: RestorePorts,
-  settings: Settings,
-  image: ClusterImage,
+function groupLogs(
   groups: readonly KeyValue[],
-): Promise<number> {
-  const topic = image.topicByName(OFFSETS_TOPIC)
-  if (topic === undefined) return 0
+  settings: Settings,
+  count: number,
+): Map<number, KeyValue[]> {
   const shards = new Map<number, Shard>()
   for (const { key, value } of groups) {
     const record = decodeRecord(key, value)
     if (record === null) continue
-    const index = partitionFor(record.groupId, topic.partitions.size)
+    const index = partitionFor(record.groupId, count)
     const shard = shards.get(index) ?? new Shard(groupLimits(settings))
     shard.adopt(record)
     shards.set(index, shard)
   }
+  return new Map(
+    Array.from(shards, ([index, shard]) => [index, Array.from(shard.records(), encodeRecord)]),
+  )
+}
+
+/** Fills coordinators' topics, given their partition counts. Returns the number of records. */
+async function writeLogs(
+  ports: RestorePorts,
+  settings: Settings,
+  image: ClusterImage,
+  contents: Readonly<Record<string, (count: number) => Map<number, KeyValue[]>>>,
+): Promise<number> {
+  const logs = Object.entries(contents).flatMap(([name, recordsOf]) => {
+    const topic = image.topicByName(name)
+    if (topic === undefined) return []
+    return Array.from(recordsOf(topic.partitions.size), ([index, records]) => ({
+      topic,
+      index,
+      records,
+    }))
+  })
+  if (image.topicByName(OFFSETS_TOPIC) === undefined && logs.length === 0) return 0
   const { broker: values } = settings
   const store = await LogStore.open(
     ports,
@@ -408,13 +452,12 @@ async function writeGroups(
     {
       clean: true,
       settingsOf: ({ topicId, index }) => Partitions.logSettingsOf(image, settings, topicId, index),
-      topicName: () => OFFSETS_TOPIC,
+      topicName: (topicId) => image.topicById(topicId)?.name ?? topicId,
     },
     (error) => ports.telemetry.log('error', 'restore failed', { error: String(error) }),
   )
   let count = 0
-  for (const [index, shard] of shards) {
-    const records = Array.from(shard.records(), encodeRecord)
+  for (const { topic, index, records } of logs) {
     const logSettings = Partitions.logSettingsOf(image, settings, topic.id, index)
     const partition = topic.partitions.get(index)
     if (logSettings === null || partition === undefined) continue

@@ -42,6 +42,9 @@ const FINAL_WAIT_MS = 2_000
 /** The state that a snapshot captures. */
 export interface SnapshotSources {
   readonly coordinators: Pick<Coordinators, 'collect'>
+  readonly shareStates?: {
+    archive(previous: () => Promise<readonly GroupState[]>): Promise<GroupState[]>
+  }
   /** The source of the gateways' policy. Null or absent unless the cluster is secured. */
   readonly security?: Pick<BrokerSecurity, 'document'> | null
 }
@@ -203,13 +206,18 @@ export class Snapshots {
   }
 
   async #capture(
-    { coordinators, security }: SnapshotSources,
+    { coordinators, shareStates, security }: SnapshotSources,
     store: ObjectStore,
   ): Promise<Omit<ClusterSnapshot, 'madeMs'>> {
-    const { clusterId, member } = this.#deps
+    const { clusterId, member, crypto } = this.#deps
     const collected = await coordinators.collect()
-    const earlier = await this.#unavailable(collected, store)
-    const groups = [...earlier, ...collected.flatMap((records) => records ?? [])]
+    const previous = async (): Promise<readonly GroupState[]> =>
+      (await newestSnapshot(store, crypto, () => undefined))?.groups ?? []
+    const groups = [
+      ...(collected.includes(null) ? unavailable(collected, await previous()) : []),
+      ...collected.flatMap((records) => records ?? []),
+      ...((await shareStates?.archive(previous)) ?? []),
+    ]
     return {
       clusterId,
       metadata: encodeBucketSnapshot(member.image(), userNotes(member.image().security)),
@@ -217,23 +225,17 @@ export class Snapshots {
       ...(security && { policy: security.document().bytes }),
     }
   }
-
-  /**
-   * Returns the previous snapshot's records for groups whose coordinator is unavailable. The next
-   * snapshot would otherwise lose their offsets.
-   */
-  async #unavailable(
-    collected: CollectedGroups,
-    store: ObjectStore,
-  ): Promise<readonly GroupState[]> {
-    if (!collected.includes(null)) return []
-    const newest = await newestSnapshot(store, this.#deps.crypto, () => undefined)
-    return (newest?.groups ?? []).filter(({ key, value }) => {
-      const groupId = decodeRecord(key, value)?.groupId
-      return groupId !== undefined && collected[partitionFor(groupId, collected.length)] === null
-    })
-  }
 }
+
+/**
+ * Returns the previous snapshot's records for groups whose coordinator is unavailable. The next
+ * snapshot would otherwise lose their offsets.
+ */
+const unavailable = (collected: CollectedGroups, previous: readonly GroupState[]): GroupState[] =>
+  previous.filter(({ key, value }) => {
+    const groupId = decodeRecord(key, value)?.groupId
+    return groupId !== undefined && collected[partitionFor(groupId, collected.length)] === null
+  })
 
 /** Returns a digest that changes with the snapshot's content. */
 function fingerprint(

@@ -3,10 +3,11 @@
 //
 //   absent ──claim──▶ initializing ──created──▶ initialized ──claim of new partitions──▶ …
 //   any state ──release──▶ deleting ──deleted──▶ absent, or initializing if claimed meanwhile
-import { shareGroupStatePartitionMetadataValue as schema } from '../../wire/messages/internal/share-group.ts'
+import * as records from '../../wire/messages/internal/share-group.ts'
 import type { GroupHost, KnownTopic } from '../modern/types.ts'
 
 const RECORD = 15
+const schema = records.shareGroupStatePartitionMetadataValue
 
 interface Entry {
   readonly topicName: string
@@ -33,6 +34,7 @@ export class StateTopics {
   version = 0
   readonly #host: GroupHost
   readonly #entries = new Map<string, Entry>()
+  readonly #doubted = new Set<string>()
   #isSettled = false
 
   constructor(host: GroupHost) {
@@ -80,12 +82,19 @@ export class StateTopics {
     this.#store()
   }
 
+  /** Asks to create the topics' state where it has gone missing, as it may in a restore. */
+  doubt(topicIds: readonly string[]): void {
+    for (const topicId of topicIds) if (this.readyCount(topicId) > 0) this.#doubted.add(topicId)
+    this.#isSettled = false
+  }
+
   /** Returns the next step of each topic that has one. */
   work(): StateWork[] {
     if (this.#isSettled) return []
     const work = [...this.#entries].flatMap(([topicId, { ready, claimed, isDeleting }]) => {
       const to = isDeleting ? (this.#host.topics.byId(topicId)?.partitions ?? 0) : claimed
-      return isDeleting || ready < claimed ? { topicId, deletes: isDeleting, from: ready, to } : []
+      const from = this.#doubted.has(topicId) ? 0 : ready
+      return isDeleting || from < to ? { topicId, deletes: isDeleting, from, to } : []
     })
     this.#isSettled = work.length === 0
     return work
@@ -93,7 +102,8 @@ export class StateTopics {
 
   /** Records that the share coordinators have made steps durable. */
   finish(done: readonly StateWork[]): void {
-    for (const { topicId, deletes, to } of done) {
+    for (const { topicId, deletes, from, to } of done) {
+      if (from === 0) this.#doubted.delete(topicId)
       const entry = this.#entries.get(topicId)
       if (entry?.isDeleting !== deletes) continue
       if (deletes) entry.isDeleting = false

@@ -2,13 +2,18 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
+import { restoreCluster } from '../../../src/broker/tier/restore.ts'
 import { SHARE_STATE_TOPIC } from '../../../src/cluster/topic-name.ts'
+import { Settings } from '../../../src/config/settings.ts'
 import { COORDINATOR_LIMITS } from '../../../src/coordinator/options.ts'
 import type { SharePartitionKey } from '../../../src/ports/share-state.ts'
 import { coordinatorKey } from '../../../src/share-state/records.ts'
 import { Api, type TopicRef } from '../../broker/requests.ts'
+import { simCrypto } from '../../sim/crypto.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
 import { succeeded } from '../../simulator/client.ts'
 import { SimCluster, type SimClusterOptions } from '../../simulator/cluster.ts'
+import { TOOLS } from '../../simulator/records.ts'
 import { commitAt } from '../sim-groups.ts'
 import { alter, ask, beat, deleteGroup, describe, GROUP, offsets } from './support.ts'
 import { stateCount, stateOf, storeOf } from './support.ts'
@@ -219,6 +224,11 @@ test("the coordinator's APIs initialize, fence, merge and delete a state", () =>
       const deleted = await c.client.call(broker, Api.deleteShareGroupState, 0, body({}))
       expect([first(deleted).errorCode, await stateCount(c)]).toEqual([0, 0])
     }
+    // The first member of a group brings back a state that has gone missing.
+    await alter(c, 3)
+    await c.client.call(broker, Api.deleteShareGroupState, 0, body({}))
+    await beat(c, 'a')
+    expect(await stateCount(c)).toBe(2)
     const keys = { keyType: 2, coordinatorKeys: [GROUP, coordinatorKey({ ...key, groupId: '' })] }
     const { coordinators } = await c.client.call(1, Api.findCoordinator, 6, keys)
     expect(coordinators.map(({ errorCode }) => errorCode)).toEqual([
@@ -318,3 +328,65 @@ test('a power cut at any step of a join or a deletion leaves no state missing or
       'join true true true',
     ])
   }))
+
+test('after a restore, a group gets the archived records that were not done, and all new ones', () => {
+  const settings = {
+    'tier.snapshot.interval.ms': '1000',
+    'tier.upload.max.lag.ms': '1000',
+    'tier.check.interval.ms': '200',
+  }
+  return run({ settings }, async (c, plain) => {
+    const configs = { 'remote.storage.enable': 'true', 'retention.ms': '-1' }
+    const tiered = await c.client.createTopic('tiered', { partitions: 2, configs })
+    for (const at of [0, 1]) await c.client.produce(tiered, ['0', '1', '2', '3', '4', '5'], at)
+    await alter(c, 1, 0, 'tiered')
+    await alter(c, 8, 1, 'tiered')
+    await alter(c, 40)
+    const key = { ...plain, topicId: tiered.topicId }
+    const stateBatches = [acknowledged(2), acknowledged(5, 7), acknowledged(9)]
+    await storeOf(c).write(key, { ...(await stateOf(c, key, 9)), stateBatches })
+    await c.sleep(10_000)
+    // The next snapshots lack this coordinator, and must keep its states from an earlier one.
+    for (const { broker } of c.running) broker.shareStates.close()
+    await c.client.createTopic('later')
+    await c.sleep(3000)
+
+    for (const machine of c.machines) machine.wipe()
+    const machine = c.addMachine()
+    const ports = {
+      ...TOOLS,
+      crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
+      disk: machine.disk,
+      clock: c.clock,
+      telemetry: new SimTelemetry(() => undefined),
+      store: c.bucket.connect(),
+    }
+    const warnings: string[] = []
+    const values = new Settings(new Map(Object.entries(machine.settings)))
+    const { emptyTopics } = await restoreCluster(ports, values, (text) => warnings.push(text))
+    expect(emptyTopics).toEqual(['jobs', 'later'])
+    expect(warnings).toEqual([expect.stringContaining('share.auto.offset.reset')])
+    await machine.start()
+
+    const next = await c.client.produce(tiered, ['new'], 0)
+    await c.client.produce(tiered, ['new'], 1)
+    expect(await offsets(c)).toEqual([
+      `tiered-0 1 ${next - 2}`,
+      `tiered-1 ${next} 1`,
+      'jobs-0 0 0',
+      'jobs-1 -1 -1',
+    ])
+    const delivered: number[] = []
+    let ranges: readonly { firstOffset: number; lastOffset: number }[] = []
+    for (let shareSessionEpoch = 0; shareSessionEpoch < 5; shareSessionEpoch++) {
+      const acknowledgementBatches = ranges.map((range) => ({ ...range, acknowledgeTypes: [1] }))
+      const topics = [{ topicId: tiered.topicId, partitions: [{ acknowledgementBatches }] }]
+      const body = { groupId: GROUP, memberId: 'm', shareSessionEpoch, maxRecords: 100, topics }
+      const { responses } = await c.client.call(4, Api.shareFetch, 2, { ...body, maxWaitMs: 500 })
+      ranges = responses[0]?.partitions[0]?.acquiredRecords ?? []
+      delivered.push(...ranges.flatMap(({ firstOffset, lastOffset }) => [firstOffset, lastOffset]))
+    }
+    expect(delivered).toEqual([1, 1, 3, 4, next, next])
+    expect(await offsets(c)).toContain(`tiered-0 ${next + 1} 0`)
+  })
+})

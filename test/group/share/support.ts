@@ -2,7 +2,7 @@
 import { must } from '../../../src/base/assert.ts'
 import type { ShareState, ShareStateStore } from '../../../src/ports/share-state.ts'
 import type { SharePartitionKey } from '../../../src/ports/share-state.ts'
-import type { ShareGroupHeartbeatRequest } from '../../../src/wire/messages/76-share-group-heartbeat.ts'
+import type * as m76 from '../../../src/wire/messages/76-share-group-heartbeat.ts'
 import type { Input } from '../../../src/wire/schema.ts'
 import type { Pair } from '../../broker/harness.ts'
 import { Api } from '../../broker/requests.ts'
@@ -38,7 +38,11 @@ export const ask = <Q, R extends { readonly errorCode: number }>(
   })
 
 /** Sends a heartbeat. By default it joins with the topic `jobs`. */
-export const beat = (c: SimCluster, memberId: string, fields?: Input<ShareGroupHeartbeatRequest>) =>
+export const beat = (
+  c: SimCluster,
+  memberId: string,
+  fields?: Input<m76.ShareGroupHeartbeatRequest>,
+) =>
   ask(c, Api.shareGroupHeartbeat, {
     memberId,
     subscribedTopicNames: fields?.memberEpoch === undefined ? ['jobs'] : null,

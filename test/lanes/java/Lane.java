@@ -204,6 +204,7 @@ public final class Lane {
     check("admin: cluster, log directories, features", Lane::cluster);
     check("LogAppendTime", Lane::logAppendTime);
     Transactions.checkAll();
+    check("admin: share groups described, reset and deleted", ShareAdmin::run);
     Queues.checkAll();
     admin.close(Duration.ofSeconds(5));
     System.exit(failed == 0 ? 0 : 1);

@@ -64,6 +64,11 @@ try 'kafka-consumer-groups --reset-offsets' 'lines +0 +0' $groups "${b[@]}" --re
 try 'kafka-consumer-groups --delete-offsets' 'success|Successful' $groups "${b[@]}" --delete-offsets \
   --group lane --topic lines
 try 'kafka-consumer-groups --delete' 'was successful' $groups "${b[@]}" --delete --group lane
+shares=("$tools.consumer.group.ShareGroupCommand" "${b[@]}" --group jobs:1)
+try 'kafka-share-groups --reset-offsets' 'lines +0 +0' "${shares[@]}" --reset-offsets --topic lines \
+  --to-earliest --execute
+try 'kafka-share-groups --describe' 'jobs:1 +lines +0 +0 +2' "${shares[@]}" --describe
+try 'kafka-share-groups --delete' 'was successful' "${shares[@]}" --delete
 try 'kafka-get-offsets' 'lines:0:2' $tools.GetOffsetShell "${b[@]}" --topic lines
 printf '{"version":1,"partitions":[{"topic":"lines","partition":0,"offset":1}]}' >"$WORK/delete.json"
 try 'kafka-delete-records' 'low_watermark: 1' $tools.DeleteRecordsCommand "${b[@]}" \
