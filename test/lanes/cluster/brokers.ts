@@ -210,9 +210,9 @@ export class Brokers {
     }
   }
 
-  /** Runs a command against broker 1 and returns its output. */
-  async cli(args: readonly string[]): Promise<string> {
-    return (await promisify(execFile)(LAUNCHER, [...args, '--bootstrap', kafkaOf(1)])).stdout
+  /** Runs a command against one broker and returns its output. */
+  async cli(args: readonly string[], id = 1): Promise<string> {
+    return (await promisify(execFile)(LAUNCHER, [...args, '--bootstrap', kafkaOf(id)])).stdout
   }
 
   /** Creates a topic and returns the names of its partitions, such as `orders-0`. */

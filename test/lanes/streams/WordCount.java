@@ -1,14 +1,16 @@
 // The word count of Kafka Streams, from the topic `lines` to the topic `counts`. Takes its settings
-// as key=value, and exits if a stream thread fails.
-import java.util.Arrays;
-import java.util.Properties;
+// as key=value, and exits if a stream thread fails. When its input closes, it examines and deletes
+// its streams group with the admin client, and prints what it saw.
+import java.util.*;
+import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.*;
 
 public final class WordCount {
-  public static void main(String[] args) {
+  public static void main(String[] args) throws Exception {
     var settings = new Properties();
     for (String arg : args) settings.put(arg.split("=")[0], arg.split("=")[1]);
     var text = Serdes.String();
@@ -25,5 +27,33 @@ public final class WordCount {
       if (now == KafkaStreams.State.ERROR) Runtime.getRuntime().halt(1);
     });
     streams.start();
+    System.in.read();
+    try {
+      System.out.println(examine(streams, settings));
+    } catch (Exception error) {
+      System.out.println(error);
+    }
+    Thread.currentThread().join();
+  }
+
+  static String examine(KafkaStreams streams, Properties settings) throws Exception {
+    var admin = Admin.create(settings);
+    var id = settings.getProperty("application.id");
+    var group = admin.describeStreamsGroups(List.of(id)).all().get().get(id);
+    var listed = admin.listGroups(ListGroupsOptions.forStreamsGroups()).all().get();
+    var host = streams.metadataForAllStreamsClients().iterator().next();
+    streams.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
+    var offsets = admin.listStreamsGroupOffsets(Map.of(id, new ListStreamsGroupOffsetsSpec())).all().get();
+    admin.deleteStreamsGroups(List.of(id)).all().get();
+    var tasks = group.members().stream().flatMap(member -> member.assignment().activeTasks().stream());
+    return String.format(
+        "%s, %d tasks, %d partitions at %s, %d offsets, %d listed, %d after the deletion",
+        group.groupState(),
+        tasks.mapToInt(ids -> ids.partitions().size()).sum(),
+        host.topicPartitions().size(),
+        host.host(),
+        offsets.get(id).size(),
+        listed.size(),
+        admin.listGroups(ListGroupsOptions.forStreamsGroups()).all().get().size());
   }
 }

@@ -1,7 +1,9 @@
 // Kills a broker and a Kafka Streams application in each round, while words.py writes words and
 // checks every committed count. The application must catch up before the broker returns. In every
 // third round it also loses its disk, and with it its transactional id, so that only the timeout
-// can end its open transaction.
+// can end its open transaction. Unless `--protocol` names one, it then returns with the other
+// group protocol, which converts its group.
+import { equal, ok } from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync, rmSync } from 'node:fs'
@@ -17,20 +19,23 @@ import { QUICK_TIMEOUTS } from '../cluster/load.ts'
 /** Long enough for a JVM to start and restore its state on a busy machine. */
 const CATCH_UP_MS_MAX = 240_000
 const SESSION_MS = 4000
+const HEARTBEAT_MS = 500
+const GROUP = 'word-count'
 
 const { classpath, ...options } = parseArgs({
   options: {
     classpath: { type: 'string', default: '' },
     rounds: { type: 'string', default: '20' },
     seed: { type: 'string', default: '1' },
-    protocol: { type: 'string', default: 'classic' },
+    protocol: { type: 'string', default: 'both' },
   },
 }).values
 const prng = new Prng(Number(options.seed))
 const brokers = new Brokers(3)
 const bootstrap = brokers.ids.map(kafkaOf).join()
 const stateDirectory = join(brokers.directory, 'state')
-let totals = { written: 0, counted: 0, uncommitted: 0, isWriting: true }
+let totals = { written: 0, counted: 0, uncommitted: 0, isWriting: true, isOpen: false }
+let protocol = options.protocol === 'both' ? 'classic' : options.protocol
 
 /** Starts a program that must run until it is killed. Its errors go to `name`.log. */
 function start(name: string, command: string, args: readonly string[]): ChildProcess {
@@ -44,19 +49,20 @@ function start(name: string, command: string, args: readonly string[]): ChildPro
 
 function startApplication(): ChildProcess {
   const settings = {
-    'application.id': 'word-count',
+    'application.id': GROUP,
+    'application.server': 'counter.invalid:80',
     'bootstrap.servers': bootstrap,
     'processing.guarantee': 'exactly_once_v2',
-    'group.protocol': options.protocol,
+    'group.protocol': protocol,
     'state.dir': stateDirectory,
     // Without a cache, every word yields a count.
     'statestore.cache.max.bytes': 0,
     // A transaction is open for most of the time, so a kill usually interrupts one.
     'commit.interval.ms': 300,
     'producer.linger.ms': 5,
-    ...(options.protocol === 'classic' && {
+    ...(protocol === 'classic' && {
       'session.timeout.ms': SESSION_MS,
-      'heartbeat.interval.ms': 500,
+      'heartbeat.interval.ms': HEARTBEAT_MS,
     }),
   }
   return start('application', 'java', [
@@ -90,12 +96,46 @@ function counted(words: number): Promise<void> {
 /** Waits for the count of a word that is not written yet. */
 const catchUp = (): Promise<void> => counted(totals.written + 1)
 
+/** Freezes the application at a moment when it has written counts without committing them. */
+async function freezeInTransaction(application: ChildProcess): Promise<void> {
+  // `application.kill` would also excuse a later exit.
+  const pid = must(application.pid, 'The application runs')
+  await until('an open transaction', async () => {
+    process.kill(pid, 'SIGCONT')
+    await pause(prng.below(300))
+    process.kill(pid, 'SIGSTOP')
+    await pause(500)
+    return totals.isOpen ? [] : [JSON.stringify(totals)]
+  })
+}
+
+/** Waits until the sessions of killed members have ended. Only an empty group can be converted. */
+async function emptied(broker: number): Promise<void> {
+  await until('an empty group', async () => {
+    const groups = await brokers.cli(['group', 'list'], broker).catch(String)
+    return groups.includes('Empty') ? [] : [groups]
+  })
+}
+
+/** Lets the application examine its streams group with Kafka's admin client. */
+async function examine(application: ChildProcess): Promise<void> {
+  application.stdin?.end()
+  const [line] = (await once(createInterface(must(application.stdout, 'pipe')), 'line')) as string[]
+  const seen = 'Stable, 6 tasks, 6 partitions at counter.invalid, 6 offsets, 1 listed'
+  equal(line, `${seen}, 0 after the deletion`)
+}
+
 await brokers.run(async () => {
   brokers.settings.push(
     'offsets.topic.num.partitions=3',
     'transaction.state.log.num.partitions=3',
     'group.initial.rebalance.delay.ms=0',
     `group.min.session.timeout.ms=${SESSION_MS}`,
+    `group.streams.min.session.timeout.ms=${SESSION_MS}`,
+    `group.streams.session.timeout.ms=${SESSION_MS}`,
+    `group.streams.min.heartbeat.interval.ms=${HEARTBEAT_MS}`,
+    `group.streams.heartbeat.interval.ms=${HEARTBEAT_MS}`,
+    'group.streams.initial.rebalance.delay.ms=0',
     'leader.imbalance.check.interval.seconds=3',
   )
   brokers.start(brokers.ids)
@@ -111,21 +151,29 @@ await brokers.run(async () => {
     await pause(prng.below(500))
     await brokers.stop([victim], 'SIGKILL')
     // The application either outlives the failover or dies during it.
-    await (round % 2 === 0 ? catchUp() : Promise.resolve())
-    await pause(prng.below(500))
+    if (round % 2 === 0) {
+      await catchUp()
+      await freezeInTransaction(application)
+    } else await pause(prng.below(500))
     application.kill('SIGKILL')
     await once(application, 'exit')
     if (round % 3 === 1) rmSync(stateDirectory, { recursive: true })
+    if (round % 3 === 1 && options.protocol === 'both') {
+      await emptied(1 + (victim % brokers.ids.length))
+      protocol = protocol === 'classic' ? 'streams' : 'classic'
+    }
     application = startApplication()
     await catchUp()
     brokers.start([victim])
     await brokers.healthy()
-    brokers.note(`round ${round}: ${JSON.stringify(totals)}`)
+    brokers.note(`round ${round}, ${protocol}: ${JSON.stringify(totals)}`)
   }
   checker.stdin?.end()
   await until('the last line', () => (totals.isWriting ? ['the checker writes'] : []))
   await counted(totals.written)
+  if (protocol === 'streams') await examine(application)
   brokers.expectNoDeclaredLoss()
   const aborted = totals.uncommitted - totals.counted
+  ok(aborted > 0, 'No kill interrupted a transaction')
   return { lane: 'streams', ...options, words: totals.counted, aborted }
 })

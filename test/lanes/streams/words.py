@@ -14,6 +14,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 settings = json.loads(sys.argv[1])
 WORDS = [f"word{number}" for number in range(50)]
 written, counted, totals = Counter(), Counter(), Counter(uncommitted=0)
+last_offsets = {}
 
 
 def reader(isolation):
@@ -26,6 +27,7 @@ def reader(isolation):
 def poll(consumer):
     for message in consumer.consume(10_000, 0.1):
         assert message.error() is None, message.error()
+        last_offsets.setdefault(consumer, {})[message.partition()] = message.offset()
         yield message.key().decode(), int.from_bytes(message.value(), "big")
 
 
@@ -48,4 +50,5 @@ while True:
         counted[word] = count
     totals["uncommitted"] += len(list(poll(uncommitted)))
     print(json.dumps({**totals, "written": sum(written.values()), "counted": sum(counted.values()),
-                      "isWriting": is_writing}), flush=True)
+                      "isWriting": is_writing,
+                      "isOpen": last_offsets.get(committed) != last_offsets.get(uncommitted)}), flush=True)
