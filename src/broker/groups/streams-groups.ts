@@ -6,29 +6,35 @@ import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { STREAMS_FEATURE } from '../../cluster/decide/features.ts'
 import type { NewTopic } from '../../cluster/decide/topics.ts'
+import type { Outcome } from '../../cluster/decision.ts'
 import { isHiddenTopic, validateTopicName } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
+import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { JOIN_EPOCH, refusal } from '../../group/modern/members.ts'
 import type { GroupType, Refusal } from '../../group/modern/types.ts'
 import { StreamsGroup, type Reply } from '../../group/streams/group.ts'
 import { checkHeartbeat, type Heartbeat } from '../../group/streams/request.ts'
 import { StatusCode, summary, topicsOf } from '../../group/streams/topology.ts'
+import type { Clock } from '../../ports/clock.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import { shortened } from '../../security/acl/denial-log.ts'
 import type { Rights } from '../../security/acl/guard.ts'
 import type { TopicInfo } from '../../wire/messages/88-streams-group-heartbeat.ts'
-import type { Actor } from '../admin/actor.ts'
 import { orKafkaError } from '../admin/request-error.ts'
-import { TopicAdmin } from '../admin/topics.ts'
 import type { FeatureGates } from '../metadata/feature-gates.ts'
 
 /** The pause between two attempts to create the same topics. */
 const RETRY_MS = 5000
 
 /** A caller with the components that its heartbeat uses. */
-export type Caller = Actor<'audit' | 'clock' | 'controller' | 'groups' | 'image' | 'settings'> & {
+export interface Caller {
+  readonly access: Rights
+  readonly clock: Clock
+  readonly groups: GroupCoordinator
   readonly gates: FeatureGates
   readonly background: (name: string, work: Promise<unknown>) => void
+  /** Creates topics with the caller's rights, and audits them. */
+  readonly createTopics: (topics: readonly NewTopic[]) => Promise<(Outcome & { name: string })[]>
 }
 
 /** The code of streams groups with a broker's settings. */
@@ -105,7 +111,7 @@ function create(caller: Caller, topics: readonly TopicInfo[]): string {
   creations.set(topics, creation)
   if (clock.monotonicMs() < creation.retryAtMs) return creation.failure
   creation.retryAtMs = Infinity
-  const work = new TopicAdmin(caller).create(topics.map(newTopic)).then((results) => {
+  const work = caller.createTopics(topics.map(newTopic)).then((results) => {
     const failed = results
       .filter(({ code }) => code !== ErrorCode.NONE && code !== ErrorCode.TOPIC_ALREADY_EXISTS)
       .map(({ name, code, message }) => `${name} (${shortened(message ?? errorName(code))})`)

@@ -5,6 +5,8 @@ import {
   streamsGroupHeartbeatRequest,
   streamsGroupHeartbeatResponse,
 } from '../../wire/messages/88-streams-group-heartbeat.ts'
+import { adminFor } from '../admin/admin.ts'
+import type { Caller } from '../groups/streams-groups.ts'
 import { OPTIONAL } from '../services/optional.ts'
 import { hostOf } from './11-join-group.ts'
 import { onGroup } from './shared/access-rule.ts'
@@ -19,10 +21,14 @@ export const streamsGroupHeartbeatApi: Api = defineApi({
   response: streamsGroupHeartbeatResponse,
   access: onGroup(Operation.READ, (_, denial) => denial),
   handler(deps) {
+    const { clock, groups, gates, background } = deps
     let code: ReturnType<typeof OPTIONAL.streamsGroups> | undefined
     return async (request, { access, clientId, peer }) => {
       const { heartbeat } = await (code ??= OPTIONAL.streamsGroups())
-      return heartbeat({ ...deps, access }, { ...request, clientId, clientHost: hostOf(peer) })
+      const createTopics: Caller['createTopics'] = (topics) =>
+        adminFor(deps, access).topics.create(topics)
+      const caller = { access, clock, groups, gates, background, createTopics }
+      return heartbeat(caller, { ...request, clientId, clientHost: hostOf(peer) })
     }
   },
 })

@@ -16,16 +16,17 @@ import type { DescribedGroup } from '../../wire/messages/89-streams-group-descri
 import type { Instant, MemberIdentity } from '../classic/types.ts'
 import { JOINED, MemberState, NOTHING, ownsOnly, reconcile } from '../consumer/reconcile.ts'
 import type { Holdings, Owned } from '../consumer/reconcile.ts'
-import { checkEpoch, checkMemberCommit, Deadlines, hashTopics } from '../modern/members.ts'
+import { checkEpoch, checkMemberCommit, Deadlines } from '../modern/members.ts'
 import { isAssignmentDue, JOIN_EPOCH, LEAVE_EPOCH, refusal } from '../modern/members.ts'
 import type { CommitScope, GroupHost, ModernGroup, Refusal } from '../modern/types.ts'
 import { assignTasks } from './assignor.ts'
 import { Owners } from './owners.ts'
+import { Planner, type Plan } from './plan.ts'
 import * as records from './records.ts'
 import type { Profile, StoredGroup, StoredMember } from './records.ts'
 import type { Heartbeat } from './request.ts'
-import { keyed, keyOf, listsOf, Role, subtopologyOf, tasksOf, type TaskLists } from './tasks.ts'
-import { inputsOf, layoutOf, StatusCode, topicsOf, type Layout } from './topology.ts'
+import { keyed, listsOf, subtopologyOf, tasksOf, type TaskLists } from './tasks.ts'
+import { StatusCode, topicsOf } from './topology.ts'
 import { describeMember, describeTopology, endpointsOf, type Endpoints } from './views.ts'
 
 /** The response to an accepted heartbeat. It lists tasks only if the member may not know them. */
@@ -45,18 +46,6 @@ export interface StreamsDescription extends Omit<DescribedGroup, 'authorizedOper
   readonly topics: readonly string[]
 }
 
-/** A topology with everything that follows from it and from one version of the cluster's topics. */
-interface Plan {
-  readonly topology: Topology
-  readonly layout: Layout
-  readonly metadataHash: number
-  /** The keys of all tasks, in both roles. */
-  readonly keys: ReadonlySet<string>
-  readonly inputs: ReadonlySet<string>
-  /** The subtopology that reads each topic. */
-  readonly readers: ReadonlyMap<string, string>
-}
-
 const NO_TOPOLOGY: Topology = { epoch: 0, subtopologies: [] }
 
 const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b)
@@ -73,7 +62,8 @@ export class StreamsGroup implements ModernGroup {
   readonly #members = new Map<string, StoredMember>()
   readonly #owners = new Owners()
   readonly #deadlines = new Deadlines()
-  #cached: { readonly plan: Plan; readonly topicsVersion: number } | null = null
+  readonly #planner: Planner
+  /** Null after a change of members or tasks. */
   #endpoints: Endpoints | null = null
   /** The monotonic end of the initial delay. As in Kafka, a new coordinator does not resume it. */
   #delayedUntilMs = -Infinity
@@ -83,6 +73,7 @@ export class StreamsGroup implements ModernGroup {
   constructor(host: GroupHost, membersMax: number, at: Instant) {
     this.#host = host
     this.#membersMax = membersMax
+    this.#planner = new Planner(host.topics)
     const stored = (this.#stored = records.readGroup(host))
     for (const member of records.readMembers(host)) {
       this.#members.set(member.id, member)
@@ -165,11 +156,10 @@ export class StreamsGroup implements ModernGroup {
     const { epoch, assigned } = member.progress
     // A member that reports other tasks may have missed a response.
     const isNews = memberEpoch !== epoch || assigned !== before || differs(owned, assigned)
-    const endpoints = (this.#endpoints ??= endpointsOf(
-      this.#members.values(),
-      layout,
-      this.#host.topics,
-    ))
+    if (this.#endpoints?.layout !== layout) {
+      this.#endpoints = endpointsOf(this.#members.values(), layout, this.#host.topics)
+    }
+    const endpoints = this.#endpoints
     return {
       memberId,
       memberEpoch: epoch,
@@ -199,12 +189,9 @@ export class StreamsGroup implements ModernGroup {
       isGroupEmpty: this.isVacant,
       memberEpoch: progress?.epoch,
       assignedIn: ({ topic, partition }) => {
-        const reader = this.#plan().readers.get(topic)
-        if (reader === undefined || progress === undefined) return undefined
-        const key = keyOf(Role.ACTIVE, reader)
-        return (
-          progress.assigned.get(key)?.get(partition) ?? progress.revoking.get(key)?.get(partition)
-        )
+        const key = this.#plan().readers.get(topic) ?? ''
+        const { assigned, revoking } = progress ?? JOINED
+        return assigned.get(key)?.get(partition) ?? revoking.get(key)?.get(partition)
       },
     })
   }
@@ -233,7 +220,7 @@ export class StreamsGroup implements ModernGroup {
   /** A member with an older topology may join. Like Kafka 4.3, a group accepts no newer one. */
   #checkJoin({ memberId, topology: offered }: Heartbeat): Refusal | null {
     if (this.#members.size >= this.#membersMax && !this.#members.has(memberId)) {
-      const text = `The streams group has reached its maximum capacity of ${this.#membersMax} members.`
+      const text = `The streams group has reached its maximum of ${this.#membersMax} members.`
       return refusal(ErrorCode.GROUP_MAX_SIZE_REACHED, text)
     }
     const { topology } = this.#stored
@@ -400,33 +387,9 @@ export class StreamsGroup implements ModernGroup {
     return status
   }
 
-  /** Returns the current plan. It is computed again only if one of its topics has changed. */
   #plan(): Plan {
-    const { topics } = this.#host
-    const topology = this.#stored.topology ?? NO_TOPOLOGY
-    const topicsVersion = topics.version()
-    let plan = this.#cached?.plan.topology === topology ? this.#cached.plan : null
-    if (plan !== null && this.#cached?.topicsVersion === topicsVersion) return plan
-    const metadataHash = hashTopics(topicsOf(topology).flatMap((name) => topics.byName(name) ?? []))
-    if (plan?.metadataHash !== metadataHash) {
-      const layout = layoutOf(topology, (name) => topics.byName(name)?.partitions)
-      plan = { topology, layout, metadataHash, ...indexOf(topology) }
-      this.#endpoints = null
-    }
-    this.#cached = { plan, topicsVersion }
-    return plan
+    return this.#planner.planOf(this.#stored.topology ?? NO_TOPOLOGY)
   }
-}
-
-function indexOf({ subtopologies }: Topology): Pick<Plan, 'keys' | 'inputs' | 'readers'> {
-  const keys = new Set<string>()
-  const readers = new Map<string, string>()
-  for (const subtopology of subtopologies) {
-    const id = subtopology.subtopologyId
-    for (const role of Object.values(Role)) keys.add(keyOf(role, id))
-    for (const topic of inputsOf(subtopology)) readers.set(topic, id)
-  }
-  return { keys, inputs: new Set(readers.keys()), readers }
 }
 
 const sorted = ({ epoch, subtopologies }: Topology): Topology => ({

@@ -2,14 +2,14 @@
 // static members, regular expressions, warm-up tasks and task offsets. Clients log the messages, so
 // they are Kafka's.
 import { ErrorCode } from '../../base/error-codes.ts'
-import type { StreamsGroupHeartbeatRequest } from '../../wire/messages/88-streams-group-heartbeat.ts'
+import type * as wire from '../../wire/messages/88-streams-group-heartbeat.ts'
 import { JOIN_EPOCH, refusal, STATIC_LEAVE_EPOCH } from '../modern/members.ts'
 import type { Refusal } from '../modern/types.ts'
 import { isStorable } from '../records.ts'
 import { topologyFault } from './topology.ts'
 
 /** A heartbeat with the details of its connection. */
-export interface Heartbeat extends StreamsGroupHeartbeatRequest {
+export interface Heartbeat extends wire.StreamsGroupHeartbeatRequest {
   readonly clientId: string
   readonly clientHost: string
 }

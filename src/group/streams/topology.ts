@@ -55,9 +55,8 @@ const internalTopicsOf = (subtopology: Subtopology): TopicInfo[] =>
   subtopology.repartitionSourceTopics.concat(subtopology.stateChangelogTopics)
 
 /** The topics that a subtopology reads. */
-export const inputsOf = (subtopology: Subtopology): string[] => [
-  ...new Set(subtopology.sourceTopics.concat(namesOf(subtopology.repartitionSourceTopics))),
-]
+export const inputsOf = (subtopology: Subtopology): string[] =>
+  subtopology.sourceTopics.concat(namesOf(subtopology.repartitionSourceTopics))
 
 /** Every topic that a topology names, once. */
 export function topicsOf({ subtopologies }: Topology): string[] {
@@ -91,6 +90,11 @@ export function topologyFault(topology: Topology): string | null {
     const fault = subtopologyFault(subtopology)
     if (fault !== null) return fault
   }
+  // Offsets are per partition, so two readers would overwrite each other's. The rule also keeps a
+  // small request from multiplying a few partitions into many tasks.
+  const inputs = subtopologies.flatMap(inputsOf).sort()
+  const shared = inputs.find((name, at) => name === inputs[at + 1])
+  if (shared !== undefined) return `Topic ${shared} is read twice.`
   const counts = repartitionCounts(topology, () => 1)
   const unknown = subtopologies
     .flatMap((each) => namesOf(each.repartitionSourceTopics).concat(each.repartitionSinkTopics))
@@ -179,15 +183,9 @@ function copartition(
       const count = largest(fixed.length > 0 ? fixed : namesOf(internal), countOf)
       const odd = fixed.find((name) => countOf(name) !== count)
       if (odd !== undefined) {
-        const pair = [
-          odd,
-          must(
-            fixed.find((name) => countOf(name) === count),
-            'No widest topic',
-          ),
-        ]
-        const listed = pair.sort().map((name) => `${name}=${countOf(name) ?? 0}`)
-        return `Following topics do not have the same number of partitions: [{${listed.join(', ')}}]`
+        const widest = fixed.find((name) => countOf(name) === count) ?? odd
+        const pair = [odd, widest].sort().map((name) => `${name}=${countOf(name) ?? 0}`)
+        return `Following topics do not have the same number of partitions: [{${pair.join(', ')}}]`
       }
       for (const { name, partitions } of internal) if (partitions === 0) counts.set(name, count)
     }

@@ -15,6 +15,7 @@ import type { Layout } from './topology.ts'
 
 /** The input partitions of each member that has an endpoint. */
 export interface Endpoints {
+  readonly layout: Layout
   readonly entries: readonly EndpointToPartitions[]
   /**
    * Clients only echo this epoch. It is a checksum of the entries and 0 for none, so a new
@@ -48,7 +49,7 @@ export function endpointsOf(
     entries.push(entry)
     sum += crc32c(new TextEncoder().encode(JSON.stringify(entry))) >>> 0
   }
-  return { entries, epoch: entries.length === 0 ? 0 : 1 + (sum % (2 ** 31 - 1)) }
+  return { layout, entries, epoch: entries.length === 0 ? 0 : 1 + (sum % (2 ** 31 - 1)) }
 }
 
 /** Describes a topology. Internal topics show their partition counts once the group is ready. */

@@ -27,6 +27,7 @@ describe('topologyFault()', () => {
     ['cannot have 2147483647', topologyOf(step('r', 's', 2 ** 31 - 1))],
     ['refers to no topic', topologyOf({ ...source, ...together([1], []) })],
     ['refers to no topic', topologyOf({ ...source, ...together([0], [-1]) })],
+    ['read twice', topologyOf(source, source)],
     ['no writer', topologyOf({ ...source, repartitionSourceTopics: [internal('r')] })],
     ['in a loop', topologyOf(step('r', 's'), step('s', 'r'))],
     ['1000 subtopologies', topologyOf(...Array.from({ length: 1001 }, () => source))],
@@ -87,8 +88,8 @@ describe('layoutOf()', () => {
   })
 
   test.each<[string, Topology, Record<string, number>]>([
-    ['[{a=2, b=5}]', join(['a', 'b'], []), { a: 2, b: 5 }],
-    ['[{a=2, r=4}]', join(['a'], [4]), { a: 2, b: 5 }],
+    ['[{c=2, d=5}]', join(['c', 'd'], []), { a: 1, b: 1, c: 2, d: 5 }],
+    ['[{c=2, r=4}]', join(['c'], [4]), { a: 1, b: 1, c: 2 }],
     ['[{r=4, s=6}]', join([], [4, 6]), { a: 2, b: 5 }],
     ['expected 4, found 3', WORD_COUNT, { lines: 4, words: 3, counts: 3 }],
     ['expected 3, found 2', WORD_COUNT, { lines: 3, words: 3, counts: 2 }],
