@@ -1,4 +1,4 @@
-// Runs the examples of the README and then those of docs/usage.md in a clean clone, against the
+// Runs the examples of the README and then those of other pages in a clean clone, against the
 // broker that the first example starts on free ports. A link to this checkout's modules replaces
 // `npm ci`, unless STRATALOG_README=full is set (see test/lanes/clone). The package's name stands
 // for its sources here. test/lanes/package installs it as the README says.
@@ -18,7 +18,7 @@ import { startWorker } from './edge/worker.ts'
 const repository = fileURLToPath(new URL('..', import.meta.url))
 const read = (path: string): string => readFileSync(join(repository, path), 'utf8')
 /** The pages with examples, in the order in which they run. */
-const PAGES = ['README.md', 'docs/usage.md']
+const PAGES = ['README.md', 'docs/usage.md', 'docs/queues.md']
 const full = process.env['STRATALOG_README'] === 'full'
 const hasCurl = spawnSync('curl', ['--version']).status === 0
 const START_MS = full ? 300_000 : 60_000

@@ -58,7 +58,7 @@ export function groupRoutes(deps: GatewayDeps): Route[] {
       body: { [JSON_TYPE]: { type: 'array', items: GROUP_OFFSET } },
       responses: {
         204: { description: 'The offsets are committed, with the same durability as records' },
-        409: { description: 'The group has active members' },
+        409: { description: 'The group has active members, or is a share group' },
       },
       handle: async (context) => {
         const options = { compression, bodyBytesMax: BODY_BYTES_MAX }

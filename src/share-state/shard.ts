@@ -95,6 +95,13 @@ export class StateShard implements StateMachine {
     for (const entry of this.#entries.values()) yield encodeState(entry)
   }
 
+  /** Yields the start offset of each share partition that has one. */
+  *starts(): Generator<readonly [SharePartitionKey, number], void, undefined> {
+    for (const { key, state } of this.#entries.values()) {
+      if (state.startOffset >= 0) yield [key, state.startOffset]
+    }
+  }
+
   get liveRecords(): number {
     return this.#entries.size
   }

@@ -73,7 +73,7 @@ export class Queue {
     this.#leaseMs = leaseMs
   }
 
-  /** Leases the available records. Resolves as soon as there are any, or with none after `waitMs`. */
+  /** Leases records. Resolves as soon as there are any, or with none after `waitMs`. */
   receive({ signal, ...limits }: ReceiveOptions = {}): Promise<QueueRecord[]> {
     return this.#receive(limits, { signal })
   }

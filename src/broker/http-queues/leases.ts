@@ -150,7 +150,7 @@ export class Leases {
     return { locked, bytes, isCut: false }
   }
 
-  /** Returns the records, and settles the other offsets. Unreadable ones use up their deliveries. */
+  /** Returns the records, and settles the other offsets. An unreadable one loses a delivery. */
   #deliverable(by: Holder, topicId: string, locked: readonly Locked[]): Leased['records'] {
     return locked.flatMap(({ record, ...lease }) => {
       if (typeof record !== 'string') return { ...record, ...lease }
@@ -196,7 +196,7 @@ function* lockedIn(delivery: Delivery, compression: Compression): Generator<Lock
   }
 }
 
-/** Returns a batch's records within the locked range, by offset. Null means that it is malformed. */
+/** Returns a batch's records within the locked range by offset, or null if it is malformed. */
 function decode(
   bytes: Uint8Array,
   at: number,

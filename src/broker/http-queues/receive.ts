@@ -109,7 +109,11 @@ export class Receive {
   }
 
   async #sweep(): Promise<void> {
-    for (const [leader, partitions] of this.#leaders()) {
+    const stops = [...this.#leaders()]
+    const [first] = stops
+    // A leader skips a partition that it must load or read from disk, if another one has records.
+    if (first !== undefined && first[1].length > 1) stops.unshift([first[0], first[1].splice(0, 1)])
+    for (const [leader, partitions] of stops) {
       const { recordsMax, bytesMax } = this.#limits
       if (this.#records.length === recordsMax || this.#bytes >= bytesMax) break
       if (this.#isFinal || hasSuspect(this.#records)) break

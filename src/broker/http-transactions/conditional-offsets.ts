@@ -11,7 +11,7 @@ import { ANY_OFFSET, type ConditionalOffset } from '../../ports/gateway/transact
 import type { GroupOffset } from '../../ports/upstream.ts'
 import type { TransactionDeps } from '../transactions/context.ts'
 import type { Transactions } from '../transactions/transactions.ts'
-import { Groups, groupError } from '../upstream/groups.ts'
+import { Groups, groupError, type GroupsDeps } from '../upstream/groups.ts'
 import { COMMIT_IF, type Commit } from './methods.ts'
 
 /** How long a commit waits for the outcome of another transaction with the same partitions. */
@@ -21,7 +21,7 @@ const OUTSIDER = { memberId: '', instanceId: null }
 const { NONE, UNSTABLE_OFFSET_COMMIT } = ErrorCode
 
 /** Dependencies of ConditionalOffsets. */
-export interface ConditionalOffsetsDeps extends TransactionDeps {
+export interface ConditionalOffsetsDeps extends TransactionDeps, Pick<GroupsDeps, 'shareStates'> {
   readonly transactions: Transactions
 }
 

@@ -40,6 +40,7 @@ const FINAL: readonly number[] = [
   ErrorCode.POLICY_VIOLATION,
   ErrorCode.INVALID_GROUP_ID,
   ErrorCode.UNKNOWN_MEMBER_ID,
+  ErrorCode.INCONSISTENT_GROUP_PROTOCOL,
   ErrorCode.OFFSET_METADATA_TOO_LARGE,
 ]
 

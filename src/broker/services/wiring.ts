@@ -87,8 +87,6 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     log: log.forCoordinator(OFFSETS_TOPIC),
     modern: modernPorts({ settings, telemetry, image }),
   })
-  const seriesMax = settings.broker.metricsSeriesMax
-  registerStateGauges(telemetry, { partitions, groups, seriesMax })
   const coordinators = new Coordinators({ groups, peers, clock, image })
   const creator = new TopicCreator({
     controller,
@@ -100,7 +98,10 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const transactions = new Transactions({ ...core, log, creator, groups, producerIds })
   const shareStates = new ShareStates({ ...core, log, creator, groups })
   const deliveries = new Deliveries({ ...core, log, store: shareStates })
+  const seriesMax = settings.broker.metricsSeriesMax
+  registerStateGauges(telemetry, { partitions, groups, shareStates, seriesMax })
   const upstream = new BrokerUpstream({
+    shareStates,
     log,
     peers,
     clock,
@@ -175,7 +176,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(log)
   services.add(upstream)
   const transactor = services.add(
-    httpTransactions({ ...core, log, creator, groups, producerIds, transactions }),
+    httpTransactions({ ...core, log, creator, groups, shareStates, producerIds, transactions }),
   )
   const queues = services.add(httpQueues({ ...core, log, deliveries, shareStates }))
   services.add({

@@ -73,6 +73,11 @@ export class ShareStates implements ShareStateStore {
     return (await this.service()).attach(groupId, topicId)
   }
 
+  /** Yields the start offsets that this broker coordinates. */
+  *starts(): Generator<readonly [SharePartitionKey, number], void, undefined> {
+    for (const shard of this.#service?.coordinator.runtime.states() ?? []) yield* shard.starts()
+  }
+
   onReset(listener: (key: SharePartitionKey) => void): void {
     this.#onReset = listener
   }

@@ -10,6 +10,7 @@ import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { Labels, Telemetry } from '../../ports/telemetry.ts'
 import { statusOf } from '../../replication/status.ts'
 import type { Partitions } from '../partitions/partitions.ts'
+import type { ShareStates } from '../share-state/share-states.ts'
 
 type Series = Iterable<readonly [Labels, number]>
 
@@ -17,6 +18,7 @@ type Series = Iterable<readonly [Labels, number]>
 export interface GaugeSources {
   readonly partitions: Partitions
   readonly groups: GroupCoordinator
+  readonly shareStates: Pick<ShareStates, 'starts'>
   /** The most series of one gauge. It bounds the time for which a scrape blocks the broker. */
   readonly seriesMax: number
 }
@@ -81,7 +83,7 @@ function registerLabelled(telemetry: Telemetry, sources: GaugeSources): void {
   )
   gauge('stratalog_group_members', 'Members of a group.', () => memberCounts(groups))
   gauge('stratalog_group_committed_offset', "A group's committed offset in a partition.", () =>
-    committedOffsets(groups),
+    committedOffsets(sources),
   )
 }
 
@@ -113,7 +115,12 @@ function* memberCounts(groups: GroupCoordinator): Series {
   for (const { groupId, group } of groups.entries()) yield [{ group: groupId }, group.memberCount]
 }
 
-function* committedOffsets(groups: GroupCoordinator): Series {
+/** A share group's start offset counts too, so its lag shows even if all its consumers are gone. */
+function* committedOffsets({ groups, shareStates, partitions }: GaugeSources): Series {
+  for (const [{ groupId: group, topicId, partition }, offset] of shareStates.starts()) {
+    const topic = partitions.image().topicById(topicId)?.name
+    if (topic !== undefined) yield [{ group, topic, partition: String(partition) }, offset]
+  }
   for (const { groupId: group, offsets } of groups.entries()) {
     for (const [topic, committed] of offsets.topics()) {
       for (const [index, { offset }] of committed) {

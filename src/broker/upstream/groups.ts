@@ -1,5 +1,7 @@
 // Reads and commits group offsets for the in-process gateway. It calls the group's coordinator, on
 // any broker, as a non-member, like Kafka's admin tools. Calls wait while the coordinator loads.
+// A share group's start offsets can be read like committed ones. A commit to it is refused, because
+// it would drop records that are in flight.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
@@ -16,6 +18,7 @@ import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import { unknownPartition, unknownTopic, type Target } from '../cluster-log/partition-lookup.ts'
 import { COMMIT_OFFSETS, GROUP_OFFSETS } from '../groups/peer-methods.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
+import type { ShareStateService } from '../share-state/service.ts'
 
 /** Concurrency and total time of the lookups of end offsets for one group. */
 const END_LOOKUPS_MAX = 64
@@ -25,6 +28,7 @@ const END_LOOKUP_MS = 2_000
 export interface GroupsDeps {
   readonly log: ClusterLog
   readonly groups: GroupCoordinator
+  readonly shareStates: { service(): Promise<ShareStateService> }
   readonly creator: Pick<TopicCreator, 'createOne'>
   readonly peers: Pick<Peers, 'handle'>
   readonly clock: Clock
@@ -41,9 +45,16 @@ const MESSAGES: Readonly<Record<number, string>> = {
   [ErrorCode.NOT_COORDINATOR]: 'The group is moving to another broker: try again',
 }
 
-/** Builds the error for a coordinator's code. */
+const SHARE_GROUP = 'A share group commits no offsets: settle its records, or reset the group'
+
+/** Builds the error for a coordinator's code. Only a share group is not found by a commit. */
 export const groupError = (code: number): KafkaError =>
-  new KafkaError(code, MESSAGES[code] ?? `The group is unavailable: try again (${errorName(code)})`)
+  code === ErrorCode.GROUP_ID_NOT_FOUND
+    ? new KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, SHARE_GROUP)
+    : new KafkaError(
+        code,
+        MESSAGES[code] ?? `The group is unavailable: try again (${errorName(code)})`,
+      )
 
 const allPartitions = ({ name, id, partitions }: TopicImage): FetchTopic => {
   return { topic: name, topicId: id, partitions: [...partitions.keys()] }
@@ -141,18 +152,46 @@ export class Groups {
   ): Promise<readonly GroupOffset[]> {
     const requested = topic === null ? null : [allPartitions(this.#topic(topic))]
     await this.awaitCoordinator(group, signal)
+    const found = this.#deps.groups.locate(group)
+    const isShare = typeof found !== 'number' && found.shard.get(group)?.group.type === 'share'
+    const positions = await (isShare ? this.#starts(group) : this.#committed(group, requested))
+    return positions
+      .filter(
+        (at) => at.offset >= 0 && !isHiddenTopic(at.topic) && at.topic === (topic ?? at.topic),
+      )
+      .sort((a, b) =>
+        a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1,
+      )
+  }
+
+  async #committed(group: string, requested: FetchTopic[] | null): Promise<GroupOffset[]> {
     const { code, topics } = await fetchOffsets(this.#deps.groups, group, requested, false)
     if (code !== ErrorCode.NONE) throw groupError(code)
-    const positions: GroupOffset[] = []
-    for (const { topic: name, partitions } of topics) {
-      for (const { partition, offset, metadata } of partitions) {
-        if (offset < 0 || isHiddenTopic(name)) continue
-        positions.push({ topic: name, partition, offset, metadata })
-      }
-    }
-    return positions.sort((a, b) =>
-      a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1,
+    return topics.flatMap(({ topic, partitions }) =>
+      partitions.map(({ partition, offset, metadata }) => ({ topic, partition, offset, metadata })),
     )
+  }
+
+  async #starts(groupId: string): Promise<GroupOffset[]> {
+    const { shareStates, image } = this.#deps
+    const service = await shareStates.service()
+    const ids = await service.groups.with(groupId, 'read', ({ stateTopics }) => [
+      ...stateTopics.ids(),
+    ])
+    if ('errorCode' in ids) throw groupError(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    const keys = ids.flatMap((topicId) => {
+      const { name: topic = '', partitions } = image().topicById(topicId) ?? {}
+      return Array.from(partitions?.keys() ?? [], (partition) => ({
+        groupId,
+        topicId,
+        topic,
+        partition,
+      }))
+    })
+    const progress = await service.progress(keys)
+    return keys.map(({ topic, partition }, at) => {
+      return { topic, partition, offset: progress[at]?.startOffset ?? -1, metadata: '' }
+    })
   }
 
   async #commitHere(

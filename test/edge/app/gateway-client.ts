@@ -83,6 +83,15 @@ export class GatewayClient {
     socket.destroy()
   }
 
+  /** Sends raw bytes and resets the connection after `ms`. Local workerd notices only a reset. */
+  async resetAfter(request: string, ms: number): Promise<void> {
+    const socket = this.#connect()
+    socket.write(request)
+    await new Promise((resolve) => setTimeout(resolve, ms))
+    if (socket.readableLength > 0) throw new Error('The gateway has already responded')
+    socket.resetAndDestroy()
+  }
+
   #connect(): Socket {
     const { hostname, port } = new URL(this.url)
     return connect(Number(port), hostname)

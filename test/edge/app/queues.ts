@@ -25,6 +25,16 @@ export const QUEUES: Cases = {
     expect(await queue.acknowledge(must(second, 'A record'))).toBe('expired')
     expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ offset: 1, deliveries: 2 }])
   },
+  'a long poll whose client has left leases nothing': async ({ open }) => {
+    const path = await open.topic()
+    const queue = new Queue({ url: open.url, topic: path.replace('/v1/topics/', ''), group: 'g' })
+    await queue.receive()
+    const head = 'HTTP/1.1\r\nhost: localhost\r\ncontent-length: 0\r\n\r\n'
+    await open.resetAfter(`POST ${path}/queues/g/receive?waitMs=20000 ${head}`, 500)
+    await new Promise((resolve) => setTimeout(resolve, 1000))
+    await open.post(`${path}/records`, '{"value": "a"}', JSONS)
+    expect(await queue.receive({ waitMs: 3000 })).toMatchObject([{ offset: 0, deliveries: 1 }])
+  },
 }
 
 /** Cases that run with no broker available. */

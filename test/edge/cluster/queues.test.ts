@@ -1,8 +1,11 @@
 // Runs HTTP queues on a simulated cluster: fairness, long polls, receipts and failovers.
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { SHARE_FEATURE } from '../../../src/cluster/decide/features.ts'
+import { Api } from '../../broker/requests.ts'
 import { build, utf8 } from '../../record/support.ts'
+import { GROUP, ShareConsumer } from '../../share/consumer.ts'
 import { ORDERS, Stage, post, type Http } from './stage.ts'
 
 const QUEUE = `${ORDERS}/queues/workers`
@@ -169,6 +172,42 @@ test('a bad request gets a problem that names its cause', () =>
     }
   }))
 
+test("the offsets route and the metrics show a queue's progress, which no commit can move", () =>
+  run(async (stage, cluster) => {
+    const http = stage.standalone()
+    await fill(http, 1, 5)
+    await settle(http, { acknowledge: receipts(await receive(http)).toSpliced(2, 1) })
+    const path = '/v1/groups/workers/offsets'
+    const offsets = [{ topic: 'orders', partition: 1, offset: 5 }]
+    const transaction = JSON.stringify({ group: 'workers', offsets })
+    expect((await http(path, { method: 'PUT', body: JSON.stringify(offsets) })).status).toBe(409)
+    expect((await http('/v1/transactions', { method: 'POST', body: transaction })).status).toBe(409)
+    await cluster.sleep(120_000)
+    expect(await (await http(path)).json()).toMatchObject([
+      { partition: 0, offset: 0, end: 0 },
+      { partition: 1, offset: 2, end: 5 },
+      { partition: 2, offset: 0, end: 0 },
+    ])
+    const labels = { group: 'workers', topic: 'orders', partition: '1' }
+    const reported = cluster.running.map(({ telemetry }) =>
+      telemetry.metric('stratalog_group_committed_offset', labels),
+    )
+    expect(reported.sort()).toEqual([0, 0, 2])
+  }))
+
+test('a new partition is served although the others have a backlog', () =>
+  run(async (stage, cluster) => {
+    const http = stage.builtIn(1)
+    for (const partition of [0, 1, 2]) await fill(http, partition, 100)
+    for (let round = 0; round < 10; round++) await receive(http, 'limit=1')
+    const topics = [{ name: 'orders', count: 4, assignments: null }]
+    await cluster.client.call(1, Api.createPartitions, 3, { topics, timeoutMs: 5000 })
+    await cluster.until(async () => (await post(http, 3, 'new')).ok)
+    const jobs: Job[] = []
+    for (let round = 0; round < 30; round++) jobs.push(...(await receive(http, 'limit=1')))
+    expect(seen(jobs)).toContain('new#1')
+  }))
+
 test('a queue skips aborted records', () =>
   run(async (stage, cluster) => {
     const http = stage.builtIn(2)
@@ -236,3 +275,24 @@ test.each(['kill', 'pause'] as const)(
       await expect(receive(stage.builtIn(1), 'waitMs=500')).rejects.toThrow(/^503 /)
     }),
 )
+
+test('HTTP workers and a Kafka share consumer divide the records of one group', () =>
+  run(async (stage, cluster) => {
+    const http = stage.builtIn(3)
+    const path = `${ORDERS}/queues/${GROUP}`
+    const take = async (): Promise<Job[]> => {
+      const response = await http(`${path}/receive?limit=2`, { method: 'POST' })
+      return ((await response.json()) as { records: Job[] }).records
+    }
+    const topicId = must(await cluster.machine(1).broker.upstream.topic('orders'), 'A topic').id
+    const member = new ShareConsumer(cluster.client, 'm', { name: 'orders', topicId })
+    await fill(http, 0, 4)
+    const [a, b] = receipts(await take())
+    expect(await member.poll()).toBe('2-3#1')
+    expect(await take()).toEqual([])
+    expect(await member.acknowledge([[0, 0, 1]])).toBe(ErrorCode.INVALID_RECORD_STATE)
+    await settle(http, { acknowledge: [a], release: [b] }, `${path}/settle`)
+    expect(await member.poll()).toBe('1-1#2')
+    expect(await member.acknowledge([[1, 3, 1, 2, 1]])).toBe(0)
+    expect(seen(await take())).toEqual(['0-2#2'])
+  }))
