@@ -9,6 +9,8 @@ import { decodeState, type StateRecord } from './records.ts'
 /** The record type, 32,512 as an int16. */
 const TYPE = Uint8Array.of(0x7f, 0x00)
 
+const DONE: readonly number[] = [DeliveryState.ACKNOWLEDGED, DeliveryState.ARCHIVED]
+
 /** Converts a record of `__share_group_state` for a snapshot. */
 export const toArchived = ({ key, value }: KeyValue): KeyValue => ({
   key: concatBytes([TYPE, key]),
@@ -31,7 +33,7 @@ export function restoredState(
     .filter(({ firstOffset }) => firstOffset < archivedEnd)
     .map((batch) => ({ ...batch, lastOffset: Math.min(batch.lastOffset, archivedEnd - 1) }))
   const done = stateBatches
-    .filter(({ deliveryState }) => deliveryState !== DeliveryState.AVAILABLE)
+    .filter(({ deliveryState }) => DONE.includes(deliveryState))
     .reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
   return {
     ...state,

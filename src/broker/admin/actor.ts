@@ -21,7 +21,7 @@ import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Scrubber } from '../scrub/scrubber.ts'
 import type { Authentication } from '../security/authentication.ts'
-import type { ShareStates } from '../share-state/share-states.ts'
+import type { ShareStateService } from '../share-state/service.ts'
 import { orKafkaError } from './request-error.ts'
 
 /** The broker components that Admin uses. */
@@ -38,7 +38,7 @@ export interface AdminDeps {
   readonly partitions: Partitions
   readonly leaders: LeaderLookup
   readonly groups: GroupCoordinator
-  readonly shareStates: ShareStates
+  readonly shareStates: Readonly<Record<'service' | 'offered', () => Promise<ShareStateService>>>
   readonly balancer: Pick<Balancer, 'rebalance'>
   readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
   readonly probes: Pick<HealthProbes, 'verdict'>
