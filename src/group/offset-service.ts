@@ -183,7 +183,7 @@ export function fetchOffsets(
   const { shard, writer } = partition
   const { group, offsets } = shard.get(groupId) ?? {}
   const { memberId = null, memberEpoch = -1 } = member ?? {}
-  if (group !== undefined && group.type !== 'classic' && (memberId !== null || memberEpoch >= 0)) {
+  if (group !== undefined && group.type !== 'classic' && (memberId || memberEpoch >= 0)) {
     const code = group.checkFetch(memberId ?? '', memberEpoch)
     if (code !== ErrorCode.NONE) return { code, topics: [] }
   }

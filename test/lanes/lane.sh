@@ -33,7 +33,9 @@ lane_start() {
   for id in $(seq "$LANE_BROKERS"); do
     : >"$WORK/broker$id.out" # it is read below, maybe before the shell has opened it for the broker
     "$root/bin/stratalog" start --node-id "$id" --data-dir "$WORK/data$id" --kafka 127.0.0.1:0 \
-      --http 127.0.0.1:0 --set group.initial.rebalance.delay.ms=0 "${peers[@]}" "$@" \
+      --http 127.0.0.1:0 --set group.initial.rebalance.delay.ms=0 "${peers[@]}" \
+      --set group.consumer.min.heartbeat.interval.ms=100 --set group.consumer.heartbeat.interval.ms=100 \
+      --set group.consumer.assignment.interval.ms=0 "$@" \
       >"$WORK/broker$id.out" 2>>"$WORK/broker.err" &
     broker_pids[id]=$!
   done

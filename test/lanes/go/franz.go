@@ -120,6 +120,7 @@ func franz() {
 		return franzGroup(adm, kgo.CooperativeStickyBalancer())
 	})
 	check("franz-go: the same with range", func() error { return franzGroup(adm, kgo.RangeBalancer()) })
+	check("franz-go: KIP-848 takes over from a classic member", func() error { return franzMigration(adm) })
 	check("franz-go: admin", func() error { return franzAdmin(adm) })
 }
 

@@ -206,6 +206,7 @@ public final class Lane {
     Transactions.checkAll();
     check("admin: share groups described, reset and deleted", ShareAdmin::run);
     Queues.checkAll();
+    ConsumerGroups.checkAll();
     admin.close(Duration.ofSeconds(5));
     System.exit(failed == 0 ? 0 : 1);
   }

@@ -245,6 +245,37 @@ for each in ("range", "roundrobin", "cooperative-sticky"):
 
 
 @check
+def consumer_protocol(bootstrap):
+    """KIP-848: a member with a pattern converts an eager classic group, and leaves it again"""
+    name, group = topic(bootstrap, 4), f"g-{uuid.uuid4().hex[:8]}"
+
+    def settle(readers, expected):
+        until, found = time.monotonic() + 30, None
+        while time.monotonic() < until and found != expected:
+            for reader in readers:
+                reader.poll(0.05)
+            shares = [[each.partition for each in reader.assignment()] for reader in readers]
+            equal(len(set(sum(shares, []))), len(sum(shares, [])))
+            described = admin(bootstrap).describe_consumer_groups([group])[group].result(10)
+            found = (described.type.name, described.state.name, [len(share) for share in shares])
+        equal(found, expected)
+
+    classic = consumer(bootstrap, group, **{"heartbeat.interval.ms": 100})
+    classic.subscribe([name])
+    settle([classic], ("CLASSIC", "STABLE", [4]))
+    modern = consumer(bootstrap, group, **{"group.protocol": "consumer"})
+    modern.subscribe([f"^{name}.*"])
+    settle([classic, modern], ("CONSUMER", "STABLE", [2, 2]))
+    partition = modern.assignment()[0].partition
+    produce(bootstrap, name, [(None, b"first", []), (None, b"second", [])], partition)
+    modern.commit(take(modern, 1)[0], asynchronous=False)
+    modern.close()
+    equal(take(classic, 1)[0].value(), b"second")
+    settle([classic], ("CLASSIC", "STABLE", [4]))
+    classic.close()
+
+
+@check
 def static_member(bootstrap):
     """a static member keeps its assignment on restart, and a duplicate id fences it"""
     name, group = topic(bootstrap, 2), f"g-{uuid.uuid4().hex[:8]}"
