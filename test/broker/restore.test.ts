@@ -91,6 +91,26 @@ async function snapshotOf(topic: TopicRef, groups = 0): Promise<void> {
 }
 
 describe('restoreCluster()', () => {
+  test('brings back the type and offsets of a consumer group, whose members rejoin', async () => {
+    const topic = await createTopic(client, { configs: TIERED })
+    await commit(client, 'readers', topic, 0)
+    const member = { groupId: 'readers', memberId: 'm' }
+    const subscription = { subscribedTopicNames: [topic.name], topicPartitions: [] }
+    const join = { ...member, ...subscription, rebalanceTimeoutMs: 60_000 }
+    const { memberEpoch } = await client.call(Api.consumerGroupHeartbeat, 1, join)
+    await snapshotOf(topic, 3)
+    await stop()
+    const disk = createMemoryDisk(1 << 30)
+    await restoreCluster(ports(disk), new Settings(SETTINGS), () => undefined)
+    await start(disk)
+    expect(await committed('readers', topic)).toBeGreaterThanOrEqual(0)
+    const late = await client.call(Api.consumerGroupHeartbeat, 1, { ...member, memberEpoch })
+    expect(late.errorMessage).toBe('Member m is not in the group.')
+    const again = await client.call(Api.consumerGroupHeartbeat, 1, join)
+    expect(again.memberEpoch).toBeGreaterThan(memberEpoch)
+    expect(again.assignment?.topicPartitions).toHaveLength(1)
+  })
+
   test('brings back topics, settings, offsets and every archived record', async () => {
     const topic = await createTopic(client, { configs: TIERED })
     const plain = await createTopic(client)

@@ -127,6 +127,8 @@ function snapshotRows(crypto: Crypto, bytes: Uint8Array): DumpRow[] {
     if (record.kind === 'offset') {
       const { groupId, topic, partition, committed } = record
       rows.push({ what: 'offset', groupId, topic, partition, offset: committed?.offset ?? null })
+    } else if (record.kind === 'modern') {
+      rows.push({ what: 'group', groupId: record.groupId, recordType: record.type })
     } else rows.push({ what: 'group', groupId: record.groupId })
   }
   return rows

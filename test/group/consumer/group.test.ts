@@ -213,6 +213,21 @@ describe('a group', () => {
     expect(kinds).toEqual([3, 6, 'offset'])
   })
 
+  test('moves with its offsets when the offsets topic grows, and its members rejoin', async () => {
+    const world = await start()
+    const client = new Modern(world, 'm', ['a'])
+    await rounds(world, [client], 1)
+    await world.commit('m', client.epoch, 'a:0')
+    const { runtime } = world.coordinator
+    runtime.resize(2)
+    runtime.lead(1)
+    await world.clock.settle()
+    expect(runtime.states().map(({ shard }) => shard.liveRecords)).toEqual([0, 4])
+    await rounds(world, [client], 2)
+    expect([client.epoch, shares([client])]).toEqual([3, [4]])
+    expect(world.state().join()).toContain('"offset":7')
+  })
+
   test('refuses a change with an oversized record, and keeps its state', async () => {
     const world = await start()
     world.log.bytesMax = 1000
