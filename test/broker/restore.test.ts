@@ -99,7 +99,7 @@ describe('restoreCluster()', () => {
     const join = { ...member, ...subscription, rebalanceTimeoutMs: 60_000 }
     const { memberEpoch } = await client.call(Api.consumerGroupHeartbeat, 1, join)
     await snapshotOf(topic, 3)
-    await stop()
+    const old = { broker, client }
     const disk = createMemoryDisk(1 << 30)
     await restoreCluster(ports(disk), new Settings(SETTINGS), () => undefined)
     await start(disk)
@@ -109,6 +109,8 @@ describe('restoreCluster()', () => {
     const again = await client.call(Api.consumerGroupHeartbeat, 1, join)
     expect(again.memberEpoch).toBeGreaterThan(memberEpoch)
     expect(again.assignment?.topicPartitions).toHaveLength(1)
+    await old.client.close()
+    await old.broker.close()
   })
 
   test('brings back topics, settings, offsets and every archived record', async () => {

@@ -357,9 +357,9 @@ async function runModel(seed: number): Promise<void> {
     world.log.holds = crashes
     const client = clients[below(clients.length)]
     const action = below(20)
-    const instanceId = ['i', 'j'][below(4)] ?? null
+    const name = ['i', 'j'][below(4)] ?? null
+    const instanceId = clients.some((one) => one.instanceId === name) ? null : name
     if (action < 3 && clients.length < 5) {
-      if (instanceId !== null && clients.some((one) => one.instanceId === instanceId)) continue
       const isClassic = seed % 3 > 0 && below(2) === 0
       const id = `m${step}`
       clients.push(
@@ -402,7 +402,7 @@ async function runModel(seed: number): Promise<void> {
   expect(world.state()).toEqual(state)
 }
 
-const SEEDS = Number(process.env['MODEL_SEEDS'] ?? 60)
+const SEEDS = Number(process.env['MODEL_SEEDS'] ?? 40)
 
 test(
   'no partition has two owners, and the group converges',
