@@ -1,7 +1,10 @@
 // Tests consumer groups (KIP-848) over the wire: on a cluster with failovers, and with ACLs.
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import type { ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse } from '../../../src/wire/messages/68-consumer-group-heartbeat.ts'
+import type {
+  ConsumerGroupHeartbeatRequest,
+  ConsumerGroupHeartbeatResponse,
+} from '../../../src/wire/messages/68-consumer-group-heartbeat.ts'
 import { grant, secured } from '../../broker/authorization/secured.ts'
 import { Api } from '../../broker/requests.ts'
 import { acl } from '../../security/acl/support.ts'
@@ -20,7 +23,8 @@ const JOIN: Fields = {
   topicPartitions: [],
 }
 
-const partitionsOf = (response: ConsumerGroupHeartbeatResponse) => response.assignment?.topicPartitions.map(({ partitions }) => partitions)
+const partitionsOf = (response: ConsumerGroupHeartbeatResponse) =>
+  response.assignment?.topicPartitions.map(({ partitions }) => partitions)
 
 test('a revocation, the offsets and the group settings survive failovers [N3, N10]', () =>
   SimCluster.run({ settings: { 'offsets.topic.num.partitions': '3' } }, async (c) => {
