@@ -317,8 +317,8 @@ export class GroupPartition implements StateMachine {
   }
 
   /**
-   * Replaces a consumer group with a classic one, which must rebalance to get a leader. It is stored
-   * with an extra member that leaves at once. After a crash, that member's timeout has this effect.
+   * Replaces a consumer group with a classic one, which must rebalance to get a leader. An extra
+   * member is stored and leaves at once. After a crash, its timeout starts the rebalance.
    */
   #downgrade(entry: GroupEntry, { members, ...rest }: StoredGroup, at: Instant): void {
     const { ports, limits } = this.#shared

@@ -43,7 +43,7 @@ export class GroupAdmin {
       : ErrorCode.GROUP_AUTHORIZATION_FAILED
   }
 
-  /** Describes a group of the consumer protocol. Needs Describe on it and on its assigned topics. */
+  /** Describes a KIP-848 group. Needs Describe on it and on its assigned topics. */
   describeConsumerGroup(groupId: string): Promise<ConsumerDescription | Refusal> {
     return this.#describeModern<ConsumerGroup>('consumer', groupId, ({ members }) =>
       members

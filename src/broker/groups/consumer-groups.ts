@@ -8,7 +8,7 @@ import type { Settings } from '../../config/settings.ts'
 import { range } from '../../group/assignors/range.ts'
 import { uniform } from '../../group/assignors/uniform.ts'
 import { consumerType } from '../../group/consumer/group.ts'
-import type { ConsumerGroup, HeartbeatReply } from '../../group/consumer/group.ts'
+import type { ConsumerGroup, HeartbeatReply, HeartbeatRequest } from '../../group/consumer/group.ts'
 import { PatternSearches } from '../../group/consumer/patterns.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { JOIN_EPOCH, refusal, STATIC_LEAVE_EPOCH } from '../../group/modern/members.ts'
@@ -17,10 +17,8 @@ import { isStorable } from '../../group/records.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
-import type { ConsumerGroupHeartbeatRequest } from '../../wire/messages/68-consumer-group-heartbeat.ts'
 import { orKafkaError } from '../admin/request-error.ts'
-import { hostOf } from '../handlers/11-join-group.ts'
-import type { Handler } from '../handlers/shared/handler.ts'
+import { hostOf, type Handler } from '../handlers/shared/handler.ts'
 import type { FeatureGates } from '../metadata/feature-gates.ts'
 
 const ASSIGNORS = { uniform, range }
@@ -63,7 +61,7 @@ export function heartbeatHandler({
   gates,
   settings,
   crypto,
-}: HeartbeatDeps): Handler<ConsumerGroupHeartbeatRequest, HeartbeatReply> {
+}: HeartbeatDeps): Handler<HeartbeatRequest, HeartbeatReply> {
   const searches = new PatternSearches(groups)
   return async (request, { version, access, clientId, peer }) => {
     const { groupId, memberEpoch, subscribedTopicNames } = request
@@ -89,7 +87,7 @@ export function heartbeatHandler({
 }
 
 function validate(
-  request: ConsumerGroupHeartbeatRequest,
+  request: HeartbeatRequest,
   version: number,
   assignors: readonly string[],
 ): Refusal | null {
@@ -110,7 +108,7 @@ function validate(
   }
 }
 
-function problemOf(request: ConsumerGroupHeartbeatRequest, version: number): string | null {
+function problemOf(request: HeartbeatRequest, version: number): string | null {
   const { groupId, memberId, memberEpoch, instanceId, rackId } = request
   const isJoin = memberEpoch === JOIN_EPOCH
   const getsId = isJoin && memberId === '' && version < OWN_MEMBER_ID_FROM

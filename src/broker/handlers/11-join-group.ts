@@ -6,7 +6,7 @@ import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { Operation } from '../../security/acl/acl.ts'
 import type { JoinGroupRequest, JoinGroupResponse } from '../../wire/messages/11-join-group.ts'
 import { joinGroupRequest, joinGroupResponse } from '../../wire/messages/11-join-group.ts'
-import type { Handler } from './shared/handler.ts'
+import { hostOf, type Handler } from './shared/handler.ts'
 import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
@@ -51,12 +51,6 @@ export const joinGroupHandler =
       })),
     }
   }
-
-/** Formats the peer's address as Java does, with a leading slash and no port. */
-export const hostOf = (peer: string): string => {
-  const end = peer.lastIndexOf(':')
-  return `/${end < 0 ? peer : peer.slice(0, end)}`
-}
 
 /** The JoinGroup API. */
 export const joinGroupApi: Api = defineApi({

@@ -8,7 +8,7 @@ import {
   shareGroupHeartbeatResponse,
 } from '../../wire/messages/76-share-group-heartbeat.ts'
 import { orKafkaError } from '../admin/request-error.ts'
-import { hostOf } from './11-join-group.ts'
+import { hostOf } from './shared/handler.ts'
 import { onGroup } from './shared/access-rule.ts'
 import { defineApi, type Api } from './shared/api.ts'
 

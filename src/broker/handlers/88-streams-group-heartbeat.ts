@@ -8,7 +8,7 @@ import {
 import { adminFor } from '../admin/admin.ts'
 import type { Caller } from '../groups/streams-groups.ts'
 import { OPTIONAL } from '../services/optional.ts'
-import { hostOf } from './11-join-group.ts'
+import { hostOf } from './shared/handler.ts'
 import { onGroup } from './shared/access-rule.ts'
 import { defineApi, type Api } from './shared/api.ts'
 

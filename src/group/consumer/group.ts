@@ -22,8 +22,11 @@ import { listHoldings } from './records.ts'
 import type { Profile } from './records.ts'
 import type { Resolution } from './subscriptions.ts'
 
+/** A heartbeat as the client sent it. */
+export type HeartbeatRequest = ConsumerGroupHeartbeatRequest
+
 /** A heartbeat with its sender. The member id is never empty. */
-export interface Heartbeat extends ConsumerGroupHeartbeatRequest {
+export interface Heartbeat extends HeartbeatRequest {
   readonly clientId: string
   readonly clientHost: string
 }

@@ -37,7 +37,7 @@ test('a revocation, the offsets and the group settings survive failovers [N3, N1
       )
     const failOver = async (): Promise<void> => {
       const machine = c.machine(await c.client.retry(() => c.client.coordinatorOf('g')))
-      await machine.kill()
+      machine.kill()
       await c.sleep(3000)
       await machine.start()
     }

@@ -17,7 +17,8 @@ async function start(...args: ConstructorParameters<typeof World>): Promise<Worl
   const world = new World(...args)
   world.modern.setTopic('a', 4)
   world.modern.setTopic('b', 2)
-  return world.lead()
+  await world.reload()
+  return world
 }
 
 /** Lets each idle client give up partitions and send one request, several times. */
@@ -339,7 +340,7 @@ describe('a conversion [N9]', () => {
   })
 })
 
-/** Runs random clients and faults. Each record is a batch, so a crash keeps any prefix of a change. */
+/** Runs random clients and faults. Each record is a batch, so a crash can split a change. */
 async function runModel(seed: number): Promise<void> {
   const random = new Prng(seed)
   const below = (count: number): number => random.below(count)

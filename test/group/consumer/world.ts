@@ -19,7 +19,7 @@ import {
   consumerProtocolAssignment as assignmentSchema,
   consumerProtocolSubscription as subscriptionSchema,
 } from '../../../src/wire/messages/internal/consumer-protocol.ts'
-import { Broker } from '../fakes.ts'
+import { Broker, FakeModern, ManualClock, MemoryLog } from '../fakes.ts'
 
 /** Partitions are written as `topic:index`. */
 export type Place = string
@@ -33,14 +33,18 @@ const byTopic = (places: Iterable<Place>): { topic: string; partitions: number[]
 const placesOf = (topics: readonly { topic: string; partitions: readonly number[] }[]): Place[] =>
   topics.flatMap(({ topic, partitions }) => partitions.map((index) => `${topic}:${index}`))
 
-export class World extends Broker {
+export class World {
+  readonly clock = new ManualClock()
+  readonly log = new MemoryLog()
+  readonly modern = new FakeModern()
+  readonly #broker: Broker
   readonly owners = new Map<Place, Client>()
   readonly options: ConsumerOptions
   /** Decides whether the next response is lost. */
   loses = (): boolean => false
 
   constructor(limits: Partial<GroupLimits> = {}, options: Partial<ConsumerOptions> = {}) {
-    super({ partitions: 1, ...limits })
+    this.#broker = new Broker({ partitions: 1, ...limits }, this)
     this.options = {
       assignors: new Map(Object.entries({ uniform, range })),
       membersMax: 2000,
@@ -54,6 +58,14 @@ export class World extends Broker {
     }
     this.modern.types.consumer = consumerType(this.options)
     this.modern.values = { ...this.modern.values, consumerAssignmentIntervalMs: 0 }
+  }
+
+  get coordinator() {
+    return this.#broker.coordinator
+  }
+
+  state(): string[] {
+    return this.#broker.state()
   }
 
   get group() {
@@ -70,7 +82,7 @@ export class World extends Broker {
   async reload(): Promise<void> {
     this.coordinator.runtime.resign(0)
     this.log.release()
-    await this.lead()
+    await this.#broker.lead()
   }
 
   send(fields: Partial<Heartbeat>): Promise<HeartbeatReply> {

@@ -47,3 +47,9 @@ export type Handler<Request, Response> = (
   request: Request,
   context: HandlerContext,
 ) => Response | Promise<Response>
+
+/** Formats the peer's address as Java does, with a leading slash and no port. */
+export const hostOf = (peer: string): string => {
+  const end = peer.lastIndexOf(':')
+  return `/${end < 0 ? peer : peer.slice(0, end)}`
+}
