@@ -1,6 +1,6 @@
 // ShareFetch, ShareAcknowledge and dead letters on simulated brokers. SHARE_SEEDS=N runs more seeds
 // of the last test.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { AcknowledgeType } from '../../src/share/delivery.ts'
@@ -12,13 +12,12 @@ import { decodeBatches, encodeBatch } from '../simulator/records.ts'
 import { GROUP, ShareConsumer, configure, lettersIn, subscribe, type Ack } from './consumer.ts'
 
 const { ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
-const { INVALID_RECORD_STATE, INVALID_REQUEST, NOT_LEADER_OR_FOLLOWER } = ErrorCode
+const { COORDINATOR_NOT_AVAILABLE, INVALID_RECORD_STATE, INVALID_REQUEST } = ErrorCode
 const EARLIEST = { 'share.auto.offset.reset': 'earliest' }
 const DLQ = 'errors.deadletterqueue.topic.name'
 const COPY = 'errors.deadletterqueue.copy.record.enable'
 const ENABLED = { 'errors.deadletterqueue.group.enable': 'true' }
 const OFFSET = '__dlq.errors.offset'
-const SMALL = { 'share.coordinator.state.topic.num.partitions': '2' }
 
 const values = (count: number, prefix = 'v'): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`)
@@ -37,10 +36,10 @@ const world =
   (
     group: Record<string, string>,
     scenario: (it: World) => Promise<void>,
-    { brokers = 1, settings = {} }: SimClusterOptions & { settings?: object } = {},
+    { brokers = 1, settings = {} }: SimClusterOptions = {},
   ) =>
   (): Promise<void> =>
-    SimCluster.run({ brokers, settings: { ...SMALL, ...settings } }, async (cluster) => {
+    SimCluster.run({ brokers, settings }, async (cluster) => {
       const { client } = cluster
       const topic = await client.createTopic('jobs', { replicas: [[1, 2, 3].slice(0, brokers)] })
       await cluster.until(async () => (await configure(client, group)) === 0)
@@ -256,10 +255,55 @@ test(
       expect(await b.poll({ maxWaitMs: 5000 })).toBe('0-9#1')
       expect(await b.acknowledge([[0, 9, ACCEPT]])).toBe(0)
       a.client.requestTimeoutMs = 100_000
-      expect(await a.poll({ maxWaitMs: 5000 })).toBeOneOf(['', NOT_LEADER_OR_FOLLOWER])
+      expect(await a.poll({ maxWaitMs: 5000 })).toBeOneOf(['', ErrorCode.NOT_LEADER_OR_FOLLOWER])
       expect(await a.acknowledge([[0, 4, ACCEPT]])).not.toBe(0)
     },
     { brokers: 3 },
+  ),
+)
+
+test(
+  'Without the share coordinator nothing is confirmed or delivered, and the write is repeated',
+  world(EARLIEST, async ({ cluster, a, b, produce }) => {
+    await produce(5)
+    await produce(5)
+    expect(await a.poll({ maxRecords: 1 })).toBe('0-4#1')
+    const { shareStates } = cluster.machine(1).broker
+    const lost = vi.spyOn(shareStates, 'write').mockResolvedValue(COORDINATOR_NOT_AVAILABLE)
+    expect(await a.acknowledge([[1, 2, ACCEPT]])).toBe(COORDINATOR_NOT_AVAILABLE)
+    expect(await b.poll({ maxWaitMs: 3000 })).toBe('')
+    lost.mockRestore()
+    expect(await b.poll({ maxWaitMs: 3000 })).toBe('5-9#1')
+    await restart(cluster, a)
+    expect(await a.poll({ maxWaitMs: 5000 })).toBe('0-0#1 3-9#1')
+  }),
+)
+
+test(
+  'A reset of the offsets reaches a leader that has nothing more to deliver',
+  world(EARLIEST, async ({ cluster, a, produce }) => {
+    await produce(5)
+    await a.poll()
+    expect(await a.poll({}, [0, 4, ACCEPT])).toBe('')
+    const polling = a.poll({ maxWaitMs: 5000 })
+    const topics = [{ topicName: 'jobs', partitions: [{ startOffset: 2 }] }]
+    await cluster.client.call(1, Api.alterShareGroupOffsets, 0, { groupId: GROUP, topics })
+    expect(await polling).toBe('2-4#1')
+  }),
+)
+
+test(
+  'Responses obey MaxBytes and return their memory',
+  world(
+    EARLIEST,
+    async ({ cluster, topic, a }) => {
+      for (let at = 0; at < 40; at += 2) {
+        for (const key of 'ab') await cluster.client.produce(topic, [key.repeat(200_000)])
+        expect(await a.poll({ maxBytes: 300_000 })).toBe(`${at}-${at}#1`)
+        expect(await a.poll({ maxBytes: 0, maxWaitMs: 100 })).toBe(`${at + 1}-${at + 1}#1`)
+      }
+    },
+    { settings: { 'queued.max.response.bytes': String(4 << 20) } },
   ),
 )
 
@@ -359,7 +403,7 @@ test(
     await revoke(admin, [exception])
     expect(await configure(alice, { [COPY]: 'true' }), 'She cannot write there').toBe(refused)
     expect(await configure(alice, { [DLQ]: 'dlq.a' })).toBe(0)
-  }, SMALL),
+  }),
 )
 
 test(
@@ -386,7 +430,7 @@ test(
     await admin.call(1, Api.alterClientQuotas, 1, { entries: [{ entity, ops }] })
     const { got, response } = await bob.fetch()
     expect([got, response.throttleTimeMs > 0]).toEqual(['1-1#1', true])
-  }, SMALL),
+  }),
 )
 
 /** Consumes one partition until `isDone`. It rejects or releases some records, and drops others. */
@@ -444,7 +488,7 @@ test.for(SEEDS)(
   { timeout: 120_000 },
   (seed) =>
     SimCluster.run(
-      { seed, settings: { ...SMALL, 'log.retention.check.interval.ms': '1000' } },
+      { seed, settings: { 'log.retention.check.interval.ms': '1000' } },
       async (cluster) => {
         const { client, prng } = cluster
         const topic = await client.createTopic('jobs', { partitions: 2, configs: TIERED })
@@ -504,7 +548,7 @@ test.for(SEEDS)(
           letters = new Map(
             found.map((one) => [`${one['__dlq.errors.partition']}/${one[OFFSET]}`, one['value']]),
           )
-        return ![...all.keys()].some(isLeft) && total('stratalog_share_lag') === 0
+          return ![...all.keys()].some(isLeft) && total('stratalog_share_lag') === 0
         }, 400_000)
         seen.isDone = true
         await Promise.all(workers)
