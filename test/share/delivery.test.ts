@@ -1,6 +1,6 @@
 // ShareFetch, ShareAcknowledge and dead letters on simulated brokers. SHARE_SEEDS=N runs more seeds
 // of the last test.
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { AcknowledgeType } from '../../src/share/delivery.ts'
@@ -269,10 +269,11 @@ test(
     await produce(5)
     expect(await a.poll({ maxRecords: 1 })).toBe('0-4#1')
     const { shareStates } = cluster.machine(1).broker
-    const lost = vi.spyOn(shareStates, 'write').mockResolvedValue(COORDINATOR_NOT_AVAILABLE)
+    const write = shareStates.write.bind(shareStates)
+    shareStates.write = () => Promise.resolve(COORDINATOR_NOT_AVAILABLE)
     expect(await a.acknowledge([[1, 2, ACCEPT]])).toBe(COORDINATOR_NOT_AVAILABLE)
     expect(await b.poll({ maxWaitMs: 3000 })).toBe('')
-    lost.mockRestore()
+    shareStates.write = write
     expect(await b.poll({ maxWaitMs: 3000 })).toBe('5-9#1')
     await restart(cluster, a)
     expect(await a.poll({ maxWaitMs: 5000 })).toBe('0-0#1 3-9#1')

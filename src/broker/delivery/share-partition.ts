@@ -56,6 +56,15 @@ function stateError(code: number): Verdict {
   return isFenced ? NOT_LEADER : NO_COORDINATOR
 }
 
+/** Translates a failure to open or search the log. */
+function loadError(error: unknown): Verdict {
+  if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+  const code = ErrorCode.KAFKA_STORAGE_ERROR
+  return error instanceof KafkaError && error.code !== code
+    ? NOT_LEADER
+    : { code, message: error.message }
+}
+
 /** What the share partitions of a broker have in common. */
 export interface SharePartitionDeps extends DeliveryDeps {
   readonly memory: ResponseMemory
@@ -105,39 +114,38 @@ export class SharePartition {
 
   /** Starts loading. The first consumer's kind selects the default of the start offset. */
   open(isQueue: boolean): void {
-    this.#loading = this.#load(isQueue).catch((error: unknown) => {
-      if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
-      const isStorage =
-        !(error instanceof KafkaError) || error.code === ErrorCode.KAFKA_STORAGE_ERROR
-      const { message } = error
-      this.close(isStorage ? { code: ErrorCode.KAFKA_STORAGE_ERROR, message } : NOT_LEADER)
-    })
+    this.#loading = this.#load(isQueue)
+      .catch(loadError)
+      .then((failure) => {
+        if (failure !== null) this.close(failure)
+      })
     this.#deps.supervisor.watch('load share partition', this.#loading)
   }
 
-  async #load(isQueue: boolean): Promise<void> {
+  async #load(isQueue: boolean): Promise<Verdict | null> {
     const { partitions, store, ports, counts, supervisor, memory } = this.#deps
     const leader = await leaderOf(partitions, this.key)
-    if (!leader.isOpen) return this.close(NOT_LEADER)
+    if (!leader.isOpen) return NOT_LEADER
     const { leaderEpoch } = leader
     const stored = await store.read(this.key, leaderEpoch)
-    if (typeof stored === 'number') return this.close(stateError(stored))
+    if (typeof stored === 'number') return stateError(stored)
     const epochs = { leaderEpoch, stateEpoch: stored.stateEpoch }
     if (stored.startOffset < 0) {
       const startOffset = await this.#firstOffset(leader, isQueue)
-      if (!this.#leads(leader, leaderEpoch)) return this.close(NOT_LEADER)
+      if (!this.#leads(leader, leaderEpoch)) return NOT_LEADER
       // The start must be durable before any delivery. Another leader would choose a later one.
       const first = { ...epochs, startOffset, deliveryCompleteCount: 0, stateBatches: [] }
       const code = await store.write(this.key, first)
-      return code === ErrorCode.NONE ? this.#load(isQueue) : this.close(stateError(code))
+      return code === ErrorCode.NONE ? this.#load(isQueue) : stateError(code)
     }
-    if (this.closed !== null) return
+    if (this.closed !== null) return this.closed
     const window = new ShareWindow(stored, () => this.#rules(), counts)
     const reading = { clock: ports.clock, supervisor, memory }
     const reader = new ReadAhead(reading, leader, () => this.#wake(), this.#closing.signal)
     this.active = { leader, epochs, window, reader }
     this.#changed(this.active)
     this.#wake()
+    return null
   }
 
   /** Applies `share.auto.offset.reset`. */
