@@ -27,7 +27,9 @@ function findReadFields(): Set<string> {
   const record = (object: ts.Node, name: string): void => {
     const property = checker.getTypeAtLocation(object).getNonNullableType().getProperty(name)
     for (const { parent } of property?.declarations ?? []) {
-      if (ts.isInterfaceDeclaration(parent)) fields.add(`${parent.name.text}.${name}`)
+      if (!ts.isInterfaceDeclaration(parent)) continue
+      // The group coordinator cannot import GroupSettings, and reads it through its own interface.
+      fields.add(`${parent.name.text.replace('ModernSettings', 'GroupSettings')}.${name}`)
     }
   }
   const recordName = (node: ts.Node): void => {
