@@ -46,7 +46,7 @@ beforeAll(async () => {
 })
 
 afterAll(async () => {
-  client.close()
+  await client.close()
   await broker.close()
 })
 

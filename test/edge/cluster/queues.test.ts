@@ -225,6 +225,25 @@ test('a queue skips aborted records', () =>
     expect(seen(await receive(http))).toEqual(['a#1', 'b#1'])
   }))
 
+test('a queue moves past the offsets that compaction has removed from a batch', () =>
+  run(
+    async (stage, cluster) => {
+      const http = stage.builtIn(1)
+      const topicId = must(await cluster.machine(1).broker.upstream.topic('orders'), 'A topic').id
+      const topic = { name: 'orders', topicId }
+      await cluster.client.produce(topic, ['a', 'a', 'b', 'c', 'b'], 1)
+      await cluster.sleep(5000)
+      await cluster.client.produce(topic, ['d'], 1)
+      await cluster.sleep(60_000)
+      const jobs = [...(await receive(http, 'limit=1')), ...(await receive(http))]
+      expect(seen(jobs)).toEqual(['a#1', 'b#1', 'c#1', 'd#1'])
+      await settle(http, { acknowledge: receipts(jobs) })
+      const offsets: unknown = await (await http('/v1/groups/workers/offsets')).json()
+      expect(offsets).toContainEqual(expect.objectContaining({ partition: 1, offset: 6 }))
+    },
+    { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': '1000' },
+  ))
+
 test('maxBytes limits the decompressed records, and the rest keep their deliveries', () =>
   run(async (stage, cluster) => {
     const http = stage.builtIn(1)

@@ -10,7 +10,9 @@ beforeAll(async () => {
 }, 60_000)
 afterAll(() => stage.close())
 
-type Received = { readonly records: readonly { readonly receipt: string }[] }
+interface Received {
+  readonly records: readonly { readonly receipt: string }[]
+}
 
 describe.each<[string, string, () => Door]>([
   ['a broker', 'near', () => stage.builtIn],

@@ -122,7 +122,8 @@ export async function deletePositions(
     if (type === 'share') {
       const request = { groupId, topics: [{ topicName: topic }] }
       const response = await coordinator.call(DELETE_SHARE, request)
-      return checkAll([response, ...response.responses], groupId, action)
+      checkAll([response, ...response.responses], groupId, action)
+      return
     }
     const partitions = leaders.map((_, partitionIndex) => ({ partitionIndex }))
     const request = { groupId, topics: [{ name: topic, partitions }] }
