@@ -99,8 +99,7 @@ export interface BrokerSettings {
   readonly shareMembersMax: number
   readonly streamsMembersMax: number
   readonly consumerMembersMax: number
-  /** Not empty. The first is the default. */
-  readonly consumerAssignors: readonly ('uniform' | 'range')[]
+  readonly consumerAssignors: readonly string[]
   /** In lower case. */
   readonly consumerMigrationPolicy: string
   readonly consumerPatternRefreshMs: number
@@ -291,7 +290,7 @@ export const brokerValues = (
     streamsMembersMax: number('group.streams.max.size'),
     shareMembersMax: number('group.share.max.size'),
     consumerMembersMax: number('group.consumer.max.size'),
-    consumerAssignors: assignorsOf(text('group.consumer.assignors')),
+    consumerAssignors: listItems(text('group.consumer.assignors')),
     consumerMigrationPolicy: text('group.consumer.migration.policy').trim().toLowerCase(),
     consumerPatternRefreshMs: number('group.consumer.regex.refresh.interval.ms'),
     offsetMetadataBytesMax: number('offset.metadata.max.bytes'),
@@ -337,12 +336,3 @@ export const brokerValues = (
 /** Whether `cluster.peers` or `cluster.join` names a broker, even if only this one. */
 export const namesCluster = ({ peers, join }: BrokerSettings): boolean =>
   peers.length + join.length > 0
-
-/** Accepts the names of Kafka's classes too, and skips custom ones, which cannot run here. */
-function assignorsOf(list: string): ('uniform' | 'range')[] {
-  const known = ['uniform', 'range'] as const
-  const named = listItems(list).flatMap((item) =>
-    known.filter((name) => item === name || item.toLowerCase().endsWith(`.${name}assignor`)),
-  )
-  return named.length > 0 ? named : [...known]
-}

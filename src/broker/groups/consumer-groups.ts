@@ -5,6 +5,7 @@ import { FormatError, KafkaError } from '../../base/errors.ts'
 import { compileRegex } from '../../base/regex/regex.ts'
 import { GROUP_FEATURE } from '../../cluster/decide/features.ts'
 import type { Settings } from '../../config/settings.ts'
+import type { Assignor } from '../../group/assignors/assignor.ts'
 import { range } from '../../group/assignors/range.ts'
 import { uniform } from '../../group/assignors/uniform.ts'
 import { consumerType } from '../../group/consumer/group.ts'
@@ -21,16 +22,24 @@ import { orKafkaError } from '../admin/request-error.ts'
 import { hostOf, type Handler } from '../handlers/shared/handler.ts'
 import type { FeatureGates } from '../metadata/feature-gates.ts'
 
-const ASSIGNORS = { uniform, range }
 const OWN_MEMBER_ID_FROM = 1
 const { DESCRIBE } = Operation
 const { TOPIC } = ResourceType
+
+/** Accepts the names of Kafka's classes too, and skips custom ones, which cannot run here. */
+function assignorsOf(items: readonly string[]): Map<string, Assignor> {
+  const known = Object.entries({ uniform, range })
+  const named = items.flatMap((item) =>
+    known.filter(([name]) => item === name || item.toLowerCase().endsWith(`.${name}assignor`)),
+  )
+  return new Map(named.length > 0 ? named : known)
+}
 
 /** Returns the code of consumer groups with a broker's settings. */
 export function consumerGroups({ broker }: Settings, telemetry: Telemetry): GroupType {
   const policy = broker.consumerMigrationPolicy
   return consumerType({
-    assignors: new Map(broker.consumerAssignors.map((name) => [name, ASSIGNORS[name]])),
+    assignors: assignorsOf(broker.consumerAssignors),
     membersMax: broker.consumerMembersMax,
     classicMembersMax: broker.groupMembersMax,
     allowsUpgrade: policy === 'bidirectional' || policy === 'upgrade',
@@ -63,12 +72,13 @@ export function heartbeatHandler({
   crypto,
 }: HeartbeatDeps): Handler<HeartbeatRequest, HeartbeatReply> {
   const searches = new PatternSearches(groups)
+  const assignors = [...assignorsOf(settings.broker.consumerAssignors).keys()]
   return async (request, { version, access, clientId, peer }) => {
     const { groupId, memberEpoch, subscribedTopicNames } = request
     if (subscribedTopicNames?.some((topic) => !access.check(DESCRIBE, TOPIC, topic))) {
       return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
     }
-    const invalid = validate(request, version, settings.broker.consumerAssignors)
+    const invalid = validate(request, version, assignors)
     if (invalid !== null) return invalid
     const mode = memberEpoch === JOIN_EPOCH ? 'join' : 'write'
     const opened = mode === 'join' && (await orKafkaError(gates.open(GROUP_FEATURE)))
