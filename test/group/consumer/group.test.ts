@@ -214,6 +214,30 @@ describe('a group', () => {
     expect(kinds).toEqual([3, 6, 'offset'])
   })
 
+  test.each([0, 1, 2, 3, 4, 5, 6])(
+    'leaves no partition behind if a static join crashes at record %i',
+    async (count) => {
+      const world = await start({ batchBytesMax: 1 })
+      const [first, other] = [new Modern(world, 'm1', ['a'], 'i'), new Modern(world, 'm2', ['a'])]
+      await rounds(world, [first, other])
+      await world.finish(first.leave())
+      world.log.holds = true
+      void new Modern(world, 'm3', ['a'], 'i').step()
+      await world.clock.settle()
+      for (let at = 0; at < count; at++) {
+        world.log.releaseOnce()
+        await world.clock.settle()
+      }
+      await world.reload()
+      for (let step = 0; step < 3; step++) {
+        await world.clock.pass(20_000)
+        await rounds(world, [other], 1)
+      }
+      expect(shares([other])).toEqual([4])
+      expect(world.state().join()).not.toMatch(/"m[13]"/)
+    },
+  )
+
   test('moves with its offsets when the offsets topic grows, and its members rejoin', async () => {
     const world = await start()
     const client = new Modern(world, 'm', ['a'])
@@ -291,6 +315,25 @@ describe('a conversion [N9]', () => {
       await world.clock.pass(10_000)
     }
     expect(shares(old)).toEqual([3, 3])
+  })
+
+  test('respects the partitions that a member holds through an interrupted rebalance', async () => {
+    const world = await start()
+    const [first, second, third] = [0, 1, 2].map(() => new Classic(world, ['a'])) as [
+      Classic,
+      Classic,
+      Classic,
+    ]
+    await rounds(world, [first])
+    await rounds(world, [second], 2)
+    await rounds(world, [first], 2)
+    await rounds(world, [third], 2)
+    expect([world.group?.state, shares([first])]).toEqual(['PreparingRebalance', [4]])
+    const modern = new Modern(world, 'm', ['a'])
+    await rounds(world, [modern], 1)
+    expect(shares([modern])).toEqual([0])
+    await rounds(world, [first, second, third, modern], 10)
+    expect(shares([first, second, third, modern])).toEqual([1, 1, 1, 1])
   })
 
   test('takes a member that never synced', async () => {
