@@ -266,7 +266,7 @@ describe('a group', () => {
     expect(await world.describe()).toMatchObject({ groupEpoch: 2, members: [{ memberId: 'm1' }] })
   })
 
-  test('yields the thread while it matches a costly pattern, and stops once it is unused', async () => {
+  test('pauses while it matches a costly pattern, and stops once it is unused', async () => {
     const world = await start()
     for (let at = 0; at < 100; at++) world.modern.setTopic(`${'t'.repeat(240)}${at}`, 1)
     const pattern = '(.*){1000}x'
