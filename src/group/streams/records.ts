@@ -114,7 +114,8 @@ function storedLists(holdings: Holdings): TaskLists {
     const epochs = holdings.get(keyOf(Role.ACTIVE, ids.subtopologyId))
     return { ...ids, assignmentEpochs: ids.partitions.map((one) => epochs?.get(one) ?? 0) }
   })
-  return { activeTasks: withEpochs, standbyTasks }
+  const without = standbyTasks.map((ids) => ({ ...ids, assignmentEpochs: null }))
+  return { activeTasks: withEpochs, standbyTasks: without }
 }
 
 /** Writes the group epoch with its basis. */

@@ -2,14 +2,19 @@
 // of Kafka's StreamsGroupHeartbeatRequestTest, with the same epochs.
 import { describe, expect, test } from 'vitest'
 import { ErrorCode as E } from '../../../src/base/error-codes.ts'
+import { restoreCluster } from '../../../src/broker/tier/restore.ts'
+import { Settings } from '../../../src/config/settings.ts'
 import type { Heartbeat } from '../../../src/group/streams/request.ts'
 import { StatusCode } from '../../../src/group/streams/topology.ts'
 import { Operation, ResourceType } from '../../../src/security/acl/acl.ts'
 import { grant, secured } from '../../broker/authorization/secured.ts'
 import { Api } from '../../broker/requests.ts'
 import { acl } from '../../security/acl/support.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
+import { simCrypto } from '../../sim/crypto.ts'
 import { errorOf, RETRIABLE, succeeded, type SimClient } from '../../simulator/client.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
+import { TOOLS } from '../../simulator/records.ts'
 import { Producer } from '../../transaction/producer.ts'
 import { commit, committed } from '../sim-groups.ts'
 import { Thread } from './thread.ts'
@@ -514,6 +519,44 @@ describe('A streams group', () => {
         expect((await app.describe()).errorCode).toBe(E.GROUP_ID_NOT_FOUND)
       },
       { 'offsets.retention.minutes': '1', 'offsets.retention.check.interval.ms': '5000' },
+    ),
+  )
+
+  test(
+    'returns from the bucket with its topology, and its members rejoin',
+    scenario(
+      async (app, c) => {
+        const a = new Thread('A')
+        await app.settle(a)
+        await app.commit('A', a.epoch, 0)
+        await c.sleep(10_000)
+        const machine = c.machine(1)
+        machine.wipe()
+        const ports = {
+          ...TOOLS,
+          crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
+          disk: machine.disk,
+          clock: c.clock,
+          telemetry: new SimTelemetry(() => undefined),
+          store: c.bucket.connect(),
+        }
+        await restoreCluster(
+          ports,
+          new Settings(new Map(Object.entries(machine.settings))),
+          () => undefined,
+        )
+        await machine.start()
+        expect(await app.describe()).toMatchObject({
+          groupState: 'Empty',
+          topology: { subtopologies: [{}, {}] },
+        })
+        expect(await committed(c, groupId)).toHaveLength(1)
+        const { epoch } = a
+        expect((await app.beat(a)).errorCode).toBe(E.UNKNOWN_MEMBER_ID)
+        await app.settle(a)
+        expect([a.active.length, a.epoch]).toEqual([6, epoch + 1])
+      },
+      { 'tier.snapshot.interval.ms': '1000' },
     ),
   )
 

@@ -152,3 +152,29 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed + 1))(
     world.broker?.coordinator.close()
   },
 )
+
+// Kafka 4.3.1's GroupCoordinatorRecordSerde reads these records and writes the same bytes again.
+test("A group's records keep Kafka's format", async () => {
+  const world = new World(1)
+  for (const topic of [...INPUTS, 'counts']) world.shared.modern.setTopic(topic, 2)
+  const delays = { streamsInitialDelayMs: 0, streamsAssignmentIntervalMs: 0 }
+  world.shared.modern.values = {
+    ...world.shared.modern.values,
+    ...delays,
+    streamsStandbyReplicas: 1,
+  }
+  await world.reload()
+  const a = new Thread('A', { userEndpoint: { host: 'h', port: 80 } })
+  for (const thread of [a, new Thread('B'), a]) {
+    thread.receive(await world.send(thread))
+    thread.apply()
+  }
+  const [partition] = must(world.broker, 'A broker leads').coordinator.runtime.states()
+  const hex = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString('hex')
+  const records = [...(partition?.records() ?? [])].map(
+    ({ key, value }) => `${hex(key)} ${hex(value)}`,
+  )
+  await expect(`${records.sort().join('\n')}\n`).toMatchFileSnapshot(
+    '../../golden/wire/streams-group.hex',
+  )
+})
