@@ -114,8 +114,7 @@ function storedLists(holdings: Holdings): TaskLists {
     const epochs = holdings.get(keyOf(Role.ACTIVE, ids.subtopologyId))
     return { ...ids, assignmentEpochs: ids.partitions.map((one) => epochs?.get(one) ?? 0) }
   })
-  const without = standbyTasks.map((ids) => ({ ...ids, assignmentEpochs: null }))
-  return { activeTasks: withEpochs, standbyTasks: without }
+  return { activeTasks: withEpochs, standbyTasks }
 }
 
 /** Writes the group epoch with its basis. */
