@@ -97,15 +97,16 @@ class World {
     return [group, new Set(members)]
   }
 
-  /** An expired member may still run tasks, but it cannot commit their offsets. */
+  /** An expired or late member may run another's tasks, but it cannot commit their offsets. */
   check(): void {
     const members = new Set(this.group?.describe().members.map(({ memberId }) => memberId))
-    const live = this.threads.filter(({ memberId }) => members.has(memberId))
+    const live = this.threads.filter(({ memberId, isLate }) => members.has(memberId) && !isLate)
     const copies = live.flatMap(({ memberId, active, standby }) => [
       ...active,
       ...active.concat(standby).map((task) => `${task} in ${memberId.charAt(0)}`),
     ])
     expect(copies).toEqual([...new Set(copies)])
+    const committed: string[] = []
     for (const thread of this.threads) {
       const items = thread.owned.activeTasks.flatMap(({ subtopologyId, partitions }) => {
         const topic = INPUTS[Number(subtopologyId)] ?? ''
@@ -115,8 +116,11 @@ class World {
       const identity = { memberId: thread.memberId, instanceId: null }
       const at = { monotonicMs: 0, wallMs: 0 }
       const code = this.group?.checkCommit(identity, thread.epoch, at, true, { items })
+      if (code === 0) committed.push(...thread.active)
+      if (thread.isLate) continue
       expect(code === 0, `the commit of ${thread.memberId}`).toBe(live.includes(thread))
     }
+    expect(committed).toEqual([...new Set(committed)])
   }
 
   async converge(): Promise<void> {

@@ -31,6 +31,12 @@ export class Thread {
   owned: TaskLists = NO_TASKS
   /** The tasks that it was last told to run. */
   assigned: TaskLists = NO_TASKS
+  /**
+   * Whether it has started tasks after reporting that it lacks them, and without a response. The
+   * protocol takes such a report for a release, so only the fence on commits protects these tasks.
+   */
+  isLate = false
+  #hasDisowned = false
   #reported: TaskLists | null = null
 
   constructor(memberId: string, joins: Partial<Heartbeat> = {}, topology: Topology = WORD_COUNT) {
@@ -50,6 +56,7 @@ export class Thread {
   request(changes: Partial<Heartbeat> = {}): Heartbeat {
     const isNews = this.epoch === 0 || this.#reported !== this.owned
     this.#reported = this.owned
+    this.#hasDisowned ||= isNews && this.owned !== this.assigned
     return {
       ...{ groupId: 'app', memberId: this.memberId, memberEpoch: this.epoch },
       ...{ clientId: 'client', clientHost: '/host', instanceId: null, rackId: null },
@@ -71,6 +78,7 @@ export class Thread {
       this.reset()
     }
     if (errorCode !== 0) return
+    this.#hasDisowned = false
     this.epoch = response?.memberEpoch ?? 0
     this.endpointsEpoch = response?.endpointInformationEpoch ?? 0
     if (activeTasks && standbyTasks) this.assigned = { activeTasks, standbyTasks }
@@ -78,6 +86,7 @@ export class Thread {
 
   /** Starts and stops tasks to match the assignment. */
   apply(): void {
+    if (this.owned !== this.assigned) this.isLate = this.#hasDisowned
     this.owned = this.assigned
   }
 
