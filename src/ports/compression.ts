@@ -18,8 +18,8 @@ export interface Compression {
   decompress(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array
   /**
    * The strict form of `decompress`, for batches from producers. It accepts exactly the framings
-   * that Kafka's Java reader accepts and returns the same output. The result is a view that is valid
-   * until the next call of any Compression.
+   * that Kafka's Java reader accepts and returns the same output. The result is a view that is
+   * valid until the next call of any Compression.
    */
   decompressProduced(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array
   /** Compresses `bytes`. Snappy output is xerial-framed, like that of Java clients. */
