@@ -1,5 +1,6 @@
 // The WebAssembly decoders against the reference decoders, on random and damaged input.
 // CODEC_ROUNDS sets the number of inputs for a longer run.
+import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { createScriptCompression } from '../../adapters/compression/script.ts'
 import { concatBytes } from '../../src/base/bytes.ts'
@@ -89,4 +90,14 @@ test('decompress() returns bytes that a later call leaves alone', () => {
     return compression.decompress('lz4', compression.compress('lz4', Uint8Array.of(byte)), 1)
   })
   expect(first).toEqual(Uint8Array.of(1))
+})
+
+test.runIf(process.arch === 'x64')('a processor without SIMD uses the reference decoders', () => {
+  const module = new URL('../../src/platform/compression.ts', import.meta.url)
+  const script = `import { createCompression } from '${module.href}'
+    const { compress, decompress } = createCompression()
+    console.log(...decompress('lz4', compress('lz4', Uint8Array.of(7)), 1))`
+  const args = ['--no-enable-sse4-1', '--input-type=module', '--eval', script]
+  const env = { ...process.env, FORCE_COLOR: '0' }
+  expect(execFileSync(process.execPath, args, { encoding: 'utf8', env })).toBe('7\n')
 })

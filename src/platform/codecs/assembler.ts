@@ -4,6 +4,7 @@
 
 /** The parts of the WebAssembly global that are used here. The Node types lack it. */
 declare const WebAssembly: {
+  readonly validate: (bytes: Uint8Array) => boolean
   readonly Module: new (bytes: Uint8Array) => object
   readonly Instance: new (module: object) => { readonly exports: Record<string, unknown> }
 }
@@ -73,11 +74,14 @@ export const when = (condition: Code, then: readonly Code[], other: readonly Cod
 export const repeat = (body: readonly Code[], condition: Code): Code =>
   flat([[0x03, VOID], ...body, condition, [0x0d, 0, END]])
 
-/** Compiles functions that share a memory of `memoryBytes`. Only touched pages become resident. */
+/**
+ * Compiles functions that share a memory of `memoryBytes`. Only touched pages become resident.
+ * Returns null if the runtime lacks SIMD, as on a virtual machine without SSE4.1.
+ */
 export function assemble<Name extends string>(
   functions: Readonly<Record<Name, Body>>,
   memoryBytes: number,
-): Assembled<Name> {
+): Assembled<Name> | null {
   const bodies = Object.values<Body>(functions)
   const nameOf = (name: string): number[] => sized([...new TextEncoder().encode(name)])
   const exported = Object.keys(functions).map((name, index) => [...nameOf(name), 0, index])
@@ -86,15 +90,16 @@ export function assemble<Name extends string>(
   const codeOf = (body: Body): number[] =>
     sized(flat([[1, 4, I32], ...body(...(variables as Parameters<Body>)), [END]]))
   // The header, then the sections of types, functions, memory, exports and code.
-  const bytes = [
+  const bytes = Uint8Array.from([
     ...[0, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
     ...section(1, [[0x60, 4, I32, I32, I32, I32, 1, I32]]),
     ...section(3, Array<number[]>(bodies.length).fill([0])),
     ...section(5, [[0, ...varint(memoryBytes / PAGE_BYTES)]]),
     ...section(7, [[...nameOf('memory'), 2, 0], ...exported]),
     ...section(10, bodies.map(codeOf)),
-  ]
-  const { exports } = new WebAssembly.Instance(new WebAssembly.Module(Uint8Array.from(bytes)))
+  ])
+  if (!WebAssembly.validate(bytes)) return null
+  const { exports } = new WebAssembly.Instance(new WebAssembly.Module(bytes))
   const memory = new Uint8Array((exports['memory'] as { buffer: ArrayBuffer }).buffer)
   return { ...exports, memory } as Assembled<Name>
 }

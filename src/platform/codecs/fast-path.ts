@@ -15,13 +15,15 @@ type Decoders = Assembled<'lz4Block' | 'snappyBlock'>
 /** Decodes `bytes`, which are also at the start of the memory. Returns the output's end, or -1. */
 type Decode = (decoders: Decoders, bytes: Uint8Array, start: number, stop: number) => number
 
-let shared: Decoders | null = null
+/** Undefined until the first use, and null if the runtime cannot run the decoders. */
+let shared: Decoders | null | undefined
 
 /** Returns the content as a view that is valid until the next call, or null if it declines. */
 export function decompressFast(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array | null {
   const decode = codec === 'lz4' ? lz4 : codec === 'snappy' ? snappy : null
   if (decode === null || bytes.length > INPUT_BYTES_MAX) return null
-  shared ??= assemble({ lz4Block, snappyBlock }, MEMORY_BYTES)
+  if (shared === undefined) shared = assemble({ lz4Block, snappyBlock }, MEMORY_BYTES)
+  if (shared === null) return null
   const { memory } = shared
   memory.set(bytes)
   memory[bytes.length] = 0
