@@ -148,19 +148,27 @@ function repartitionCounts(topology: Topology, partitionsOf: PartitionsOf): Map<
       if (partitions > 0) counts.set(name, partitions)
     }
   }
-  const waiting = new Set(
-    topology.subtopologies.toSorted((a, b) => Number(a.subtopologyId) - Number(b.subtopologyId)),
-  )
+  const writers = topology.subtopologies
+    .toSorted((a, b) => Number(a.subtopologyId) - Number(b.subtopologyId))
+    .map(({ sourceTopics, repartitionSourceTopics, repartitionSinkTopics: sinks }) => {
+      const inputs = namesOf(repartitionSourceTopics)
+      const fixed = largest(inputs, (name) => counts.get(name))
+      return { inputs, sinks, width: Math.max(fixed, largest(sourceTopics, partitionsOf)) }
+    })
+  const readers = new Map(writers.flatMap((one) => one.inputs.map((name) => [name, one] as const)))
+  const waiting = new Set(writers)
   for (let before = Infinity; waiting.size < before;) {
     before = waiting.size
     for (const writer of waiting) {
-      const count = writer.repartitionSourceTopics.reduce(
-        (widest, { name }) => Math.max(widest, counts.get(name) ?? 0),
-        largest(writer.sourceTopics, partitionsOf),
-      )
-      if (count === 0) continue
+      const { sinks, width } = writer
+      if (width === 0) continue
       waiting.delete(writer)
-      for (const sink of writer.repartitionSinkTopics) counts.set(sink, counts.get(sink) ?? count)
+      for (const sink of sinks) {
+        if (counts.has(sink)) continue
+        counts.set(sink, width)
+        const reader = readers.get(sink)
+        if (reader !== undefined) reader.width = Math.max(reader.width, width)
+      }
     }
   }
   return counts
