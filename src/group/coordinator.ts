@@ -144,7 +144,7 @@ export class GroupCoordinator {
     if (group === null) return notFound(`is not a ${type} group`)
     if ('errorCode' in group) return group
     const result = partition.change(entry, group, (at) => run(group as G, at))
-    const code = await writer.durable()
+    const code = await (mode === 'read' ? writer.durable() : partition.settled())
     return code === ErrorCode.NONE ? result : refused(code)
   }
 

@@ -8,6 +8,7 @@ import type { StateMachine } from '../coordinator/options.ts'
 import type { Writer } from '../coordinator/writer.ts'
 import type { Cancel } from '../ports/clock.ts'
 import { ClassicGroup } from './classic/group.ts'
+import { CONSUMER_PROTOCOL_TYPE } from './classic/subscription.ts'
 import { noBytes } from './classic/types.ts'
 import type {
   GroupEffect,
@@ -26,7 +27,8 @@ import type { ClassicService, ModernGroup, ModernType, Refusal } from './modern/
 import type { GroupLimits, GroupPorts } from './options.ts'
 import { decodeRecord, encodeRecord, MODERN_RECORDS } from './records.ts'
 import type { GroupRecord, ModernRecord, OffsetRecord } from './records.ts'
-import { isPortable, isStored, modernTombstones, modernTypeOf, Shard } from './shard.ts'
+import { isPortable, isStored, modernTombstones, modernTypeOf } from './shard.ts'
+import { placeholderGroup, Shard } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
 /** The client-supplied fields of a JoinGroup. */
@@ -36,8 +38,11 @@ export type SyncRequest = Omit<SyncEvent, 'at' | 'ticket'>
 
 const TOO_LARGE: Refusal = {
   errorCode: ErrorCode.UNKNOWN_SERVER_ERROR,
-  errorMessage: 'A record of the group exceeds max.message.bytes of __consumer_offsets.',
+  errorMessage: 'A name is too long, or a record exceeds max.message.bytes of __consumer_offsets.',
 }
+
+/** The time for which a confirmation of the leadership counts. It is far below a session. */
+const CONFIRMED_MS = 2000
 
 interface Timer {
   readonly dueMs: number
@@ -68,8 +73,9 @@ export class GroupPartition implements StateMachine {
   readonly #syncs = new Map<number, (reply: SyncReply) => void>()
   readonly #timers = new Map<string, Timer>()
   /** The records of the modern group that is being changed. */
-  readonly #staged: ModernRecord[] = []
+  readonly #staged: (ModernRecord | null)[] = []
   #lastTicket = 0
+  #confirmedMs = -Infinity
 
   constructor(writer: Writer, index: number, shared: PartitionDeps) {
     this.writer = writer
@@ -187,20 +193,34 @@ export class GroupPartition implements StateMachine {
     return code === ErrorCode.NONE ? reply : failed(code)
   }
 
+  /**
+   * Like `Writer.durable`, but fails soon after another broker has taken over. A heartbeat writes
+   * nothing, so members would otherwise keep partitions that the successor has given away.
+   */
+  async settled(): Promise<number> {
+    const startMs = this.#shared.ports.clock.monotonicMs()
+    if (startMs < this.#confirmedMs + CONFIRMED_MS) return this.writer.durable()
+    const code = await this.writer.confirmed()
+    if (code === ErrorCode.NONE) this.#confirmedMs = startMs
+    return code
+  }
+
   newMemberId({ instanceId, clientId }: JoinRequest): string {
     return `${instanceId ?? clientId}-${this.#shared.ports.crypto.uuid()}`
   }
 
   /** Runs a change of a modern group, and writes its records. */
   change<R>(entry: GroupEntry, group: ModernGroup, run: (at: Instant) => R): R | Refusal {
-    const { ports, counters } = this.#shared
     const at = this.now()
     const result = run(at)
     const records = this.#staged.splice(0)
     const old = entry.group
-    if (!records.every((record) => fits(encodeRecord(record), ports.log.batchBytesMax(), ports))) {
-      counters.refusedStores.value++
-      if (old === group) entry.group = this.build(entry, group.type)
+    if (!records.every((record) => this.#fits(record))) {
+      this.#shared.counters.refusedStores.value++
+      if (old === group) {
+        entry.group = this.build(entry, group.type)
+        entry.group.deadlines.inherit(group.deadlines)
+      }
       this.refresh(entry)
       return TOO_LARGE
     }
@@ -217,10 +237,16 @@ export class GroupPartition implements StateMachine {
     return result
   }
 
-  /** Replaces an empty modern group with an empty classic one. Its offsets stay. */
+  /** Replaces an empty modern group with an empty classic one. Its offsets keep their retention. */
   makeClassic(entry: GroupEntry): void {
-    entry.group = new ClassicGroup(entry.groupId, this.#shared.limits)
-    this.#apply(modernTombstones(entry))
+    const { groupId, group } = entry
+    const stored = {
+      ...must(placeholderGroup(groupId).group, 'A placeholder is no tombstone'),
+      protocolType: CONSUMER_PROTOCOL_TYPE,
+      stateTimestampMs: group.stateTimestampMs,
+    }
+    entry.group = ClassicGroup.restore(stored, this.#shared.limits, this.now())
+    this.#apply([{ kind: 'group', groupId, group: stored }, ...modernTombstones(entry)])
     this.refresh(entry)
   }
 
@@ -311,6 +337,11 @@ export class GroupPartition implements StateMachine {
     if (group.type === 'classic') this.#sendReplies(group.end(code, this.now()))
   }
 
+  #fits<R extends GroupRecord>(record: R | null): record is R {
+    const { ports } = this.#shared
+    return record !== null && fits(encodeRecord(record), ports.log.batchBytesMax(), ports)
+  }
+
   #apply(records: readonly GroupRecord[]): void {
     for (const record of records) this.shard.apply(record)
     this.write(records)
@@ -326,7 +357,7 @@ export class GroupPartition implements StateMachine {
     const extra = { ...first, memberId: ports.crypto.uuid(), instanceId: null, assignment: noBytes }
     const stored = { ...rest, members: [...members, extra] }
     const record = { kind: 'group', groupId: entry.groupId, group: stored } as const
-    if (!fits(encodeRecord(record), ports.log.batchBytesMax(), ports)) return
+    if (!this.#fits(record)) return
     entry.group = ClassicGroup.restore(stored, limits, at)
     this.#apply([record, ...modernTombstones(entry)])
     this.leave(entry, [extra])

@@ -10,6 +10,7 @@ import type { Assignment, DescribedGroup } from '../../wire/messages/69-consumer
 import type { Input } from '../../wire/schema.ts'
 import { CONSUMER_PROTOCOL_TYPE } from '../classic/subscription.ts'
 import type { Instant, MemberIdentity } from '../classic/types.ts'
+import type { Deadlines } from '../modern/deadlines.ts'
 import { checkEpoch, checkMemberCommit, refusal } from '../modern/members.ts'
 import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../modern/members.ts'
 import type { CommitScope, GroupHost, GroupType, ModernGroup, Refusal } from '../modern/types.ts'
@@ -54,19 +55,23 @@ export class ConsumerGroup implements ModernGroup {
   readonly type = 'consumer'
   readonly protocolType: string = CONSUMER_PROTOCOL_TYPE
   readonly classic: ClassicMembers
+  readonly deadlines: Deadlines
   readonly #core: Membership
 
   constructor(host: GroupHost, options: ConsumerOptions, at: Instant) {
     this.#core = new Membership(host, options, at)
     this.classic = new ClassicMembers(this.#core)
+    this.deadlines = this.#core.deadlines
   }
 
   get state(): string {
     return this.#core.state
   }
 
-  get topics(): ReadonlySet<string> {
-    return this.#core.subscriptions.names
+  /** Null while a pattern is unresolved, so that the offsets of its topics do not expire. */
+  get topics(): ReadonlySet<string> | null {
+    const { subscriptions } = this.#core
+    return subscriptions.isResolved ? subscriptions.names : null
   }
 
   get stateTimestampMs(): number {
@@ -82,7 +87,7 @@ export class ConsumerGroup implements ModernGroup {
   }
 
   get earliestMs(): number {
-    return this.#core.deadlines.earliestMs
+    return this.deadlines.earliestMs
   }
 
   expire(at: Instant): void {
@@ -93,7 +98,7 @@ export class ConsumerGroup implements ModernGroup {
   }
 
   extendDeadlines(byMs: number): void {
-    this.#core.deadlines.extend(byMs)
+    this.deadlines.extend(byMs)
   }
 
   /** Handles a ConsumerGroupHeartbeat [N1]. */

@@ -9,7 +9,8 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { Assignment, Assignor } from '../assignors/assignor.ts'
 import type { Instant, MemberIdentity } from '../classic/types.ts'
-import { Deadlines, hashTopics, isAssignmentDue } from '../modern/members.ts'
+import { Deadlines } from '../modern/deadlines.ts'
+import { hashTopics, isAssignmentDue } from '../modern/members.ts'
 import type { GroupHost } from '../modern/types.ts'
 import { JOINED, MemberState, NOTHING, partitionsOf, reconcile } from './reconcile.ts'
 import type { Owned, Progress } from './reconcile.ts'
@@ -75,10 +76,11 @@ export class Membership {
       ...[...targets.keys(), ...progress.keys()].filter((id) => !profiles.has(id)),
       ...[...patterns.keys()].filter((one) => this.subscriptions.resolutionOf(one) === undefined),
     ]
+    const isBehind = epochs.epoch > epochs.targetEpoch
     // The stored targets may be a mix of two assignments, so the next one must not wait.
-    if (profiles.size > 0 && epochs.epoch > epochs.targetEpoch) epochs.assignedMs = 0
-    // A restore from a snapshot drops the members. The retention of the offsets then starts now.
-    if (profiles.size === 0 && epochs.topicsHash !== 0) epochs.assignedMs = at.wallMs
+    if (profiles.size > 0 && isBehind) epochs.assignedMs = 0
+    // A snapshot or a crash can lose the time of the last leave. The retention then starts now.
+    if (profiles.size === 0 && (isBehind || epochs.topicsHash !== 0)) epochs.assignedMs = at.wallMs
   }
 
   get members(): ReadonlyMap<string, Member> {
@@ -146,6 +148,10 @@ export class Membership {
     if (profile.instanceId !== null) this.#byInstance.set(profile.instanceId, member)
     const isSameAssignor = profile.serverAssignor === old.profile.serverAssignor
     if (member.subscription !== old.subscription || !isSameAssignor) this.#bump()
+    // A classic client rejects partitions outside its subscription, so the next target cannot wait.
+    if (member.subscription !== old.subscription && profile.classicMemberMetadata !== null) {
+      this.epochs.assignedMs = 0
+    }
     this.#records.putProfile(id, profile)
     this.#unsubscribe(old.subscription)
     return member

@@ -1,6 +1,6 @@
 // Finds the topics that match the patterns of consumer groups. A search runs in short slices with
 // pauses between them, so the searches of a broker together use at most a quarter of its thread.
-// A costly pattern therefore delays only its own group.
+// A costly pattern slows the other searches, but no request.
 import { compileStepwise } from '../../base/regex/regex.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { GroupCoordinator } from '../coordinator.ts'

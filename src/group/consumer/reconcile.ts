@@ -88,7 +88,8 @@ export function reconcile(now: Progress, goal: Goal, owned: Owned): Progress {
     const isWanted = wanted.get(topicId)?.delete(partition) === true
     // Only an unsubscribed topic joins a running revocation.
     const isKept = isRevoking ? goal.topicIds.has(topicId) : isWanted
-    hold(isKept ? assigned : revoking, topicId, partition, epoch)
+    // A release needs a later epoch, or the member's late commits would still be valid after it.
+    hold(isKept || goal.epoch === now.epoch ? assigned : revoking, topicId, partition, epoch)
   }
   if (isRevoking && revoking.size === 0) return now
   const previousEpoch = now.epoch

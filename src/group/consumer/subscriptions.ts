@@ -62,6 +62,10 @@ export class Subscriptions {
     return this.#patterns.get(pattern)?.resolution
   }
 
+  get isResolved(): boolean {
+    return [...this.#patterns.values()].every(({ resolution }) => resolution !== null)
+  }
+
   /** Keeps the result of a pattern that is in use. */
   resolve(pattern: string, resolution: Resolution): void {
     const entry = this.#patterns.get(pattern)

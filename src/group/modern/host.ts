@@ -2,7 +2,8 @@
 // group on first use, and gives a group access to its records.
 import { must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
-import type { Schema } from '../../wire/schema.ts'
+import { OperatingError } from '../../base/errors.ts'
+import type { Input, Schema } from '../../wire/schema.ts'
 import { decodeVersioned, encodeTagged } from '../records.ts'
 import type { ModernRecord } from '../records.ts'
 import { slotOf } from '../shard.ts'
@@ -27,11 +28,11 @@ export class GroupTypes {
   }
 }
 
-/** Creates the host of a group. The group's writes collect in `staged`. */
+/** Creates the host of a group. Its writes collect in `staged`, with null for an unstorable one. */
 export function createHost(
   entry: GroupEntry,
   ports: ModernPorts,
-  staged: ModernRecord[],
+  staged: (ModernRecord | null)[],
 ): GroupHost {
   const { groupId } = entry
   const stage = (type: number, name: string | null, value: Uint8Array | null): void =>
@@ -40,7 +41,11 @@ export function createHost(
     groupId,
     topics: ports.topics,
     settings: () => ports.settings(groupId),
-    put: (type, name, schema, value) => stage(type, name, encodeTagged(0, schema, 0, value)),
+    put(type, name, schema, value) {
+      const bytes = encodeValue(schema, value)
+      if (bytes === null) staged.push(null)
+      else stage(type, name, bytes)
+    },
     delete: (type, name) => stage(type, name, null),
     read<T>(wanted: number, schema: Schema<T>) {
       const values = new Map<string, T>()
@@ -49,6 +54,16 @@ export function createHost(
       }
       return values
     },
+  }
+}
+
+/** Returns null if a string is too long. A client's grows when U+FFFD replaces invalid bytes. */
+function encodeValue<T>(schema: Schema<T>, value: Input<T>): Uint8Array | null {
+  try {
+    return encodeTagged(0, schema, 0, value)
+  } catch (error) {
+    if (error instanceof OperatingError) return null
+    throw error
   }
 }
 

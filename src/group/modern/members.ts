@@ -1,6 +1,5 @@
-// The rules that the members of all modern groups share: sessions, rebalance timeouts, member
-// epochs, and the changes of topics that need a new assignment. Each type of group keeps its own
-// members and assignments.
+// The rules that the members of all modern groups share: member epochs, and the changes of topics
+// that need a new assignment. Each type of group keeps its own members and assignments.
 import { crc32c } from '../../base/crc32c.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Instant, MemberIdentity } from '../classic/types.ts'
@@ -18,64 +17,6 @@ export const refusal = (errorCode: number, errorMessage: string): Refusal => ({
   errorCode,
   errorMessage,
 })
-
-/** The monotonic deadlines of a group's members. A member that misses one is removed. */
-export class Deadlines {
-  readonly #sessions = new Map<string, number>()
-  readonly #rebalances = new Map<string, number>()
-  #earliestMs = Infinity
-
-  /** No deadline is earlier. A renewal does not update it, so a heartbeat takes constant time. */
-  get earliestMs(): number {
-    return this.#earliestMs
-  }
-
-  renewSession(memberId: string, timeoutMs: number, at: Instant): void {
-    this.#set(this.#sessions, memberId, at.monotonicMs + timeoutMs)
-  }
-
-  /** Starts the time within which a member must give up partitions, unless it runs already. */
-  startRebalance(memberId: string, timeoutMs: number, at: Instant): void {
-    if (this.#rebalances.has(memberId)) return
-    this.#set(this.#rebalances, memberId, at.monotonicMs + timeoutMs)
-  }
-
-  endRebalance(memberId: string): void {
-    this.#rebalances.delete(memberId)
-  }
-
-  remove(memberId: string): void {
-    this.#sessions.delete(memberId)
-    this.#rebalances.delete(memberId)
-  }
-
-  extend(byMs: number): void {
-    for (const deadlines of [this.#sessions, this.#rebalances]) {
-      for (const [memberId, dueMs] of deadlines) deadlines.set(memberId, dueMs + byMs)
-    }
-  }
-
-  /** Removes and returns the members that have missed a deadline. */
-  takeExpired(at: Instant): string[] {
-    const expired: string[] = []
-    this.#earliestMs = Infinity
-    for (const deadlines of [this.#sessions, this.#rebalances]) {
-      for (const [memberId, dueMs] of deadlines) {
-        if (dueMs > at.monotonicMs) this.#earliestMs = Math.min(this.#earliestMs, dueMs)
-        else {
-          expired.push(memberId)
-          this.remove(memberId)
-        }
-      }
-    }
-    return expired
-  }
-
-  #set(deadlines: Map<string, number>, memberId: string, dueMs: number): void {
-    deadlines.set(memberId, dueMs)
-    this.#earliestMs = Math.min(this.#earliestMs, dueMs)
-  }
-}
 
 /**
  * Checks the epoch of a heartbeat [N2]. The previous epoch is valid if the member owns only

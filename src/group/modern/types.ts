@@ -14,6 +14,7 @@ import type { ClassicGroup } from '../classic/group.ts'
 import type { Instant, JoinEvent, JoinReply, MemberIdentity } from '../classic/types.ts'
 import type { StoredGroup, SyncEvent, SyncReply } from '../classic/types.ts'
 import type { OffsetOwner, TopicPartition } from '../offsets.ts'
+import type { Deadlines } from './deadlines.ts'
 
 /** The types of modern groups, spelled as in ListGroups. */
 export type ModernType = 'consumer' | 'share' | 'streams'
@@ -78,7 +79,7 @@ export interface GroupHost {
   settings(): ModernSettings
   /**
    * Adds a record to the current change, unless the log has the same value. The name must be
-   * storable. If a record exceeds a batch, the change is dropped and the group is restored.
+   * storable. If a record or a string is too long, the change is dropped and the group restored.
    */
   put<T>(type: number, name: string | null, schema: Schema<T>, value: Input<T>): void
   /** Adds a tombstone to the current change, unless the log lacks the key. */
@@ -115,6 +116,8 @@ export interface ModernGroup extends OffsetOwner {
   readonly type: ModernType
   readonly classic?: ClassicService
   readonly memberCount: number
+  /** A group that is restored after a dropped change inherits them. */
+  readonly deadlines: Deadlines
   /** Whether the group may expire once it has no offsets. */
   readonly isVacant: boolean
   /** The monotonic time at which to call `expire` next, or Infinity. */

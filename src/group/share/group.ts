@@ -10,7 +10,8 @@ import type { DescribedGroup } from '../../wire/messages/77-share-group-describe
 import * as stored from '../../wire/messages/internal/share-group.ts'
 import { unlessEqual, type Assignment } from '../assignors/assignor.ts'
 import type { Instant } from '../classic/types.ts'
-import { checkEpoch, Deadlines, hashTopics, isAssignmentDue } from '../modern/members.ts'
+import { Deadlines } from '../modern/deadlines.ts'
+import { checkEpoch, hashTopics, isAssignmentDue } from '../modern/members.ts'
 import { JOIN_EPOCH, LEAVE_EPOCH, refusal } from '../modern/members.ts'
 import type { GroupHost, GroupType, KnownTopic, ModernGroup, Refusal } from '../modern/types.ts'
 import { sharing } from './assignor.ts'
@@ -73,7 +74,7 @@ export class ShareGroup implements ModernGroup {
   readonly stateTopics: StateTopics
   readonly #host: GroupHost
   readonly #members = new Map<string, Member>()
-  readonly #deadlines = new Deadlines()
+  readonly deadlines: Deadlines = new Deadlines()
   /** The epoch is 0 until the group is stored. */
   #group: stored.ShareGroupMetadataValue
   #target: stored.ShareGroupTargetAssignmentMetadataValue
@@ -101,7 +102,7 @@ export class ShareGroup implements ModernGroup {
       member.assigned = assignmentOf(value.assignedPartitions)
     }
     const { shareSessionMs } = host.settings()
-    for (const id of this.#members.keys()) this.#deadlines.renewSession(id, shareSessionMs, at)
+    for (const id of this.#members.keys()) this.deadlines.renewSession(id, shareSessionMs, at)
   }
 
   get state(): string {
@@ -117,7 +118,7 @@ export class ShareGroup implements ModernGroup {
   }
 
   get earliestMs(): number {
-    return this.#deadlines.earliestMs
+    return this.deadlines.earliestMs
   }
 
   /** Stores the group if it is new, and asks for state in the topics. */
@@ -162,7 +163,7 @@ export class ShareGroup implements ModernGroup {
       this.#assign(at)
     }
     const hasChanged = this.#reconcile(memberId, member, isStale())
-    this.#deadlines.renewSession(memberId, shareSessionMs, at)
+    this.deadlines.renewSession(memberId, shareSessionMs, at)
     const soonMs = isStale() ? Math.max(shareAssignmentIntervalMs, PROMPT_HEARTBEAT_MS) : Infinity
     // An older epoch means that the response with the assignment was lost.
     const sends = hasChanged || request.subscribedTopicNames !== null || memberEpoch < member.epoch
@@ -195,12 +196,12 @@ export class ShareGroup implements ModernGroup {
   }
 
   expire(at: Instant): void {
-    const expired = this.#deadlines.takeExpired(at)
+    const expired = this.deadlines.takeExpired(at)
     if (expired.length > 0) this.#remove(expired)
   }
 
   extendDeadlines(byMs: number): void {
-    this.#deadlines.extend(byMs)
+    this.deadlines.extend(byMs)
   }
 
   /** A share group has no committed offsets. */
@@ -321,7 +322,7 @@ export class ShareGroup implements ModernGroup {
     for (const memberId of memberIds) this.#members.delete(memberId)
     this.#advance()
     for (const memberId of memberIds) {
-      this.#deadlines.remove(memberId)
+      this.deadlines.remove(memberId)
       for (const type of [CURRENT, TARGET, MEMBER]) this.#host.delete(type, memberId)
     }
   }

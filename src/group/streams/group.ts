@@ -16,7 +16,8 @@ import type { DescribedGroup } from '../../wire/messages/89-streams-group-descri
 import type { Instant, MemberIdentity } from '../classic/types.ts'
 import { JOINED, MemberState, NOTHING, ownsOnly, reconcile } from '../consumer/reconcile.ts'
 import type { Holdings, Owned } from '../consumer/reconcile.ts'
-import { checkEpoch, checkMemberCommit, Deadlines } from '../modern/members.ts'
+import { Deadlines } from '../modern/deadlines.ts'
+import { checkEpoch, checkMemberCommit } from '../modern/members.ts'
 import { isAssignmentDue, JOIN_EPOCH, LEAVE_EPOCH, refusal } from '../modern/members.ts'
 import type { CommitScope, GroupHost, ModernGroup, Refusal } from '../modern/types.ts'
 import { assignTasks } from './assignor.ts'
@@ -61,7 +62,7 @@ export class StreamsGroup implements ModernGroup {
   readonly #stored: StoredGroup
   readonly #members = new Map<string, StoredMember>()
   readonly #owners = new Owners()
-  readonly #deadlines = new Deadlines()
+  readonly deadlines: Deadlines = new Deadlines()
   readonly #planner: Planner
   /** Null after a change of members or tasks. */
   #endpoints: Endpoints | null = null
@@ -80,10 +81,12 @@ export class StreamsGroup implements ModernGroup {
       this.#owners.claim(member)
       this.#time(member, at)
     }
+    const isBehind = stored.epoch > stored.targetEpoch
     // The stored targets may be a mix of two assignments, so the next one must not wait.
-    if (!this.isVacant && stored.epoch > stored.targetEpoch) stored.assignedMs = 0
-    // A restore from a snapshot drops the members. The retention of the offsets then starts now.
-    if (this.isVacant && stored.basis.metadataHash !== 0) stored.assignedMs = at.wallMs
+    if (!this.isVacant && isBehind) stored.assignedMs = 0
+    // A snapshot or a crash can lose the time of the last leave. The retention then starts now.
+    if (this.isVacant && (isBehind || stored.basis.metadataHash !== 0))
+      stored.assignedMs = at.wallMs
   }
 
   get state(): 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'Stable' {
@@ -113,16 +116,16 @@ export class StreamsGroup implements ModernGroup {
   }
 
   get earliestMs(): number {
-    return this.#deadlines.earliestMs
+    return this.deadlines.earliestMs
   }
 
   expire(at: Instant): void {
-    const expired = this.#deadlines.takeExpired(at).flatMap((id) => this.#members.get(id) ?? [])
+    const expired = this.deadlines.takeExpired(at).flatMap((id) => this.#members.get(id) ?? [])
     if (expired.length > 0) this.#remove(expired, at)
   }
 
   extendDeadlines(byMs: number): void {
-    this.#deadlines.extend(byMs)
+    this.deadlines.extend(byMs)
   }
 
   /** Handles a heartbeat that `checkHeartbeat` has accepted [K2]. */
@@ -297,7 +300,7 @@ export class StreamsGroup implements ModernGroup {
   #drop(member: StoredMember): void {
     this.#members.delete(member.id)
     this.#owners.release(member)
-    this.#deadlines.remove(member.id)
+    this.deadlines.remove(member.id)
     this.#endpoints = null
     records.deleteMember(this.#host, member)
   }
@@ -353,15 +356,15 @@ export class StreamsGroup implements ModernGroup {
     this.#owners.release(member)
     member.progress = progress
     this.#owners.claim(member)
-    this.#deadlines.endRebalance(member.id)
+    this.deadlines.endRebalance(member.id)
     records.putProgress(this.#host, member)
   }
 
   /** Renews a member's session, and limits the time in which it must give up tasks. */
   #time({ id, profile, progress }: StoredMember, at: Instant): void {
-    this.#deadlines.renewSession(id, this.#host.settings().streamsSessionMs, at)
+    this.deadlines.renewSession(id, this.#host.settings().streamsSessionMs, at)
     if (progress.revoking.size > 0)
-      this.#deadlines.startRebalance(id, profile.rebalanceTimeoutMs, at)
+      this.deadlines.startRebalance(id, profile.rebalanceTimeoutMs, at)
   }
 
   #statusOf({ profile }: StoredMember, delay: string | null): Status[] {

@@ -78,6 +78,19 @@ test('a revocation, the offsets and the group settings survive failovers [N3, N1
     expect(await list('Classic')).toEqual([])
   }))
 
+test('a coordinator that is cut off stops confirming the partitions of its members', () =>
+  SimCluster.run({ settings: { 'offsets.topic.num.partitions': '1' } }, async (c) => {
+    await c.client.createTopic('orders')
+    const beat = (broker: number, fields: Fields) =>
+      c.client.call(broker, Api.consumerGroupHeartbeat, 1, { ...JOIN, ...fields })
+    const { memberEpoch } = await atCoordinator(c, 'g', async (at) => succeeded(await beat(at, {})))
+    const old = await c.client.coordinatorOf('g')
+    c.isolate([old])
+    await c.sleep(5000)
+    expect((await beat(old, { memberEpoch })).errorCode).toBe(ErrorCode.NOT_COORDINATOR)
+    await atCoordinator(c, 'g', async (at) => succeeded(await beat(at, { memberEpoch })))
+  }))
+
 test('invalid heartbeats are refused and create no group [N1, N5]', () =>
   SimCluster.run({ brokers: 1 }, async (c) => {
     await c.client.retry(() => c.client.coordinatorOf('g'))

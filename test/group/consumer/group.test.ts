@@ -362,10 +362,10 @@ describe('a conversion [N9]', () => {
       mayDescribe: () => true,
     })
     await world.clock.pass(1)
-    expect([...group.topics]).toEqual(['b'])
+    expect([...(group.topics ?? [])]).toEqual(['b'])
     const old = new Classic(world, ['a'], 'i')
     await rounds(world, [old])
-    expect([[...group.topics], shares([old]), world.group]).toEqual([['a'], [4], group])
+    expect([[...(group.topics ?? [])], shares([old]), world.group]).toEqual([['a'], [4], group])
     expect(world.state().join()).not.toContain('"type":16')
   })
 
