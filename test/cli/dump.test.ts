@@ -6,9 +6,16 @@ import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { services } from '../../src/cli/wiring.ts'
 import { offset } from '../../src/base/units.ts'
+import { ClusterImage } from '../../src/cluster/image.ts'
+import { encodeSnapshot } from '../../src/cluster/snapshot.ts'
 import { startBroker } from '../../src/main.ts'
 import { saveLogStart } from '../../src/log/partition/log-start.ts'
 import { openDisk } from '../../src/platform/disk.ts'
+import { createCrypto } from '../../src/platform/crypto.ts'
+import { toArchived } from '../../src/share-state/archive.ts'
+import { encodeState } from '../../src/share-state/records.ts'
+import { NO_STATE } from '../../src/share-state/shard.ts'
+import { encodeClusterSnapshot } from '../../src/tier/bucket/snapshot.ts'
 import { runCli } from './harness.ts'
 import type { Outcome } from './harness.ts'
 
@@ -160,6 +167,23 @@ describe('dump', () => {
     )
     const text = await dump(pick(closed, /log-\d{16}\.wal$/))
     expect(text.out).toContain('"name":"orders"')
+  })
+
+  test('prints the state of share groups in a bucket snapshot', async () => {
+    const key = { groupId: 'g', topicId: '00000000-0000-0000-0000-000000000007', partition: 3 }
+    const times = { snapshotEpoch: 0, createTimestamp: 0, writeTimestamp: 0 }
+    const groups = [
+      toArchived(encodeState({ key, state: { ...NO_STATE, ...times, startOffset: 5 } })),
+    ]
+    const snapshot = {
+      madeMs: 0,
+      clusterId: 'c',
+      metadata: encodeSnapshot(ClusterImage.empty()),
+      groups,
+    }
+    const file = join(folder, 'bucket.snap')
+    await writeFile(file, encodeClusterSnapshot(createCrypto(), snapshot))
+    expect(kind(await rows(file), 'share')).toEqual([{ what: 'share', ...key, startOffset: 5 }])
   })
 
   test('prints Raft state, directory identity and log start offset', async () => {

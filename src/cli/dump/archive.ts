@@ -6,6 +6,7 @@ import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import { decodeRecord } from '../../group/records.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { int32At } from '../../record/header.ts'
+import { fromArchived } from '../../share-state/archive.ts'
 import { decodeOwner } from '../../tier/bucket/claim.ts'
 import { decodeClusterSnapshot } from '../../tier/bucket/snapshot.ts'
 import { decodeIndex, type SlotEntry } from '../../tier/cache/slot-index.ts'
@@ -122,6 +123,11 @@ function snapshotRows(crypto: Crypto, bytes: Uint8Array): DumpRow[] {
     rows.push({ what: kind, ...record })
   }
   for (const { key, value } of groups) {
+    const share = fromArchived({ key, value })
+    if (share !== null) {
+      rows.push({ what: 'share', ...share.key, startOffset: share.state?.startOffset ?? null })
+      continue
+    }
     const record = decodeRecord(key, value)
     if (record === null) throw new FormatError('A snapshot has a record of unknown kind')
     if (record.kind === 'offset') {

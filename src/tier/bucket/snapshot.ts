@@ -41,7 +41,8 @@ const FORMAT: EnvelopeFormat = { name: 'a snapshot', magic: 0x53544d53, version:
 /** Number of snapshots to retain. */
 const SNAPSHOTS_MAX = 5
 
-function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot): Uint8Array {
+/** Encodes a snapshot as an object. */
+export function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot): Uint8Array {
   const { policy } = snapshot
   return encodeEnvelope(crypto, { ...FORMAT, version: policy ? 2 : 1 }, 4096, (to) => {
     const bytes = (value: Uint8Array): void => {
