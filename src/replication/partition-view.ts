@@ -233,7 +233,9 @@ export class PartitionView {
     return () => this.#watchers.delete(wake)
   }
 
-  findTimestamp(timestampMs: number, isolation: Isolation): Promise<TimestampHit | null> {
+  async findTimestamp(timestampMs: number, isolation: Isolation): Promise<TimestampHit | null> {
+    // Without the archive, a search would find a later record.
+    while (this.tierOpening !== null) await this.tierOpening
     const end = this.#visibleEnd(isolation)
     return searchArchiveThenLocal(
       this.log,
@@ -243,6 +245,7 @@ export class PartitionView {
   }
 
   async findMaxTimestamp(isolation: Isolation = 0): Promise<TimestampHit | null> {
+    while (this.tierOpening !== null) await this.tierOpening
     const end = this.#visibleEnd(isolation)
     const local = await findMaxTimestamp(this.log, this.#reader, this.#tools, end)
     const archived = (await this.#archive?.findMaxTimestamp(this.#tools)) ?? null
