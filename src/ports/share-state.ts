@@ -57,6 +57,7 @@ export interface ShareStateStore {
    * Creates the share group if it is missing, and the state of each partition of a topic that has
    * none. It needs no member, checks no rights, and resolves to 0 once `read` will succeed. The id
    * of a group of another type gets GROUP_ID_NOT_FOUND. The group stays until it is deleted.
+   * A new state starts at the log start, unless the group sets `share.auto.offset.reset`.
    */
   attach(groupId: string, topicId: string): Promise<number>
   /**

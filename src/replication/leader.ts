@@ -379,6 +379,18 @@ export class Leader implements Partition {
     return this.#conditions.wait(isConfirmed, this.#store.clock.monotonicMs() + CONFIRM_WAIT_MS)
   }
 
+  pinOffsets(end: number): Promise<boolean> | null {
+    const { log } = this
+    const needed = Math.min(end, this.#highWatermark)
+    // Several replicas skip offsets after a loss.
+    const isAlone = this.#core.state.assignment.copyset.length === 1
+    if (!isAlone || log.settings.ackAfter === 'fsync' || needed <= log.persistedEnd) return null
+    const persisting = log.persist()
+    this.#store.background('persist', persisting)
+    const isPersisted = (): boolean => needed <= log.persistedEnd
+    return persisting.then(isPersisted, isPersisted)
+  }
+
   read(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
     return this.view.read(from, limits)
   }

@@ -156,6 +156,11 @@ export interface Partition {
   /** Like `confirm`, but asks a write quorum whatever `read.quorum` is. */
   confirmEpoch(): Promise<boolean>
   /**
+   * Makes sure that no crash can give the offsets below `end` to other records. Only a single
+   * replica without `ack.after=fsync` needs a sync for that; others return null. False is a failure.
+   */
+  pinOffsets(end: number): Promise<boolean> | null
+  /**
    * Reads whole batches from the one that contains `from`, up to the bound of `isolation`, at most
    * `maxBytes` but at least one batch if `atLeastOne`. Synchronous when the bytes are in the write
    * cache; else a promise.

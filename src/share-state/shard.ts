@@ -40,7 +40,7 @@ export const NO_STATE: ShareState = {
 export const outcome = (code: number): StateResult => ({ ...NO_STATE, code })
 
 /** Maximum batches in a state. Its record then stays below half of the default batch size. */
-export const BATCHES_MAX = 20_000
+export const BATCHES_MAX = 25_000
 
 /** The surroundings of a shard. */
 export interface ShardPorts {

@@ -16,6 +16,8 @@ export interface Mark {
   /** The owner and the monotonic end of the lock. They are '' and Infinity without a lock. */
   readonly holder: string
   readonly expiresMs: number
+  /** Whether a consumer rejected a discarded record. It is not stored, so a reload makes it null. */
+  readonly isRejected: boolean | null
   /** The mark has changed since the last write began. */
   readonly isDirty: boolean
 }
@@ -38,6 +40,7 @@ export const FRESH: Mark = {
   width: 0,
   holder: '',
   expiresMs: Infinity,
+  isRejected: null,
   isDirty: false,
 }
 
@@ -51,6 +54,7 @@ const isSame = (a: Mark, b: Mark): boolean =>
   a.width === b.width &&
   a.holder === b.holder &&
   a.expiresMs === b.expiresMs &&
+  a.isRejected === b.isRejected &&
   a.isDirty === b.isDirty
 
 /** Runs that cover `[start, end)` without holes. All later offsets are FRESH. */
@@ -114,9 +118,7 @@ export class Spans {
       add(high, to, mark)
     }
     assert(merged.at(-1)?.to === old.at(-1)?.to, 'A change leaves no hole')
-    const rest = spans.splice(first).slice(old.length)
-    for (const span of merged) spans.push(span)
-    for (const span of rest) spans.push(span)
+    spans.splice(first, old.length, ...merged)
     const open = spans.findIndex(({ mark }) => !isFinal(mark))
     this.#start = spans[open]?.from ?? this.end
     spans.splice(0, open < 0 ? spans.length : open)

@@ -256,7 +256,7 @@ export class ShareWindow {
     }
     const isRejected = type === AcknowledgeType.REJECT
     this.#counts[isRejected ? 'rejected' : 'released'].value += count
-    return isRejected ? this.#discarded(mark) : this.#unlocked(mark, count)
+    return isRejected ? this.#discarded(mark, true) : this.#unlocked(mark, count)
   }
 
   /** Ends the locks that are due at `nowMs`. */
@@ -319,11 +319,12 @@ export class ShareWindow {
   #unlocked(mark: Mark, count: number): Mark {
     if (mark.deliveries < this.#rules().deliveriesMax) return this.#moved(mark, 'available')
     this.#counts.exhausted.value += count
-    return this.#discarded(mark)
+    return this.#discarded(mark, false)
   }
 
-  #discarded(mark: Mark): Mark {
-    return this.#moved(mark, this.#rules().hasDeadLetters ? 'archiving' : 'archived')
+  #discarded(mark: Mark, isRejected: boolean): Mark {
+    if (!this.#rules().hasDeadLetters) return this.#moved(mark, 'archived')
+    return { ...this.#moved(mark, 'archiving'), isRejected }
   }
 
   /** Returns the unlocked mark in a new state, which must be stored. */

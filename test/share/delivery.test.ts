@@ -1,9 +1,13 @@
 // ShareFetch, ShareAcknowledge and dead letters on simulated brokers. SHARE_SEEDS=N runs more seeds
 // of the last test.
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { OperatingError } from '../../src/base/errors.ts'
+import { brokerSetting } from '../../src/config/broker-settings.ts'
+import { BATCHES_MAX } from '../../src/share-state/shard.ts'
 import { AcknowledgeType } from '../../src/share/delivery.ts'
+import { OVERSHOOT_MAX } from '../../src/share/window.ts'
+import { PartitionTier } from '../../src/tier/partition-tier.ts'
 import { grant, revoke, secured } from '../broker/authorization/secured.ts'
 import { Api, type TopicRef } from '../broker/requests.ts'
 import { acl } from '../security/acl/support.ts'
@@ -18,6 +22,11 @@ const DLQ = 'errors.deadletterqueue.topic.name'
 const COPY = 'errors.deadletterqueue.copy.record.enable'
 const ENABLED = { 'errors.deadletterqueue.group.enable': 'true' }
 const OFFSET = '__dlq.errors.offset'
+const TIERED = {
+  'remote.storage.enable': 'true',
+  'tier.upload.max.lag.ms': '1000',
+  'local.retention.bytes': '1',
+}
 
 const values = (count: number, prefix = 'v'): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`)
@@ -160,6 +169,12 @@ test(
   ),
 )
 
+test('No setting allows a state that the coordinator cannot store', () => {
+  const maxOf = (name: string): number => brokerSetting(`group.share.max.${name}`)?.max ?? Infinity
+  expect(maxOf('partition.max.record.locks') + OVERSHOOT_MAX).toBeLessThan(BATCHES_MAX)
+  expect(maxOf('delivery.count.limit')).toBeLessThan(2 ** 15)
+})
+
 test.for([
   ['latest', '6-7#1'],
   ['by_duration:PT30S', '3-7#1'],
@@ -259,6 +274,75 @@ test(
       expect(await a.acknowledge([[0, 4, ACCEPT]])).not.toBe(0)
     },
     { brokers: 3 },
+  ),
+)
+
+test(
+  'A leader that is cut off renews no lock, because its successor has given the record away',
+  world(
+    EARLIEST,
+    async ({ cluster, topic, a, b, produce }) => {
+      await produce(5)
+      expect(await a.poll({ maxWaitMs: 5000 })).toBe('0-4#1')
+      cluster.isolate([1])
+      await cluster.sleep(5000)
+      b.broker = await cluster.client.leaderOf(topic)
+      expect(await b.poll({ maxWaitMs: 5000 })).toBe('0-4#1')
+      const code = await a.acknowledge([[0, 4, RENEW]], { isRenewAck: true })
+      expect(code).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    },
+    { brokers: 3 },
+  ),
+)
+
+test.for(['earliest', 'latest'])(
+  'From %s, a group skips no new record after its only replica has lost its memory',
+  (reset) =>
+    world({ 'share.auto.offset.reset': reset }, async ({ cluster, topic, a, produce }) => {
+      const resource = { resourceType: 2, resourceName: topic.name }
+      await configure(cluster.client, { 'ack.after': 'memory' }, resource)
+      await produce(5)
+      if ((await a.poll()) !== '') expect(await a.acknowledge([[0, 4, ACCEPT]])).toBe(0)
+      await restart(cluster, a)
+      const at = await produce(2)
+      expect(await a.poll({ maxWaitMs: 5000 })).toBe(`${at}-${at + 1}#1`)
+    })(),
+)
+
+test(
+  'A partition that is added to a topic in use starts at its first record',
+  world({ 'share.auto.offset.reset': 'latest' }, async ({ cluster, topic, a }) => {
+    const { client } = cluster
+    await a.poll()
+    const topics = [{ name: topic.name, count: 2, assignments: null }]
+    await client.call(1, Api.createPartitions, 3, { timeoutMs: 5000, topics })
+    await client.produce(topic, values(3), 1)
+    const joining = { groupId: GROUP, memberId: 'm', subscribedTopicNames: [topic.name] }
+    await client.call(1, Api.shareGroupHeartbeat, 1, joining)
+    expect(await new ShareConsumer(client, 'm', topic, 1).poll()).toBe('0-2#1')
+  }),
+)
+
+test(
+  'by_duration searches an archive that the new leader is still opening',
+  world(
+    { 'share.auto.offset.reset': 'by_duration:PT1H' },
+    async ({ cluster, topic, a, produce }) => {
+      await configure(cluster.client, TIERED, { resourceType: 2, resourceName: topic.name })
+      for (let round = 0; round < 3; round++) await produce(5).then(() => cluster.sleep(2000))
+      const logOf = (id: number) =>
+        cluster.machine(id).broker.partitions.byId(topic.topicId)?.replicas[0]?.view.log
+      await cluster.until(() => [2, 3].every((id) => (logOf(id)?.localStart ?? 0) > 0))
+      const open = PartitionTier.open.bind(PartitionTier)
+      const slow = vi.spyOn(PartitionTier, 'open')
+      slow.mockImplementation((...args) => cluster.sleep(5000).then(() => open(...args)))
+      onTestFinished(() => slow.mockRestore())
+      cluster.machine(1).kill()
+      await cluster.sleep(2000)
+      a.broker = await cluster.client.leaderOf(topic)
+      expect(await a.poll({ maxWaitMs: 8000, maxRecords: 1 })).toBe('0-4#1')
+    },
+    { brokers: 3, settings: { 'log.retention.check.interval.ms': '1000' } },
   ),
 )
 
@@ -377,6 +461,26 @@ test(
   ),
 )
 
+test(
+  'A letter names a reject on the last delivery as a reject',
+  world(
+    { ...EARLIEST, [DLQ]: 'dlq.jobs', 'share.delivery.count.limit': '2' },
+    async ({ cluster, a, produce, metric }) => {
+      const dlq = await cluster.client.createTopic('dlq.jobs', { configs: ENABLED })
+      await produce(2)
+      await a.poll()
+      expect(await a.poll({}, [0, 1, RELEASE])).toBe('0-1#2')
+      await a.acknowledge([[0, 1, REJECT, RELEASE]])
+      await cluster.until(() => metric('records_total', 'dead_lettered') === 2)
+      const letters = await lettersIn(cluster.client, dlq)
+      expect(letters.map((one) => one['__dlq.errors.message'])).toEqual([
+        'Offset rejected by client.',
+        'Offset delivery count exceeded the threshold.',
+      ])
+    },
+  ),
+)
+
 const [READ, WRITE, ALTER_CONFIGS, DENY] = [3, 4, 11, 2]
 const onGroup = (operation: number, principal = 'User:alice') =>
   acl({ resourceType: 3, resourceName: GROUP, operation, principal })
@@ -434,6 +538,20 @@ test(
   }),
 )
 
+test(
+  'A poll ends if the right to the group is revoked',
+  secured(async ({ cluster, admin, login }) => {
+    const topic = await admin.createTopic('jobs')
+    await grant(admin, [onGroup(READ), acl({ resourceName: 'jobs', operation: READ })])
+    await subscribe(cluster, topic)
+    const polling = new ShareConsumer(await login('alice'), 'm', topic).poll({ maxWaitMs: 5000 })
+    await cluster.sleep(1000)
+    await revoke(admin, [onGroup(READ)])
+    await admin.produce(topic, ['v'])
+    expect(await polling).toBe('')
+  }),
+)
+
 /** Consumes one partition until `isDone`. It rejects or releases some records, and drops others. */
 async function work(
   cluster: SimCluster,
@@ -478,11 +596,6 @@ async function work(
 }
 
 const SEEDS = Array.from({ length: Number(process.env['SHARE_SEEDS'] ?? 1) }, (_, i) => i + 1)
-const TIERED = {
-  'remote.storage.enable': 'true',
-  'tier.upload.max.lag.ms': '1000',
-  'local.retention.bytes': '1',
-}
 
 test.for(SEEDS)(
   'Every record is accepted or dead-lettered through kills, seed %i',

@@ -82,8 +82,8 @@ export async function writeDeadLetters(
         offset: at,
         group: groupId,
         'delivery.count': mark.deliveries,
-        // The stored state has no cause, so a reject of the last delivery reads as exhaustion.
-        message: mark.deliveries >= group.shareDeliveriesMax ? EXHAUSTED : REJECTED,
+        message:
+          (mark.isRejected ?? mark.deliveries < group.shareDeliveriesMax) ? REJECTED : EXHAUSTED,
       }).map(([name, text]) => ({
         key: encoder.encode(HEADER_PREFIX + name),
         value: encoder.encode(String(text)),

@@ -221,7 +221,11 @@ export class ShareRequests {
       isExact,
       rangeRecords: isExact || request.batchSize <= 0 ? Infinity : request.batchSize,
       memory: context.connection.responseMemory,
-      refusal: (target) => this.#refusal(context, target),
+      // A revoked right to the group ends the wait without records. The next request is refused.
+      refusal: (target) =>
+        context.access.allows(Operation.READ, ResourceType.GROUP, session.groupId)
+          ? this.#refusal(context, target)
+          : DONE,
     })
     return deliveries
   }

@@ -15,11 +15,11 @@ import type { GroupSettings } from '../../config/resources/group-values.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Cancel } from '../../ports/clock.ts'
-import type { SharePartitionKey } from '../../ports/share-state.ts'
+import type { SharePartitionKey, ShareState } from '../../ports/share-state.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { Isolation, Partition } from '../../replication/partition.ts'
 import { Waiters } from '../../replication/waiters.ts'
-import type { Acknowledgement } from '../../share/delivery.ts'
+import { AcknowledgeType, type Acknowledgement } from '../../share/delivery.ts'
 import { ShareWindow } from '../../share/window.ts'
 import type { Claim, Counts, Rules, Taken } from '../../share/window.ts'
 import { leaderOf } from '../cluster-log/partition-lookup.ts'
@@ -102,7 +102,7 @@ export class SharePartition {
   #isWriting = false
   #writeFailures = 0
   #isArchiving = false
-  #isConfirming = false
+  #confirming: Promise<void> | null = null
   #confirmedMs = -Infinity
   #timer: { readonly atMs: number; readonly cancel: Cancel } | null = null
 
@@ -135,7 +135,7 @@ export class SharePartition {
       if (!this.#leads(leader, leaderEpoch)) return NOT_LEADER
       // The start must be durable before any delivery. Another leader would choose a later one.
       const first = { ...epochs, startOffset, deliveryCompleteCount: 0, stateBatches: [] }
-      const code = await store.write(this.key, first)
+      const code = await this.#store(leader, first)
       return code === ErrorCode.NONE ? this.#load(isQueue) : stateError(code)
     }
     if (this.closed !== null) return this.closed
@@ -190,7 +190,7 @@ export class SharePartition {
 
   /** Whether records may appear within moments, without any new ones in the log. */
   get isBusy(): boolean {
-    return this.active === null || this.active.reader.isReading || this.#isConfirming
+    return this.active === null || this.active.reader.isReading || this.#confirming !== null
   }
 
   /** Whether closing would lose no lock and no work. */
@@ -250,15 +250,14 @@ export class SharePartition {
     const { member, ports, supervisor } = this.#deps
     const nowMs = ports.clock.monotonicMs()
     if (member.hasLease || nowMs - this.#confirmedMs < CONFIRMED_MS) return true
-    if (this.#isConfirming) return false
-    this.#isConfirming = true
-    const confirming = leader.confirmEpoch().then((isLeader) => {
-      this.#isConfirming = false
+    if (this.#confirming !== null) return false
+    this.#confirming = leader.confirmEpoch().then((isLeader) => {
+      this.#confirming = null
       if (!isLeader) return this.close(NOT_LEADER)
       this.#confirmedMs = ports.clock.monotonicMs()
       this.#wake()
     })
-    supervisor.watch('confirm share leader', confirming)
+    supervisor.watch('confirm share leader', this.#confirming)
     return false
   }
 
@@ -274,7 +273,10 @@ export class SharePartition {
     if (!active.window.acknowledge(by, acknowledgements)) return NOT_HELD
     this.usedMs = this.#deps.ports.clock.monotonicMs()
     this.#changed(active)
-    return this.#durable(active)
+    // A renewal writes nothing, so no fence would stop it on a former leader.
+    const renews = acknowledgements.some(({ type }) => type === AcknowledgeType.RENEW)
+    if (renews && !this.#isConfirmed(active)) await this.#confirming
+    return this.closed ?? this.#durable(active)
   }
 
   /** Ends the locks of a holder. Unless `counts`, their deliveries are undone. */
@@ -344,7 +346,7 @@ export class SharePartition {
     while (this.active === active && window.version > this.#durableVersion) {
       const { version } = window
       const change = { ...epochs, ...window.takeChange(this.#writeFailures > 0) }
-      const code = await this.#deps.store.write(this.key, change)
+      const code = await this.#store(active.leader, change)
       if (code === ErrorCode.NONE) {
         this.#durableVersion = version
         this.#waiters.completeUpTo(version)
@@ -356,6 +358,13 @@ export class SharePartition {
       } else this.close(stateError(code))
     }
     this.#isWriting = false
+  }
+
+  /** The state must not outlast its records, or it would settle new ones at the same offsets. */
+  async #store(leader: Partition, change: ShareState): Promise<number> {
+    const end = Math.max(change.startOffset, (change.stateBatches.at(-1)?.lastOffset ?? -1) + 1)
+    if ((await leader.pinOffsets(end)) === false) return NO_COORDINATOR.code
+    return this.#deps.store.write(this.key, change)
   }
 
   /** Archives discarded records once their letters are durable. It never gives one up. */

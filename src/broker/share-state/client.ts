@@ -19,6 +19,8 @@ const UNAVAILABLE: readonly number[] = [
   COORDINATOR_NOT_AVAILABLE,
 ]
 
+/** Maximum requests to the share coordinators that one job or query has in flight. */
+export const CONCURRENCY = 500
 /** Maximum requests without a result. Further ones get COORDINATOR_NOT_AVAILABLE. */
 const PENDING_MAX = 100_000
 /** Maximum requests in a call, and their estimated size after which a call takes no more. */

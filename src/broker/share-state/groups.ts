@@ -4,6 +4,7 @@
 //
 // One job runs per group at a time. This file checks no rights.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { scopedConfigs } from '../../cluster/scopes.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Instant } from '../../group/classic/types.ts'
 import { JOIN_EPOCH, LEAVE_EPOCH, refusal } from '../../group/modern/members.ts'
@@ -11,15 +12,14 @@ import type { KnownTopic, Refusal } from '../../group/modern/types.ts'
 import { isStorable } from '../../group/records.ts'
 import type { ShareGroup, ShareHeartbeat, ShareReply } from '../../group/share/group.ts'
 import type { StateWork } from '../../group/share/topics.ts'
-import type { SharePartitionKey } from '../../ports/share-state.ts'
+import type { SharePartitionKey, ShareState } from '../../ports/share-state.ts'
 import { Step } from '../../share-state/shard.ts'
-import { failureCode, type ShareStateClient } from './client.ts'
+import { CONCURRENCY, failureCode, type ShareStateClient } from './client.ts'
 import type { ShareStateDeps } from './context.ts'
+import { boundsOf } from './progress.ts'
 
 /** How long a heartbeat waits for new state, so that its response can assign the partitions. */
 const HEARTBEAT_WAIT_MS = 1000
-/** Maximum requests to the share coordinators that one job or query has in flight. */
-export const CONCURRENCY = 500
 
 const UNAVAILABLE = refusal(
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -119,7 +119,9 @@ export class ShareGroups {
         group.claim([topic])
         group.stateTopics.doubt([topic.topicId])
       })
-      return refused ?? this.#settle(groupId)
+      const own = scopedConfigs(this.#deps.member.image(), 'group', groupId)
+      const isEarliest = !own.has('share.auto.offset.reset')
+      return refused ?? this.#settle(groupId, isEarliest ? topic.topicId : null)
     })
   }
 
@@ -186,43 +188,71 @@ export class ShareGroups {
     })
   }
 
-  /** Fulfils the group's intents. A topic needs two steps at most: a deletion and a creation. */
-  async #settle(groupId: string): Promise<Refusal | null> {
+  /**
+   * Fulfils the group's intents. A topic needs two steps at most: a deletion and a creation.
+   * `queueId` names a topic that starts at its first records, whoever fetches them.
+   */
+  async #settle(groupId: string, queueId: string | null = null): Promise<Refusal | null> {
     for (let step = 0; step < 2; step++) {
       const work = await this.with(groupId, 'read', (group) => group.stateTopics.work())
       if (isRefusal(work)) return work
       if (work.length === 0) break
       const refused =
-        (await this.#perform(groupId, work)) ??
+        (await this.#perform(groupId, work, queueId)) ??
         (await this.with(groupId, 'write', (group) => group.stateTopics.finish(work)))
       if (refused) return refused
     }
     return null
   }
 
-  async #perform(groupId: string, work: readonly StateWork[]): Promise<Refusal | null> {
+  async #perform(
+    groupId: string,
+    work: readonly StateWork[],
+    queueId: string | null,
+  ): Promise<Refusal | null> {
     const coordinator = this.#deps.groups.locate(groupId)
     if (typeof coordinator === 'number') return { errorCode: coordinator, errorMessage: null }
-    const keys = work.flatMap(({ topicId, deletes, from, to }) =>
+    const keys = work.flatMap(({ topicId, deletes, from, to, ready }) =>
       Array.from({ length: to - from }, (_, at) => {
-        return { groupId, topicId, partition: from + at, deletes }
+        return { groupId, topicId, partition: from + at, deletes, ready }
       }),
     )
     const failures: number[] = []
-    const run = async (step: number, key: SharePartitionKey, stateEpoch = -1): Promise<number> => {
+    const run = async (
+      step: number,
+      key: SharePartitionKey,
+      of?: Partial<ShareState>,
+    ): Promise<number> => {
       if (failures.length > 0) return -1
-      const result = await this.#client.run(step, key, { stateEpoch })
+      const result = await this.#client.run(step, key, of)
       if (!DONE.includes(result.code)) failures.push(result.code)
       return result.stateEpoch
     }
     await forEachConcurrent(keys, CONCURRENCY, async (key) => {
-      const stateEpoch = await run(key.deletes ? Step.SUMMARY : Step.CREATE, key)
-      if (!key.deletes || stateEpoch === -1) return
+      if (!key.deletes) {
+        await run(Step.CREATE, key, { startOffset: await this.#startOf(key, queueId) })
+        return
+      }
+      const stateEpoch = await run(Step.SUMMARY, key)
+      if (stateEpoch === -1) return
       // A deposed coordinator must not delete the state that its successor has created since.
       const code = await coordinator.writer.confirmed()
-      if (code === ErrorCode.NONE) await run(Step.DELETE, key, stateEpoch)
+      if (code === ErrorCode.NONE) await run(Step.DELETE, key, { stateEpoch })
       else failures.push(code)
     })
     return failures.length === 0 ? null : UNAVAILABLE
+  }
+
+  /** Returns the start of a new state, or -1 to leave it to the first fetch. */
+  async #startOf(
+    { topicId, partition, ready }: SharePartitionKey & Pick<StateWork, 'ready'>,
+    queueId: string | null,
+  ): Promise<number> {
+    if (partition < ready) return -1
+    // Producers find an added partition before the group does, so `latest` would skip records.
+    if (ready > 0) return 0
+    if (topicId !== queueId) return -1
+    // The leader moves a start of 0 to its log start, but counts the difference as lost records.
+    return (await boundsOf(this.#deps.log, { topicId, partition }))?.start ?? 0
   }
 }

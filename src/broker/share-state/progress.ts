@@ -4,11 +4,11 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { SharePartitionKey } from '../../ports/share-state.ts'
-import { UNCOMMITTED } from '../../ports/upstream.ts'
+import { UNCOMMITTED, type Bounds } from '../../ports/upstream.ts'
 import { Step } from '../../share-state/shard.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
-import { requireCoordinator, type ShareStateClient } from './client.ts'
-import { CONCURRENCY } from './groups.ts'
+import type { Target } from '../cluster-log/partition-lookup.ts'
+import { CONCURRENCY, requireCoordinator, type ShareStateClient } from './client.ts'
 
 /** A share partition's progress. The offset and the lag are -1 if they are unknown. */
 export interface Progress {
@@ -18,29 +18,28 @@ export interface Progress {
   readonly lag: number
 }
 
+/** Returns the offsets of a partition, or null if its leader is unavailable. */
+export const boundsOf = (log: ClusterLog, { topicId, partition }: Target): Promise<Bounds | null> =>
+  log.bounds({ topicId, partition }, UNCOMMITTED).catch((error: unknown) => {
+    if (error instanceof KafkaError || error instanceof OperatingError) return null
+    throw error
+  })
+
 /** Returns the progress of each key. Throws a KafkaError if a share coordinator is unavailable. */
 export async function readProgress(
   { client, log }: { readonly client: ShareStateClient; readonly log: ClusterLog },
   keys: readonly SharePartitionKey[],
 ): Promise<Progress[]> {
-  const endOf = (key: SharePartitionKey): Promise<number> =>
-    log.bounds({ topicId: key.topicId, partition: key.partition }, UNCOMMITTED).then(
-      ({ end }) => end,
-      (error: unknown) => {
-        if (error instanceof KafkaError || error instanceof OperatingError) return -1
-        throw error
-      },
-    )
   const found: Progress[] = []
   await forEachConcurrent([...keys.entries()], CONCURRENCY, async ([at, key]) => {
     const state = await client.run(Step.SUMMARY, key)
     requireCoordinator(state.code)
     const { startOffset, deliveryCompleteCount: done } = state
-    const end = startOffset === -1 || done === -1 ? -1 : await endOf(key)
+    const bounds = startOffset === -1 || done === -1 ? null : await boundsOf(log, key)
     found[at] = {
       startOffset,
       leaderEpoch: state.code === ErrorCode.NONE ? state.leaderEpoch : 0,
-      lag: end === -1 ? -1 : Math.max(0, end - startOffset - done),
+      lag: bounds === null ? -1 : Math.max(0, bounds.end - startOffset - done),
     }
   })
   return found

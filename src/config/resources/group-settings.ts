@@ -73,13 +73,14 @@ const share: readonly GroupSetting[] = [
     60_000,
   ),
   inheriting(
-    int('share.delivery.count.limit', 5, 'Maximum deliveries of a record.', { min: 2 }),
+    int('share.delivery.count.limit', 5, 'Maximum deliveries of a record.', { min: 2, max: 25 }),
     2,
     10,
   ),
   inheriting(
     int('share.partition.max.record.locks', 2000, 'Maximum records in flight per partition.', {
       min: 100,
+      max: 10_000,
     }),
     100,
     4000,

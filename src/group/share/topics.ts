@@ -23,6 +23,8 @@ export interface StateWork {
   readonly deletes: boolean
   readonly from: number
   readonly to: number
+  /** The partitions from here on are new to the group. */
+  readonly ready: number
 }
 
 const range = (from: number, to: number): number[] =>
@@ -94,7 +96,7 @@ export class StateTopics {
     const work = [...this.#entries].flatMap(([topicId, { ready, claimed, isDeleting }]) => {
       const to = isDeleting ? (this.#host.topics.byId(topicId)?.partitions ?? 0) : claimed
       const from = this.#doubted.has(topicId) ? 0 : ready
-      return isDeleting || from < to ? { topicId, deletes: isDeleting, from, to } : []
+      return isDeleting || from < to ? { topicId, deletes: isDeleting, from, to, ready } : []
     })
     this.#isSettled = work.length === 0
     return work

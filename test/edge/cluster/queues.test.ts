@@ -70,6 +70,26 @@ test('a new queue starts with the earlier records, and no partition starves', ()
     }
   }))
 
+test('a Kafka consumer that joins a queue skips no partition that the workers have not reached', () =>
+  run(async (stage, cluster) => {
+    const http = stage.builtIn(1)
+    for (const partition of [0, 1, 2]) await fill(http, partition, 2)
+    const path = `${ORDERS}/queues/${encodeURIComponent(GROUP)}/receive?limit=1`
+    await cluster.until(async () => (await http(path, { method: 'POST' })).ok)
+    const { id: topicId = '' } =
+      cluster.machine(1).broker.member.image().topicByName('orders') ?? {}
+    for (const partition of [0, 1, 2]) {
+      const consumer = new ShareConsumer(
+        cluster.client,
+        'm',
+        { name: 'orders', topicId },
+        partition,
+      )
+      consumer.broker = partition + 1
+      expect(await consumer.poll({ maxWaitMs: 2000 })).toMatch(/^[01]-1#1$/)
+    }
+  }))
+
 test('a long poll wakes at once, and uses no delivery of the records that it leaves', () =>
   run(async (stage, cluster) => {
     const http = stage.standalone()

@@ -180,7 +180,7 @@ test('a group without members is listed, never expires, and loses the state of a
       await c.client.call(1, Api.deleteTopics, 5, { topicNames: ['jobs'], timeoutMs: 5000 })
       expect(await storeOf(c).read(key, 0)).toBe(UNKNOWN_TOPIC_OR_PARTITION)
       expect(await storeOf(c).attach(GROUP, key.topicId)).toBe(UNKNOWN_TOPIC_OR_PARTITION)
-      expect([await offsets(c), await stateCount(c)]).toEqual([['other-0 -1 -1'], 1])
+      expect([await offsets(c), await stateCount(c)]).toEqual([['other-0 0 0'], 1])
       expect([await deleteGroup(c), await stateCount(c)]).toEqual([0, 0])
       expect(await deleteGroup(c)).toBe(GROUP_ID_NOT_FOUND)
     },
