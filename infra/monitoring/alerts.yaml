@@ -246,6 +246,13 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} has a transaction that has outlasted its timeout.
           runbook: docs/deploy/runbook.md#stratalogtransactionoverdue
+      - alert: StratalogDeadLettersStalled
+        expr: stratalog_share_dead_letters_waiting > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.group }} cannot write the dead letters of {{ $labels.topic }}.
+          runbook: docs/deploy/runbook.md#stratalogdeadlettersstalled
       - alert: StratalogResponsesQueued
         expr: stratalog_answers_queued_bytes > 3e7
         for: 5m

@@ -6,6 +6,7 @@ import { rmSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Kafka, logLevel } from 'kafkajs'
+import { Queue } from '../../../edge/client/client.ts'
 import { TIERED } from '../../monitoring/cluster.ts'
 import type { Middlebox } from '../tier-clouds/middlebox.ts'
 import { repeat, type Alerts } from './prometheus.ts'
@@ -124,6 +125,12 @@ export async function clientFaults(broker: LoneBroker, alerts: Alerts): Promise<
     alerts.during(['ProduceRejected'], () =>
       broker.cli('produce small', 'x'.repeat(200)).catch(() => undefined),
     ),
+    alerts.after(['DeadLettersStalled'], async () => {
+      await broker.cli('group alter workers --config errors.deadletterqueue.topic.name=dlq.absent')
+      const url = `http://127.0.0.1:${broker.port + 1}`
+      const queue = new Queue({ url, topic: 'big', group: 'workers' })
+      for (const job of await queue.receive({ limit: 1, waitMs: 20_000 })) await queue.reject(job)
+    }),
     alerts.after(['MetricsTruncated'], async () => {
       await broker.cli('topic create wide --partitions 30')
       await broker.cli('group reset first --topic wide --to start')
