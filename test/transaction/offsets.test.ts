@@ -1,8 +1,9 @@
 // Group offsets in transactions, through Kafka's protocol on simulated clusters with failovers.
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { OFFSETS_TOPIC } from '../../src/cluster/topic-name.ts'
+import { GroupPartition } from '../../src/group/partition.ts'
 import { decodeRecord } from '../../src/group/records.ts'
 import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
@@ -274,6 +275,32 @@ test(
       expect(await saved()).toEqual([1])
       await producer.end(false)
       expect(await saved()).toEqual([1])
+    },
+  ),
+)
+
+test(
+  'The abort of a hanging transaction spares an offset that is queued during the question',
+  world(
+    { brokers: 1, settings: { ...settings, 'transaction.partition.verification.enable': 'false' } },
+    async (it, c) => {
+      const producer = await it.producer(1)
+      const { coordinator } = await c.machine(1).broker.transactions.service()
+      const census = coordinator.census.bind(coordinator)
+      const { promise: queued, resolve } = Promise.withResolvers<undefined>()
+      let isAsked = false
+      coordinator.census = (branches, confirms) =>
+        census(branches, confirms).finally(() => ((isAsked ||= confirms) ? queued : null))
+      expect(await send(c, producer, 1, 3)).toEqual([0])
+      await c.until(() => isAsked)
+      // A commit refreshes its group in the turn in which it queues the offset.
+      const spy = vi.spyOn(GroupPartition.prototype, 'refresh')
+      onTestFinished(() => spy.mockRestore())
+      spy.mockImplementationOnce(() => resolve(undefined))
+      await stage(c, producer, 2)
+      await c.sleep(100)
+      expect(await producer.end(true)).toBe(0)
+      expect(await stable(c)).toBe(2)
     },
   ),
 )

@@ -6,6 +6,7 @@
 // partition joined that transaction before the question, so a coordinator that does not know it
 // never will. A deposed coordinator might not know it either, so each must prove that it leads.
 // A write during the question voids the result, because it may belong to the next transaction.
+import { OFFSETS_TOPIC } from '../../cluster/topic-name.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import type { Partition } from '../../replication/partition.ts'
 import type { Caller } from '../cluster-log/serve-method.ts'
@@ -100,11 +101,19 @@ export class HangingTransactions {
       const hanging = unknown.length === 0 ? [] : await this.#unknown(unknown, true)
       await Promise.all(
         hanging.flatMap(({ leader, producerId }) => {
+          if (this.#hasQueuedOffsets(leader, producerId)) return []
           grants.end(producerId, Infinity)
           return markers.abortOlder(leader, producerId, Infinity) ?? []
         }),
       )
     }
+  }
+
+  /** The log does not show a write that waits in the group coordinator's queue. */
+  #hasQueuedOffsets({ topic, index }: Partition, producerId: number): boolean {
+    if (topic !== OFFSETS_TOPIC) return false
+    const partition = this.#deps.groups.runtime.at(index)
+    return typeof partition !== 'number' && partition.writer.isWriting(producerId)
   }
 
   /** Returns the unchanged open ones that no coordinator knows. All must respond. */
