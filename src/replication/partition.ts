@@ -157,7 +157,7 @@ export interface Partition {
   confirmEpoch(): Promise<boolean>
   /**
    * Makes sure that no crash can give the offsets below `end` to other records. Only a single
-   * replica without `ack.after=fsync` needs a sync for that; others return null. False is a failure.
+   * replica without `ack.after=fsync` must sync for that. Others return null. False is a failure.
    */
   pinOffsets(end: number): Promise<boolean> | null
   /**

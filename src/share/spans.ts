@@ -16,7 +16,7 @@ export interface Mark {
   /** The owner and the monotonic end of the lock. They are '' and Infinity without a lock. */
   readonly holder: string
   readonly expiresMs: number
-  /** Whether a consumer rejected a discarded record. It is not stored, so a reload makes it null. */
+  /** Whether a consumer rejected a discarded record. A reload makes it null. */
   readonly isRejected: boolean | null
   /** The mark has changed since the last write began. */
   readonly isDirty: boolean

@@ -102,6 +102,19 @@ export class SecuredCluster {
     await producer.disconnect()
   }
 
+  /** Rejects a record of `topic` in a group whose dead-letter topic is missing. */
+  async stallDeadLetters(topic: string): Promise<void> {
+    const settings = 'errors.deadletterqueue.topic.name=dlq.absent --config share.isolation.level'
+    await this.admin(`group alter workers --config ${settings}=read_uncommitted`)
+    const { fetch } = (this.#https ??= trustingFetch(this.#text('ca.crt')))
+    const path = `${this.urlOf(1)}/v1/topics/${topic}/queues/workers`
+    const init = { method: 'POST', headers: this.login() }
+    const response = await fetch(`${path}/receive?waitMs=20000`, init)
+    const { records } = (await response.json()) as { records: { receipt: string }[] }
+    const body = JSON.stringify({ reject: records.map(({ receipt }) => receipt) })
+    await (await fetch(`${path}/settle`, { ...init, body })).text()
+  }
+
   close(): void {
     this.#https?.close()
   }

@@ -99,6 +99,8 @@ beforeAll(async () => {
   await cluster.exercise()
   await cluster.admin('topic create payments')
   await cluster.openTransaction('payments', 600_000)
+  // A new cluster refuses group settings until it has finalized its features.
+  await vi.waitFor(() => cluster.stallDeadLetters('payments'), { timeout: 60_000, interval: 500 })
   gateway = await openGateway(0)
   await (await get(gateway.port, '/v1/topics', cluster.login())).text()
   await (await get(gateway.port, '/v1/topics')).text()

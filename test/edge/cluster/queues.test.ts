@@ -70,7 +70,7 @@ test('a new queue starts with the earlier records, and no partition starves', ()
     }
   }))
 
-test('a Kafka consumer that joins a queue skips no partition that the workers have not reached', () =>
+test('a Kafka consumer in a queue skips no partition that the workers have not reached', () =>
   run(async (stage, cluster) => {
     const http = stage.builtIn(1)
     for (const partition of [0, 1, 2]) await fill(http, partition, 2)
