@@ -17,7 +17,7 @@ import type { CommitScope, GroupHost, GroupType, ModernGroup, Refusal } from '..
 import { ClassicMembers } from './classic-members.ts'
 import { Membership } from './membership.ts'
 import type { ConsumerOptions, Member } from './membership.ts'
-import { hold, JOINED, ownsOnly, partitionsOf } from './reconcile.ts'
+import { hold, holdingOf, JOINED, ownsOnly, partitionsOf } from './reconcile.ts'
 import type { Draft } from './reconcile.ts'
 import { listHoldings } from './records.ts'
 import type { Profile } from './records.ts'
@@ -165,11 +165,9 @@ export class ConsumerGroup implements ModernGroup {
       scope: isClassic ? { items: scope.items } : scope,
       isGroupEmpty: this.isVacant,
       memberEpoch: progress?.epoch,
-      assignedIn({ topic, topicId, partition }) {
+      holdingOf: ({ topic, topicId, partition }) => {
         const id = topicId ?? host.topics.byName(topic)?.topicId ?? ''
-        return (
-          progress?.assigned.get(id)?.get(partition) ?? progress?.revoking.get(id)?.get(partition)
-        )
+        return holdingOf(this.#core.ownerOf(id, partition), id, partition)
       },
     })
     return isClassic && code === ErrorCode.STALE_MEMBER_EPOCH ? ErrorCode.ILLEGAL_GENERATION : code

@@ -107,6 +107,10 @@ export class Membership {
     return instanceId === null ? undefined : this.#byInstance.get(instanceId)
   }
 
+  ownerOf(topicId: string, partition: number): Member | undefined {
+    return this.#owners.get(topicId)?.get(partition)
+  }
+
   /** Returns a request's member, or an error code. */
   find({ memberId, instanceId }: MemberIdentity): Member | number {
     const member = instanceId === null ? this.#members.get(memberId) : this.holderOf(instanceId)
@@ -148,10 +152,6 @@ export class Membership {
     if (profile.instanceId !== null) this.#byInstance.set(profile.instanceId, member)
     const isSameAssignor = profile.serverAssignor === old.profile.serverAssignor
     if (member.subscription !== old.subscription || !isSameAssignor) this.#bump()
-    // A classic client rejects partitions outside its subscription, so the next target cannot wait.
-    if (member.subscription !== old.subscription && profile.classicMemberMetadata !== null) {
-      this.epochs.assignedMs = 0
-    }
     this.#records.putProfile(id, profile)
     this.#unsubscribe(old.subscription)
     return member
@@ -214,7 +214,7 @@ export class Membership {
       target: member.target,
       topicIds: this.subscriptions.topicIdsOf(member.subscription),
       isFree: (topicId: string, partition: number): boolean =>
-        (this.#owners.get(topicId)?.get(partition) ?? member) === member,
+        (this.ownerOf(topicId, partition) ?? member) === member,
     }
     return reconcile(member.progress, goal, owned)
   }

@@ -5,6 +5,7 @@
 //   Stable or Unreleased ──the target lacks a partition that it owns──▶ Unrevoked
 //   any state ──it owns nothing outside the target──▶ Unreleased, or Stable if nothing is missing
 import type { Assignment } from '../assignors/assignor.ts'
+import type { Holding } from '../modern/members.ts'
 
 /** The states of a member, numbered as in Kafka's records. */
 export const MemberState = { STABLE: 0, UNREVOKED: 1, UNRELEASED: 2 } as const
@@ -55,6 +56,18 @@ export function hold(holdings: Draft, topicId: string, partition: number, epoch:
   holdings.set(topicId, (holdings.get(topicId) ?? new Map<number, number>()).set(partition, epoch))
 }
 
+/** Returns the holding of a member that owns a partition. */
+export function holdingOf(
+  owner: { readonly id: string; readonly progress: Progress } | undefined,
+  topicId: string,
+  partition: number,
+): Holding | undefined {
+  if (owner === undefined) return undefined
+  const { assigned, revoking } = owner.progress
+  const epoch = assigned.get(topicId)?.get(partition) ?? revoking.get(topicId)?.get(partition)
+  return epoch === undefined ? undefined : { memberId: owner.id, epoch }
+}
+
 /** Yields each partition with its topic id and its epoch. */
 export function* partitionsOf(holdings: Holdings): Generator<readonly [string, number, number]> {
   for (const [topicId, partitions] of holdings) {
@@ -88,8 +101,7 @@ export function reconcile(now: Progress, goal: Goal, owned: Owned): Progress {
     const isWanted = wanted.get(topicId)?.delete(partition) === true
     // Only an unsubscribed topic joins a running revocation.
     const isKept = isRevoking ? goal.topicIds.has(topicId) : isWanted
-    // A release needs a later epoch, or the member's late commits would still be valid after it.
-    hold(isKept || goal.epoch === now.epoch ? assigned : revoking, topicId, partition, epoch)
+    hold(isKept ? assigned : revoking, topicId, partition, epoch)
   }
   if (isRevoking && revoking.size === 0) return now
   const previousEpoch = now.epoch

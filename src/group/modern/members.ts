@@ -37,6 +37,12 @@ export function checkEpoch(
   )
 }
 
+/** The ownership of a partition or an active task. */
+export interface Holding {
+  readonly memberId: string
+  readonly epoch: number
+}
+
 /** An offset commit as `checkMemberCommit` needs it. */
 export interface MemberCommit {
   readonly identity: MemberIdentity
@@ -46,8 +52,8 @@ export interface MemberCommit {
   readonly isGroupEmpty: boolean
   /** The member's current epoch, or undefined if the group lacks the member. */
   readonly memberEpoch: number | undefined
-  /** Returns the epoch in which the member got a partition that it still holds. */
-  readonly assignedIn: (item: CommitScope['items'][number]) => number | undefined
+  /** Returns a partition's owner, and the epoch in which the owner got it. */
+  readonly holdingOf: (item: CommitScope['items'][number]) => Holding | undefined
 }
 
 /** Checks a commit [N7]. An older epoch is valid for partitions held since then (KIP-1251). */
@@ -58,10 +64,13 @@ export function checkMemberCommit(commit: MemberCommit): number {
   if (isTransactional && isAnonymous) return ErrorCode.NONE
   if (memberEpoch === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
   if (scope.isBeforeEpochs === true) return ErrorCode.UNSUPPORTED_VERSION
-  if (epoch === memberEpoch) return ErrorCode.NONE
-  const isHeld = (item: CommitScope['items'][number]): boolean =>
-    (commit.assignedIn(item) ?? Infinity) <= epoch
-  if (epoch < memberEpoch && scope.items.every(isHeld)) return ErrorCode.NONE
+  const isValid = (item: CommitScope['items'][number]): boolean => {
+    const holding = commit.holdingOf(item)
+    // A member can lose a partition and keep its epoch while an assignment is delayed.
+    if (holding !== undefined && holding.epoch > epoch) return false
+    return epoch === memberEpoch || holding?.memberId === identity.memberId
+  }
+  if (epoch <= memberEpoch && scope.items.every(isValid)) return ErrorCode.NONE
   return isTransactional ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
 }
 

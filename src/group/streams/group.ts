@@ -14,7 +14,14 @@ import type {
 } from '../../wire/messages/88-streams-group-heartbeat.ts'
 import type { DescribedGroup } from '../../wire/messages/89-streams-group-describe.ts'
 import type { Instant, MemberIdentity } from '../classic/types.ts'
-import { JOINED, MemberState, NOTHING, ownsOnly, reconcile } from '../consumer/reconcile.ts'
+import {
+  holdingOf,
+  JOINED,
+  MemberState,
+  NOTHING,
+  ownsOnly,
+  reconcile,
+} from '../consumer/reconcile.ts'
 import type { Holdings, Owned } from '../consumer/reconcile.ts'
 import { Deadlines } from '../modern/deadlines.ts'
 import { checkEpoch, checkMemberCommit } from '../modern/members.ts'
@@ -191,10 +198,9 @@ export class StreamsGroup implements ModernGroup {
       scope,
       isGroupEmpty: this.isVacant,
       memberEpoch: progress?.epoch,
-      assignedIn: ({ topic, partition }) => {
+      holdingOf: ({ topic, partition }) => {
         const key = this.#plan().readers.get(topic) ?? ''
-        const { assigned, revoking } = progress ?? JOINED
-        return assigned.get(key)?.get(partition) ?? revoking.get(key)?.get(partition)
+        return holdingOf(this.#owners.activeOf(key, partition), key, partition)
       },
     })
   }

@@ -22,6 +22,14 @@ export class Owners {
     return true
   }
 
+  /** Returns the member on which a task is active. */
+  activeOf(key: string, partition: number): StoredMember | undefined {
+    for (const [owner, role] of this.#copies.get(nameOf(key, partition)) ?? []) {
+      if (role === Role.ACTIVE) return owner
+    }
+    return undefined
+  }
+
   claim(member: StoredMember): void {
     for (const [name, role] of copiesOf(member)) {
       const owners = this.#copies.get(name) ?? new Map<StoredMember, Role>()

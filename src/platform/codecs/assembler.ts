@@ -90,7 +90,7 @@ export function assemble<Name extends string>(
   const codeOf = (body: Body): number[] =>
     sized(flat([[1, 4, I32], ...body(...(variables as Parameters<Body>)), [END]]))
   // The header, then the sections of types, functions, memory, exports and code.
-  const bytes = Uint8Array.from([
+  const bytes = new Uint8Array([
     ...[0, 0x61, 0x73, 0x6d, 1, 0, 0, 0],
     ...section(1, [[0x60, 4, I32, I32, I32, I32, 1, I32]]),
     ...section(3, Array<number[]>(bodies.length).fill([0])),

@@ -5,6 +5,7 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { Heartbeat as Join, HeartbeatReply } from '../../../src/group/consumer/group.ts'
 import { StreamsGroup } from '../../../src/group/streams/group.ts'
 import type { Heartbeat } from '../../../src/group/streams/request.ts'
+import { Broker } from '../fakes.ts'
 import { Thread } from '../streams/thread.ts'
 import { topologyOf } from '../streams/topologies.ts'
 import { Classic, Modern, World } from './world.ts'
@@ -148,6 +149,24 @@ test('a late commit of an unsubscribed partition does not pass its next owner', 
   expect(second.held.places.size).toBe(2)
 })
 
+test.each(TYPES)('a rejoin in its old epoch revives no commit in a %s group', async (type) => {
+  const world = await start()
+  const intervals = { consumerAssignmentIntervalMs: 1000, streamsAssignmentIntervalMs: 1000 }
+  world.modern.values = { ...world.modern.values, ...intervals }
+  const { memberEpoch = 0 } = await send(world, type)
+  await send(world, type, { memberId: 'other' })
+  await send(world, type, { memberEpoch: -1 })
+  expect((await send(world, type)).memberEpoch).toBe(memberEpoch)
+  await world.clock.pass(1000)
+  await send(world, type, { memberId: 'other' })
+  const codes = [
+    await world.commit('m', memberEpoch, 'a:0'),
+    await world.commit('m', memberEpoch, 'a:1'),
+  ]
+  // The other member has one partition by now. As in Kafka, anyone may commit a free one.
+  expect(codes.sort()).toEqual([0, ErrorCode.STALE_MEMBER_EPOCH])
+})
+
 test('a classic member never gets a topic that it has just unsubscribed from', async () => {
   const world = await start()
   await send(world, 'consumer', { subscribedTopicNames: [] })
@@ -164,4 +183,24 @@ test('a streams member joins with the same topology after a reload', async () =>
   await send(world, 'streams')
   await world.reload()
   expect((await send(world, 'streams', { memberId: 'other' })).errorCode).toBeUndefined()
+})
+
+test.each(TYPES)('a %s group moves to a new broker that crashes at any record', async (type) => {
+  for (let appends = 0; appends < 12; appends++) {
+    const world = await idle(type)
+    const limits = { partitions: 2, batchBytesMax: 1, offsetsRetentionMs: DAY_MS }
+    world.coordinator.close()
+    world.log.holds = true
+    const crashing = await new Broker(limits, world).lead()
+    for (let done = 0; done < appends; done++) {
+      world.log.releaseOnce()
+      await world.clock.settle()
+    }
+    crashing.coordinator.close()
+    world.log.release()
+    const { coordinator } = await new Broker(limits, world).lead()
+    for (const partition of coordinator.runtime.states()) partition.expire()
+    const found = Array.from(coordinator.entries(), (one) => [one.group.type, one.offsets.size])
+    expect([found, coordinator.runtime.states()[0]?.liveRecords]).toEqual([[[type, 1]], 0])
+  }
 })
