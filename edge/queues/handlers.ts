@@ -42,6 +42,7 @@ export async function handleReceive(deps: GatewayDeps, context: Context): Promis
   const recordsMax = parameter(context, 'limit') ?? RECORDS_DEFAULT
   const bytesMax = parameter(context, 'maxBytes') ?? MiB
   const waitMs = parameter(context, 'waitMs') ?? 0
+  await refuseBody(deps, context)
   const { signal } = context.req.raw
   let body: Uint8Array
   if (deps.queues === undefined) {
@@ -68,6 +69,14 @@ export async function handleSettle(deps: GatewayDeps, context: Context): Promise
   const body = await readBody(context, { compression: deps.compression, bodyBytesMax: MiB })
   const settlements = parseSettlements(body, callerOf(context)?.principal.isGateway === true)
   return context.json({ results: await settle(deps, queue, settlements) }, 200, HEADERS)
+}
+
+/** Options in a body would otherwise be ignored. Some clients always send an empty object. */
+async function refuseBody({ compression }: GatewayDeps, context: Context): Promise<void> {
+  if (context.req.header('content-length') === '0') return
+  const body = await readBody(context, { compression, bodyBytesMax: MiB })
+  if (!/\w/.test(new TextDecoder().decode(body))) return
+  throw badRequest('A receive takes its options in the query, such as ?limit=1&waitMs=20000.')
 }
 
 function queueOf(context: Context): QueueCall {

@@ -96,6 +96,37 @@ test('a new share group starts where a reset or its setting says', async () => {
   expect(await receive('late')).toEqual([])
 })
 
+test('a share group is no place for the offsets of consume', async () => {
+  await ok('group reset shared --share --topic orders --to start')
+  const { code, out, err } = await run('consume orders --group shared --until-end')
+  expect({ code, out }).toEqual({ code: 2, out: '' })
+  expect(err).toContain('shared is a share group')
+})
+
+test('a filter that matches nothing does not deny that groups exist', async () => {
+  expect(await ok('group list --state stabel')).toBe('no group matches\n')
+})
+
+test('an alter warns of settings that cannot work', async () => {
+  const letters = 'group alter careless --config errors.deadletterqueue.topic.name='
+  await ok('topic create dlq.closed')
+  await ok('topic create dlq.open --config errors.deadletterqueue.group.enable=true')
+  for (const [line, warning] of [
+    [`${letters}dead`, 'must start with "dlq."'],
+    [`${letters}dlq.missing`, 'does not exist'],
+    [`${letters}dlq.closed`, 'needs errors.deadletterqueue.group.enable=true'],
+    ['group alter careless --unset errors.deadletterqueue.topic', 'has no setting'],
+    ['topic alter orders --unset retention', 'has no setting retention'],
+  ] as const) {
+    expect(await run(line)).toMatchObject({
+      code: 0,
+      err: expect.stringContaining(warning) as string,
+    })
+  }
+  await ok(`${letters}dlq.open`)
+  await ok(letters)
+})
+
 test.each([
   ['consumer', 'orders:0,1'],
   ['streams', 'active/0:0,1'],

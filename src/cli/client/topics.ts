@@ -21,7 +21,7 @@ import { checkTopic } from './client.ts'
 import type { Client } from './client.ts'
 import { check, isRetriableCode, leaderCode, retrying } from './retry.ts'
 
-const RESOURCES = { topic: 2, group: 32 }
+const RESOURCES = { topic: 2, broker: 4, group: 32 }
 const TIERED = 'remote.storage.enable'
 const SET = 0
 const DELETE = 1
@@ -131,6 +131,13 @@ export async function topicSettings(client: Client, name: string): Promise<Topic
 export const groupSettings = async (client: Client, name: string): Promise<TopicSetting[]> =>
   settingsOf(await client.callAny(describeConfigs, settingsRequest('group', name)), name)
 
+/** Returns the settings of one broker. */
+export async function brokerSettings(client: Client): Promise<TopicSetting[]> {
+  const id = client.brokers[0]?.nodeId ?? -1
+  const request = settingsRequest('broker', String(id))
+  return settingsOf(await (await client.node(id)).call(describeConfigs, request), `broker ${id}`)
+}
+
 const settingsRequest = (
   kind: keyof typeof RESOURCES,
   resourceName: string,
@@ -154,15 +161,18 @@ function settingsOf(response: DescribeConfigsResponse, name: string): TopicSetti
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
+/** The settings to override, and the names of those to reset. */
+export interface SettingsChange {
+  readonly set: readonly (readonly [string, string])[]
+  readonly unset: readonly string[]
+}
+
 /** Sets and unsets the settings of a topic or a group atomically. */
 export async function alterSettings(
   client: Client,
   kind: keyof typeof RESOURCES,
   name: string,
-  change: {
-    readonly set: readonly (readonly [string, string])[]
-    readonly unset: readonly string[]
-  },
+  change: SettingsChange,
 ): Promise<void> {
   const response = await client.callController(incrementalAlterConfigs, {
     resources: [

@@ -5,6 +5,7 @@ import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { Client } from '../client/client.ts'
 import { fetchRecords, type Fetched } from '../client/fetcher.ts'
+import { findGroup } from '../client/groups/describe.ts'
 import { committedOffsets, commitOnExit, resolvePosition } from '../client/offsets.ts'
 import type { IsolationName } from '../client/offsets.ts'
 import type { Io } from '../io.ts'
@@ -150,6 +151,9 @@ async function startOffsets(client: Client, plan: Plan): Promise<Map<number, num
   }
   if (from?.kind === 'offset' && only === null && leaders.length > 1) {
     throw new UsageError(`--from OFFSET needs --partition: ${topic} has several partitions`)
+  }
+  if (plan.group !== null && (await findGroup(client, plan.group, ['share'])) !== null) {
+    throw new UsageError(`${plan.group} is a share group, which has no offsets to commit`)
   }
   const committed = new Map<number, number>()
   if (plan.group !== null && from === null) {

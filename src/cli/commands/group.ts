@@ -16,7 +16,7 @@ import {
 } from '../client/groups/positions.ts'
 import { resolvePosition } from '../client/offsets.ts'
 import type { PartitionOffset } from '../client/offsets.ts'
-import { alterSettings, groupSettings } from '../client/topics.ts'
+import { groupSettings } from '../client/topics.ts'
 import type { Io } from '../io.ts'
 import { printFields, printRows, printStatus } from '../output.ts'
 import type { Cell, Row } from '../output.ts'
@@ -24,6 +24,7 @@ import { keyValue, position, wholeNumber } from '../values.ts'
 import type { Position } from '../values.ts'
 import { collect, withBootstrap, withClient, withListing } from './common.ts'
 import type { ClientFlags, ListingFlags } from './common.ts'
+import { changeSettings } from './settings.ts'
 
 /** The `group` command with its subcommands. */
 export function groupCommand(io: Io): Command {
@@ -61,7 +62,8 @@ function listCommand(io: Io): Command {
         }))
         .filter(({ type }) => type === (flags.type ?? type))
         .filter(({ state }) => state.toLowerCase() === (flags.state ?? state).toLowerCase())
-      await printRows(io, rows, { json: flags.json === true, empty: 'there are no groups' })
+      const empty = groups.length > 0 ? 'no group matches' : 'there are no groups'
+      await printRows(io, rows, { json: flags.json === true, empty })
     })
 }
 
@@ -143,7 +145,9 @@ function alterCommand(io: Io): Command {
       if (set.length + unset.length === 0) {
         throw new UsageError('group alter changes nothing; give --config or --unset')
       }
-      await withClient(flags, io, (client) => alterSettings(client, 'group', name, { set, unset }))
+      await withClient(flags, io, (client) =>
+        changeSettings(client, io, { kind: 'group', name }, { set, unset }),
+      )
       await printStatus(io, false, `altered group ${name}`)
     })
 }

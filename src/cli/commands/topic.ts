@@ -9,7 +9,6 @@ import { resolvePosition } from '../client/offsets.ts'
 import { isRetriable } from '../client/retry.ts'
 import {
   addPartitions,
-  alterSettings,
   createTopic,
   deleteTopic,
   describeTopic,
@@ -26,6 +25,7 @@ import type { WaitFlags } from './cluster/shared.ts'
 import { awaitMoves, withWait } from './cluster/shared.ts'
 import { collect, withBootstrap, withClient, withListing } from './common.ts'
 import type { ClientFlags, ListingFlags } from './common.ts'
+import { changeSettings } from './settings.ts'
 
 const PARTITIONS_MAX = 1_000_000
 /** The pseudo-setting in which DescribeConfigs reports why archiving fails. */
@@ -207,7 +207,9 @@ function alterCommand(io: Io): Command {
             ({ replicaNodes }) => replicaNodes.length < factor,
           )
         if (grows) await resize(factor)
-        if (settings > 0) await alterSettings(client, 'topic', name, { set, unset: flags.unset })
+        if (settings > 0) {
+          await changeSettings(client, io, { kind: 'topic', name }, { set, unset: flags.unset })
+        }
         await warnOfLoss(io, set)
         if (factor !== null && !grows) await resize(factor)
         if (count !== null) await addPartitions(client, name, count)

@@ -180,6 +180,7 @@ test('a bad request gets a problem that names its cause', () =>
         ['/v1/topics/__consumer_offsets/queues/g/receive', '', 403, 'internal'],
         [`${QUEUE}/receive?limit=1001`, '', 400, "'limit'"],
         [`${QUEUE}/receive?leaseMs=60001`, '', 400, 'group.share.max.record.lock.duration.ms'],
+        [`${QUEUE}/receive`, '{"limit": 1}', 400, 'query'],
         [`${QUEUE}/settle`, '{"undo": ["a"]}', 400, 'acknowledge'],
         [`${QUEUE}/settle`, '{"release": ["a"], "reject": ["a"]}', 400, 'only once'],
       ] as const) {
