@@ -18,6 +18,7 @@ const releases: (() => void)[] = []
 let caught = ''
 const socketEvents: string[] = []
 const late: string[] = []
+const polls: AbortSignal[] = []
 
 const app = {
   fetch: async (request: Request, peer: HttpPeer): Promise<Response> => {
@@ -48,6 +49,12 @@ const app = {
         releases.push(resolve)
       })
       return new Response('waited')
+    }
+    if (pathname === '/poll') {
+      await request.text()
+      polls.push(request.signal)
+      await new Promise((resolve) => request.signal.addEventListener('abort', resolve))
+      return new Response()
     }
     if (pathname === '/swallow') {
       caught = await request.text().then(
@@ -112,6 +119,18 @@ const hidden = await raw(server, [chunked('/swallow') + chunk(70_000) + chunk(70
 check(hidden.includes(' 413 ') && caught === 'an error', 'a route that swallows the error')
 const slow = await raw(server, [chunked('/echo') + chunk(10), chunk(10), chunk(10), chunk(10)], 400)
 check(!slow.includes(' 200 '), `a body that takes too long: ${slow.slice(0, 100)}`)
+
+for (const post of [
+  'POST /poll HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}',
+  `${chunked('/poll')}${chunk(2)}0\r\n\r\n`,
+]) {
+  const leaving = connect(server.port, '127.0.0.1')
+  leaving.write(post)
+  while (polls.length === 0) await pause(5)
+  leaving.destroy()
+  for (let tries = 0; tries < 500 && polls[0]?.aborted === false; tries++) await pause(10)
+  check(polls.pop()?.aborted === true, `a route learns that its client has left: ${post}`)
+}
 
 const handshake = 'GET /socket HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n'
 check((await raw(server, [`${handshake}\r\n`])).includes('no handshake'), 'no handshake')

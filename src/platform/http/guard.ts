@@ -46,13 +46,15 @@ async function withBody(
   if (body === null) return fetch(request, peer)
   const watched = watchBody(body, limits, timed)
   const { url, method, headers } = request
-  // Deno aborts the signal even after a successful request, and discourages its use.
   const signal = RUNTIME === 'deno' ? null : request.signal
   // The Fetch standard requires `duplex` for a stream body, but the type declarations omit it.
   const half = { duplex: 'half' }
   const init: RequestInit = { method, headers, signal, body: watched.stream, ...half }
   try {
-    const response = await fetch(new Request(url, init), peer)
+    const copy = new Request(url, init)
+    // Deno logs a warning when a signal is used, so only a route that waits touches it.
+    if (signal === null) Object.defineProperty(copy, 'signal', { get: () => request.signal })
+    const response = await fetch(copy, peer)
     const refused = await watched.refused()
     if (refused === null) return response
     await response.body?.cancel()
