@@ -164,3 +164,27 @@ test(
     },
   ),
 )
+
+test(
+  'A follower heals if it restarts after a full disk kept it from saving its log start',
+  scenario({ configs: { 'segment.ms': '100' } }, async (it, cluster) => {
+    for (const value of 'abcd') await it.produce(value).then(() => cluster.sleep(1500))
+    const machine = cluster.machine(2)
+    // A clean stop empties the journal, which would otherwise restore the segments.
+    await machine.stop()
+    await machine.start()
+    await it.produce('e')
+    await it.caughtUp(2)
+    const free = machine.disk.faults.fill('')
+    await deleteRecords(it, 2)
+    await cluster.until(() => cluster.logged('save the log start').length > 0)
+    machine.kill()
+    free()
+    await machine.start()
+    expect(cluster.logged('a segment is damaged')).toHaveLength(1)
+    await it.caughtUp(2)
+    await cluster.until(() => it.replica(2)?.log.segments[0]?.base === 2)
+    await it.moveTo([2])
+    expect(await it.values()).toEqual(['c', 'd', 'e'])
+  }),
+)

@@ -23,6 +23,8 @@ export class Monitor {
   readonly #atlas: Atlas
   /** Values on which all brokers must agree. */
   readonly #facts = new Map<string, string>()
+  /** The hosts that deleted segments on a full disk, and could not save the log start. */
+  readonly #unsavedStarts = new Set<string>()
 
   constructor(run: Run, atlas: Atlas) {
     this.#run = run
@@ -48,6 +50,7 @@ export class Monitor {
     if (event === 'controller elected') {
       this.#agree(`INV-01: the leader of term ${String(fields['term'])}`, fields['controllerId'])
     }
+    if (fields['name'] === 'save the log start') this.#unsavedStarts.add(host)
     if (level === 'info') return
     const text = formatLine(line)
     const isError = level === 'error' || level === 'fatal'
@@ -59,6 +62,7 @@ export class Monitor {
   #isExplained(line: LogLine, text: string): boolean {
     const { damagedHosts, cluster } = this.#run
     if (INJECTED.test(text) || this.#missesDeletedArchive(line)) return true
+    if (this.#unsavedStarts.has(line.host) && line.fields['finder'] === 'recovery') return true
     if (damagedHosts.has(line.host) || (damagedHosts.size > 0 && DAMAGE.test(text))) return true
     // Of two processes with one id, either may be the one that is refused.
     if (cluster.replaced.length > 0 && text.includes('is in use by the broker')) return true
