@@ -43,11 +43,10 @@ export const clockContract = (name: string, makeRig: () => ClockRig): void => {
 
     it('after() keeps the order of distinct times', async () => {
       const calls: number[] = []
-      clock.after(15, () => calls.push(15))
-      clock.after(5, () => calls.push(5))
-      clock.after(-3, () => calls.push(-3))
-      await pass(40)
-      expect(calls).toEqual([-3, 5, 15])
+      // The gaps must exceed any pause of a busy machine between two of these calls.
+      for (const ms of [600, 300, -3]) clock.after(ms, () => calls.push(ms))
+      await pass(700)
+      expect(calls).toEqual([-3, 300, 600])
     })
 
     it('a cancelled timer beyond 2^31 ms does not fire at once', async () => {
