@@ -96,6 +96,17 @@ test('a new share group starts where a reset or its setting says', async () => {
   expect(await receive('late')).toEqual([])
 })
 
+test('describe shows the partitions that a share group has yet to start', async () => {
+  await ok('topic create wide --partitions 2')
+  await ok('group reset partial --share --topic wide --partition 1 --to start')
+  expect(await json('group describe partial')).toMatchObject({
+    partitions: [
+      { partition: 0, lag: null },
+      { partition: 1, lag: 0 },
+    ],
+  })
+})
+
 test('a share group is no place for the offsets of consume', async () => {
   await ok('group reset shared --share --topic orders --to start')
   const { code, out, err } = await run('consume orders --group shared --until-end')

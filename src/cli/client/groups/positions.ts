@@ -67,9 +67,16 @@ export async function groupPartitions(client: Client, group: Group): Promise<Gro
   const positions = new Map((await positionsOf(client, group)).map((at) => [keyOf(at), at]))
   const held = group.members.flatMap((owner) => owner.partitions.map((at) => ({ ...at, owner })))
   const owners = new Map(held.map((at) => [keyOf(at), at]))
-  const places = [...new Map<string, TopicPartition>([...positions, ...owners]).values()]
+  const places = new Map<string, TopicPartition>([...positions, ...owners])
+  // A share group takes whole topics, but gets a position only at the first fetch of a partition.
+  const whole = group.type === 'share' ? [...positions.values()].map(({ topic }) => topic) : []
+  for (const topic of new Set(whole)) {
+    for (const partition of (await client.layout(topic)).leaders.keys()) {
+      places.set(keyOf({ topic, partition }), { topic, partition })
+    }
+  }
   return Promise.all(
-    places.sort(compareByPartition).map(async (place) => {
+    [...places.values()].sort(compareByPartition).map(async (place) => {
       const { topic, partition } = place
       const end = await resolvePosition(client, place, { kind: 'end' })
       const at = positions.get(keyOf(place))
