@@ -87,7 +87,10 @@ export interface SnappyChunk {
  * empty chunks, and versions below 1 in any header but the first. Throws FormatError.
  */
 export function* snappyChunks(bytes: Uint8Array, strict: boolean): Generator<SnappyChunk, void> {
-  if (!isXerial(bytes, 0)) return yield chunkAt(bytes, 0, bytes.length)
+  if (!isXerial(bytes, 0)) {
+    yield chunkAt(bytes, 0, bytes.length)
+    return
+  }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; bytes.length - at > TAIL_BYTES_MAX;) {
     if (isXerial(bytes, at)) {
