@@ -12,8 +12,9 @@ export default defineConfig({
       test: {
         name,
         include,
-        // The other files share a process, which loads and optimizes the source only once.
-        isolate: name === 'system',
+        // Short files share a process, which then loads the source only once. A long search runs
+        // up to three times as fast in a fresh one.
+        isolate: name === 'system' || name === 'search',
         pool: 'forks',
         testTimeout: 120_000,
         hookTimeout: 60_000,

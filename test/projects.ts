@@ -1,6 +1,6 @@
 // Sorts the test files into Vitest projects by what they import, so a new file needs no entry.
 import { existsSync, globSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 
 const ROOT = join(import.meta.dirname, '..')
 const PROCESSES =
@@ -14,9 +14,13 @@ const MUTANTS = /\bloadMutant\b/
 /** Files that explore many seeds or states without a whole cluster. */
 const SEARCH = /\b(simulation|crash|model|chaos|fuzz|million|scale|agreement)\b/
 /** Other files that take several seconds each. */
-const SLOW =
-  /\/(no-effect|eviction|cold-reader|restart-scenarios|disk-cache|archived-prefix|skip)\.test/
+const SLOW = [
+  ...['archived-prefix', 'cold-reader', 'damaged-files', 'directed', 'disk-cache', 'eviction'],
+  ...['no-effect', 'restart-scenarios', 'skip'],
+]
 const IMPORT = /^(?:import|export) (?!type )[^'=]*'(\.[^']+)'/gm
+
+type Project = 'search' | 'simulation' | 'system' | 'unit'
 
 const texts = new Map<string, string>()
 
@@ -37,15 +41,15 @@ function sourcesOf(file: string): string[] {
 }
 
 /** Returns the test files of each project. Every file outside the lanes is in exactly one. */
-export function projectFiles(): Record<'simulation' | 'system' | 'unit', string[]> {
-  const files = { simulation: [] as string[], system: [] as string[], unit: [] as string[] }
+export function projectFiles(): Record<Project, string[]> {
+  const files: Record<Project, string[]> = { search: [], simulation: [], system: [], unit: [] }
   for (const file of globSync('test/**/*.test.ts', { cwd: ROOT })) {
     if (file.startsWith('test/lanes/')) continue
     const sources = sourcesOf(file)
     const uses = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text))
     if ([PROCESSES, GLOBAL_MOCKS, MEASURES, MUTANTS].some(uses)) files.system.push(file)
-    else if (uses(SIMULATION) || SEARCH.test(file) || SLOW.test(file)) files.simulation.push(file)
-    else files.unit.push(file)
+    else if (SEARCH.test(file) || SLOW.includes(basename(file, '.test.ts'))) files.search.push(file)
+    else files[uses(SIMULATION) ? 'simulation' : 'unit'].push(file)
   }
   return files
 }
