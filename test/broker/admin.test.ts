@@ -289,7 +289,7 @@ test('an unsupported request closes the connection and is logged once [W6]', asy
   const log = vi.spyOn(telemetry, 'log')
   const broker = await openBroker({ telemetry })
   const asks: readonly (readonly [number, number])[] = [
-    [83, 0],
+    [83, 9],
     [7, 0],
     [999, 0],
     [3, 99],
@@ -312,7 +312,7 @@ test('an unsupported request closes the connection and is logged once [W6]', asy
   const warnings = log.mock.calls.filter(([level]) => level === 'warn')
   const reasons = warnings.map(([, , fields]) => fields?.['reason'])
   expect(reasons).toEqual([
-    'InitializeShareGroupState, version 0, is not served',
+    'InitializeShareGroupState, version 9, is not served',
     'The API with key 7, version 0, is not served',
     'The API with key 999, version 0, is not served',
     'Metadata, version 99, is not served',
