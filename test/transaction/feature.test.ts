@@ -90,3 +90,16 @@ test(
     expect(configs?.get('cleanup.policy')).toBe('compact')
   }),
 )
+
+test(
+  'A lone broker keeps offering transactions while it becomes a cluster',
+  world({ brokers: 1 }, async (it, cluster) => {
+    const levels = new Set<number>()
+    const { member, transactions } = cluster.machine(1).broker
+    // Its features are registered only after another broker has joined.
+    member.subscribe(() => void levels.add(transactions.level))
+    await cluster.join()
+    await (await it.producer(2)).send(it.topic, 'a')
+    expect([...levels]).toEqual([2])
+  }),
+)

@@ -93,11 +93,15 @@ export interface FeatureUpdate {
 }
 
 /** Returns the reason why a level cannot be finalized, or null. Fenced brokers count too. */
-const updateFault = (image: ClusterImage, { name, level }: FeatureUpdate): string | null => {
+const updateFault = (
+  image: ClusterImage,
+  { name, level }: FeatureUpdate,
+  brokers = image.brokers(),
+): string | null => {
   const current = image.state.features.get(name) ?? 0
   if (level < current) return `${name} is at level ${current} and cannot be downgraded`
   const isOwn = name !== STRATALOG_FEATURE && hasNeverJoined(image)
-  for (const { id, features } of image.brokers()) {
+  for (const { id, features } of brokers) {
     const { min, max } = rangeOf(isOwn ? SUPPORTED_FEATURES : features, name)
     if (max === 0) return `broker ${id} has not registered the feature ${name}`
     if (level < min || level > max) {
@@ -119,7 +123,10 @@ export function offeredLevel(
   const finalized = image.state.features.get(feature.name)
   if (finalized !== undefined) return finalized
   const isAutomatic = finalizesFeatures || hasNeverJoined(image)
-  return isAutomatic && updateFault(image, feature) === null ? feature.level : 0
+  // A lone broker registers its features just after another joins. Clients would not retry a
+  // refusal in between, but they do retry a first use that cannot finalize the level yet.
+  const known = image.brokers().filter(({ features }) => features.length > 0)
+  return isAutomatic && updateFault(image, feature, known) === null ? feature.level : 0
 }
 
 const upgradeRecords = (image: ClusterImage, updates: readonly FeatureUpdate[]): MetadataRecord[] =>
