@@ -1,6 +1,6 @@
 // The vocabulary of delivery in share groups (KIP-932). Ranges are inclusive, as on the wire.
 
-/** What a consumer says about a record, numbered as on the wire. */
+/** A consumer's verdict on a record, numbered as on the wire. */
 export const AcknowledgeType = {
   /** The offset has no record, because compaction removed it from its batch. */
   GAP: 0,

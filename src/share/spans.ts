@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts'
 /** The state of a record. `archiving` awaits the dead-letter topic. The last two are final. */
 export type RecordState = 'available' | 'acquired' | 'archiving' | 'acknowledged' | 'archived'
 
-/** What the offsets of one run have in common. */
+/** The state that all offsets of one run share. */
 export interface Mark {
   readonly state: RecordState
   /** Deliveries so far, including the current one. */

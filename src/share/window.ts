@@ -45,7 +45,7 @@ export interface Offer extends Range {
   readonly batches: readonly OfferedBatch[]
 }
 
-/** What one consumer may still take. */
+/** The limits on the records that one consumer may still take. */
 export interface Claim {
   readonly holder: string
   readonly expiresMs: number

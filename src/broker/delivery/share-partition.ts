@@ -65,7 +65,7 @@ function loadError(error: unknown): Verdict {
     : { code, message: error.message }
 }
 
-/** What the share partitions of a broker have in common. */
+/** The dependencies that all share partitions of a broker use. */
 export interface SharePartitionDeps extends DeliveryDeps {
   readonly memory: ResponseMemory
   readonly counts: Counts & { readonly deadLettered: Counter }
