@@ -4,6 +4,7 @@ import type { Row } from './bench.ts'
 import { clusterScaleRows } from './cluster/scale.ts'
 import { clusterSpeedRows } from './cluster/speed.ts'
 import { clusterStabilityRows } from './cluster/stability.ts'
+import { workloadRows } from './cluster/workload.ts'
 import { compressedRows } from './measures/compressed.ts'
 import { withIdleConnections, withIdlePartitions } from './measures/idle-overhead.ts'
 import { withEncryptedDisk } from './measures/encrypted-disk.ts'
@@ -118,6 +119,7 @@ export const ROWS: readonly Row[] = [
   coldGateway,
   streamsPeer,
   ...clusterSpeedRows,
+  ...workloadRows,
   ...clusterStabilityRows,
   ...clusterScaleRows,
 ]

@@ -57,9 +57,18 @@ export async function createAssigned(
   await writeToAll(client, name, layout.length)
 }
 
-/** Changes settings of `__transaction_state`, which the first search for a coordinator creates. */
-export function alterTransactionLog(
+const COORDINATORS = {
+  group: { keyType: 0, topic: '__consumer_offsets' },
+  transaction: { keyType: 1, topic: '__transaction_state' },
+}
+
+/** A kind of coordinator. */
+export type Coordinator = keyof typeof COORDINATORS
+
+/** Changes settings of the coordinators' topic, which the first search for one creates. */
+export function alterCoordinatorLog(
   client: Client,
+  coordinator: Coordinator,
   settings: Readonly<Record<string, string>>,
 ): Promise<void> {
   const configs = Object.entries(settings).map(([name, value]) => ({
@@ -67,9 +76,10 @@ export function alterTransactionLog(
     configOperation: 0,
     value,
   }))
-  const resources = [{ resourceType: 2, resourceName: '__transaction_state', configs }]
-  return until('the transaction log', async () => {
-    await client.callAny(apis.findCoordinator, { keyType: 1, key: 'any', coordinatorKeys: ['any'] })
+  const { keyType, topic } = COORDINATORS[coordinator]
+  const resources = [{ resourceType: 2, resourceName: topic, configs }]
+  return until(topic, async () => {
+    await client.callAny(apis.findCoordinator, { keyType, key: 'any', coordinatorKeys: ['any'] })
     const { responses } = await client.callAny(apis.incrementalAlterConfigs, { resources })
     const { errorCode, errorMessage } = must(responses[0], 'resource')
     if (errorCode !== 0) throw new Error(errorMessage ?? `error code ${errorCode}`)

@@ -8,7 +8,8 @@ import type { Figures } from '../report.ts'
 import { startOurs, type OurTarget } from '../targets/ours.ts'
 import type { AckAfter, System, Target } from '../targets/target.ts'
 import {
-  alterTransactionLog,
+  alterCoordinatorLog,
+  type Coordinator,
   awaitBrokers,
   createAssigned,
   deleteTopic,
@@ -68,14 +69,15 @@ export async function removeCluster(brokers: readonly Target[]): Promise<void> {
 }
 
 /** Gives the coordinators' log the durability level of the topics under load. */
-export function configureTransactionLog(
+export function configureCoordinatorLog(
   brokers: readonly Target[],
+  coordinator: Coordinator,
   ackAfter: AckAfter,
 ): Promise<void> {
   const { port, system } = must(brokers[0], 'broker')
   const never = system === 'kafka' && { 'flush.messages': String(Number.MAX_SAFE_INTEGER) }
   const settings = { ...never, ...topicSettings(system, ackAfter) }
-  return withClient(port, (client) => alterTransactionLog(client, settings))
+  return withClient(port, (client) => alterCoordinatorLog(client, coordinator, settings))
 }
 
 let topics = 0

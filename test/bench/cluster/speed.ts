@@ -7,7 +7,7 @@ import { makeDirectory, removeDirectory, sleep } from '../process.ts'
 import { atMost, medianFigures, type Figures, type RowReport } from '../report.ts'
 import type { Target } from '../targets/target.ts'
 import { measureCluster, removeCluster, startKafkaCluster, startOurCluster } from './clusters.ts'
-import { configureTransactionLog, type ClusterLoad } from './clusters.ts'
+import { configureCoordinatorLog, type ClusterLoad } from './clusters.ts'
 
 /** Pause between runs, in which Kafka deletes the previous topic's files. */
 const SETTLE_MS = 1_500
@@ -114,7 +114,7 @@ async function runRow(bench: Bench, row: SpeedRow): ReturnType<Row['run']> {
   }
   if (running.size === 0) await startClusters(bench)
   for (const brokers of spec.mode === 'transact' ? running.values() : []) {
-    await configureTransactionLog(brokers, spec.ackAfter)
+    await configureCoordinatorLog(brokers, 'transaction', spec.ackAfter)
     // Transactions run code that the first warm-up has not reached.
     await warmUp(bench, () => rehearse(bench, brokers, spec))
   }

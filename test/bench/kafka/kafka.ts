@@ -154,7 +154,7 @@ function propertiesOf(
     'log.dirs': join(directory, 'data'),
     // Deleted topics leave the disk at once, so that runs do not add up.
     'log.segment.delete.delay.ms': '1000',
-    'offsets.topic.replication.factor': '1',
+    'offsets.topic.replication.factor': String(nodes.length),
     'transaction.state.log.replication.factor': String(nodes.length),
     'transaction.state.log.min.isr': String(Math.min(nodes.length, 2)),
     'share.coordinator.state.topic.replication.factor': '1',

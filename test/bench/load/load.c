@@ -14,6 +14,7 @@
 //   load random  --port P --topic T --to N     single reads at random offsets of [--from, --to)
 //   load tail    --port P --topic T --rate R   latency from send to delivery
 //   load transact --port P --topic T [options]  commits transactions; see transact.h
+//   load workload --port P --topic T [options]  producers and consumer groups; see workload.h
 //
 // Options, with their defaults; usage() has the units.
 #define _GNU_SOURCE
@@ -59,7 +60,7 @@ static void die(const char *format, ...) {
 
 static void usage(void) {
   fprintf(stderr,
-          "load produce|fetch|random|tail|transact --port N [options]\n"
+          "load produce|fetch|random|tail|transact|workload --port N [options]\n"
           "  --host IPv4 (127.0.0.1)     --topic NAME (bench)\n"
           "  --partitions N (1)          connection c sends to c, c + connections, ... in turn\n"
           "  --connections N (1)         --depth N (8)        requests in flight on each\n"
@@ -307,7 +308,6 @@ static int connect_to(int port) {
 }
 
 static void open_connections(void) {
-  epoll = epoll_create1(0);
   all = calloc((size_t)opt.connections, sizeof *all);
   for (int i = 0; i < opt.connections; i++) {
     int fd = connect_to(opt.port);
@@ -545,6 +545,7 @@ static void run_produce(void) {
 }
 
 #include "transact.h"
+#include "workload.h"
 
 // ---- fetch, random, tail ---------------------------------------------------------------------
 
@@ -765,6 +766,11 @@ int main(int argc, char **argv) {
   parse(argc, argv);
   // Timers to the microsecond: the default slack of 50 would be in every open-loop latency.
   prctl(PR_SET_TIMERSLACK, 1, 0, 0, 0);
+  epoll = epoll_create1(0);
+  if (strcmp(opt.mode, "workload") == 0) {
+    run_workload();
+    return 0;
+  }
   bool tail = strcmp(opt.mode, "tail") == 0;
   if (tail) opt.connections = 2;
   open_connections();

@@ -1,8 +1,8 @@
 // Command-line options and JSON result shared by load.c and the TypeScript generator.
 import { parseArgs } from 'node:util'
 
-/** The workload type. See the opening comment of load.c. Only that generator has `transact`. */
-export type LoadMode = 'produce' | 'fetch' | 'random' | 'tail' | 'transact'
+/** The workload type. See the opening comment of load.c. Only that generator has the last two. */
+export type LoadMode = 'produce' | 'fetch' | 'random' | 'tail' | 'transact' | 'workload'
 
 /** One run of a generator. Rates and counts are per second, times in seconds, sizes in bytes. */
 export interface LoadOptions {

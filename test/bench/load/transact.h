@@ -4,9 +4,9 @@
 // after 100 ms, which is Java's retry.backoff.ms. Latency runs from the Produce to the commit.
 
 #define RETRY_NS 100000000
-// A batch's producer id and epoch: their position, and their size in bits.
+// A batch's producer id, epoch and sequence: their position, and their size in bits.
 #define IDENTITY_AT 43
-#define IDENTITY_BITS 80
+#define IDENTITY_BITS 112
 
 typedef struct {
   char id[300];
@@ -22,10 +22,8 @@ typedef struct {
 // change that each bit causes.
 static uint32_t crc_of_zeros, crc_changes[IDENTITY_BITS];
 
-static void prepare_transactional_batch(void) {
-  batch = make_batch();
-  store(batch.at + 21, 0x10, 2);
-  memset(batch.at + IDENTITY_AT, 0, 14); // and the sequence, which restarts with each epoch
+static void prepare_identities(void) {
+  memset(batch.at + IDENTITY_AT, 0, IDENTITY_BITS / 8);
   crc_of_zeros = crc32c(batch.at + 21, batch.length - 21);
   for (int bit = 0; bit < IDENTITY_BITS; bit++) {
     batch.at[IDENTITY_AT + bit / 8] = (uint8_t)(1 << bit % 8);
@@ -34,14 +32,19 @@ static void prepare_transactional_batch(void) {
   }
 }
 
-static void set_identity(Producer *p, const uint8_t *identity) {
+static void stamp_identity(uint8_t *copy, const uint8_t *identity) {
   uint32_t crc = crc_of_zeros;
   for (int bit = 0; bit < IDENTITY_BITS; bit++) {
     if (identity[bit / 8] >> bit % 8 & 1) crc ^= crc_changes[bit];
   }
-  uint8_t *own = p->produce.at + p->produce.length - 3 - batch.length;
-  store(own + 17, crc, 4);
-  memcpy(own + IDENTITY_AT, identity, 10);
+  store(copy + 17, crc, 4);
+  memcpy(copy + IDENTITY_AT, identity, IDENTITY_BITS / 8);
+}
+
+static void set_identity(Producer *p, const uint8_t *id_and_epoch) {
+  uint8_t identity[IDENTITY_BITS / 8] = {0}; // The sequence restarts with each epoch.
+  memcpy(identity, id_and_epoch, 10);
+  stamp_identity(p->produce.at + p->produce.length - 3 - batch.length, identity);
   memcpy(p->end.at + p->end.length - 12, identity, 10);
 }
 
@@ -95,7 +98,7 @@ static bool gather_response(Producer *p, Connection *c) {
 static bool is_refused(const uint8_t *at) {
   int error = (int16_t)load(at, 2);
   if (error == 14 || error == 15 || error == 16 || error == 19 || error == 51) return true;
-  if (error != 0) die("a transaction was refused with error code %d", error);
+  if (error != 0) die("a request was refused with error code %d", error);
   return false;
 }
 
@@ -149,7 +152,9 @@ static Producer *open_producers(void) {
 
 static void run_transact(void) {
   if (strlen(opt.topic) > 126) die("transact wants a shorter --topic");
-  prepare_transactional_batch();
+  batch = make_batch();
+  store(batch.at + 21, 0x10, 2); // transactional
+  prepare_identities();
   Producer *producers = open_producers();
   uint64_t t = now_ns(), warm = t + (uint64_t)(opt.warmup * 1e9);
   uint64_t end = warm + (uint64_t)(opt.seconds * 1e9);

@@ -11,11 +11,11 @@ import { checksOf, produceFigures } from './produce.ts'
 
 const RECORDS = 300
 
-/** A batch of click events, about 57 KB before compression. */
-function eventBatch(codec: Codec): Uint8Array {
+/** A batch of click events, about 190 bytes each before compression. */
+export function eventBatch(codec: Codec, count = RECORDS): Uint8Array {
   const [prng, utf8, timestampMs] = [new Prng(1), new TextEncoder(), Date.now()]
   const pick = (...items: string[]): string | undefined => items[prng.below(items.length)]
-  const records = Array.from({ length: RECORDS }, (_, index) => {
+  const records = Array.from({ length: count }, (_, index) => {
     const event = {
       id: Buffer.from(prng.bytes(16)).toString('hex'),
       user: prng.below(1_000_000),
