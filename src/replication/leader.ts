@@ -90,6 +90,8 @@ export class Leader implements Partition {
   #endPending: (() => void) | null = null
   /** Number of the latest leadership check. */
   #round = 0
+  /** The streams at the time of the latest `confirm` messages. A new stream has no answer yet. */
+  #askedStreams: unknown = null
   readonly #commitWaiters = new Waiters()
   readonly #writeWaiters = new Waiters()
   readonly #conditions = new ConditionWaiters()
@@ -335,6 +337,8 @@ export class Leader implements Partition {
     assert(!this.#resigned, 'A leader that has resigned acknowledges nothing')
     if (this.#commitWaiters.size > 0) this.#commitWaiters.completeUpTo(this.#highWatermark)
     this.#conditions.check()
+    if (this.#conditions.size > 0 && this.#askedStreams !== this.#core.state.streams)
+      this.#askMembers()
   }
 
   /** Whether a request waits, or could wait for uncommitted records. */
@@ -363,20 +367,39 @@ export class Leader implements Partition {
     const { epoch, write } = this.#core.state.assignment
     const isAhead = seenOffset > this.log.nextOffset || seenEpoch > epoch
     const mayReset = isAhead && write > 1 && this.isOpen
-    return this.#rules.readQuorum <= 1 && !mayReset ? null : this.confirmEpoch()
+    return this.#rules.readQuorum <= 1 && !mayReset ? null : this.#confirmOnce()
   }
 
-  confirmEpoch(): Promise<boolean> {
+  async confirmEpoch(untilMs = 0): Promise<boolean> {
+    while (!(await this.#confirmOnce())) {
+      if (this.#store.clock.monotonicMs() >= untilMs) return false
+      await this.pending
+      if (!this.isOpen || !this.#replica.host.hasLease()) return false
+    }
+    return true
+  }
+
+  /** The check spans this leader's consecutive epochs, and counts in the one that is open. */
+  #confirmOnce(): Promise<boolean> {
     const core = this.#core
-    const { epoch, copyset, write } = core.state.assignment
-    const needed = Math.min(Math.max(this.#rules.readQuorum, write), copyset.length)
-    if (!this.isOpen || needed <= 1) return Promise.resolve(this.isOpen)
+    const round = this.#round + 1
+    const isConfirmed = (): boolean => {
+      const { copyset, write } = core.state.assignment
+      const needed = Math.min(Math.max(this.#rules.readQuorum, write), copyset.length)
+      return this.isOpen && countMembers(core, ({ confirmed }) => confirmed >= round) >= needed
+    }
+    if (!this.isOpen || isConfirmed()) return Promise.resolve(this.isOpen)
     this.#replica.activate()
-    const round = ++this.#round
-    for (const id of copyset) core.send(id, { kind: 'confirm', epoch, round })
-    const isConfirmed = (): boolean =>
-      countMembers(core, ({ confirmed }) => confirmed >= round) >= needed
+    this.#round = round
+    this.#askMembers()
     return this.#conditions.wait(isConfirmed, this.#store.clock.monotonicMs() + CONFIRM_WAIT_MS)
+  }
+
+  #askMembers(): void {
+    const core = this.#core
+    const { epoch, copyset } = core.state.assignment
+    this.#askedStreams = core.state.streams
+    for (const id of copyset) core.send(id, { kind: 'confirm', epoch, round: this.#round })
   }
 
   pinOffsets(end: number): Promise<boolean> | null {

@@ -153,8 +153,11 @@ export interface Partition {
    * successor, and would skip or repeat records if it were told to reset its position.
    */
   confirm(seenOffset?: number, seenEpoch?: number): Promise<boolean> | null
-  /** Like `confirm`, but asks a write quorum whatever `read.quorum` is. */
-  confirmEpoch(): Promise<boolean>
+  /**
+   * Like `confirm`, but asks a write quorum whatever `read.quorum` is. A broker that the controller
+   * still reaches keeps asking slow members until the monotonic time `untilMs`.
+   */
+  confirmEpoch(untilMs?: number): Promise<boolean>
   /**
    * Makes sure that no crash can give the offsets below `end` to other records. Only a single
    * replica without `ack.after=fsync` must sync for that. Others return null. False is a failure.

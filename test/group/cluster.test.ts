@@ -84,6 +84,45 @@ test('the offsets of a topic go although their coordinator missed its deletion',
     for (const groupId of GROUPS) expect(await committed(c, groupId)).toEqual([])
   }))
 
+/** Reads stable offsets without a retry, as librdkafka's `committed` does. */
+async function fetchStable(c: SimCluster, broker: number, groupId: string): Promise<number> {
+  const request = { groupId, topics: null, requireStable: true }
+  return (await c.client.call(broker, Api.offsetFetch, 7, request)).errorCode
+}
+
+test('a stable fetch neither fails nor stalls while a lone broker grows', () =>
+  SimCluster.run({ seed: SEED, brokers: 1, limitMs: 30_000 }, async (c) => {
+    await c.client.createTopic('orders')
+    await commit(c, 'a', 1)
+    const { member } = c.machine(1).broker
+    const partitions = () => member.image().topicByName('__consumer_offsets')?.partitions.values()
+    for (const size of [2, 3]) {
+      const joining = c.join()
+      while ([...(partitions() ?? [])].some(({ copyset }) => copyset.length < size)) {
+        const sinceMs = c.nowMs
+        expect(await fetchStable(c, 1, 'a')).toBe(0)
+        expect(c.nowMs - sinceMs).toBeLessThan(500)
+      }
+      await joining
+    }
+  }))
+
+test('a stable fetch waits for slow replicas, but not at a coordinator that is cut off', () =>
+  run(async (c) => {
+    await commit(c, 'a', 1)
+    const broker = await coordinatorOf(c, 'a')
+    const others = c.machines.filter(({ id }) => id !== broker)
+    for (const machine of others) machine.pause()
+    const fetching = fetchStable(c, broker, 'a')
+    await c.sleep(1_150)
+    for (const machine of others) machine.resume()
+    expect(await fetching).toBe(0)
+    c.isolate([broker])
+    const sinceMs = c.nowMs
+    expect(await fetchStable(c, broker, 'a')).toBe(ErrorCode.NOT_COORDINATOR)
+    expect(c.nowMs - sinceMs).toBeLessThan(2_500)
+  }))
+
 test('the offsets topic of a cluster cannot grow', () =>
   run(async (c) => {
     await commit(c, 'a', 1)

@@ -79,7 +79,9 @@ export function coordinatorLog(
     },
     async confirm(index, epoch) {
       const leader = await leaderIn(index, epoch).catch(() => null)
-      return leader !== null && leader.confirmEpoch()
+      // A read waits for slow replicas as long as a write does.
+      const untilMs = clock.monotonicMs() + settings.broker.offsetsCommitTimeoutMs
+      return leader !== null && leader.confirmEpoch(untilMs)
     },
     async trim(index, before) {
       const leader = await currentLeader(index)
