@@ -306,7 +306,9 @@ public final class Lane {
                 record -> seen.add(record.partition() + "/" + record.offset()));
           }
           // A rebalance rewinds the first member, even if it has already seen every record.
+          // A cooperative member has its share a rebalance early, and cannot commit until that ends.
           if (first.assignment().size() == 2 && second.assignment().size() == 2
+              && first.groupMetadata().generationId() == second.groupMetadata().generationId()
               && first.assignment().stream().allMatch(part -> first.position(part) == 10)
               && seen.size() == 40) break;
         }
