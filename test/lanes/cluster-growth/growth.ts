@@ -105,7 +105,13 @@ await brokers.run(async () => {
   const growthMs = Math.round(now() - startMs)
   await load.progress()
   const failed = load.operations.find(({ outcome }) => outcome !== 'ok')
-  if (failed !== undefined) throw new Error(`A client saw an error: ${JSON.stringify(failed)}`)
+  if (failed !== undefined) {
+    const { client, kind, partition, invokedAt, completedAt, error } = failed
+    const ms = Math.round(completedAt - invokedAt)
+    throw new Error(
+      `${client} saw an error in a ${kind} of ${partition}, after ${ms} ms:\n${error}`,
+    )
+  }
 
   await brokers.stop([1], 'SIGKILL')
   await load.progress()

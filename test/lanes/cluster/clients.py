@@ -76,6 +76,8 @@ def produce():
                 emit(kind='error', text=f'send to {name}: {error}')
             # The response to a duplicate need not have an offset.
             known = {} if error or message.offset() is None else {'offset': message.offset()}
+            if error:
+                known['error'] = str(error)
             record('send', name, invoked, 'unknown' if error else 'ok', value=value, **known)
 
         to = place(name)
@@ -154,7 +156,7 @@ def follow():
         for message in reader.consume(1000, 0.1):
             name, error = name_of(message), message.error()
             if error and is_false_truncation(error, starts.get(name, {})):
-                record('poll', name, invoked, 'fail')
+                record('poll', name, invoked, 'fail', error=str(error))
                 reader.incremental_unassign([place(name)])
                 reader.incremental_assign([place(name, positions[name])])
             elif error:
@@ -184,15 +186,15 @@ def commit():
     for offset in itertools.count(1):
         if stopping.wait(0.1):
             break
-        invoked, outcome = now(), 'ok'
+        invoked, outcome, failure = now(), 'ok', {}
         try:
             read_commit(member, mayBeStale=options.get('hasStaleLeaders', False))
             [result] = member.commit(offsets=[place(name, offset)], asynchronous=False)
             if result.error:
                 raise KafkaException(result.error)
-        except KafkaException:
-            outcome = 'unknown'
-        record('commit', name, invoked, outcome, group='commits', offset=offset)
+        except KafkaException as error:
+            outcome, failure = 'unknown', {'error': str(error)}
+        record('commit', name, invoked, outcome, group='commits', offset=offset, **failure)
     read_commit(member)
     member.close()
 

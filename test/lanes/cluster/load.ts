@@ -53,8 +53,11 @@ export interface LoadOptions {
   readonly hasStaleLeaders?: boolean
 }
 
+/** An operation with the client's error, if it has failed. */
+type Attempt = Operation & { readonly error?: string }
+
 type Line =
-  | Operation
+  | Attempt
   | { kind: 'stopped' }
   | { kind: 'error'; text: string }
   | { kind: 'bulk'; checksum: number }
@@ -68,7 +71,7 @@ function raise(offsets: Map<string, number>, partition: string, offset = -1): vo
 
 /** The clients of one lane. */
 export class Load {
-  readonly operations: Operation[] = []
+  readonly operations: Attempt[] = []
   /** The sum of the CRC-32 of the bulk records in the final read. */
   bulkChecksum = 0
   readonly #brokers: Brokers
@@ -200,7 +203,7 @@ export class Load {
         })
         this.#take({ ...send, offset: Number(ack?.baseOffset), outcome: 'ok', completedAt: now() })
       } catch (error) {
-        this.#take({ ...send, outcome: 'unknown', completedAt: now() })
+        this.#take({ ...send, outcome: 'unknown', completedAt: now(), error: String(error) })
         if (idempotent) this.#brokers.note(`kafkajs send to ${partition}: ${String(error)}`)
         // kafkajs would give the next record the same sequence number.
         await producer?.disconnect()
