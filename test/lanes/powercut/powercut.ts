@@ -1,10 +1,9 @@
 // Simulates power cuts under load with the ext4 and XFS shutdown ioctl, which drops all unsynced
-// data. Each round then kills the broker, remounts and restarts. `fsync` topics must keep every
-// acknowledged record. Losses in `write` topics are only counted. Needs root and loop devices.
-// Prints one JSON line.
-//   node test/lanes/powercut/powercut.ts --file-system ext4|xfs [--rounds N] [--seed S]
-//     [--check-every N]
+// data. Each round then kills the broker, remounts and restarts it with a new boot id. `fsync`
+// topics must keep every acknowledged record. Losses in `write` topics are only counted. Prints one
+// JSON line. run.sh starts it, and passes on `--rounds N`, `--seed S` and `--check-every N`.
 import { execFileSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import {
   closeSync,
   existsSync,
@@ -21,6 +20,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { BrokerProcess, freePort } from '../support/durability.ts'
 import { Workload } from '../support/workload.ts'
@@ -39,6 +39,7 @@ const checkEvery = Number(values['check-every'])
 const prng = new Prng(Number(values.seed))
 const fileSystem = values['file-system']
 
+const bootId = must(process.env['LANE_BOOT_ID'], 'run.sh names the file of the boot id')
 const directory = mkdtempSync(join(tmpdir(), 'stratalog-powercut-'))
 const image = join(directory, 'disk.img')
 const mountPoint = join(directory, 'mnt')
@@ -55,7 +56,12 @@ function makeFileSystem(): void {
   mkdirSync(mountPoint)
 }
 
-const mount = (): void => run('mount', '-o', 'loop', image, mountPoint)
+/** Within one boot, the broker would take the loss of unsynced data for damage. */
+function boot(): void {
+  writeFileSync(bootId, randomUUID())
+  run('mount', '-o', 'loop', image, mountPoint)
+}
+
 const unmount = (): void => run('umount', mountPoint)
 
 const broker = new BrokerProcess(join(mountPoint, 'data'), await freePort())
@@ -68,7 +74,7 @@ const survived = (path: string): boolean => existsSync(path) && statSync(path).s
 
 try {
   makeFileSystem()
-  mount()
+  boot()
   mounted = true
   writeFileSync(join(mountPoint, 'canary'), 'not synced')
   await broker.start()
@@ -78,7 +84,7 @@ try {
     run('python3', shutdown, mountPoint)
     await broker.stop('SIGKILL')
     unmount()
-    mount()
+    boot()
     if (done === 0 && survived(join(mountPoint, 'canary'))) {
       throw new Error('An unsynced file survived, so the simulated power cut has no effect')
     }

@@ -9,8 +9,14 @@ if [ "$(id -u)" != 0 ] || [ ! -e /dev/loop-control ]; then
   echo 'skip  powercut: needs root and loop devices'
   exit 77
 fi
+LANE_BOOT_ID=$(mktemp)
+export LANE_BOOT_ID
+trap 'rm "$LANE_BOOT_ID"' EXIT
 for file_system in ext4 xfs; do
   apt_tool "mkfs.$file_system" "${packages[$file_system]}"
   apt_tool python3
-  node test/lanes/powercut/powercut.ts --file-system "$file_system" "$@"
+  # The mounts are private. A namespace of another lane would otherwise keep the file system alive.
+  # shellcheck disable=SC2016
+  unshare --mount sh -c 'mount --bind "$LANE_BOOT_ID" /proc/sys/kernel/random/boot_id && exec "$@"' - \
+    node test/lanes/powercut/powercut.ts --file-system "$file_system" "$@"
 done

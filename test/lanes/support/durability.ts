@@ -118,11 +118,11 @@ export async function cli(
   if (child.exitCode !== 0) throw new Error(`stratalog ${args.join(' ')}: ${errors}`)
 }
 
-/** The record number at each offset, by partition. */
-type Places = number[][]
+/** The record number at each offset, by partition. A loss skips too many offsets for an array. */
+type Places = Map<number, number>[]
 
 const PARTITIONS = 3
-const noPlaces = (): Places => Array.from({ length: PARTITIONS }, () => [])
+const noPlaces = (): Places => Array.from({ length: PARTITIONS }, () => new Map())
 
 /** The value of a producer's `n`th record. It is deterministic, so only the number is stored. */
 const valueOf = (producer: number, n: number): string =>
@@ -135,13 +135,15 @@ function numberOf(value: string): number {
   return producer * 2 ** 40 + n
 }
 
-/** The result of a check. `lost`, `twice` and `renamed` count violations. */
+/** The result of a check. `lost`, `twice`, `renamed` and `skipped` count violations. */
 interface Comparison {
   readonly records: number
   readonly acknowledged: number
   readonly lost: number
   readonly twice: number
   readonly renamed: number
+  /** Offsets without a record. The broker skips them when it declares a loss. */
+  readonly skipped: number
 }
 
 /** A topic under load and its acknowledged records. */
@@ -192,8 +194,8 @@ export class Load {
       if (base < 0) throw new Error('An acknowledgement has no offset')
       const places = must(this.#acknowledged[partition], 'A partition')
       for (const [i, value] of values.entries()) {
-        if (places[base + i] !== undefined) this.#reusedOffsets++
-        places[base + i] = numberOf(value)
+        if (places.has(base + i)) this.#reusedOffsets++
+        places.set(base + i, numberOf(value))
       }
     }
   }
@@ -216,11 +218,12 @@ export class Load {
 
   /** Reads the topic and compares it with the acknowledged records. */
   async verify(bootstrap: string): Promise<Comparison> {
-    const known = this.#acknowledged.map((places) => [...places])
+    const known = this.#acknowledged.map((places) => new Map(places))
     const stored = noPlaces()
     const numbers = new Set<number>()
     let records = 0
     let twice = 0
+    const ends = stored.map(() => 0)
     let renamed = this.#reusedOffsets
     const args = ['consume', this.topic, '--format', 'json', '--from', 'start', '--until-end']
     await cli(bootstrap, args, (line) => {
@@ -228,23 +231,23 @@ export class Load {
       const { partition, offset } = record
       const number = numberOf(record.value)
       records++
-      must(stored[partition], 'A partition')[offset] = number
+      must(stored[partition], 'A partition').set(offset, number)
+      ends[partition] = offset + 1
       if (numbers.has(number)) twice++
       numbers.add(number)
       const seen = must(this.#seen[partition], 'A partition')
-      if ((seen[offset] ?? number) !== number) renamed++
-      seen[offset] = number
+      if ((seen.get(offset) ?? number) !== number) renamed++
+      seen.set(offset, number)
     })
     let acknowledged = 0
     let lost = 0
     for (const [partition, places] of known.entries()) {
-      for (const [offset, number] of places.entries()) {
-        // Holes are offsets whose acknowledgement was lost.
-        if (number === undefined) continue
+      for (const [offset, number] of places) {
         acknowledged++
-        if (stored[partition]?.[offset] !== number) lost++
+        if (stored[partition]?.get(offset) !== number) lost++
       }
     }
-    return { records, acknowledged, lost, twice, renamed }
+    const skipped = ends.reduce((sum, end) => sum + end) - records
+    return { records, acknowledged, lost, twice, renamed, skipped }
   }
 }

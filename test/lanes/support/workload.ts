@@ -46,7 +46,7 @@ export class Workload {
     for (const { mode, isDurable, load } of this.#topics) {
       const found = await load.verify(this.#bootstrap)
       this.report.push({ mode, ...found })
-      if (isDurable) violations += found.lost + found.twice + found.renamed
+      if (isDurable) violations += found.lost + found.twice + found.renamed + found.skipped
     }
     return violations
   }
