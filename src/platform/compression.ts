@@ -1,6 +1,6 @@
-// Implements the Compression port for Node, Deno and Bun. gzip and zstd use node:zlib. LZ4 and
-// Snappy compress with a WebAssembly library. They decompress with codecs/fast-path.ts and then
-// base/codecs, because the library's decoders have no output limit and trap on malformed input.
+// Implements the Compression port for Node, Deno and Bun. Decompression tries codecs/fast-path.ts
+// first. Then gzip and zstd use node:zlib. LZ4 and Snappy use base/codecs, because the decoders of
+// the library that compresses them have no output limit and trap on malformed input.
 //
 // Every codec enforces the limit while decoding. A declared size is only an allocation hint and is
 // capped at the limit. Like libzstd, this accepts zstd windows up to 128 MiB. The decoder touches
@@ -35,9 +35,15 @@ const SHARED_OUTPUT_BYTES_MAX = 64 * 1024
 /** An empty LZ4 frame. The library does not reliably handle empty input. */
 const LZ4_EMPTY = Uint8Array.of(0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82, 0, 0, 0, 0)
 
+/** The decoders behind the fast path. They decide what is accepted. */
+export const generalDecoders: Omit<Compression, 'compress'> = decompressWith({
+  gzip: gunzip,
+  zstd: unzstd,
+})
+
 /** Creates the codecs. The result can be shared. */
 export function createCompression(): Compression {
-  const { decompress, decompressProduced } = decompressWith({ gzip: gunzip, zstd: unzstd })
+  const { decompress, decompressProduced } = generalDecoders
   return {
     compress,
     decompress(codec, bytes, limit) {

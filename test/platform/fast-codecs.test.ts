@@ -1,4 +1,4 @@
-// The WebAssembly decoders against the reference decoders, on random and damaged input.
+// The fast decoders against the reference decoders, on random and damaged input.
 // CODEC_ROUNDS sets the number of inputs for a longer run.
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
@@ -8,23 +8,11 @@ import { xxhash32 } from '../../src/base/codecs/xxhash32.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { decompressFast } from '../../src/platform/codecs/fast-path.ts'
 import { createCompression } from '../../src/platform/compression.ts'
+import { attempt, content, damaged, isEqual } from './codec-inputs.ts'
 
 const ROUNDS = Number(process.env['CODEC_ROUNDS'] ?? 6000)
 const reference = createScriptCompression()
 const compression = createCompression()
-const isEqual = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
-  a === null || b === null ? a === b : Buffer.compare(a, b) === 0
-
-/** Literals and repetitions of every short length and distance, and some long ones. */
-function content(prng: Prng): Uint8Array {
-  const bytes = prng.bytes(1 + prng.below(prng.chance(0.01) ? 200_000 : 1500))
-  for (let at = 1; at < bytes.length; at += prng.below(prng.chance(0.1) ? 400 : 20)) {
-    const distance = 1 + prng.below(Math.min(at, prng.chance(0.7) ? 40 : 70_000))
-    const end = Math.min(bytes.length, at + 4 + prng.below(prng.chance(0.1) ? 700 : 40))
-    for (; at < end; at++) bytes[at] = bytes[at - distance] ?? 0
-  }
-  return bytes
-}
 
 /** Compresses with the framings that clients use: raw or xerial, with or without a checksum. */
 function packed(prng: Prng, codec: 'lz4' | 'snappy', plain: Uint8Array): Uint8Array {
@@ -35,25 +23,6 @@ function packed(prng: Prng, codec: 'lz4' | 'snappy', plain: Uint8Array): Uint8Ar
   bytes[6] = xxhash32(bytes, 4, 6) >>> 8
   const checksum = Uint32Array.of(xxhash32(plain, 0, plain.length))
   return concatBytes([bytes, new Uint8Array(checksum.buffer)])
-}
-
-function damaged(prng: Prng, bytes: Uint8Array): Uint8Array {
-  if (prng.chance(0.1)) return bytes.subarray(0, prng.below(bytes.length))
-  if (prng.chance(0.1)) return concatBytes([bytes, prng.chance(0.5) ? bytes : prng.bytes(3)])
-  const at = prng.chance(0.3)
-    ? Math.max(0, bytes.length - prng.below(24))
-    : prng.below(bytes.length)
-  const value = [0, 0xff, 0xf0, 0xfc, prng.below(256), prng.below(256)][prng.below(6)] ?? 0
-  return new Uint8Array(bytes).fill(value, at, at + (prng.chance(0.7) ? 1 : prng.below(9)))
-}
-
-function attempt(decompress: () => Uint8Array): Uint8Array | null {
-  try {
-    return decompress()
-  } catch (error) {
-    if ((error as Error).name !== 'FormatError') throw error
-    return null
-  }
 }
 
 test.each(['lz4', 'snappy'] as const)('%s gives the results of the reference decoders', (codec) => {
@@ -78,12 +47,36 @@ test.each(['lz4', 'snappy'] as const)('%s gives the results of the reference dec
   expect(Math.min(counts.accepted, counts.refused)).toBeGreaterThan(ROUNDS / 4)
 })
 
-test.each(['lz4', 'snappy'] as const)('%s beyond the reused memory still decompresses', (codec) => {
-  const plain = new Uint8Array(17 * 1024 * 1024).fill(7)
-  const bytes = compression.compress(codec, plain)
-  expect(decompressFast(codec, bytes, plain.length)).toBeNull()
-  expect(isEqual(compression.decompressProduced(codec, bytes, plain.length), plain)).toBe(true)
+test.each([['node'], ['deno', 'run', '-A'], ['bun']])(
+  '%s reuses its zlib contexts',
+  (name, ...flags) => {
+    const [runtime, script] = [`../../node_modules/.bin/${name}`, 'zlib-check.ts']
+    const options = { cwd: import.meta.dirname, encoding: 'utf8' } as const
+    expect(execFileSync(runtime, [...flags, script], options)).toBe('ok\n')
+  },
+)
+
+test('a runtime whose zlib streams differ uses the general decoders', () => {
+  const module = new URL('../../src/platform/compression.ts', import.meta.url)
+  const script = `import zlib from 'node:zlib'
+    import { syncBuiltinESMExports } from 'node:module'
+    Object.defineProperty(zlib, 'createGunzip', { value: () => ({}) })
+    syncBuiltinESMExports()
+    const { compress, decompress } = (await import('${module.href}')).createCompression()
+    console.log(decompress('gzip', compress('gzip', Uint8Array.of(7)), 1).join())`
+  const args = ['--input-type=module', '--eval', script]
+  expect(execFileSync(process.execPath, args, { encoding: 'utf8' })).toBe('7\n')
 })
+
+test.each(['lz4', 'snappy', 'gzip', 'zstd'] as const)(
+  '%s beyond the reused memory still decompresses',
+  (codec) => {
+    const plain = new Uint8Array(17 * 1024 * 1024).fill(7)
+    const bytes = compression.compress(codec, plain)
+    expect(decompressFast(codec, bytes, plain.length)).toBeNull()
+    expect(isEqual(compression.decompressProduced(codec, bytes, plain.length), plain)).toBe(true)
+  },
+)
 
 test('decompress() returns bytes that a later call leaves alone', () => {
   const [first] = [1, 2].map((byte) => {
