@@ -19,6 +19,7 @@ import { sweepStreams } from '../edge/streams/routes.ts'
 import { must } from './base/assert.ts'
 import { UsageError } from './base/errors.ts'
 import { GiB } from './base/units.ts'
+import type { ValidationPorts } from './broker/append/prevalidator.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
@@ -37,6 +38,7 @@ import type { NamedStore } from './tier/tier-store.ts'
 import { VERSION } from './base/version.ts'
 import { Settings } from './config/settings.ts'
 import { createClock } from './platform/clock.ts'
+import { decompressFast } from './platform/codecs/fast-path.ts'
 import { createCompression } from './platform/compression.ts'
 import { createCrypto } from './platform/crypto.ts'
 import type { DescriptorShares } from './platform/descriptors/limit.ts'
@@ -56,6 +58,9 @@ import { createNetwork } from './platform/network.ts'
 import { readBootId } from './platform/process/boot-id.ts'
 import { readClusterKey, readSecretFile } from './platform/process/secret-files.ts'
 import { createTelemetry } from './platform/telemetry.ts'
+import { ThreadPool } from './platform/process/threads.ts'
+import type { Clock } from './ports/clock.ts'
+import type { BatchRules, BatchVerdict } from './record/validate.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
 import { serve, type HttpServer } from './platform/http-server.ts'
@@ -182,6 +187,7 @@ async function assemble(
       disk,
       diskEncryption: diskEncryption(keyring, settings, telemetry, options.signal),
       hashing: createHashing(),
+      validation: validationPorts(ports.clock, telemetry, cleanups),
       readUrl,
       inspectMachine: () =>
         inspectMachine(values, options.memory === true ? null : dataDirectory, tls),
@@ -216,6 +222,21 @@ async function assemble(
     internal: broker.internalAddress,
     failed: failure.promise,
   }
+}
+
+/** Creates the threads that validate large batches. None starts before such a batch arrives. */
+function validationPorts(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): ValidationPorts {
+  // The entry point is .ts in a checkout and .js in the built package.
+  const name = import.meta.url.endsWith('.ts') ? './validator-thread.ts' : './validator-thread.js'
+  const entry = new URL(name, import.meta.url)
+  const threads = new ThreadPool<readonly BatchRules[], BatchVerdict[]>({
+    name: 'validator',
+    entry,
+    clock,
+    telemetry,
+  })
+  cleanups.push(() => threads.close())
+  return { threads, decompressFast }
 }
 
 /** The dependencies of the HTTP app that exist before the broker does. */

@@ -126,6 +126,11 @@ describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
       const read = await runCli([...consume, ...at], { services })
       expect(Buffer.compare(read.bytes, whole)).toBe(0)
 
+      // A thread validates this batch, and logs an error if it cannot.
+      const large = ['produce', 'bytes', '--partition', '1', '--compression', 'gzip', ...at]
+      const lines = [Buffer.from(`${'x'.repeat(500_000)}\n`)]
+      expect(await runCli(large, { services, input: lines })).toMatchObject({ code: 0, err: '' })
+
       const jobs = await queueOf(first).receive({ limit: 50 })
       expect(jobs.map((job) => job.text())).toEqual(values.slice(0, 50))
       const queue = queueOf(first)
@@ -133,6 +138,7 @@ describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
 
       first.child.kill('SIGKILL')
       expect(await first.ended).toMatchObject({ signal: 'SIGKILL' })
+      expect((await first.ended).err).not.toContain('worker thread failed')
       const second = await start(runtime, dataDir)
       const again = await runCli([...consume, '--bootstrap', second.bootstrap], { services })
       expect(Buffer.compare(again.bytes, whole)).toBe(0)

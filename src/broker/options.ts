@@ -12,6 +12,7 @@ import type { NamedStore } from '../tier/tier-store.ts'
 import type { LogLevels, Telemetry } from '../ports/telemetry.ts'
 import type { TlsTransport } from '../ports/tls.ts'
 import type { DiskEncryption } from './security/disk-encryption.ts'
+import type { ValidationPorts } from './append/prevalidator.ts'
 
 /** The platform services that a broker needs. */
 export interface BrokerPorts {
@@ -31,6 +32,8 @@ export interface BrokerPorts {
   /** Gathers facts for `stratalog doctor`. */
   readonly inspectMachine?: () => Promise<MachineFacts>
   readonly compression: Compression
+  /** Without them, the main thread validates all batches. */
+  readonly validation?: ValidationPorts
   readonly telemetry: Telemetry
   /** Without it, log levels cannot change at runtime. */
   readonly logLevels?: LogLevels

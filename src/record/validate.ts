@@ -4,7 +4,7 @@
 //
 // The result goes into a reusable object, so accepting an uncompressed batch allocates only one
 // view. Validation never modifies the batch. The log checks sequences and epochs on append.
-import { assert } from '../base/assert.ts'
+import { assert, must } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { FormatError } from '../base/errors.ts'
 import { CODECS } from '../ports/compression.ts'
@@ -85,6 +85,19 @@ export function validateBatch(
     checkHeader(bytes, verdict) &&
     checkRecords(bytes, rules, tools, verdict)
   )
+}
+
+/** Validates each batch against the rules at the same index. */
+export function validateEach(
+  batches: readonly Uint8Array[],
+  rules: readonly BatchRules[],
+  tools: RecordTools,
+): BatchVerdict[] {
+  return batches.map((batch, index) => {
+    const verdict = new BatchVerdict()
+    validateBatch(batch, must(rules[index], 'Rules for each batch'), tools, verdict)
+    return verdict
+  })
 }
 
 function reject(

@@ -31,6 +31,7 @@ import type {
   Refusal,
   TimestampHit,
   TopicRules,
+  Validated,
 } from './partition.ts'
 import { ConditionWaiters, Waiters } from './waiters.ts'
 
@@ -146,6 +147,10 @@ export class Leader implements Partition {
     return this.log.sizeBytes
   }
 
+  get rules(): TopicRules {
+    return this.#rules
+  }
+
   /** Applies changed topic settings. */
   configure(rules: TopicRules): void {
     this.#rules = { ...rules }
@@ -175,7 +180,12 @@ export class Leader implements Partition {
     return this.view.isOpen ? null : NOT_OPEN
   }
 
-  append(batch: Uint8Array, produceVersion: number, needsQuorum = true): AppendOutcome {
+  append(
+    batch: Uint8Array,
+    produceVersion: number,
+    needsQuorum = true,
+    validated?: Validated,
+  ): AppendOutcome {
     const outcome = clearOutcome(this.#outcome)
     const refusal = this.#refusalFor(needsQuorum)
     if (refusal !== null) return this.#reject(refusal.code, refusal.message)
@@ -189,13 +199,14 @@ export class Leader implements Partition {
     const nowMs = this.#store.clock.wallMs()
     rules.nowMs = nowMs
     rules.produceVersion = produceVersion
-    const verdict = this.#verdict
-    if (!validateBatch(batch, rules, this.#tools, verdict)) {
+    const verdict = validated?.rules === rules ? validated.verdict : this.#verdict
+    if (verdict === this.#verdict) validateBatch(batch, rules, this.#tools, verdict)
+    if (verdict.code !== 0) {
       outcome.badRecordIndexes = verdict.badIndexes
       return this.#reject(verdict.code, verdict.message)
     }
     if (verdict.producerId >= 0 && this.#checkProducer(verdict)) return outcome
-    return this.#appendValid(batch, nowMs)
+    return this.#appendValid(batch, verdict, nowMs)
   }
 
   /** Checks producer state. For a duplicate or rejection, sets the outcome and returns true. */
@@ -228,11 +239,11 @@ export class Leader implements Partition {
     )
   }
 
-  #appendValid(batch: Uint8Array, nowMs: number): AppendOutcome {
+  #appendValid(batch: Uint8Array, verdict: BatchVerdict, nowMs: number): AppendOutcome {
     const outcome = this.#outcome
     const rules = this.#rules
     let stored = batch
-    if (rules.compression !== 'producer' && rules.compression !== this.#verdict.codec) {
+    if (rules.compression !== 'producer' && rules.compression !== verdict.codec) {
       stored = recompress(batch, rules.compression, this.#tools, rules.decompressedMax)
       if (stored.length > rules.maxBytes) {
         return this.#reject(ErrorCode.MESSAGE_TOO_LARGE, 'Recompressed batch exceeds the limit')
@@ -241,8 +252,8 @@ export class Leader implements Partition {
     if (rules.timestampType === 'append') {
       header.setLogAppendTime(stored, 0, nowMs)
       outcome.logAppendTimeMs = nowMs
-    } else if (this.#verdict.maxTimestampDiffers) {
-      header.setMaxTimestamp(stored, 0, this.#verdict.maxTimestamp)
+    } else if (verdict.maxTimestampDiffers) {
+      header.setMaxTimestamp(stored, 0, verdict.maxTimestamp)
     }
     const base = this.#appendToLog(stored, nowMs)
     const { traffic } = this.view

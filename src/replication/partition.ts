@@ -5,7 +5,7 @@ import type { LeaderEpoch, Offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { ProducerMarker } from '../log/state/producers.ts'
 import type { Codec } from '../ports/compression.ts'
-import type { BatchRules } from '../record/validate.ts'
+import type { BatchRules, BatchVerdict } from '../record/validate.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
 
 /** A topic's parsed settings. The leader sets `nowMs` and `produceVersion` for each append. */
@@ -14,6 +14,13 @@ export interface TopicRules extends BatchRules {
   readonly compression: Codec | 'producer'
   /** Members that must confirm the leader before a read. 1 is the leader alone. */
   readonly readQuorum: number
+}
+
+/** The outcome of a validation that ran before the append. */
+export interface Validated {
+  /** The partition's `rules` at that time. The verdict is void once they have been replaced. */
+  readonly rules: BatchRules
+  readonly verdict: BatchVerdict
 }
 
 /** A reason to reject appends without trying them. */
@@ -104,6 +111,8 @@ export interface Partition {
   readonly index: number
   readonly leaderEpoch: LeaderEpoch
   readonly offsets: PartitionOffsets
+  /** A change of the topic's settings replaces the object. */
+  readonly rules: TopicRules
   /** Bytes in local segments, plus bytes not yet flushed to a segment. */
   readonly sizeBytes: number
   readonly log: Pick<PartitionLog, 'identity' | 'logStart' | 'localStart' | 'settings' | 'state'>
@@ -123,9 +132,14 @@ export interface Partition {
    * client by a Produce request of version `produceVersion`. Synchronous: appends take effect in
    * call order. `batch` is stamped in place and copied before it returns. The outcome is reused by
    * the next append to this partition. Without `needsQuorum`, missing replicas do not reject it.
-   * Request paths call it through `Admission`.
+   * Request paths call it through `Admission`. `validated` must belong to the same bytes.
    */
-  append(batch: Uint8Array, produceVersion: number, needsQuorum?: boolean): AppendOutcome
+  append(
+    batch: Uint8Array,
+    produceVersion: number,
+    needsQuorum?: boolean,
+    validated?: Validated,
+  ): AppendOutcome
   /** Appends a batch built by the broker, such as group records, without validating it. */
   appendOwn(batch: Uint8Array): AppendOutcome
   /** Ends a producer's transaction, unless a newer producer or coordinator has fenced it. */

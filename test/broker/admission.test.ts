@@ -4,11 +4,16 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { KafkaError } from '../../src/base/errors.ts'
 import type { AppendCheck } from '../../src/broker/append/admission.ts'
+import { Prevalidator, type ValidationPorts } from '../../src/broker/append/prevalidator.ts'
+import { decompressFast } from '../../src/platform/codecs/fast-path.ts'
+import type { BatchOptions } from '../../src/record/builder.ts'
+import { validateEach } from '../../src/record/validate.ts'
 import { scenario, type Scenario } from '../replication/scenario.ts'
-import { encodeBatch } from '../simulator/records.ts'
+import { KafkaConnection } from '../simulator/kafka-connection.ts'
+import { encodeBatch, TOOLS } from '../simulator/records.ts'
 import { Api, produceBody } from './requests.ts'
 
-const { INVALID_RECORD, KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS } = ErrorCode
+const { INVALID_RECORD, INVALID_TIMESTAMP, KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS } = ErrorCode
 const ALONE = { brokers: 1, replicas: [1] }
 
 /** Sends a batch to broker 1 and returns its error code. */
@@ -63,6 +68,29 @@ function addSlowCheck({ cluster }: Scenario): void {
   must(cluster.machine(1).broker.partitions, 'The broker serves').admission.checks.push(check)
 }
 
+/** A small batch that expands beyond the main thread's budget. */
+const expanding = (name: string, options: BatchOptions = {}): Uint8Array =>
+  encodeBatch([{ key: 'k', value: name.padEnd(400_000) }], 1000, { codec: 'gzip', ...options })
+
+const namesIn = async (it: Scenario): Promise<string[]> =>
+  (await it.values()).map((value) => value.trim())
+
+/** Gives broker 1 threads in virtual time. Each job takes the next of `fates`, or else 1 ms. */
+function addThreads({ cluster }: Scenario, fates: (number | 'dies' | 'full')[]): void {
+  const threads: ValidationPorts['threads'] = {
+    run: (rules, views) => {
+      const fate = fates.shift() ?? 1
+      if (fate === 'full') return null
+      if (fate === 'dies') return cluster.sleep(50).then(() => null)
+      const result = structuredClone(validateEach(views, rules, TOOLS))
+      return cluster.sleep(fate).then(() => ({ result, busyMs: fate }))
+    },
+  }
+  const { broker, clock } = cluster.machine(1)
+  const { admission } = must(broker.partitions, 'The broker serves')
+  admission.prevalidator = new Prevalidator({ threads, decompressFast }, TOOLS, clock)
+}
+
 describe.each(Object.entries<Send>(ROUTES))('Through %s', (_, send) => {
   test(
     'pipelined batches keep their order while checks finish out of order',
@@ -73,6 +101,52 @@ describe.each(Object.entries<Send>(ROUTES))('Through %s', (_, send) => {
       const codes = await Promise.all(values.map((value) => send(it, batchOf(value))))
       expect(codes).toEqual([0, 0, 0, INVALID_RECORD, 0])
       expect(await it.values()).toEqual(['first', 'wait-500', 'a', 'wait-100', 'b'])
+    }),
+  )
+
+  test(
+    'pipelined batches keep their order and verdicts while threads are slow, dead or full',
+    scenario({}, async (it) => {
+      await it.produce('first')
+      const fates = [500, 'dies' as const, 100, 'full' as const, 'dies' as const, 1]
+      addThreads(it, fates)
+      const of = (baseSequence: number) => ({ producerId: 9, producerEpoch: 0, baseSequence })
+      const bad = encodeBatch([{ key: 'k', value: 'bad'.padEnd(400_000) }], 2 ** 52, {
+        codec: 'zstd',
+      })
+      const small = encodeBatch([{ key: 'k', value: 'small' }], 1000, { codec: 'gzip', ...of(2) })
+      const batches = [expanding('a', of(0)), expanding('b', of(1)), small, bad, batchOf('plain')]
+      batches.push(expanding('c', of(3)), bad, expanding('c', of(3)))
+      const codes = await Promise.all(batches.map((batch) => send(it, batch)))
+      expect(codes).toEqual([0, 0, 0, INVALID_TIMESTAMP, 0, 0, INVALID_TIMESTAMP, 0])
+      expect(await namesIn(it)).toEqual(['first', 'a', 'b', 'small', 'plain', 'c'])
+      expect(fates).toEqual([])
+    }),
+  )
+
+  test(
+    'a batch whose leader changes during its validation is rejected or forwarded',
+    scenario({ replicas: [1] }, async (it) => {
+      await it.produce('first')
+      addThreads(it, [4000])
+      const sending = send(it, expanding('late'))
+      await it.moveTo([2])
+      const isForwarded = send === ROUTES['the gateway']
+      expect(await sending).toBe(isForwarded ? 0 : ErrorCode.NOT_LEADER_OR_FOLLOWER)
+      expect(await namesIn(it)).toEqual(isForwarded ? ['first', 'late'] : ['first'])
+    }),
+  )
+
+  test(
+    'a verdict is void once the rules of the topic have changed',
+    scenario(ALONE, async (it, cluster) => {
+      await it.produce('first')
+      addThreads(it, [500])
+      const sending = send(it, expanding('late'))
+      await cluster.sleep(100)
+      const leader = must(it.replica(1)?.leader, 'The broker leads')
+      leader.configure({ ...leader.rules, maxBytes: 100 })
+      expect(await sending).toBe(ErrorCode.MESSAGE_TOO_LARGE)
     }),
   )
 
@@ -124,5 +198,33 @@ test(
     expect(await ROUTES['the gateway'](it, batchOf('other'))).toBe(0)
     expect(await waiting).toBe(0)
     expect(await it.values()).toEqual(['first', 'other', 'wait-500'])
+  }),
+)
+
+test(
+  'A thread delays no other connection, and the requests of a closed one still run',
+  scenario(ALONE, async (it, cluster) => {
+    await it.produce('first')
+    addThreads(it, [500])
+    const connection = new KafkaConnection(cluster.network.host('other'), cluster.clock, 'b1')
+    const calls = [expanding('large'), batchOf('next')].map((batch) =>
+      connection.call(Api.produce, 13, produceBody(it.topic, batch), 100),
+    )
+    await Promise.allSettled(calls)
+    await it.produce('other')
+    await cluster.sleep(500)
+    expect(await namesIn(it)).toEqual(['first', 'other', 'large', 'next'])
+  }),
+)
+
+test(
+  'A broker that stops first responds to the request that a thread validates',
+  scenario(ALONE, async (it, cluster) => {
+    await it.produce('first')
+    addThreads(it, [500])
+    const sending = it.codeOfProduce(1, expanding('large'))
+    await cluster.sleep(100)
+    await cluster.machine(1).stop()
+    expect(await sending).toBe(0)
   }),
 )

@@ -28,6 +28,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/config': 7,
   'src/broker': 8,
   'src/main.ts': 9,
+  'src/validator-thread.ts': 9,
   'src/cli': 10,
 }
 
@@ -60,7 +61,7 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
 
 /** Allowed importers of the folders outside the layer order. */
 const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
-  'src/platform': ['src/main.ts', 'src/cli', 'edge/entry'],
+  'src/platform': ['src/main.ts', 'src/validator-thread.ts', 'src/cli', 'edge/entry'],
   adapters: ['src/main.ts', 'src/cli', 'edge/entry'],
   edge: ['src/main.ts', 'src/cli', 'edge/entry'],
   'edge/entry': ['src/cli'],
@@ -126,7 +127,7 @@ const GLOBALS: ReadonlySet<string> = new Set([
 
 /** Returns the layer table key for a path, or null if it has none. */
 export function partOf(path: string): string | null {
-  if (path === 'src/main.ts') return path
+  if (path === 'src/main.ts' || path === 'src/validator-thread.ts') return path
   const [first, second] = path.split('/')
   if (first === 'src' && second !== undefined && path.split('/').length > 2) return `src/${second}`
   if (first === 'edge' && (second === 'entry' || second === 'client')) return `edge/${second}`

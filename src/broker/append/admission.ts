@@ -4,11 +4,13 @@
 // A batch passes the check of its transaction, ProducerOrder, the checks that services have added,
 // and then the partition's own validation. All are synchronous. A check that needs I/O, such as the
 // lookup of a schema, does it beforehand in `prepare`. The caller holds back its later batches.
+// The Prevalidator works in the same way.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import * as header from '../../record/header.ts'
-import type { AppendOutcome, Partition, Refusal } from '../../replication/partition.ts'
+import type { AppendOutcome, Partition, Refusal, Validated } from '../../replication/partition.ts'
+import type { Prevalidator } from './prevalidator.ts'
 import { ProducerOrder } from './producer-order.ts'
 
 /** A service's rule for batches. `batchView` is not validated yet, and is borrowed. */
@@ -61,6 +63,8 @@ export class Admission {
   readonly checks: AppendCheck[] = []
   /** Set by the transaction service. Other batches never reach it. */
   transactions: TransactionCheck | null = null
+  /** Set if the broker has threads for validation. */
+  prevalidator: Prevalidator | null = null
 
   constructor(clock: Clock) {
     this.order = new ProducerOrder(clock)
@@ -92,6 +96,7 @@ export class Admission {
     needsQuorum: boolean,
     transactionalId: string | null,
     isInOrder = false,
+    validated?: Validated,
   ): AppendOutcome {
     let refusal: Refusal | null = null
     if (inTransaction(batch)) {
@@ -105,7 +110,7 @@ export class Admission {
       refusal = (this.checks[i] as AppendCheck).refusal(to, batch)
     }
     if (refusal !== null) return this.reject(to.index, batch, refusal.code, refusal.message)
-    const outcome = to.append(batch, version, needsQuorum)
+    const outcome = to.append(batch, version, needsQuorum, validated)
     if (outcome.code !== 0) this.order.rejected(batch, to.index, outcome.code)
     return outcome
   }

@@ -8,7 +8,8 @@ import type { Counter } from '../../ports/telemetry.ts'
 import type { Appended, Call } from '../../ports/upstream.ts'
 import { HEADER_BYTES, producerId } from '../../record/header.ts'
 import { continuesNamedProducer } from '../../record/named-producers.ts'
-import type { AppendOutcome, Partition } from '../../replication/partition.ts'
+import type { AppendOutcome, Partition, Validated } from '../../replication/partition.ts'
+import { isCompressed } from '../append/prevalidator.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { leaderOf, type Target } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
@@ -90,7 +91,14 @@ export class Appends {
       const found = leaderOf(partitions, to)
       const leader = found instanceof Promise ? await found : found
       const id = transactionalId ?? null
-      if (id !== null || partitions.admission.checks.length > 0) await this.#turn(leader, batch, id)
+      const ahead = isCompressed(batch, 0, batch.length)
+        ? partitions.admission.prevalidator?.validate(
+            [{ to: leader, batchView: batch }],
+            PRODUCE_VERSION,
+          )
+        : undefined
+      const turn = this.#turn(leader, batch, id, ahead?.done ?? null)
+      if (turn !== undefined) await turn
       // Check again after each wait. Other waiters may have refilled the write cache.
       while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
       if (leader.pending !== null) await leader.pending
@@ -99,7 +107,7 @@ export class Appends {
       if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
       metrics.requests.value++
       metrics.bytes.value += batch.length
-      const outcome = this.#append(leader, batch, id, isFromIntake)
+      const outcome = this.#append(leader, batch, id, isFromIntake, ahead?.validated[0])
       if (outcome.code !== 0) {
         metrics.refused.value++
         throw rejectionError(outcome)
@@ -118,11 +126,16 @@ export class Appends {
   }
 
   /** Waits for the checks of this batch and of earlier ones, so that calls append in order. */
-  #turn(leader: Partition, batch: Uint8Array, id: string | null): Promise<void> | undefined {
+  #turn(
+    leader: Partition,
+    batch: Uint8Array,
+    id: string | null,
+    validating: Promise<unknown> | null,
+  ): Promise<void> | undefined {
     const earlier = this.#turns.get(leader)
     const preparing = this.#deps.partitions.admission.prepare(leader, batch, PRODUCE_VERSION, id)
-    if (preparing === null) return earlier
-    const turn = preparing.then(() => earlier)
+    if (preparing === null && validating === null) return earlier
+    const turn = Promise.all([preparing, validating]).then(() => earlier)
     this.#turns.set(leader, turn)
     return turn
   }
@@ -143,12 +156,13 @@ export class Appends {
     batch: Uint8Array,
     id: string | null,
     isInOrder: boolean,
+    validated: Validated | undefined,
   ): AppendOutcome {
     const { admission } = this.#deps.partitions
     const header = this.#header
     const size = Math.min(HEADER_BYTES, batch.length)
     for (let i = 0; i < size; i++) header[i] = batch[i] as number
-    const outcome = admission.append(leader, batch, PRODUCE_VERSION, true, id, isInOrder)
+    const outcome = admission.append(leader, batch, PRODUCE_VERSION, true, id, isInOrder, validated)
     for (let i = 0; i < size; i++) batch[i] = header[i] as number
     return outcome
   }

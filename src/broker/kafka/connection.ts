@@ -81,7 +81,7 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
   #done = false
   /** Coarse time of the last request, for the idle limit. */
   lastRequestMs: number
-  /** The next produce frame waits for its partitions to open, or for a check. */
+  /** The next produce frame waits for its partitions to open, for a check or for validation. */
   #opening = false
   /** Set by the first Produce request. Log backpressure pauses only producers. */
   #isProducer = false
@@ -151,7 +151,7 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
 
   /** True if no request is in flight and all responses have been sent. */
   get idle(): boolean {
-    return this.responses.length === 0 && this.#connection.queuedBytes === 0
+    return !this.#opening && this.responses.length === 0 && this.#connection.queuedBytes === 0
   }
 
   /**

@@ -13,6 +13,7 @@ import { ProduceRequestCursor } from '../../wire/fast/produce-request.ts'
 import type { ProducedPartition, ProducedTopic } from '../../wire/fast/produce-response.ts'
 import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/produce-response.ts'
 import type { Admission } from '../append/admission.ts'
+import { isCompressed, type Candidate, type Prevalidation } from '../append/prevalidator.ts'
 import type { ProduceFrame, RequestSource } from './connection-host.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import type { ResponseSlot } from './response-queue.ts'
@@ -54,6 +55,12 @@ export interface ProduceDeps {
   readonly reach: Reach
 }
 
+/** The prevalidation of one frame. */
+interface FrameVerdicts extends Pick<Prevalidation, 'validated'> {
+  /** The index of each candidate by its position in the frame. A deferred frame may move. */
+  readonly indexes: ReadonlyMap<number, number>
+}
+
 /** Handles produce requests of all connections. */
 export class ProducePath {
   readonly #partitions: Partitions
@@ -67,6 +74,11 @@ export class ProducePath {
   #lastTopic: TopicEntry | null = null
   /** The transactional id of the cursor's request. */
   #transactionalId: string | null = null
+  /** The verdicts of the cursor's request. */
+  #verdicts: FrameVerdicts | undefined
+  /** The verdicts of each connection's deferred frame, which is the next that it delivers. */
+  readonly #deferred = new WeakMap<RequestSource, FrameVerdicts>()
+  #hasCompressed = false
 
   constructor(deps: ProduceDeps) {
     this.#partitions = deps.partitions
@@ -78,7 +90,7 @@ export class ProducePath {
   }
 
   /**
-   * Appends the frame's batches and returns null. If a partition or a check is not ready, it
+   * Appends the frame's batches and returns null. If a partition or a verdict is not ready, it
    * appends nothing and returns a promise. The caller then runs no later frame, and delivers this
    * one again after the promise resolves.
    */
@@ -90,7 +102,8 @@ export class ProducePath {
       throw new FormatError('A produce request names too many partitions')
     }
     this.#transactionalId = cursor.transactionalId()
-    const preparing = this.#prepare(source, frame)
+    this.#hasCompressed = false
+    const preparing = this.#prepare(source, frame) ?? this.#prevalidate(source, frame)
     if (preparing !== null) return preparing
     this.#metrics.requests.value++
     this.#metrics.bytes.value += frame.end - frame.at
@@ -118,6 +131,7 @@ export class ProducePath {
       const topic = this.#topic(frame)
       while (cursor.nextPartition()) {
         if (topic === null) continue
+        this.#hasCompressed ||= isCompressed(frame.bytes, cursor.recordsAt, cursor.recordsEnd)
         const leader = topic.leaders[cursor.partition]
         const mustOpen =
           leader === undefined
@@ -135,6 +149,37 @@ export class ProducePath {
       }
     }
     return missing === null ? null : Promise.all(missing)
+  }
+
+  /** Validates the compressed batches that may be appended. Returns a promise if a thread does. */
+  #prevalidate(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null {
+    this.#verdicts = this.#deferred.get(source)
+    const { prevalidator } = this.#admission
+    if (this.#verdicts !== undefined) this.#deferred.delete(source)
+    if (this.#verdicts !== undefined || !this.#hasCompressed || prevalidator === null) return null
+    const cursor = this.#cursor
+    const { authorizer } = this.#guard
+    const candidates: Candidate[] = []
+    const indexes = new Map<number, number>()
+    cursor.rewind()
+    while (cursor.nextTopic()) {
+      const topic = this.#topic(frame)
+      const mayWrite =
+        topic !== null &&
+        authorizer.allows(source.identity, Operation.WRITE, ResourceType.TOPIC, topic.name)
+      while (cursor.nextPartition()) {
+        const to = mayWrite ? topic.leaders[cursor.partition] : undefined
+        if (to === undefined || this.#validate(frame, topic, to) !== 0) continue
+        if (!isCompressed(frame.bytes, cursor.recordsAt, cursor.recordsEnd)) continue
+        indexes.set(cursor.recordsAt - frame.at, candidates.length)
+        candidates.push({ to, batchView: this.#batch(frame) })
+      }
+    }
+    const { validated, done } = prevalidator.validate(candidates, frame.version)
+    this.#verdicts = { validated, indexes }
+    if (done === null) return null
+    this.#deferred.set(source, this.#verdicts)
+    return done.then((busyMs) => source.meter?.chargeThread(busyMs))
   }
 
   /** A view of the cursor's batch. It is empty if the records are null. */
@@ -189,12 +234,15 @@ export class ProducePath {
     leader: Partition | undefined,
     denied: number,
   ): AppendOutcome {
-    const { acks, partition } = this.#cursor
+    const { acks, partition, recordsAt, version } = this.#cursor
     const batch = this.#batch(frame)
     const code = denied || this.#validate(frame, topic, leader)
-    return code !== 0 || leader === undefined
-      ? this.#admission.reject(partition, batch, code, null)
-      : this.#admission.append(leader, batch, frame.version, acks === -1, this.#transactionalId)
+    const admission = this.#admission
+    if (code !== 0 || leader === undefined) return admission.reject(partition, batch, code, null)
+    const index = this.#verdicts?.indexes.get(recordsAt - frame.at)
+    const validated = index === undefined ? undefined : this.#verdicts?.validated[index]
+    const id = this.#transactionalId
+    return admission.append(leader, batch, version, acks === -1, id, false, validated)
   }
 
   /** Checks the request's fields for the cursor's batch. Returns an error code or 0. */

@@ -2,8 +2,9 @@
 // time, and the connection is muted for that long. Muting also holds clients that ignore the field
 // or get no response. A connection has a meter only while the cluster has quotas.
 //
-// Request time is the time that a request occupies the thread before its first wait. It is known
-// only after the response is encoded, so it throttles the following response.
+// Request time is the time that a request occupies the thread before its first wait, plus its time
+// on a validator thread. It is known only after the response is encoded, so it throttles the
+// following response.
 import type { Clock } from '../../ports/clock.ts'
 import type { Identity } from '../../security/identity.ts'
 import { principalName } from '../../security/identity.ts'
@@ -71,6 +72,11 @@ export class QuotaMeter {
   /** Charges the time since `begin`. */
   end(): void {
     this.#charge('request', this.#clock.monotonicMs() - this.#startMs)
+  }
+
+  /** Charges the time that another thread spent on a request. */
+  chargeThread(busyMs: number): void {
+    this.#charge('request', busyMs)
   }
 
   /** Charges the bytes of a Produce or Fetch, mutes the connection and returns the throttle. */

@@ -17,6 +17,7 @@ import { warnInvalidSettings } from '../metadata/config-view.ts'
 import { FeatureGates } from '../metadata/feature-gates.ts'
 import type { BrokerOptions, BrokerPorts } from '../options.ts'
 import { FreshPartitions } from '../partitions/fresh-partitions.ts'
+import { Prevalidator } from '../append/prevalidator.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { RestartMarks, removeOrphans } from '../partitions/startup.ts'
 import { openingSettings } from '../partitions/topic-rules.ts'
@@ -106,6 +107,9 @@ export async function openCore(boot: Boot): Promise<Core> {
     fresh,
     member,
   })
+  if (ports.validation !== undefined) {
+    partitions.admission.prevalidator = new Prevalidator(ports.validation, ports, ports.clock)
+  }
   services.add(partitions)
   services.add(tierEnd)
   recovery.frozen = null
