@@ -1,8 +1,9 @@
 // Tests fetch sessions (KIP-227) over the wire, by topic name and id: incremental requests,
 // incremental responses and recovery after eviction.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
+import { PartitionView } from '../../src/replication/partition-view.ts'
 import type { FetchResponse } from '../../src/wire/messages/01-fetch.ts'
 import type { Client } from './harness.ts'
 import { batchOf, Lab, valuesIn } from './harness.ts'
@@ -155,6 +156,59 @@ describe.each([7, 11, 12, 13, 18])('a session in version %i', (version) => {
     await produce(other, topic, batchOf(['news']), { partition: 1 })
     expect(contentsOf(await waiting)).toEqual([[1, ['news']]])
     await other.close()
+  })
+})
+
+describe('partitions without records', () => {
+  async function caughtUp(partitions: number): Promise<[TopicRef, Session]> {
+    const topic = await createTopic(client, { partitions })
+    const session = new Session(topic, 13)
+    await session.fetch(Array.from({ length: partitions }, (_, index) => [index, 0] as const))
+    return [topic, session]
+  }
+
+  test('are not read by every fetch', async () => {
+    const [topic, session] = await caughtUp(50)
+    const read = vi.spyOn(PartitionView.prototype, 'read')
+    for (let at = 0; at < 20; at++) {
+      await produce(client, topic, batchOf(['a']), { partition: 7 })
+      expect(contentsOf(await session.fetch([[7, at]]))).toEqual([[7, ['a']]])
+    }
+    const reads = read.mock.calls.length
+    read.mockRestore()
+    expect(reads).toBeLessThan(20 * 25)
+  })
+
+  test('make a fetch wait, and end the wait each time that they get records', async () => {
+    const [topic, session] = await caughtUp(2)
+    const beganMs = performance.now()
+    expect(contentsOf(await session.fetch([], { maxWaitMs: 50 }))).toEqual([])
+    expect(performance.now() - beganMs).toBeGreaterThanOrEqual(45)
+    const other = await lab.client()
+    let moved: [number, number][] = []
+    for (let turn = 0; turn < 6; turn++) {
+      const partition = turn % 2
+      const waiting = session.fetch(moved, { maxWaitMs: 60_000 })
+      await produce(other, topic, batchOf([`${turn}`]), { partition })
+      expect(contentsOf(await waiting)).toEqual([[partition, [`${turn}`]]])
+      moved = [[partition, (turn >> 1) + 1]]
+    }
+    await other.close()
+  })
+
+  test('stay forgotten when they get records', async () => {
+    const [topic, session] = await caughtUp(2)
+    await session.fetch([], { forget: [0] })
+    await produce(client, topic, batchOf(['a']))
+    expect(contentsOf(await session.fetch([]))).toEqual([])
+  })
+
+  test('report the deletion of their topic', async () => {
+    const [topic, session] = await caughtUp(2)
+    await client.call(Api.deleteTopics, 5, { topicNames: [topic.name], timeoutMs: 5000 })
+    const { responses } = await session.fetch([])
+    const codes = responses[0]?.partitions.map(({ errorCode }) => errorCode)
+    expect(codes).toEqual([ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_ID])
   })
 })
 

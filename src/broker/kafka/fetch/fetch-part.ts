@@ -3,10 +3,13 @@ import { ErrorCode } from '../../../base/error-codes.ts'
 import { leaderEpoch } from '../../../base/units.ts'
 import type { PartitionView } from '../../../replication/partition-view.ts'
 import type { Isolation, ReadOutcome } from '../../../replication/partition.ts'
-import type { SessionFetch } from './fetch-session.ts'
+import type { FetchPartition } from '../../../wire/messages/01-fetch.ts'
 
 /** A partition and the position that the client asks for. */
-export type FetchTarget = SessionFetch['targets'][number]
+export interface FetchTarget extends FetchPartition {
+  readonly topic: string
+  readonly topicId: string
+}
 
 /** The state of one partition during a fetch. */
 export interface PartitionFetch {
@@ -23,6 +26,8 @@ export interface PartitionFetch {
   readonly currentLeader: { readonly leaderId: number; readonly leaderEpoch: number } | null
   /** The follower that the client should fetch from instead, or -1. */
   readonly readReplica: number
+  /** Whether a session may skip the partition while it has no records. */
+  mayIdle: boolean
   read: ReadOutcome | null
 }
 
@@ -44,6 +49,7 @@ export const partOf = (
   diverging,
   currentLeader,
   readReplica: -1,
+  mayIdle: false,
   read: null,
 })
 

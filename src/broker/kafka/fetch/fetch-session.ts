@@ -4,18 +4,14 @@
 // can use or close it.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
-import type { FetchPartition, FetchRequest } from '../../../wire/messages/01-fetch.ts'
+import type { FetchRequest } from '../../../wire/messages/01-fetch.ts'
 import type { FetchedPartition } from '../../../wire/fast/fetch-response.ts'
+import type { FetchTarget, PartitionFetch } from './fetch-part.ts'
+import { SessionPartitions } from './session-partitions.ts'
 
 const INITIAL_EPOCH = 0
 const FINAL_EPOCH = -1
 const EPOCH_MAX = 2147483647
-
-/** A requested partition with its topic. */
-export interface FetchTarget extends FetchPartition {
-  readonly topic: string
-  readonly topicId: string
-}
 
 /** A fetch request resolved against its session. */
 export interface SessionFetch {
@@ -23,34 +19,30 @@ export interface SessionFetch {
   readonly code: number
   /** Session id for the response, or 0 for none. */
   readonly id: number
-  /** Partitions to read, in the client's order. */
+  /** Partitions to read, in the client's order. Idle partitions are left out. */
   readonly targets: readonly FetchTarget[]
+  /** Returns the session's partitions. Null without a session, or once a later fetch has it. */
+  partitions(): SessionPartitions | null
   /** Returns false if an incremental response should omit this unchanged partition. */
-  shouldInclude(
-    key: { readonly topic: string; readonly topicId: string; readonly index: number },
-    result: FetchedPartition,
-  ): boolean
-}
-
-interface CachedPartition {
-  target: FetchTarget
-  highWatermark: number
-  logStart: number
+  shouldInclude(part: PartitionFetch, result: FetchedPartition): boolean
 }
 
 interface Session {
   readonly id: number
   readonly principal: string
-  readonly usesIds: boolean
   nextEpoch: number
-  /** In read order. */
-  readonly partitions: Map<string, CachedPartition>
+  readonly partitions: SessionPartitions
 }
 
-const keyOf = (topic: string, topicId: string, index: number, usesIds: boolean): string =>
-  `${usesIds ? topicId : topic}/${index}`
+const sessionless = (targets: readonly FetchTarget[], code = 0): SessionFetch => ({
+  code,
+  id: 0,
+  targets,
+  partitions: () => null,
+  shouldInclude: () => true,
+})
 
-const always = (): boolean => true
+const failed = (code: number): SessionFetch => sessionless([], code)
 
 /** The sessions of one broker. */
 export class FetchSessions {
@@ -75,15 +67,13 @@ export class FetchSessions {
     const found = this.#sessions.get(sessionId)
     const session = found?.principal === principal ? found : undefined
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
-      if (session !== undefined) this.#sessions.delete(sessionId)
+      if (session !== undefined) this.#close(session)
       const targets = targetsOf(request)
-      if (sessionEpoch === FINAL_EPOCH || targets.length === 0) {
-        return { code: 0, id: 0, targets, shouldInclude: always }
-      }
+      if (sessionEpoch === FINAL_EPOCH || targets.length === 0) return sessionless(targets)
       return this.#create(targets, usesIds, principal)
     }
     if (session === undefined) return failed(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
-    if (session.usesIds !== usesIds) return failed(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
+    if (session.partitions.usesIds !== usesIds) return failed(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
     if (session.nextEpoch !== sessionEpoch) return failed(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
     session.nextEpoch = sessionEpoch === EPOCH_MAX ? 1 : sessionEpoch + 1
     this.#sessions.delete(sessionId)
@@ -92,45 +82,33 @@ export class FetchSessions {
   }
 
   #create(targets: readonly FetchTarget[], usesIds: boolean, principal: string): SessionFetch {
-    if (this.#sessionsMax <= 0) return { code: 0, id: 0, targets, shouldInclude: always }
-    for (const oldest of this.#sessions.keys()) {
+    if (this.#sessionsMax <= 0) return sessionless(targets)
+    for (const oldest of this.#sessions.values()) {
       if (this.#sessions.size < this.#sessionsMax) break
-      this.#sessions.delete(oldest)
+      this.#close(oldest)
     }
-    const session: Session = {
-      id: this.#newId(),
-      principal,
-      usesIds,
-      nextEpoch: 1,
-      partitions: new Map(),
-    }
-    for (const target of targets) upsert(session, target)
+    const partitions = new SessionPartitions(usesIds)
+    const session: Session = { id: this.#newId(), principal, nextEpoch: 1, partitions }
+    for (const target of targets) partitions.upsert(target)
     this.#sessions.set(session.id, session)
-    return {
-      code: 0,
-      id: session.id,
-      targets,
-      shouldInclude: (key, result) => {
-        recordResult(session, key, result)
-        return true
-      },
-    }
+    return fetchOf(session, true)
   }
 
   #continue(session: Session, request: FetchRequest): SessionFetch {
-    for (const { topic, topicId, partitions } of request.forgottenTopicsData) {
-      for (const index of partitions) {
-        session.partitions.delete(keyOf(topic, topicId, index, session.usesIds))
-      }
+    const { partitions } = session
+    for (const topic of request.forgottenTopicsData) {
+      for (const index of topic.partitions) partitions.forget(topic, index)
     }
-    for (const target of targetsOf(request)) upsert(session, target)
-    if (session.partitions.size === 0) this.#sessions.delete(session.id)
-    return {
-      code: 0,
-      id: session.partitions.size === 0 ? 0 : session.id,
-      targets: [...session.partitions.values()].map(({ target }) => target),
-      shouldInclude: (key, result) => recordResult(session, key, result),
-    }
+    for (const target of targetsOf(request)) partitions.upsert(target)
+    if (partitions.size > 0) return fetchOf(session, false)
+    this.#close(session)
+    return sessionless([])
+  }
+
+  #close(session: Session): void {
+    this.#sessions.delete(session.id)
+    session.nextEpoch = FINAL_EPOCH
+    session.partitions.wakeAll()
   }
 
   #newId(): number {
@@ -143,7 +121,18 @@ export class FetchSessions {
   }
 }
 
-const failed = (code: number): SessionFetch => ({ code, id: 0, targets: [], shouldInclude: always })
+/** Starts the session's next fetch. The response to a full fetch lists every partition. */
+function fetchOf(session: Session, isFull: boolean): SessionFetch {
+  const { id, nextEpoch, partitions } = session
+  return {
+    code: 0,
+    id,
+    targets: partitions.begin(),
+    partitions: () => (session.nextEpoch === nextEpoch ? partitions : null),
+    shouldInclude: (part, result) =>
+      partitions.record(part, result, part.mayIdle && session.nextEpoch === nextEpoch) || isFull,
+  }
+}
 
 /** Returns the request's distinct partitions. The last duplicate wins. */
 function targetsOf(request: FetchRequest): FetchTarget[] {
@@ -170,39 +159,4 @@ function hasDuplicates({ topics }: FetchRequest): boolean {
       partitions.length > 1 &&
       new Set(partitions.map(({ partition }) => partition)).size < partitions.length,
   )
-}
-
-/** Adds a partition to the session or updates its fetch parameters. */
-function upsert(session: Session, target: FetchTarget): void {
-  const key = keyOf(target.topic, target.topicId, target.partition, session.usesIds)
-  const cached = session.partitions.get(key)
-  if (cached === undefined) session.partitions.set(key, { target, highWatermark: -1, logStart: -1 })
-  else cached.target = target
-}
-
-/** Records a partition's result. Returns true if the response must include it. */
-function recordResult(
-  session: Session,
-  key: { readonly topic: string; readonly topicId: string; readonly index: number },
-  result: FetchedPartition,
-): boolean {
-  const name = keyOf(key.topic, key.topicId, key.index, session.usesIds)
-  const cached = session.partitions.get(name)
-  if (cached === undefined) return true
-  const hasChanged =
-    result.bytes > 0 ||
-    result.errorCode !== 0 ||
-    result.divergingEpoch !== null ||
-    result.preferredReadReplica !== -1 ||
-    result.highWatermark !== cached.highWatermark ||
-    result.logStartOffset !== cached.logStart
-  // Reset the high watermark after an error, so the next successful result is sent.
-  cached.highWatermark = result.errorCode === 0 ? result.highWatermark : -1
-  cached.logStart = result.logStartOffset
-  if (result.bytes > 0) {
-    // Move partitions with data to the end, so full responses do not starve the others.
-    session.partitions.delete(name)
-    session.partitions.set(name, cached)
-  }
-  return hasChanged
 }

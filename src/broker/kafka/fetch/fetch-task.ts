@@ -68,6 +68,7 @@ export class FetchTask {
   readonly #deps: FetchTaskDeps
   readonly #source: RequestSource
   readonly #slot: ResponseSlot
+  readonly #session: SessionFetch
   readonly #limits: FetchLimits
   /** Partitions that existed when the request arrived. */
   #targets: readonly FetchTarget[]
@@ -88,14 +89,16 @@ export class FetchTask {
     this.#deps = deps
     this.#source = source
     this.#slot = slot
+    this.#session = session
     this.#targets = session.targets
     this.#limits = limits
   }
 
   run(): readonly PartitionFetch[] | Promise<readonly PartitionFetch[]> {
+    this.#addWoken(this.#deps.clock.monotonicMs())
     const opening = this.#open()
     const absent = this.#absent
-    if (absent.length > 0 && this.#targets.length === 0) return absent
+    if (absent.length > 0 && this.#targets.length === 0 && !this.#hasIdle) return absent
     const parts =
       opening === null
         ? this.#tryComplete(this.#deadline())
@@ -104,6 +107,16 @@ export class FetchTask {
     return parts instanceof Promise
       ? parts.then((late) => [...late, ...absent])
       : [...parts, ...absent]
+  }
+
+  get #hasIdle(): boolean {
+    return this.#session.partitions()?.hasIdle === true
+  }
+
+  /** Adds the session's partitions that are no longer idle. */
+  #addWoken(nowMs: number): void {
+    const woken = this.#session.partitions()?.takeWoken(this.#deps.partitions.image(), nowMs)
+    if (woken !== undefined && woken.length > 0) this.#targets = this.#targets.concat(woken)
   }
 
   #deadline(): number {
@@ -188,9 +201,10 @@ export class FetchTask {
 
   /** Reads if enough data is available. Otherwise waits for a change and tries again. */
   #tryComplete(deadlineMs: number): readonly PartitionFetch[] | Promise<readonly PartitionFetch[]> {
-    const parts = this.#targets.map((target) => this.#part(target))
     const { clock, memory } = this.#deps
     const nowMs = clock.monotonicMs()
+    this.#addWoken(nowMs)
+    const parts = this.#targets.map((target) => this.#part(target))
     const last = nowMs >= deadlineMs
     const ready = last || this.#canComplete(parts)
     if (ready) {
@@ -216,6 +230,8 @@ export class FetchTask {
         cancels.push(memory.onFreed(wake))
         return
       }
+      const session = this.#session.partitions()
+      if (session !== null) cancels.push(session.watch(wake))
       for (const part of parts) {
         if (part.view === null) continue
         // Cache the read position, so the read after the wake-up needs no search.
@@ -265,6 +281,8 @@ export class FetchTask {
     if (epoch >= 0 && epoch < placement.epoch) return refuse(ErrorCode.FENCED_LEADER_EPOCH)
     if (epoch > placement.epoch) return refuse(ErrorCode.UNKNOWN_LEADER_EPOCH)
     const part = checkedPart(target, view)
+    // With a `read.quorum`, every fetch must confirm the leader.
+    part.mayIdle = replica.allowsFollowerReads
     if (rack === '' || part.code !== 0 || part.diverging !== null) return part
     return {
       ...part,
@@ -290,7 +308,7 @@ export class FetchTask {
   #canComplete(parts: readonly PartitionFetch[]): boolean {
     const { minBytes, maxBytes, maxWaitMs, isolation } = this.#limits
     const wanted = Math.min(minBytes, maxBytes)
-    if (maxWaitMs <= 0 || parts.length === 0 || wanted <= 0) return true
+    if (maxWaitMs <= 0 || wanted <= 0 || (parts.length === 0 && !this.#hasIdle)) return true
     let bytes = 0
     for (const part of parts) {
       if (part.view === null || isDecided(part)) return true
