@@ -15,8 +15,10 @@ import { configureCoordinatorLog, removeCluster, spreadLayout, topicSettings } f
 import { startKafkaCluster, startOurCluster } from './clusters.ts'
 
 const LOAD = { topic: 'workload', partitions: 100, connections: 4, depth: 5, records: 100 }
-/** Unmeasured runs at full load. Three JVMs take about a minute to compile on two cores. */
-const WARM_UP_RUNS = { kafka: 15, ours: 2 }
+/** Unmeasured runs at full load. Three JVMs take minutes to compile on two cores. */
+const WARM_UP_RUNS = { kafka: 6, ours: 1 }
+/** A warm-up run at full load takes this many times as long as a measured one. */
+const WARM_UP_FACTOR = 4
 /** Batches per second for the latency if Kafka does not run. */
 const PACE_WITHOUT_KAFKA = 1000
 
@@ -59,7 +61,9 @@ async function measureWorkload(
   await configureCoordinatorLog(brokers, 'group', options.ackAfter)
   const batchFile = bodyFile(eventBatch('lz4', LOAD.records))
   const series = async (rate: number, warmUps: number) => {
-    const quiet = { ...bench, say: (text: string) => bench.say(`${text} (warm-up)`) }
+    const seconds = bench.plan.seconds * (rate === 0 && !isQuick ? WARM_UP_FACTOR : 1)
+    const plan = { ...bench.plan, seconds }
+    const quiet = { ...bench, plan, say: (text: string) => bench.say(`${text} (warm-up)`) }
     for (let i = 0; i < (isQuick ? 1 : warmUps); i++) await runOnce(quiet, brokers, batchFile, rate)
     const runs = []
     for (let i = 0; i < rounds; i++) runs.push(await runOnce(bench, brokers, batchFile, rate))
@@ -68,7 +72,7 @@ async function measureWorkload(
   const full = await series(0, WARM_UP_RUNS[system === 'kafka' ? system : 'ours'])
   const highest = medianFigures(full)
   const { pace = highest.perSecond / LOAD.records / 2 } = options
-  const { p50Us, p99Us } = medianFigures(await series(pace, system === 'kafka' ? 2 : 1))
+  const { p50Us, p99Us } = medianFigures(await series(pace, 1))
   await removeCluster(brokers)
   const clientShare = median(full.map((run) => run.clientShare))
   return { figures: { ...highest, p50Us, p99Us }, pace, clientShare }

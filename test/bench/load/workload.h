@@ -12,7 +12,7 @@
 #define GROUPS 3
 #define MEMBERS 2
 #define BROKERS_MAX 8
-#define BACKLOG_MAX 1000
+#define BACKLOG_MAX 2000
 #define REQUEST_BYTES_MAX (1 << 20)
 #define COMMIT_NS 100000000
 #define HEARTBEAT_NS 3000000000
@@ -63,7 +63,7 @@ static Link (*senders)[BROKERS_MAX];
 static Group groups[GROUPS];
 static Member members[GROUPS * MEMBERS];
 static Bytes due_times; // by batch number
-static uint64_t issued, acknowledged, measured_from, measured_to, deliveries;
+static uint64_t issued, acknowledged, measured_from;
 
 #define EACH_MEMBER(m) for (Member *m = members; m < members + GROUPS * MEMBERS; m++)
 #define EACH_PARTITION(p) for (int p = 0; p < opt.partitions; p++)
@@ -309,7 +309,6 @@ static void deliver(Group *g, int partition, const uint8_t *at, size_t length, u
   g->received++;
   uint64_t due = load(due_times.at + n * 8, 8);
   if (due >= measured_from) record_latency(t - due);
-  if (t >= measured_from && t < measured_to) deliveries++;
 }
 
 static void take_records(Link *l) {
@@ -580,7 +579,7 @@ static void run_workload(void) {
   prepare_workload();
   uint64_t start = now_ns(), t = start;
   measured_from = start + (uint64_t)(opt.warmup * 1e9);
-  measured_to = measured_from + (uint64_t)(opt.seconds * 1e9);
+  uint64_t measured_to = measured_from + (uint64_t)(opt.seconds * 1e9);
   double cpu = cpu_seconds();
   for (; t < measured_to || backlog() > 0 || acknowledged < issued; t = now_ns()) {
     if (t > measured_to + DRAIN_NS) die("%llu were not delivered", (unsigned long long)backlog());
@@ -600,8 +599,10 @@ static void run_workload(void) {
     int count = wait_for_events(events, 64, wait);
     for (int i = 0; i < count; i++) serve(events[i].data.ptr, events[i].events);
   }
-  cpu = (cpu_seconds() - cpu) * 1e9 / (double)(t - start);
+  double seconds = (double)(t - start) / 1e9;
+  cpu = (cpu_seconds() - cpu) / seconds;
   for (int i = 0; i < GROUPS; i++) verify_and_leave(members + i * MEMBERS);
-  responseed = deliveries / GROUPS;
-  report_produce(opt.seconds, cpu, 0);
+  // The rate covers the whole run, until the last group has the last batch.
+  responseed = (uint64_t)((double)issued * (1 - opt.warmup / seconds));
+  report_produce(seconds - opt.warmup, cpu, 0);
 }
