@@ -1,6 +1,7 @@
 // Configuration of the main test suite. Tests that need tools from outside npm are in test/lanes.
 // Vitest starts projects in the order of their names, so the short unit tests come last.
 import { defineConfig } from 'vitest/config'
+import { COMPILE_CACHE, REUSED_MEMORY, THROUGHPUT_FLAGS } from './test/node-flags.ts'
 import { projectFiles } from './test/projects.ts'
 import { Totals } from './test/totals.ts'
 
@@ -13,9 +14,12 @@ export default defineConfig({
         name,
         include,
         // Short files share a process, which then loads the source only once. A long search runs
-        // up to three times as fast in a fresh one.
-        isolate: name === 'system' || name === 'search',
+        // faster in a fresh one.
+        isolate: name !== 'simulation' && name !== 'unit',
         pool: 'forks',
+        execArgv: name === 'memory' ? [] : THROUGHPUT_FLAGS,
+        env: { ...COMPILE_CACHE, ...(name !== 'memory' && name !== 'system' && REUSED_MEMORY) },
+        setupFiles: ['test/equal-bytes.ts'],
         testTimeout: 120_000,
         hookTimeout: 60_000,
       },

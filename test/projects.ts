@@ -7,8 +7,10 @@ const PROCESSES =
   /from '(node:(child_process|net|http|tls|worker_threads)|miniflare|.*src\/main.ts)'/
 /** Changes state that other files in the same process would see. */
 const GLOBAL_MOCKS = /\bvi\.(mock|stub|useFake|spyOn)|process\.env\[.*\] = /
-/** Measures time or memory, which the garbage of other files would distort. */
-const MEASURES = /performance\.now|cpuUsage|memoryUsage/
+/** Measures time, which the garbage of other files would distort. */
+const MEASURES = /performance\.now|cpuUsage/
+/** Measures the memory of its own process, and so needs the default garbage collector. */
+const MEMORY = /memoryUsage|resourceUsage|node:v8|WeakRef|FinalizationRegistry/
 const SIMULATION = /\bSimCluster\b/
 const MUTANTS = /\bloadMutant\b/
 /** Files that explore many seeds or states without a whole cluster. */
@@ -20,7 +22,7 @@ const SLOW = [
 ]
 const IMPORT = /^(?:import|export) (?!type )[^'=]*'(\.[^']+)'/gm
 
-type Project = 'search' | 'simulation' | 'system' | 'unit'
+type Project = 'memory' | 'search' | 'simulation' | 'system' | 'unit'
 
 const texts = new Map<string, string>()
 
@@ -42,12 +44,19 @@ function sourcesOf(file: string): string[] {
 
 /** Returns the test files of each project. Every file outside the lanes is in exactly one. */
 export function projectFiles(): Record<Project, string[]> {
-  const files: Record<Project, string[]> = { search: [], simulation: [], system: [], unit: [] }
+  const files: Record<Project, string[]> = {
+    memory: [],
+    search: [],
+    simulation: [],
+    system: [],
+    unit: [],
+  }
   for (const file of globSync('test/**/*.test.ts', { cwd: ROOT })) {
     if (file.startsWith('test/lanes/')) continue
     const sources = sourcesOf(file)
     const uses = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text))
-    if ([PROCESSES, GLOBAL_MOCKS, MEASURES, MUTANTS].some(uses)) files.system.push(file)
+    if (uses(MEMORY)) files.memory.push(file)
+    else if ([PROCESSES, GLOBAL_MOCKS, MEASURES, MUTANTS].some(uses)) files.system.push(file)
     else if (SEARCH.test(file) || SLOW.includes(basename(file, '.test.ts'))) files.search.push(file)
     else files[uses(SIMULATION) ? 'simulation' : 'unit'].push(file)
   }

@@ -4,6 +4,9 @@ import { execFile } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { REUSED_MEMORY, THROUGHPUT_FLAGS } from '../../node-flags.ts'
+
+Object.assign(process.env, REUSED_MEMORY)
 
 const run = promisify(execFile)
 const script = fileURLToPath(new URL('images.ts', import.meta.url))
@@ -25,7 +28,11 @@ interface Outcome {
 const outcomes = await Promise.all(
   Array.from({ length: workers }, async (_, i): Promise<Outcome> => {
     const args = [Math.ceil(images / workers), seed + i, workers]
-    const { stdout } = await run(process.execPath, [script, ...args.map(String)])
+    const { stdout } = await run(process.execPath, [
+      ...THROUGHPUT_FLAGS,
+      script,
+      ...args.map(String),
+    ])
     return JSON.parse(stdout) as Outcome
   }),
 )

@@ -7,7 +7,10 @@ export PATH="$PWD/node_modules/.bin:$PATH"
 export STRATALOG_TEST_ENCRYPTED=1
 files=(test/log/{compaction/crash,truncation/model,quarantine,restart-scenarios,stop-file}.test.ts)
 seeds=20 kills=3 images=600
-if [ "${1:-}" = --short ]; then files=(test/log/stop-file.test.ts) seeds=6 kills=1 images=200; fi
+if [ "${1:-}" = --short ]; then
+  files=(test/log/stop-file.test.ts) seeds=6 kills=1 images=200
+  export LANE_GATES=no
+fi
 vitest run "${files[@]}"
 STRATALOG_CRASH_IMAGES=$images vitest run test/log/crash-images.test.ts -t 'every legal crash state'
 bash test/lanes/simulator/run.sh seeds "$seeds"

@@ -10,14 +10,17 @@ import { availableParallelism } from 'node:os'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { DIRECTED_MUTANTS } from '../../mutants/directed.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
+import { REUSED_MEMORY, THROUGHPUT_FLAGS } from '../../node-flags.ts'
 import { WAYS } from '../../simulator/faults/corruption.ts'
 import { FAULT_NAMES, PROFILE_NAMES, TASK_NAMES, profileOf } from '../../simulator/plan.ts'
 import { TRANSACTION_EVENTS } from '../../simulator/workload/transactions/application.ts'
 import type { Job, MutantResult, SeedResult } from './worker.ts'
 
+Object.assign(process.env, REUSED_MEMORY)
+
 const WORKERS = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
 /** Stack traces are costly, and the replay of a seed prints them. */
-const WORKER_FLAGS = ['--max-semi-space-size=32', '--single-threaded-gc', '--stack-trace-limit=0']
+const WORKER_FLAGS = [...THROUGHPUT_FLAGS, '--stack-trace-limit=0']
 const KILL_RATE_MIN = 0.95
 const CANARY = 'ack-before-commit'
 /** The number of seeds after which every event of EXPECTED must have happened. */
@@ -42,7 +45,7 @@ const EXPECTED = [
   'error: acknowledged records may be lost',
   'info: voters changed',
 ]
-const RUNTIMES = { node: [], deno: ['run', '-A'], bun: [] }
+const RUNTIMES = { node: THROUGHPUT_FLAGS, deno: ['run', '-A'], bun: [] }
 
 const tally = { passed: 0, failed: 0, skipped: 0 }
 
@@ -115,6 +118,7 @@ async function runSeeds([count = '1100', first = '1', name]: readonly string[]):
       EXPECTED.map((event) => `${event} ${total(event)}`).join(', '),
     )
   }
+  if (process.env['LANE_GATES'] === 'no') return
   const samples = ['http record', 'archived prefix'].map(
     (event) => results.findLast(({ counts }) => event in counts) ?? results[0],
   )

@@ -6,7 +6,10 @@ import { once } from 'node:events'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { text } from 'node:stream/consumers'
+import { REUSED_MEMORY, THROUGHPUT_FLAGS } from '../../node-flags.ts'
 import { addCounts, idle, noChaosCounts, type ChaosCounts } from '../../tier/chaos/counts.ts'
+
+Object.assign(process.env, REUSED_MEMORY)
 
 const script = fileURLToPath(new URL('worker.ts', import.meta.url))
 const [wanted = 10_000, seed = 1] = process.argv.slice(2).map(Number)
@@ -25,7 +28,9 @@ const outcomes = await Promise.all(
   Array.from({ length: workers }, async (_, i): Promise<Outcome> => {
     const args = [Math.ceil(wanted / workers), seed + i, workers]
     const stdio = ['ignore', 'pipe', 'inherit'] as const
-    const child = spawn(process.execPath, [script, ...args.map(String)], { stdio: [...stdio] })
+    const child = spawn(process.execPath, [...THROUGHPUT_FLAGS, script, ...args.map(String)], {
+      stdio: [...stdio],
+    })
     const [printed] = await Promise.all([text(child.stdout), once(child, 'close')])
     return JSON.parse(printed) as Outcome
   }),
