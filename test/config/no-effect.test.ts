@@ -19,12 +19,15 @@ import { TOPIC_SETTINGS, topicSetting } from '../../src/config/topic-settings.ts
 import { topicValues } from '../../src/config/topic-values.ts'
 
 /** Returns the fields that are read, such as `BrokerSettings.nodeId`, and the names. */
-function findReadFields(): Set<string> {
+function findReadFields(wanted: readonly string[]): Set<string> {
   const src = fileURLToPath(new URL('../../src/', import.meta.url))
   const program = ts.createProgram([`${src}main.ts`], { module: ts.ModuleKind.NodeNext, types: [] })
   const checker = program.getTypeChecker()
   const fields = new Set<string>()
+  // Types are costly, so only expressions that may be relevant get one.
+  const properties = new Set(wanted.map((field) => field.replace(/^\w+Settings\./, '')))
   const record = (object: ts.Node, name: string): void => {
+    if (!properties.has(name)) return
     const property = checker.getTypeAtLocation(object).getNonNullableType().getProperty(name)
     for (const { parent } of property?.declarations ?? []) {
       if (!ts.isInterfaceDeclaration(parent)) continue
@@ -33,9 +36,10 @@ function findReadFields(): Set<string> {
     }
   }
   const recordName = (node: ts.Node): void => {
-    if (!ts.isStringLiteral(node) && !ts.isIdentifier(node)) return
+    const isAlias = ts.isIdentifier(node) && /^([A-Z_]+|setting)$/.test(node.text)
+    if (!isAlias && !(ts.isStringLiteral(node) && properties.has(node.text))) return
     const type = checker.getTypeAtLocation(node)
-    if (!type.isStringLiteral()) return
+    if (!type.isStringLiteral() || !properties.has(type.value)) return
     const result = checker.typeToString(checker.getTypeAtLocation(node.parent))
     if (!/^Setting(\[\])?$/.test(result)) fields.add(type.value)
   }
@@ -115,14 +119,16 @@ const isFixed = (setting: Setting): boolean =>
 const isMarked = (setting: Setting): boolean => setting.noEffect !== undefined
 
 test('a setting is marked noEffect exactly if production code does not read it', () => {
-  // The loader itself applies this setting.
-  const read = findReadFields().add('kafka.environment.enable')
-  const names = (settings: readonly Setting[]): string[] => settings.map(({ name }) => name)
-  for (const [table, fieldsOf] of [
+  const tables = [
     [BROKER_SETTINGS, brokerFields],
     [TOPIC_SETTINGS, topicFields],
     [GROUP_SETTINGS, groupFields],
-  ] as const) {
+  ] as const
+  const wanted = tables.flatMap(([table, fieldsOf]) => table.flatMap(fieldsOf))
+  // The loader itself applies this setting.
+  const read = findReadFields(wanted).add('kafka.environment.enable')
+  const names = (settings: readonly Setting[]): string[] => settings.map(({ name }) => name)
+  for (const [table, fieldsOf] of tables) {
     const unread = table.filter(
       (setting) => !isFixed(setting) && !fieldsOf(setting).some((field) => read.has(field)),
     )

@@ -256,10 +256,14 @@ export async function until(
   limitMs: number = WAIT_MS_MAX,
 ): Promise<void> {
   const deadlineMs = performance.now() + limitMs
-  for (let items = await pending(); items.length > 0; items = await pending()) {
-    if (performance.now() > deadlineMs) {
+  for (;;) {
+    const askedMs = performance.now()
+    const items = await pending()
+    if (items.length === 0) return
+    if (askedMs > deadlineMs) {
       throw new Error(`Timed out waiting for ${what}: ${items.slice(0, 6).join(', ')}`)
     }
-    await pause(20)
+    // A costly poll must not take the CPU from the brokers that it waits for.
+    await pause(20 + Math.min(3 * (performance.now() - askedMs), 300))
   }
 }

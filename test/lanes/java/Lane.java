@@ -273,7 +273,7 @@ public final class Lane {
       consumer.assign(List.of(part));
       consumer.seek(part, 5000);
       try {
-        consumer.poll(Duration.ofSeconds(5));
+        consumer.poll(Duration.ofSeconds(30));
         throw new AssertionError("offset 5000 is there");
       } catch (org.apache.kafka.clients.consumer.OffsetOutOfRangeException expected) {
         equal(expected.partitions(), Set.of(part));

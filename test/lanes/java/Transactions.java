@@ -110,7 +110,7 @@ final class Transactions {
   }
 
   void timeout() throws Exception {
-    try (var producer = producer(2000)) {
+    try (var producer = producer(5000)) {
       begin(producer, "late");
       await(() -> stableOffset() > 0);
       refused(InvalidTxnStateException.class, producer::commitTransaction);

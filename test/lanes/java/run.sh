@@ -7,8 +7,9 @@ source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$lane_dir/../support/clients.sh"
 
 install_kafka_jars || { skip java 'cannot install the clients'; lane_end; }
-java=(java -Dfile.encoding=UTF-8 -Xmx256m -XX:TieredStopAtLevel=1 -cp "$WORK/classes:$KAFKA_JARS/*")
-javac -encoding UTF-8 -nowarn -d "$WORK/classes" -cp "$KAFKA_JARS/*" "$lane_dir"/*.java
+jvm=(java -Dfile.encoding=UTF-8 -Xmx256m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xlog:disable)
+java=("${jvm[@]}" -cp "$WORK/classes:$KAFKA_JARS/*")
+javac -J-XX:TieredStopAtLevel=1 -encoding UTF-8 -nowarn -d "$WORK/classes" -cp "$KAFKA_JARS/*" "$lane_dir"/*.java
 
 node="$root/node_modules/node/bin/node"
 "$node" --disable-warning=ExperimentalWarning "$lane_dir/codec-table.ts" >"$WORK/codecs"
@@ -35,8 +36,11 @@ try() {
 }
 b=(--bootstrap-server "$BOOTSTRAP")
 
+# The first tool archives its classes, which halves the start of the others.
+java=("${jvm[@]}" -cp "$KAFKA_JARS/*" -XX:ArchiveClassesAtExit="$WORK/tools.jsa")
 try 'kafka-topics --create' 'Created topic t' $tools.TopicCommand "${b[@]}" --create --topic t \
   --partitions 3 --replication-factor "$LANE_BROKERS" --config retention.ms=86400000
+java[-1]=-XX:SharedArchiveFile=$WORK/tools.jsa
 try 'kafka-topics --list' '^t$' $tools.TopicCommand "${b[@]}" --list
 try 'kafka-topics --describe' 'PartitionCount: 3.*retention.ms=86400000' \
   $tools.TopicCommand "${b[@]}" --describe --topic t

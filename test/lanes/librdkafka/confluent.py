@@ -517,7 +517,7 @@ def transaction_fencing(bootstrap):
 def transaction_timeout(bootstrap):
     """a timeout aborts a transaction"""
     name = topic(bootstrap)
-    late = transactional(bootstrap, name, 2000)
+    late = transactional(bootstrap, name, 5000)
     begin(late, name, b"late")
     produce(bootstrap, name, [(None, b"behind", [])])
     equal(values(bootstrap, name, 1), [b"behind"])

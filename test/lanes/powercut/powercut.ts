@@ -76,11 +76,12 @@ try {
   makeFileSystem()
   boot()
   mounted = true
-  writeFileSync(join(mountPoint, 'canary'), 'not synced')
   await broker.start()
   await workload.start()
   for (; done < rounds && broken === 0; done++) {
     await pause(200 + prng.below(1_500))
+    // The kernel writes an older file back by itself.
+    if (done === 0) writeFileSync(join(mountPoint, 'canary'), 'not synced')
     run('python3', shutdown, mountPoint)
     await broker.stop('SIGKILL')
     unmount()

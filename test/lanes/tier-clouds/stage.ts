@@ -46,9 +46,10 @@ export async function until(
   everyMs = 100,
 ): Promise<void> {
   const deadline = performance.now() + limitMs
-  while (!(await condition())) {
-    if (performance.now() > deadline) throw new Error('timed out')
-    await pause(everyMs)
+  for (let askedMs = performance.now(); !(await condition()); askedMs = performance.now()) {
+    if (askedMs > deadline) throw new Error('timed out')
+    // Some conditions start a process, which must not take the CPU from the broker.
+    await pause(Math.max(everyMs, Math.min(2 * (performance.now() - askedMs), 4_000)))
   }
 }
 
