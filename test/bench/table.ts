@@ -9,7 +9,11 @@ interface TableRow {
   /** A row at a fixed rate compares only latencies. */
   readonly isPaced?: true
   readonly isInReadme?: true
+  /** The README joins the rows that have the same one. Defaults to `load`. */
+  readonly readmeLoad?: string
 }
+
+const CODECS = ['lz4', 'snappy', 'zstd', 'gzip']
 
 /** The published rows, in the order in which they run. */
 export const TABLE_ROWS: readonly TableRow[] = [
@@ -19,6 +23,12 @@ export const TABLE_ROWS: readonly TableRow[] = [
   { name: 'sixteen-write', load: '16 KiB batches, 16 connections, no fsync', isInReadme: true },
   { name: 'large-write', load: '1 MiB batches, 4 connections, no fsync', isInReadme: true },
   { name: 'single-write', load: 'One 1 KiB record per request, 16 connections, no fsync' },
+  ...CODECS.map((codec): TableRow => ({
+    name: `${codec}-write`,
+    load: `JSON batches in ${codec}, 16 connections, no fsync`,
+    isInReadme: true,
+    readmeLoad: `JSON batches in ${CODECS.join(' · ')}, 16 connections, no fsync`,
+  })),
   { name: 'fetch-cache', load: 'Fetch of the newest 64 MiB', isInReadme: true },
   { name: 'delivery-write', load: 'Send to delivery at 1,000 records/s', isPaced: true },
   {
@@ -80,10 +90,18 @@ export function resultsTable(reports: readonly RowReport[]): string {
 
 /** Returns the README's excerpt of `results`, which is a text that contains the results table. */
 export function readmeTable(results: string): string {
-  const rows = TABLE_ROWS.filter(({ isInReadme }) => isInReadme).flatMap(({ name }) => {
-    const found = results.split('\n').find((text) => text.startsWith(`| \`${name}\` |`))
-    const all = found?.slice(2, -2).split(' | ')
-    return all === undefined ? [] : [README_COLUMNS.map((title) => all[HEAD.indexOf(title)] ?? '')]
+  const found = TABLE_ROWS.flatMap(({ name, load, isInReadme, readmeLoad = load }) => {
+    const text = results.split('\n').find((one) => one.startsWith(`| \`${name}\` |`))
+    return isInReadme && text ? [{ readmeLoad, all: text.slice(2, -2).split(' | ') }] : []
   })
+  const rows = Array.from(
+    Map.groupBy(found, ({ readmeLoad }) => readmeLoad),
+    ([load, group]) => [
+      load,
+      ...README_COLUMNS.slice(1).map((title) =>
+        group.map(({ all }) => all[HEAD.indexOf(title)]).join(' · '),
+      ),
+    ],
+  )
   return table(README_COLUMNS, rows)
 }

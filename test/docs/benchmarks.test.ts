@@ -37,6 +37,17 @@ test('resultsTable() rounds ratios, and marks figures that a row lacks', () => {
   ])
 })
 
+test('readmeTable() joins the codecs in one line', () => {
+  const reports = ['lz4', 'snappy', 'zstd', 'gzip'].map((codec, index) => {
+    const both = { ours: figures(index + 1, 1, 1), kafka: figures(1, 2, 1) }
+    return { name: `${codec}-write`, title: '', checks: [], figures: both }
+  })
+  expect(readmeTable(resultsTable(reports)).split('\n').slice(2)).toEqual([
+    '| JSON batches in lz4 · snappy · zstd · gzip, 16 connections, no fsync | 1 · 2 · 3 · 4 | ' +
+      '0.5 · 0.5 · 0.5 · 0.5 |',
+  ])
+})
+
 test('every published row exists', () => {
   const names = ROWS.map(({ name }) => name)
   expect(TABLE_ROWS.filter(({ name }) => !names.includes(name))).toEqual([])
