@@ -4,7 +4,7 @@
 // A batch passes the check of its transaction, ProducerOrder, the checks that services have added,
 // and then the partition's own validation. All are synchronous. A check that needs I/O, such as the
 // lookup of a schema, does it beforehand in `prepare`. The caller holds back its later batches.
-// The Prevalidator works in the same way.
+// It does the same while the Prevalidator waits for a thread.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'

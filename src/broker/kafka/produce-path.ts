@@ -78,6 +78,7 @@ export class ProducePath {
   #verdicts: FrameVerdicts | undefined
   /** The verdicts of each connection's deferred frame, which is the next that it delivers. */
   readonly #deferred = new WeakMap<RequestSource, FrameVerdicts>()
+  /** Whether the cursor's request has a compressed batch. `#prepare` finds out. */
   #hasCompressed = false
 
   constructor(deps: ProduceDeps) {
