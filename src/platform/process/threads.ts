@@ -14,9 +14,9 @@ import type { Telemetry } from '../../ports/telemetry.ts'
 /** The limits of a pool. */
 export const THREAD_LIMITS = {
   /** One core stays with the main thread, which cannot feed more than a few others. */
-  threadsMax: Math.max(1, Math.min(4, availableParallelism() - 1)) as number,
+  threadsMax: Math.max(1, Math.min(4, availableParallelism() - 1)),
   /** The copies that wait or run. Beyond this, jobs are declined. */
-  queuedBytesMax: (128 * MiB) as number,
+  queuedBytesMax: 128 * MiB,
   idleMs: 60_000,
   backoffMs: 10_000,
 }
