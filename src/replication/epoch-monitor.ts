@@ -294,8 +294,9 @@ export class EpochMonitor {
       else if (host.links.wasReset(id)) ended++
     }
     const needed = this.lead.stage === 'sealing' ? Math.min(sealing.quorum, copyset.length) : write
+    // Every change of a link comes here, so an earlier connection has lasted until now.
+    if (this.#isConnected || connected >= needed) this.#connectedMs = nowMs
     this.#isConnected = connected >= needed
-    if (this.#isConnected) this.#connectedMs = nowMs
     const isDoubtful = isAvailable || connected < write || nowMs - this.#progressMs >= CUT_OFF_MS
     const hasRivals = copyset.length - ended >= Math.max(write, 2)
     // With a majority left, the controller may be about to shrink the copyset.

@@ -35,6 +35,10 @@ const ARCHIVE_CHECK_MS = 2000
 const PUBLISH_MS = 2000
 /** Replicas that do so in one tick. More partitions lengthen the interval and cost no more CPU. */
 const PUBLISHED_MAX = 50
+/** Replicas that one tick visits. More take turns, or a failover would spend its time on ticks. */
+const TICKED_MAX = 250
+/** A tick visits more replicas if a round would otherwise take more ticks than this. */
+const ROUND_TICKS_MAX = 10
 
 /** Dependencies of Replication. */
 export interface ReplicationDeps {
@@ -80,6 +84,9 @@ export class Replication implements ReplicaHost {
   #isLeaving = false
   #hadLease = true
   #wasUnfit = false
+  /** The ticking replicas that the current round has yet to visit. */
+  #unticked: Replica[] = []
+  #tickedMax = TICKED_MAX
   #nextPublishMs = 0
   /** The replicas that the current round of `#publish` has yet to visit. */
   #unpublished: Iterator<Replica, undefined> | null = null
@@ -153,12 +160,23 @@ export class Replication implements ReplicaHost {
       this.#wasUnfit = this.isUnfit()
       for (const replica of this.replicas) replica.activate()
     }
-    for (const replica of this.ticking) replica.tick(nowMs)
+    this.#tickReplicas(nowMs)
     this.#publish(nowMs)
     this.links.grant()
     this.#health.tick(nowMs, this.store.full)
     this.repairer.tick(nowMs)
     if (!this.store.full) this.incomplete.retry()
+  }
+
+  #tickReplicas(nowMs: number): void {
+    const { ticking } = this
+    if (this.#unticked.length === 0) {
+      this.#unticked = [...ticking]
+      this.#tickedMax = Math.max(TICKED_MAX, Math.ceil(ticking.size / ROUND_TICKS_MAX))
+    }
+    for (const replica of this.#unticked.splice(0, this.#tickedMax)) {
+      if (ticking.has(replica)) replica.tick(nowMs)
+    }
   }
 
   #publish(nowMs: number): void {
