@@ -9,7 +9,7 @@ import { ClusterImage, NO_CONFIGS } from './image.ts'
 import { afterAssign, afterOpenEpoch, afterSettle, partitionImage } from './partition-change.ts'
 import type { MapDraft } from './persistent-map.ts'
 import { PersistentMap } from './persistent-map.ts'
-import type { MetadataRecord } from './records.ts'
+import type { MetadataRecord, Succession } from './records.ts'
 import type { SecurityImage } from './security/security-image.ts'
 import { applySecurity } from './security/security-image.ts'
 import { collisionKey } from './topic-name.ts'
@@ -110,6 +110,8 @@ class ImageDraft {
       case 'settle':
       case 'assign':
         return this.#changePartition(record)
+      case 'failover':
+        return record.successions.forEach((succession) => this.#applySuccession(succession))
       case 'config':
         return this.#applyConfig(record)
       case 'producerIds':
@@ -219,6 +221,23 @@ class ImageDraft {
         return draft.partitions.set(record.index, afterSettle(before))
       case 'assign':
         return draft.partitions.set(record.index, afterAssign(before, record))
+    }
+  }
+
+  #applySuccession({ topicId, leader, leaderBrokerEpoch, indexes }: Succession): void {
+    const draft = this.#draftOf(topicId)
+    for (const index of indexes) {
+      const before = this.#partitionOf(draft, index)
+      const leaderEpoch = before.leaderEpoch + 1
+      const epoch = {
+        leader,
+        leaderEpoch,
+        leaderBrokerEpoch,
+        copyset: null,
+        quorum: null,
+        acceptsLoss: false,
+      }
+      draft.partitions.set(index, afterOpenEpoch(before, epoch))
     }
   }
 

@@ -45,7 +45,10 @@ export const partitionImage = (state: PartitionImage): PartitionImage => ({
 })
 
 /** The partition in its next epoch. */
-export const afterOpenEpoch = (before: PartitionImage, record: OpenEpochRecord): PartitionImage => {
+export const afterOpenEpoch = (
+  before: PartitionImage,
+  record: Omit<OpenEpochRecord, 'kind' | 'topicId' | 'index'>,
+): PartitionImage => {
   const { leader, leaderEpoch, leaderBrokerEpoch, acceptsLoss } = record
   const copyset = record.copyset ?? before.copyset
   const quorum = record.quorum ?? before.quorum

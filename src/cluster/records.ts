@@ -100,6 +100,14 @@ export interface PartitionState extends Assignment, EpochMembers {
  */
 export type ConfigOwner = 'topic' | 'broker'
 
+/** The partitions of one topic that pass to one broker process. */
+export interface Succession {
+  readonly topicId: string
+  readonly leader: number
+  readonly leaderBrokerEpoch: number
+  readonly indexes: readonly number[]
+}
+
 /** One change to the metadata. */
 export type MetadataRecord =
   | SecurityRecord
@@ -144,6 +152,11 @@ export type MetadataRecord =
       readonly copyset: readonly number[] | null
       readonly quorum: Quorum | null
       readonly acceptsLoss: boolean
+    }
+  | {
+      /** Opens the next epoch of many partitions, with the same members and quorums. Level 3. */
+      readonly kind: 'failover'
+      readonly successions: readonly Succession[]
     }
   | {
       /** States that a write quorum of the copyset holds the start of `epoch`. */
@@ -367,6 +380,27 @@ const openEpochCodec: Codec<RecordOf<'openEpoch'>> = {
   }),
 }
 
+const failoverCodec: Codec<RecordOf<'failover'>> = {
+  tag: 24,
+  version: 0,
+  write: (writer, record) =>
+    writeList(writer, record.successions, ({ topicId, leader, leaderBrokerEpoch, indexes }) => {
+      writer.uuid(topicId)
+      writer.varint(leader)
+      writer.int64(leaderBrokerEpoch)
+      writeList(writer, indexes, (index) => writer.uvarint(index))
+    }),
+  read: (reader) => ({
+    kind: 'failover',
+    successions: readList(reader, () => ({
+      topicId: reader.uuid(),
+      leader: reader.varint(),
+      leaderBrokerEpoch: reader.int64(),
+      indexes: readList(reader, () => reader.uvarint()),
+    })),
+  }),
+}
+
 const CONFIG_OWNERS: readonly ConfigOwner[] = ['topic', 'broker']
 
 const configCodec: Codec<RecordOf<'config'>> = {
@@ -441,6 +475,7 @@ const codecs: Codecs<MetadataRecord> = {
   },
   partition: partitionCodec,
   openEpoch: openEpochCodec,
+  failover: failoverCodec,
   brokerDetails: brokerDetailsCodec,
   drain: {
     tag: 14,

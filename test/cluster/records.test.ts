@@ -60,6 +60,13 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     acceptsLoss: fc.boolean(),
     quorum: fc.option(quorum),
   }),
+  fc.record({
+    kind: kind('failover'),
+    successions: fc.array(
+      fc.record({ topicId, leader: id, leaderBrokerEpoch: long, indexes: fc.array(nat) }),
+      { maxLength: 3 },
+    ),
+  }),
   fc.record({ kind: kind('settle'), topicId, index: nat, epoch: nat }),
   fc.record({ kind: kind('assign'), topicId, index: nat, ...assignment }),
   fc.record({ kind: kind('assign'), topicId, index: nat, ...assignment, movable: ids }),
@@ -116,6 +123,13 @@ describe('metadata records', () => {
         '25' + '0801' + raw + '07' + '01' + 'ac02' + '0000000000000005' + '0103020406' + '0000',
       ],
       [
+        {
+          kind: 'failover',
+          successions: [{ topicId, leader: 2, leaderBrokerEpoch: 5, indexes: [7, 300] }],
+        },
+        '20' + '1800' + '01' + raw + '04' + '0000000000000005' + '02' + '07ac02',
+      ],
+      [
         { kind: 'config', owner: 'topic', ownerId: 't', name: 'n', value: null },
         '08' + '0a00' + '00' + '0174' + '016e' + '00',
       ],
@@ -144,7 +158,7 @@ describe('metadata records', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 80 }),
-        fc.integer({ min: 1, max: 16 }),
+        fc.integer({ min: 1, max: 24 }),
         (tail, tag) => {
           const bytes = Uint8Array.of(tail.length + 2, tag, 0, ...tail)
           try {

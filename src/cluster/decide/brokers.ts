@@ -5,12 +5,12 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { BrokerIdentity, ControllerPolicy, Decision } from '../decision.ts'
-import { chunked, imageWith } from '../decision.ts'
+import { imageWith } from '../decision.ts'
 import type { BrokerImage, ClusterImage } from '../image.ts'
 import { deepEqual } from '../image-delta.ts'
 import type { BrokerDetails, Endpoint, MetadataRecord } from '../records.ts'
 import { pinInternalTopics } from './configs.ts'
-import { repairEpochs } from './epochs.ts'
+import { failoverEntries, repairEpochs } from './epochs.ts'
 import { requireFeatures } from './features.ts'
 
 /** The registration request of a broker process. */
@@ -87,7 +87,7 @@ export const registerBroker = (
   const moved = repairEpochs(imageWith(image, records), policy).filter(
     ({ leader }) => leader !== -1,
   )
-  return { entries: [records, ...chunked(moved)], result: { epoch } }
+  return { entries: [records, ...failoverEntries(image, [], moved)], result: { epoch } }
 }
 
 const detailsRecord = (image: ClusterImage, id: number, details: BrokerDetails): MetadataRecord => {
@@ -120,7 +120,7 @@ export const setFenced = (
   const { id, epoch, fenced: wasFenced } = requireBroker(image, broker)
   const fence: MetadataRecord[] = wasFenced === fenced ? [] : [{ kind: 'fence', id, epoch, fenced }]
   const epochs = repairEpochs(imageWith(image, fence), policy)
-  return { entries: chunked([...fence, ...epochs]), result: null }
+  return { entries: failoverEntries(image, fence, epochs), result: null }
 }
 
 /** Allocates the next block of producer ids. Blocks never overlap. */

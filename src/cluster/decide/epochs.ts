@@ -10,7 +10,8 @@ import type { ClusterImage, PartitionImage, TopicImage } from '../image.ts'
 import { holdersOf, sameMembers } from '../image.ts'
 import type { OpenEpochRecord } from '../partition-change.ts'
 import { sameQuorum } from '../partition-change.ts'
-import type { MetadataRecord, Quorum } from '../records.ts'
+import type { MetadataRecord, Quorum, Succession } from '../records.ts'
+import { HEALING_LEVEL, hasLevel } from './features.ts'
 
 /** One leader epoch of a partition. */
 export interface EpochReference {
@@ -136,6 +137,47 @@ export const repairEpochs = (image: ClusterImage, policy: ControllerPolicy): Ope
     })
   })
   return records
+}
+
+/** Maximum partitions in one `failover` record. It then always fits into a proposal. */
+export const FAILOVER_PARTITIONS_MAX = 20_000
+
+/**
+ * Turns the result of `repairEpochs` into entries. The first also has `cause`. From level 3 on, one
+ * record holds the epochs that change only the leader.
+ */
+export const failoverEntries = (
+  image: ClusterImage,
+  cause: readonly MetadataRecord[],
+  epochs: readonly OpenEpochRecord[],
+): Decision<null>['entries'] => {
+  if (!hasLevel(image, HEALING_LEVEL)) return chunked([...cause, ...epochs])
+  const isPlain = ({ copyset, quorum }: OpenEpochRecord): boolean =>
+    copyset === null && quorum === null
+  const plain = epochs.filter(isPlain)
+  const entries: MetadataRecord[][] = []
+  for (let at = 0; at < plain.length; at += FAILOVER_PARTITIONS_MAX) {
+    const successions = successionsOf(plain.slice(at, at + FAILOVER_PARTITIONS_MAX))
+    entries.push([...(at === 0 ? cause : []), { kind: 'failover', successions }])
+  }
+  const others = epochs.filter((epoch) => !isPlain(epoch))
+  return [...entries, ...chunked(entries.length === 0 ? [...cause, ...others] : others)]
+}
+
+/** Groups epochs by topic and leader. Those of one topic are adjacent. */
+const successionsOf = (epochs: readonly OpenEpochRecord[]): Succession[] => {
+  const successions: Succession[] = []
+  const byLeader = new Map<number, Succession & { readonly indexes: number[] }>()
+  for (const { topicId, index, leader, leaderBrokerEpoch } of epochs) {
+    let succession = byLeader.get(leader)
+    if (succession?.topicId !== topicId) {
+      succession = { topicId, leader, leaderBrokerEpoch, indexes: [] }
+      byLeader.set(leader, succession)
+      successions.push(succession)
+    }
+    succession.indexes.push(index)
+  }
+  return successions
 }
 
 /** Yields the first item for each partition whose current epoch this broker process leads. */

@@ -16,7 +16,7 @@ export const SECURITY_FEATURE: MetadataRecord & FeatureUpdate = {
   level: 2,
 }
 
-/** The level of `stratalog.version` at which a cluster repairs itself and may have five voters. */
+/** The level of `stratalog.version` for self-repair, five voters and the `failover` record. */
 export const HEALING_LEVEL = 3
 
 /** Kafka's feature for transactions. Producers use the protocol of KIP-890 from level 2 on. */

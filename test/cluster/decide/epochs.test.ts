@@ -1,11 +1,13 @@
 // Tests how the controller opens and settles epochs, and the quorums that it gives them.
 import { describe, expect, it } from 'vitest'
 import { Reader } from '../../../src/base/reader.ts'
+import { PROPOSAL_BYTES_MAX } from '../../../src/cluster/controller.ts'
+import { FAILOVER_PARTITIONS_MAX, failoverEntries } from '../../../src/cluster/decide/epochs.ts'
 import { holdersOf } from '../../../src/cluster/image.ts'
-import { encodeEntry } from '../../../src/cluster/records.ts'
+import { decodeEntry, encodeEntry } from '../../../src/cluster/records.ts'
 import { imageRecords } from '../../../src/cluster/snapshot.ts'
 import { topicSetting } from '../../../src/config/topic-settings.ts'
-import { fold, withBroker } from '../support.ts'
+import { fold, uuid, withBroker } from '../support.ts'
 import { rig } from './rig.ts'
 
 describe('failover', () => {
@@ -18,6 +20,43 @@ describe('failover', () => {
     expect([1, 2, 3].map((id) => r.all().filter(({ leader }) => leader === id).length)).toEqual([
       0, 15, 15,
     ])
+  })
+
+  it('takes one record from level 3 on, with the same result as one for each partition', async () => {
+    const run = async (level: number) => {
+      const r = rig(3)
+      r.log.current = fold(r.image(), [[{ kind: 'feature', name: 'stratalog.version', level }]])
+      await r.create('t', { partitions: 30 })
+      await r.create('sole', { partitions: 3, replicas: 1 })
+      await r.place([1, 2, 3], { 'replication.mode': 'strong' }, 'strong')
+      await r.fence(1)
+      const kinds = decodeEntry(r.log.entries.at(-1) ?? new Uint8Array()).map(({ kind }) => kind)
+      const fenced = r.all()
+      await r.unfence(1)
+      await r.register(2, { feature: 'stratalog.version', level })
+      return { kinds, partitions: [fenced, r.all()] }
+    }
+    const [older, newer] = [await run(2), await run(3)]
+    expect(older.kinds).toEqual(['fence', ...Array<string>(12).fill('openEpoch')])
+    expect(newer.kinds).toEqual(['fence', 'failover', 'openEpoch'])
+    expect(newer.partitions).toEqual(older.partitions)
+  })
+
+  it('splits a record that would outgrow a proposal', () => {
+    const image = fold(rig(1).image(), [[{ kind: 'feature', name: 'stratalog.version', level: 3 }]])
+    const epochs = Array.from({ length: FAILOVER_PARTITIONS_MAX + 1 }, (_, at) => ({
+      ...({ kind: 'openEpoch', copyset: null, quorum: null, acceptsLoss: false } as const),
+      ...{
+        topicId: uuid(at),
+        index: 99_999,
+        leader: 2 ** 30,
+        leaderEpoch: 1,
+        leaderBrokerEpoch: 1,
+      },
+    }))
+    const sizes = failoverEntries(image, [], epochs).map((entry) => encodeEntry(entry).length)
+    expect(sizes).toHaveLength(2)
+    expect(sizes[0]).toBeLessThan(PROPOSAL_BYTES_MAX)
   })
 
   it('is completed by the next controller if only the fence was committed', async () => {
