@@ -17,6 +17,15 @@ export type Write = (writer: Writer, value: unknown) => void
 /** A repeated list of at least this length is copied instead of encoded again. */
 const REPEATED_MIN = 8
 
+/** A list with its length, already encoded for the version of the message that carries it. */
+export class EncodedList {
+  readonly bytes: Uint8Array
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
+}
+
 interface FieldPlan {
   readonly name: string
   readonly write: Write
@@ -166,6 +175,7 @@ function planValueWrite(kind: Field[1], fields: readonly Field[], shape: Shape):
       ? planStructWrite(fields, shape)
       : planScalarWrite(kind.substring(2) as ScalarKind, shape)
   return (writer, value) => {
+    if (value instanceof EncodedList) return writer.raw(value.bytes)
     const list = value as readonly unknown[]
     // Thousands of topics may share one list of settings, so reuse its encoding.
     if (list.length >= REPEATED_MIN && writer.repeat(list)) return

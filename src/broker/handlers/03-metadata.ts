@@ -17,8 +17,10 @@ import type {
 import { metadataRequest, metadataResponse } from '../../wire/messages/03-metadata.ts'
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
+import type { EncodedList } from '../../wire/write-plan.ts'
 import type { Handler } from './shared/handler.ts'
 import type { Failovers } from '../metadata/failovers.ts'
+import { PartitionLists } from '../metadata/partition-lists.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { ListenerView, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
 import { clusterOperations, perResource } from './shared/access-rule.ts'
@@ -38,56 +40,15 @@ export interface MetadataDeps {
 
 type Topic = Input<MetadataResponseTopic>
 
-const partitionOf = (
-  view: ListenerView,
-  topic: TopicImage,
-  index: number,
-  version: number,
-): MetadataResponsePartition | null => {
-  const partition = topic.partitions.get(index)
-  if (partition === undefined) return null
-  const { code, leader, leaderEpoch, replicas, inSync, offline } = view.partition(partition)
-  // Version 0 clients look up every replica in the broker list, so omit offline replicas.
-  const isOldest = version === 0
-  const known = (ids: readonly number[]): readonly number[] =>
-    isOldest ? ids.filter((id) => !offline.includes(id)) : ids
-  let errorCode = code
-  if (code === ErrorCode.LISTENER_NOT_FOUND && version < 6) {
-    errorCode = ErrorCode.LEADER_NOT_AVAILABLE
-  } else if (code === 0 && isOldest && offline.length > 0) {
-    errorCode = ErrorCode.REPLICA_NOT_AVAILABLE
-  }
-  return {
-    errorCode,
-    partitionIndex: index,
-    leaderId: leader,
-    leaderEpoch,
-    replicaNodes: known(replicas),
-    isrNodes: known(inSync),
-    offlineReplicas: offline,
-  }
-}
-
-const describeTopic = (
-  view: ListenerView,
-  topic: TopicImage,
-  version: number,
-  operations: number,
-): Topic => {
-  const partitions: MetadataResponsePartition[] = []
-  for (let index = 0; index < topic.partitions.size; index++) {
-    const partition = partitionOf(view, topic, index, version)
-    if (partition !== null) partitions.push(partition)
-  }
-  return {
-    errorCode: ErrorCode.NONE,
-    name: topic.name,
-    topicId: topic.id,
-    isInternal: isInternalTopic(topic.name),
-    partitions,
-    topicAuthorizedOperations: operations,
-  }
-}
+const describeTopic = (topic: TopicImage, partitions: EncodedList, operations: number): Topic => ({
+  errorCode: ErrorCode.NONE,
+  name: topic.name,
+  topicId: topic.id,
+  isInternal: isInternalTopic(topic.name),
+  // Only the encoder reads the response, and it takes the bytes in place of the list.
+  partitions: partitions as unknown as readonly MetadataResponsePartition[],
+  topicAuthorizedOperations: operations,
+})
 
 const topicError = (errorCode: number, name: string | null, topicId = ZERO_UUID): Topic => ({
   errorCode,
@@ -105,7 +66,10 @@ const distinct = (topics: readonly MetadataRequestTopic[]): readonly MetadataReq
 
 /** Handles Metadata. */
 export const metadata =
-  (deps: MetadataDeps): Handler<MetadataRequest, Input<MetadataResponse>> =>
+  (
+    deps: MetadataDeps,
+    lists: PartitionLists = new PartitionLists(),
+  ): Handler<MetadataRequest, Input<MetadataResponse>> =>
   (request, { version, advertised, access }) => {
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)
@@ -134,7 +98,8 @@ export const metadata =
       }
       if (!access.check(Operation.DESCRIBE, ResourceType.TOPIC, topicName)) return refused
       const operations = operationsOn(topicName)
-      if (topic !== undefined) return describeTopic(view, topic, version, operations)
+      if (topic !== undefined)
+        return describeTopic(topic, lists.get(view, topic, version), operations)
       if (mayCreate && topicOrClusterDenial(access, Operation.CREATE, topicName) !== null)
         return refused
       const isValid = validateTopicName(topicName) === null
@@ -150,7 +115,9 @@ export const metadata =
     const topics = isAll
       ? [...image.allTopics()]
           .filter(({ name }) => access.allows(Operation.DESCRIBE, ResourceType.TOPIC, name))
-          .map((topic) => describeTopic(view, topic, version, operationsOn(topic.name)))
+          .map((topic) =>
+            describeTopic(topic, lists.get(view, topic, version), operationsOn(topic.name)),
+          )
       : distinct(request.topics ?? []).map(lookUp)
     if (toCreate.length > 0) deps.creator.create(toCreate)
     const asksCluster = request.includeClusterAuthorizedOperations

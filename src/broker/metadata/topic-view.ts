@@ -33,15 +33,18 @@ export const OPERATIONS_UNKNOWN = -2147483648
 
 /** A per-request view of the metadata image from one listener. */
 export class ListenerView {
-  readonly #image: ClusterImage
+  readonly image: ClusterImage
+  /** The listener's name. Undefined if this broker has not registered it. */
+  readonly listener: string | undefined
   readonly #brokers = new Map<number, BrokerView>()
 
   constructor(image: ClusterImage, selfId: number, advertised: RequestContext['advertised']) {
-    this.#image = image
+    this.image = image
     const { host, port } = advertised
     const listener = image
       .broker(selfId)
       ?.endpoints.find((endpoint) => endpoint.host === host && endpoint.port === port)?.listener
+    this.listener = listener
     for (const { id, rack, fenced, endpoints } of image.brokers()) {
       const match = endpoints.find((endpoint) => endpoint.listener === listener)
       const address = id === selfId ? advertised : match
@@ -75,11 +78,11 @@ export class ListenerView {
     return {
       code: isReachable
         ? ErrorCode.NONE
-        : this.#unreachableCode(this.#image.broker(partition.leader)),
+        : this.#unreachableCode(this.image.broker(partition.leader)),
       leader: isReachable ? partition.leader : -1,
       leaderEpoch,
       replicas,
-      inSync: replicas.filter((id) => copyset.includes(id) && this.#image.isLive(id)),
+      inSync: replicas.filter((id) => copyset.includes(id) && this.image.isLive(id)),
       offline: replicas.filter((id) => this.reach(id) === undefined),
     }
   }

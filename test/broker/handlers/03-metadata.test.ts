@@ -1,8 +1,10 @@
 // Tests the Metadata handler across versions.
 import { describe, expect, it } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { metadata } from '../../../src/broker/handlers/03-metadata.ts'
-import { OPERATIONS_UNKNOWN } from '../../../src/broker/metadata/topic-view.ts'
+import { PartitionLists } from '../../../src/broker/metadata/partition-lists.ts'
+import { ListenerView, OPERATIONS_UNKNOWN } from '../../../src/broker/metadata/topic-view.ts'
 import { metadataRequest, metadataResponse } from '../../../src/wire/messages/03-metadata.ts'
 import { ZERO_UUID } from '../../../src/wire/schema.ts'
 import { fold, uuid, withBroker } from '../../cluster/support.ts'
@@ -62,6 +64,51 @@ describe('Metadata', () => {
         }
       }
     }
+  })
+
+  it('responds from its cache as a new handler does, after each kind of change', async () => {
+    const { api, controller, create, image, log, selfId } = start({ brokers: 3 })
+    const identity = (id: number) => ({ id, epoch: image().broker(id)?.epoch ?? -1 })
+    const grow = { name: 't', count: 12, assignments: null }
+    const changes = [
+      () => create('t', { partitions: 9 }),
+      () => controller.createPartitions([grow], false),
+      () => controller.setFenced(identity(2), true),
+      // This changes a broker and no partition.
+      () => (log.current = fold(image(), [[{ kind: 'fence', ...identity(2), fenced: false }]])),
+      () => controller.deleteTopics([{ name: 't', topicId: null }]),
+      () => create('t', { partitions: 9, replicas: 1 }),
+    ]
+    const seen = new Set<string>()
+    for (const change of changes) {
+      await change()
+      for (const version of versions(metadataRequest)) {
+        for (const at of [undefined, { host: 'only-here', port: 1 }, undefined]) {
+          const handler = metadata({
+            selfId,
+            image,
+            autoCreates: () => false,
+            creator: { create: () => undefined },
+          })
+          const expected = await ask({ ...api, handler }, version, byName('t'), at)
+          expect(await ask(api, version, byName('t'), at)).toEqual(expected)
+          if (version === 7 && at === undefined) seen.add(JSON.stringify(expected.topics))
+        }
+      }
+    }
+    expect(seen.size).toBe(changes.length)
+  })
+
+  it('encodes a list once, and drops the lists when they reach their limit', async () => {
+    const { create, image, selfId } = start({ brokers: 3 })
+    await create('t', { partitions: 1000 })
+    const topic = must(image().topicByName('t'), 'The topic exists')
+    const view = new ListenerView(image(), selfId, { host: 'b1', port: 9092 })
+    const lists = new PartitionLists(60_000)
+    const first = lists.get(view, topic, 12)
+    expect(lists.get(view, topic, 12)).toBe(first)
+    lists.get(view, topic, 13)
+    expect(lists.get(view, topic, 12)).not.toBe(first)
   })
 
   it('returns 72 for a leader without the listener, and 5 before v6 [M3]', async () => {
