@@ -43,6 +43,9 @@ const NODE_FLAGS = [
   '--max-semi-space-size=16',
   '--no-allocation-site-pretenuring',
   '--max-inlined-bytecode-size-cumulative=2000',
+  '--invocation-count-for-turbofan=30000',
+  '--concurrent-turbofan-max-threads=1',
+  '--heap-growing-percent=50',
 ]
 
 /** Starts the smallest app. */
