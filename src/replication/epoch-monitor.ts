@@ -161,7 +161,7 @@ export class EpochMonitor {
     }
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, ticks: number): void {
     const { core } = this.#replica
     const { highWatermark } = core.state
     const isOpen = this.lead.stage === 'open'
@@ -170,7 +170,7 @@ export class EpochMonitor {
     this.#olderMark = this.#newerMark
     this.#newerMark = highWatermark
     this.checkReach(nowMs)
-    this.#watchdog.tick()
+    this.#watchdog.tick(ticks)
     if (nowMs - this.#connectedMs >= ISOLATED_MS) this.#passOn()
     if (isOpen) this.plan(nowMs)
     else this.#tickOpening(nowMs - this.#startedMs)

@@ -54,7 +54,7 @@ export interface ReplicaHost {
   readonly fresh: { has(partition: PartitionIdentity): boolean }
   readonly requests: EpochRequests
   /** The replicas that need periodic ticks. Idle ones leave the set, so they cost no CPU. */
-  readonly ticking: Set<{ tick(nowMs: number): void }>
+  readonly ticking: Set<{ tick(nowMs: number, ticks: number): void }>
   /** Whether the controller has responded within the session timeout. */
   hasLease(): boolean
   /** Whether this broker should give its leadership away. */

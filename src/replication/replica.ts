@@ -256,6 +256,8 @@ export class Replica implements LinkedEndpoint, LogListener {
   }
 
   disconnect(peer: number): void {
+    const { lead, inbound, streams } = this.core.state
+    if (lead === null && inbound?.from !== peer && streams.length === 0) return
     const wasTicking = this.#isTicking
     events.disconnect(this.core, peer)
     this.activate()
@@ -335,12 +337,12 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.monitor?.resume()
   }
 
-  /** Enforces deadlines, and stops the ticks once nothing is pending. */
-  tick(nowMs: number): void {
+  /** Enforces deadlines, and stops the ticks once nothing is pending. It counts as `ticks`. */
+  tick(nowMs: number, ticks = 1): void {
     this.leader?.expire(nowMs)
     if (!this.#servesUnreplicated && !this.isClosed) {
       this.#isSampling = true
-      this.monitor?.tick(nowMs)
+      this.monitor?.tick(nowMs, ticks)
       for (const feed of this.#feeds) feed.relieve(this.monitor?.isShortOfMembers === true)
       this.#update()
     }

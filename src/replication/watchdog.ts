@@ -57,7 +57,8 @@ export class Watchdog {
     return this.#waits.size === 0
   }
 
-  tick(): void {
+  /** Counts `ticks` ticks. A broker with many active replicas visits each less often. */
+  tick(ticks: number): void {
     const { live } = this.#core.state.assignment
     for (const peer of this.#waits.keys()) if (!live.includes(peer)) this.#waits.delete(peer)
     for (const peer of live) {
@@ -65,18 +66,18 @@ export class Watchdog {
       const isLinked = this.#host.links.to(peer) !== undefined
       const awaited = isLinked ? awaitedFrom(this.#core, peer) : null
       if (awaited === null) this.#waits.delete(peer)
-      else this.#wait(peer, awaited)
+      else this.#wait(peer, awaited, ticks)
     }
   }
 
-  #wait(peer: number, awaited: Stall['awaits']): void {
+  #wait(peer: number, awaited: Stall['awaits'], ticks: number): void {
     const { state, log } = this.#core
     const isStreaming = hasStarted(state)
     const reached = isStreaming ? (streamTo(state, peer)?.ackedEnd ?? -1) : log.end
     const wait = this.#waits.get(peer)
     if (wait === undefined || reached > wait.reached || isStreaming !== wait.isStreaming) {
       this.#waits.set(peer, { isStreaming, reached, ticks: 0, limit: PATIENCE_TICKS })
-    } else if (++wait.ticks >= wait.limit) {
+    } else if ((wait.ticks += ticks) >= wait.limit) {
       wait.ticks = 0
       wait.limit = Math.min(2 * wait.limit, PATIENCE_TICKS_MAX)
       this.#host.stalled({ ...this.#identity, broker: peer, awaits: awaited })

@@ -39,6 +39,23 @@ test(
   }),
 )
 
+test(
+  'Many active leaders take turns in the ticks, and each counts all the ticks that have passed',
+  withPartitions(260, async (_, cluster) => {
+    const visits = vi.spyOn(Replica.prototype, 'tick')
+    const counts: number[] = []
+    cluster.machine(2).kill()
+    for (let tick = 0; tick < 20; tick++) {
+      const before = visits.mock.calls.length
+      await cluster.sleep(100)
+      counts.push(visits.mock.calls.length - before)
+    }
+    expect([Math.max(...counts), counts.at(-1)]).toEqual([130, 0])
+    expect(new Set(visits.mock.contexts).size).toBe(260)
+    expect(visits.mock.calls.filter(([, ticks]) => ticks !== 2)).toEqual([])
+  }),
+)
+
 const openCount = (it: Scenario): number =>
   [1, 2].flatMap((id) => replicasOn(it, id)).filter(({ view }) => view.isOpen).length
 

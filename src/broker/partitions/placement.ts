@@ -1,9 +1,11 @@
 // Translates a partition's metadata and settings into the terms of the replication protocol.
 import type { BrokerIdentity } from '../../cluster/decision.ts'
 import type { ClusterImage, PartitionImage } from '../../cluster/image.ts'
-import { holdersOf } from '../../cluster/image.ts'
+import { holdersOf, sameMembers } from '../../cluster/image.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import type { Placement } from '../../replication/host.ts'
+
+const NO_LEARNERS: readonly number[] = []
 
 /** Whether the metadata names this process as the leader. An earlier process does not count. */
 export const isLedBy = (partition: PartitionImage, self: BrokerIdentity): boolean =>
@@ -34,7 +36,9 @@ export function placementOf(
     leader: partition.leader === self.id && !isLedBy(partition, self) ? -1 : partition.leader,
     copyset,
     write: quorum.write,
-    learners: replicas.filter((id) => !copyset.includes(id)),
+    learners: sameMembers(replicas, copyset)
+      ? NO_LEARNERS
+      : replicas.filter((id) => !copyset.includes(id)),
     live: holdersOf(partition).filter((id) => image.isLive(id)),
     sealing: { copyset: settled.copyset, quorum: settled.quorum.seal },
     isSettled: unsettled === null,

@@ -86,7 +86,8 @@ export class Replication implements ReplicaHost {
   #wasUnfit = false
   /** The ticking replicas that the current round has yet to visit. */
   #unticked: Replica[] = []
-  #tickedMax = TICKED_MAX
+  #roundTicks = 1
+  #ticksLeft = 0
   #nextPublishMs = 0
   /** The replicas that the current round of `#publish` has yet to visit. */
   #unpublished: Iterator<Replica, undefined> | null = null
@@ -155,12 +156,13 @@ export class Replication implements ReplicaHost {
   }
 
   tick(nowMs: number): void {
-    if (this.hasLease() !== this.#hadLease || this.isUnfit() !== this.#wasUnfit) {
+    const isUrgent = this.hasLease() !== this.#hadLease || this.isUnfit() !== this.#wasUnfit
+    if (isUrgent) {
       this.#hadLease = this.hasLease()
       this.#wasUnfit = this.isUnfit()
       for (const replica of this.replicas) replica.activate()
     }
-    this.#tickReplicas(nowMs)
+    this.#tickReplicas(nowMs, isUrgent)
     this.#publish(nowMs)
     this.links.grant()
     this.#health.tick(nowMs, this.store.full)
@@ -168,14 +170,17 @@ export class Replication implements ReplicaHost {
     if (!this.store.full) this.incomplete.retry()
   }
 
-  #tickReplicas(nowMs: number): void {
+  /** An urgent tick visits all, or leaders would refuse writes after the lease has returned. */
+  #tickReplicas(nowMs: number, isUrgent: boolean): void {
     const { ticking } = this
-    if (this.#unticked.length === 0) {
+    if (this.#ticksLeft === 0 || isUrgent) {
+      const ticks = Math.min(Math.ceil(ticking.size / TICKED_MAX), ROUND_TICKS_MAX)
       this.#unticked = [...ticking]
-      this.#tickedMax = Math.max(TICKED_MAX, Math.ceil(ticking.size / ROUND_TICKS_MAX))
+      this.#ticksLeft = this.#roundTicks = isUrgent ? 1 : Math.max(ticks, 1)
     }
-    for (const replica of this.#unticked.splice(0, this.#tickedMax)) {
-      if (ticking.has(replica)) replica.tick(nowMs)
+    const count = Math.ceil(this.#unticked.length / this.#ticksLeft--)
+    for (const replica of this.#unticked.splice(0, count)) {
+      if (ticking.has(replica)) replica.tick(nowMs, this.#roundTicks)
     }
   }
 
