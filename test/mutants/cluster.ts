@@ -114,6 +114,12 @@ const CONTROLLER = {
     'partition.leaderEpoch + 1',
     'partition.leaderEpoch',
   ),
+  'failover-keeps-epoch': bug(
+    'failover',
+    'cluster/image-apply',
+    'before.leaderEpoch + 1',
+    'before.leaderEpoch',
+  ),
   'keep-dead-leader': bug(
     'power',
     'cluster/decide/epochs',
