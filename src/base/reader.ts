@@ -92,9 +92,10 @@ export class Reader {
   /** Unsigned LEB128 of at most 32 bits. */
   uvarint(): number {
     let value = 0
+    // `2 ** shift` would call the C library's pow.
     for (let shift = 0; shift < 35; shift += 7) {
       const byte = this.uint8()
-      value += (byte & 0x7f) * 2 ** shift
+      value += (byte & 0x7f) * (1 << shift)
       if (byte < 0x80) {
         if (value > 0xffffffff) throw new FormatError('A varint is longer than 32 bits')
         return value
