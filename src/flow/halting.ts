@@ -38,6 +38,10 @@ export function haltingDisk(disk: Disk, supervisor: Supervisor): Disk {
       return haltingFile(await disk.open(path, options), supervisor)
     },
     rename: (from, to) => refuse(supervisor) ?? disk.rename(from, to),
+    ...(disk.renameUnshared && {
+      renameUnshared: async (from, to) =>
+        refuse(supervisor) ?? (await disk.renameUnshared?.(from, to)) === true,
+    }),
     remove: (path) => refuse(supervisor) ?? disk.remove(path),
     makeDirectory: (path, access) => refuse(supervisor) ?? disk.makeDirectory(path, access),
     list: (path) => disk.list(path),

@@ -33,7 +33,7 @@ const lacksWritev = RUNTIME === 'deno'
 let gatherMemory = new Uint8Array(0)
 
 /** Makes each write durable without syncing the rest of the file. 0 on Windows. */
-const O_DSYNC = (fs.constants as Partial<typeof fs.constants>).O_DSYNC ?? 0
+export const O_DSYNC: number = (fs.constants as Partial<typeof fs.constants>).O_DSYNC ?? 0
 
 /** An open descriptor with its relative `path`, for messages, and its `absolutePath`. */
 export interface OpenFile {
@@ -41,6 +41,9 @@ export interface OpenFile {
   readonly absolutePath: string
   readonly fd: number
   readonly direct: boolean
+  /** Whether the descriptor has O_DSYNC. */
+  readonly isDsync?: boolean
+  readonly onClose?: () => void
 }
 
 /** A DiskFile that takes ownership of a file descriptor. */
@@ -49,6 +52,11 @@ export class PlatformFile implements DiskFile {
   readonly direct: boolean
   readonly #absolutePath: string
   readonly #fd: number
+  readonly #isDsync: boolean
+  readonly #onClose: (() => void) | undefined
+  /** Counts the changes that O_DSYNC does not cover. The first is all that preceded the open. */
+  #changes = 1
+  #syncedChanges = 0
   #closed = false
   #inFlight = 0
   #broken: OperatingError | null = null
@@ -58,6 +66,8 @@ export class PlatformFile implements DiskFile {
     this.direct = file.direct
     this.#absolutePath = file.absolutePath
     this.#fd = file.fd
+    this.#isDsync = file.isDsync ?? false
+    this.#onClose = file.onClose
   }
 
   writeNow(at: number, parts: readonly Uint8Array[]): void {
@@ -225,15 +235,18 @@ export class PlatformFile implements DiskFile {
   }
 
   sync(): Promise<void> {
-    return this.#run('sync', () => {
+    return this.#run('sync', async () => {
       this.#checkWritable()
-      return new Promise((resolve, reject) => {
+      const changes = this.#changes
+      if (this.#isDsync && changes === this.#syncedChanges) return
+      await new Promise<void>((resolve, reject) => {
         fs.fdatasync(this.#fd, (error) => {
           if (error) reject(this.#markBroken('sync', error))
           else if (this.#broken === null) resolve()
           else reject(this.#broken)
         })
       })
+      this.#syncedChanges = changes
     })
   }
 
@@ -242,7 +255,11 @@ export class PlatformFile implements DiskFile {
     return this.#run('truncate', () => {
       this.#checkWritable()
       return new Promise((resolve, reject) => {
-        fs.ftruncate(this.#fd, size, (error) => (error ? reject(error) : resolve()))
+        fs.ftruncate(this.#fd, size, (error) => {
+          this.#changes++
+          if (error) reject(error)
+          else resolve()
+        })
       })
     })
   }
@@ -265,6 +282,7 @@ export class PlatformFile implements DiskFile {
     if (this.#closed) return Promise.resolve()
     assert(this.#inFlight === 0, 'A file is closed while an operation on it runs')
     this.#closed = true
+    this.#onClose?.()
     return new Promise((resolve, reject) => {
       closeDescriptor(this.#fd, (error) => {
         if (error) reject(diskError(`close ${this.path}`, error))

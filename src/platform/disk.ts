@@ -7,7 +7,7 @@ import * as nodePath from 'node:path'
 import { assert } from '../base/assert.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../ports/disk.ts'
 import type { Disk, DiskFile, OpenOptions } from '../ports/disk.ts'
-import { PlatformFile } from './disk-file.ts'
+import { O_DSYNC, PlatformFile } from './disk-file.ts'
 import { closeDescriptor, onShortage, withDescriptor } from './descriptors/reserve.ts'
 import { diskError, directoryError, errnoOf } from './disk-error.ts'
 import { lockPath } from './process/lock.ts'
@@ -65,6 +65,8 @@ async function makeIfMissing(absolutePath: string): Promise<string | null> {
 }
 
 class PlatformDisk implements Disk {
+  /** The number of handles that are open or being opened, by the path that they asked for. */
+  readonly #handles = new Map<string, number>()
   readonly #base: string
 
   constructor(base: string) {
@@ -73,18 +75,23 @@ class PlatformDisk implements Disk {
 
   async open(path: string, options: OpenOptions): Promise<DiskFile> {
     const absolutePath = this.#resolve(path)
+    const onClose = (): void => this.#countHandle(absolutePath, -1)
+    this.#countHandle(absolutePath, 1)
     try {
       const { mode } = options
       // Create the file without O_DIRECT, because a rejected direct open may still create it.
       const created = mode === 'create' ? await openDescriptor(absolutePath, flags.create) : null
-      const directFd = options.direct === true ? await openDirect(absolutePath, mode) : null
+      const directFd = options.direct === true ? await openDirect(absolutePath, options) : null
       if (directFd !== null) {
         if (created !== null) fs.closeSync(created)
-        return new PlatformFile({ path, absolutePath, fd: directFd, direct: true })
+        const isDsync = options.syncsEachWrite === true && hasDsync(directFd)
+        const file = { path, absolutePath, onClose, fd: directFd, direct: true, isDsync }
+        return new PlatformFile(file)
       }
       const fd = created ?? (await openDescriptor(absolutePath, flags[mode]))
-      return new PlatformFile({ path, absolutePath, fd, direct: false })
+      return new PlatformFile({ path, absolutePath, onClose, fd, direct: false })
     } catch (error) {
+      onClose()
       throw diskError(`${options.mode === 'create' ? 'create' : 'open'} ${path}`, error)
     }
   }
@@ -95,6 +102,18 @@ class PlatformDisk implements Disk {
     } catch (error) {
       throw diskError(`rename ${from} to ${to}`, error)
     }
+  }
+
+  async renameUnshared(from: string, to: string): Promise<boolean> {
+    await this.rename(from, to)
+    const stats = await fsp.lstat(this.#resolve(to)).catch(() => null)
+    return stats?.isFile() === true && stats.nlink === 1 && !this.#handles.has(this.#resolve(from))
+  }
+
+  #countHandle(absolutePath: string, change: number): void {
+    const count = (this.#handles.get(absolutePath) ?? 0) + change
+    if (count > 0) this.#handles.set(absolutePath, count)
+    else this.#handles.delete(absolutePath)
   }
 
   async remove(path: string): Promise<void> {
@@ -180,19 +199,29 @@ const openDescriptor = (absolutePath: string, mode: string | number): Promise<nu
     () => fs.openSync(absolutePath, mode),
   )
 
+/** Asks the kernel, because a runtime that dropped the flag would lose acknowledged records. */
+function hasDsync(fd: number): boolean {
+  try {
+    const flags = /^flags:\s*(\d+)/m.exec(fs.readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8'))
+    return (parseInt(flags?.[1] ?? '0', 8) & O_DSYNC) !== 0
+  } catch {
+    return false
+  }
+}
+
 /** The buffer for probe reads. Its content is never used, so all probes share it. */
 let probeMemory: Uint8Array | null = null
 
 /** Opens the file with O_DIRECT. Returns null if that fails or is unsupported. */
 const openDirect = async (
   absolutePath: string,
-  mode: OpenOptions['mode'],
+  { mode, syncsEachWrite = false }: OpenOptions,
 ): Promise<number | null> => {
   if (O_DIRECT === 0) return null
   const access = mode === 'read' ? fs.constants.O_RDONLY : fs.constants.O_RDWR
   let fd: number
   try {
-    fd = await openDescriptor(absolutePath, access | O_DIRECT)
+    fd = await openDescriptor(absolutePath, access | O_DIRECT | (syncsEachWrite ? O_DSYNC : 0))
   } catch {
     return null
   }

@@ -28,6 +28,11 @@ export interface OpenOptions {
    * I/O and `DiskFile.direct` is false.
    */
   readonly direct?: boolean
+  /**
+   * A hint that `sync` will follow each write of a direct file. The disk may then make the write
+   * durable at once, which saves a trip to another thread. The contract does not change.
+   */
+  readonly syncsEachWrite?: boolean
 }
 
 /** The alignment in bytes that direct I/O requires of positions, lengths and buffer addresses. */
@@ -121,6 +126,11 @@ export interface Disk {
   open(path: string, options: OpenOptions): Promise<DiskFile>
   /** Renames a file, replacing `to` if it exists. Durable after both parents are synced. */
   rename(from: string, to: string): Promise<void>
+  /**
+   * Renames a file, and returns whether it may be overwritten unnoticed: it has no other link, and
+   * this disk has no handle of it. Disks that gain nothing from reusing files omit this method.
+   */
+  renameUnshared?(from: string, to: string): Promise<boolean>
   /** Removes a file, or a directory recursively. Succeeds if the path does not exist. */
   remove(path: string): Promise<void>
   /**

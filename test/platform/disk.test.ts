@@ -62,6 +62,12 @@ describe('openDisk()', () => {
     expect(await kindOf(openDisk(join(root, 'file')))).toBe('refused')
   })
 
+  it('renameUnshared() protects a hard link, such as a backup', async () => {
+    await (await disk.open('segment', { mode: 'create' })).close()
+    fs.linkSync(join(root, 'made', 'on the way', 'segment'), join(root, 'backup'))
+    expect(await disk.renameUnshared?.('segment', 'spare')).toBe(false)
+  })
+
   it('lock() holds between processes, names the holder, and dies with it', async () => {
     const path = join(root, 'made', 'on the way')
     const first = startHolder(path)

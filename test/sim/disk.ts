@@ -98,6 +98,11 @@ export class SimDisk implements Disk, FileHost {
     source.change(new Map([[fromName, null]]))
   }
 
+  async renameUnshared(from: string, to: string): Promise<boolean> {
+    await this.rename(from, to)
+    return ![...this.#open].some(({ path }) => path === from)
+  }
+
   async remove(path: string): Promise<void> {
     await this.#entries('entries', path)
     const [parent, name] = this.#parent(path)
