@@ -29,6 +29,7 @@ export function logStoreOptions(options: BrokerOptions): LogStoreOptions {
     indexCacheBytes: INDEX_CACHE_BYTES,
     diskReserveBytes: values.diskReserveBytes,
     openFilesMax: options.descriptors?.segments ?? Infinity,
+    largeCommitBytes: options.largeCommitBytes,
     journal: {
       fileBytes: values.journalFileBytes,
       filesTarget: Math.min(JOURNAL_FILES_TARGET, values.journalFilesMax),

@@ -69,6 +69,8 @@ export interface BrokerOptions {
     /** Segment files that are open at the same time. */
     readonly segments: number
   }
+  /** Lowers the size of the commits that skip the journal, so that small tests reach that route. */
+  readonly largeCommitBytes?: number | undefined
   /** Called at most once, on a fatal error. The process should then exit. */
   onFailure(error: Error): void
 }

@@ -3,6 +3,8 @@
 import type { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
 import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
+import type { StoreLoss } from '../../src/log/recovery/store-loss.ts'
+import { SPARE_FILE_NAME } from '../../src/log/segment/spare-segment.ts'
 import type { LogStoreOptions } from '../../src/log/store/log-store.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
@@ -23,6 +25,8 @@ export interface ScenarioShape {
   readonly writeEnospc?: number
   /** Whether sealed segments are dropped as archived. */
   readonly archives?: boolean
+  /** Whether logs change between the journal and commits to their segments. */
+  readonly skipsJournal?: boolean
 }
 
 /** Event counts, which show that a run exercised the code. */
@@ -37,10 +41,22 @@ export interface ScenarioCounts {
   full: number
   /** Times that archived segments were dropped. */
   dropped: number
+  /** Appends that skipped the journal, and recoveries that found such a commit torn. */
+  skipped: number
+  torn: number
+  /** Segments that began in the file of a deleted one. */
+  reused: number
 }
 
 /** The scenario size shared by the test and the lane, so that seeds replay in both. */
 export const SHAPE: ScenarioShape = { lives: 3, acts: 120, images: 24 }
+
+/** A scenario that is long enough for a log to reuse the file of a deleted segment. */
+export const RECYCLING: ScenarioShape = { ...SHAPE, acts: 300, skipsJournal: true, archives: true }
+
+/** The shape of a seed in a search. Half of the seeds use both routes of a commit. */
+export const shapeOf = (seed: number): ScenarioShape =>
+  seed % 4 < 2 ? SHAPE : { ...RECYCLING, archives: seed % 8 > 3 }
 
 /** Returns zeroed counts. */
 export const noCounts = (): ScenarioCounts => ({
@@ -52,6 +68,9 @@ export const noCounts = (): ScenarioCounts => ({
   lost: 0,
   full: 0,
   dropped: 0,
+  skipped: 0,
+  torn: 0,
+  reused: 0,
 })
 
 /** Runs one scenario. Throws at the first violated invariant. */
@@ -71,7 +90,8 @@ export async function runScenario(
     },
   }
   const journal = { ...options.journal, fileBytes: options.journal.fileBytes * KIB }
-  const sized = { ...options, journal }
+  const large = shape.skipsJournal === true && { largeCommitBytes: 1 + prng.below(600) }
+  const sized = { ...options, journal, ...large }
   const modes = 2 + prng.below(3)
   const models = Array.from({ length: modes }, (_, i) => {
     const ackAfter = prng.chance(0.6) ? 'fsync' : (MODES[prng.below(3)] ?? 'fsync')
@@ -82,6 +102,11 @@ export async function runScenario(
   for (let life = 0; life < shape.lives; life++) {
     const harness = await Harness.open({ scheduler, disk }, models, sized)
     if (shape.writeEnospc !== undefined) disk.faults.rates = { writeEnospc: shape.writeEnospc }
+    const rename = disk.rename.bind(disk)
+    disk.rename = (from, to) => {
+      if (from.endsWith(SPARE_FILE_NAME)) counts.reused++
+      return rename(from, to)
+    }
     await act(harness, prng, shape, counts)
     disk.faults.rates = {}
     counts.full += disk.faults.counts.ENOSPC
@@ -100,7 +125,12 @@ export async function runScenario(
       const next = i === chosen && life + 1 < shape.lives
       // The scenario continues on this image, so leave it untouched. Reopening checks it.
       if (next) continue
-      await checkImage({ scheduler, disk: image }, copies, sized, { keptAll, prng, counts })
+      const onLoss = ({ isCertain, discardsFrames, reason }: StoreLoss): Promise<boolean> => {
+        if (reason.includes('segment')) counts.torn++
+        return Promise.resolve(!discardsFrames && !(keptAll && isCertain))
+      }
+      const at = { scheduler, disk: image, isSameBoot: keptAll, onLoss }
+      await checkImage(at, copies, sized, { keptAll, prng, counts })
     }
     disk = images[chosen] as SimDisk
     if (life + 1 === shape.lives) return
@@ -132,6 +162,7 @@ async function act(
     const model = models[prng.below(models.length)] as Model
     const log = harness.at(model.index)
     const choice = prng.below(100)
+    if (log.skipsJournal && prng.chance(model.index * 0.04)) log.returnToJournal()
     if (shape.archives === true && prng.chance(0.06)) dropArchived(model, log, counts)
     else if (choice < 70) {
       // A leader would reject appends now. Earlier appends keep waiting.
@@ -148,6 +179,7 @@ async function act(
       const producerId = prng.chance(0.6) ? prng.below(3) : -1
       harness.append(model.index, { size, count: 1 + prng.below(4), producerId })
       counts.batches++
+      if (log.skipsJournal) counts.skipped++
     } else if (choice < 90) {
       await harness.scheduler.advance(prng.float() * (prng.chance(0.2) ? 20 : 1.5))
     } else if (choice < 93) {
@@ -250,6 +282,7 @@ async function checkStore(harness: Harness, how: CheckOptions): Promise<void> {
     if (mode === 'write' && how.keptAll && end < model.acked) {
       throw new Error(`${name} lost written records on a kill: ${end}, not ${model.acked}`)
     }
+    if (end < log.syncedEnd) throw new Error(`${name} takes a crash for damage`)
     if (end > Math.max(model.end, log.localStart)) throw new Error(`${name} has invented records`)
     if (log.logStart < model.logStart) {
       throw new Error(`${name} starts at ${log.logStart}, below ${model.logStart}`)

@@ -3,9 +3,9 @@
 // The `crash-images` lane runs many more.
 import { expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
-import { SHAPE, runScenario, noCounts } from './crash-checks.ts'
+import { RECYCLING, SHAPE, runScenario, noCounts, shapeOf } from './crash-checks.ts'
 
-const wanted = Number(process.env['STRATALOG_CRASH_IMAGES'] ?? 600)
+const wanted = Number(process.env['STRATALOG_CRASH_IMAGES'] ?? 300)
 const first = Number(process.env['STRATALOG_SEED'] ?? 1)
 
 // Regression seeds: partly restored deleted segments, and frames that outlived their file header.
@@ -35,11 +35,33 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
   },
 )
 
+test.each([{}, { writeEnospc: 0.05 }])(
+  'LogStore survives crashes while logs enter and leave the journal, with %j',
+  async (shape) => {
+    const counts = noCounts()
+    for (const seed of [1, 2, 3])
+      await runScenario(
+        new Prng(seed),
+        { ...SHAPE, ...shape, images: 8, skipsJournal: true },
+        counts,
+      )
+    expect(counts.skipped).toBeGreaterThan(100)
+    expect(counts.torn).toBeGreaterThan(0)
+  },
+)
+
+test('LogStore survives crashes while it recycles segment files', async () => {
+  const counts = noCounts()
+  for (const seed of [1, 2, 3])
+    await runScenario(new Prng(seed), { ...RECYCLING, images: 8 }, counts)
+  expect(counts.reused).toBeGreaterThan(2)
+})
+
 test('LogStore recovers everything acknowledged from every legal crash state', async () => {
   const counts = noCounts()
   for (let seed = first; counts.images < wanted; seed++) {
     try {
-      await runScenario(new Prng(seed), SHAPE, counts)
+      await runScenario(new Prng(seed), shapeOf(seed), counts)
     } catch (error) {
       const replay = `STRATALOG_SEED=${seed} npx vitest run test/log/crash-images.test.ts`
       throw new Error(`seed ${seed}: ${String(error)}; replay: ${replay}`, { cause: error })

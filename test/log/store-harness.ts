@@ -8,6 +8,7 @@ import { LogStore } from '../../src/log/store/log-store.ts'
 import type { LogStoreOptions } from '../../src/log/store/log-store.ts'
 import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
 import { PartitionReader } from '../../src/log/partition/partition-reader.ts'
+import type { PreviousRun } from '../../src/log/recovery/store-loss.ts'
 import type { LogRead } from '../../src/log/cache/log-read.ts'
 import type { Disk } from '../../src/ports/disk.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
@@ -166,13 +167,13 @@ export class Harness {
 
   /** Opens a store on `disk` for the partitions of `models`; those in `left` stay closed. */
   static async open(
-    at: { readonly scheduler: Scheduler; readonly disk: Disk },
+    at: { readonly scheduler: Scheduler; readonly disk: Disk } & Omit<PreviousRun, 'clean'>,
     models: Model[],
     options: LogStoreOptions = TINY,
     clean = false,
     left: readonly number[] = [],
   ): Promise<Harness> {
-    const { scheduler, disk } = at
+    const { scheduler, disk, ...run } = at
     const clock = new SimClock(scheduler)
     const telemetry = new QuietTelemetry()
     const failures: Error[] = []
@@ -181,6 +182,7 @@ export class Harness {
       { disk: view, clock, crypto: simCrypto(entropyOf(at.scheduler), real), telemetry },
       options,
       {
+        ...run,
         clean,
         settingsOf: (identity) =>
           models.find((model) => model.index === identity.index)?.settings ?? null,

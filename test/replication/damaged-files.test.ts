@@ -92,6 +92,30 @@ describe.each(['stop', 'kill'] as const)('after a %s, the cluster keeps every re
   }
 })
 
+describe('with commits that skip the journal, the cluster keeps every record', () => {
+  const harmed = (how: Stop, harm: (files: Files, stale: Map<string, Uint8Array>) => void) =>
+    scenario({ largeCommitBytes: 1 }, async (it, cluster) => {
+      const stale = await prepare(it, how)
+      const { files } = cluster.machine(2)
+      expect(Buffer.from(files.read(files.last('.seg'))).includes('late-9')).toBe(true)
+      harm(files, stale)
+      await restartAndCheck(it, cluster)
+    })
+  for (const [name, harm] of Object.entries(HARMS)) {
+    test(
+      `after a kill, despite ${name} in the segment`,
+      harmed('kill', (files, stale) => {
+        harm(files, files.last('.seg'), stale.get(files.last('.seg')))
+      }),
+    )
+  }
+  test.each(['late-8', 'late-9'])('after a power cut, despite damage to %s', (text) =>
+    harmed('powerCut', (files) => {
+      files.flip(files.last('.seg'), files.positionOf(files.last('.seg'), text))
+    })(),
+  )
+})
+
 test.each([
   ['its payload', 0],
   ['its header', -100],
@@ -181,14 +205,17 @@ test(
   }),
 )
 
-test.each(['kill', 'powerCut'] as const)(
-  'two brokers with intact files continue after a %s',
-  (how) =>
-    scenario({}, async (it, cluster) => {
-      await prepare(it, how)
-      await Promise.all([cluster.machine(2).start(), cluster.machine(3).start()])
-      expect(await it.produce('next')).toBe(20)
-    })(),
+test.each([
+  ['kill', {}],
+  ['powerCut', {}],
+  ['kill', { largeCommitBytes: 1 }],
+  ['powerCut', { largeCommitBytes: 1 }],
+] as const)('two brokers with intact files continue after a %s with %j', (how, options) =>
+  scenario(options, async (it, cluster) => {
+    await prepare(it, how)
+    await Promise.all([cluster.machine(2).start(), cluster.machine(3).start()])
+    expect(await it.produce('next')).toBe(20)
+  })(),
 )
 
 describe('a member with a sole replica', () => {

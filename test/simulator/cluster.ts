@@ -28,6 +28,8 @@ export interface SimClusterOptions {
   readonly start?: boolean
   /** Virtual time after which the scenario fails. Defaults to 20 minutes. */
   readonly limitMs?: number
+  /** The size from which commits skip the journal. */
+  readonly largeCommitBytes?: number
   readonly disk?: SimDiskOptions
   readonly network?: SimNetworkOptions
   readonly bucket?: SimBucketOptions

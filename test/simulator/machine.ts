@@ -41,6 +41,7 @@ export interface World {
   readonly bucket: SimBucket
   readonly options: {
     readonly disk?: SimDiskOptions
+    readonly largeCommitBytes?: number
     readonly onStarted?: (machine: Machine) => void
   }
   log(line: LogLine): void
@@ -148,6 +149,7 @@ export class Machine {
       clusterKey: new Uint8Array(32).fill(7),
       signal: process.abort.signal,
       onFailure: (error: Error) => process.clock.turn(() => this.#fail(process, error)),
+      largeCommitBytes: this.#world.options.largeCommitBytes,
       ...this.brokerOptions,
     }
     try {

@@ -52,6 +52,8 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
     run?.fail(new Violation(`INV-83: unhandled ${String(asError(error).stack)}`))
   const options: SimClusterOptions = {
     ...clusterOptions(prng, plan),
+    // In a third of the seeds, logs commit to their segments always or now and then.
+    ...(seed % 3 === 2 && { largeCommitBytes: seed % 2 === 0 ? 16 : 400 }),
     onLog: (line) => monitor?.onLog(line),
     onStarted: (machine) => monitor?.onStarted(machine),
   }

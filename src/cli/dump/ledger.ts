@@ -27,6 +27,7 @@ async function* dumpLedger(crypto: Crypto, path: string): AsyncGenerator<DumpRow
     for (const entry of file.entries) {
       const { topicId, index: partition, generation, files, syncedEnd, seed, change } = entry
       yield { what: 'partition', topicId, partition, generation, files, syncedEnd }
+      if (entry.skipsJournal) yield { what: 'skips the journal' }
       yield* lineageRows(entry.lineage)
       for (const end of entry.validEnds) yield { what: 'truncation', end }
       if (seed !== null) yield { what: 'seed', base: seed.base, bytes: seed.producers.length }

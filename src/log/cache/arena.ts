@@ -27,6 +27,9 @@ const PINNED_SHARE_MAX = 1 / 4
 /** Fraction of the memory that may be freed in search of a chunk of the preferred size. */
 const MERGING_SHARE_MAX = 1 / 8
 
+/** Maximum number of chunk-sized scratch buffers. They lie outside the budget. */
+const SCRATCH_MAX = 4
+
 /** The writer of a chunk, which is notified of evictions. */
 export interface ChunkOwner {
   /** Called after the owner's oldest chunk was evicted. */
@@ -85,6 +88,8 @@ export class Arena {
   /** Number of released chunks still listed in `#evictable`. */
   #staleEntries = 0
   readonly #blocks: Uint8Array[] = []
+  readonly #scratch: Uint8Array[] = []
+  #scratchCount = 0
 
   /** `capacityBytes` is rounded down to whole MiB; untouched pages cost no resident memory. */
   constructor(capacityBytes: number) {
@@ -174,6 +179,19 @@ export class Arena {
   /** Returns a scratch block to the pool. */
   releaseBlock(block: Uint8Array): void {
     this.#blocks.push(block)
+  }
+
+  /** Allocates page-aligned scratch memory for a whole chunk, or returns null if all is in use. */
+  takeScratch(): Uint8Array | null {
+    if (this.#scratch.length > 0 || this.#scratchCount === SCRATCH_MAX)
+      return this.#scratch.pop() ?? null
+    this.#scratchCount++
+    return pageAlignedMemory(MiB)
+  }
+
+  /** Returns scratch memory to the pool. */
+  releaseScratch(scratch: Uint8Array): void {
+    this.#scratch.push(scratch)
   }
 
   /** Closes a chunk for appends. */

@@ -7,7 +7,8 @@
 // new bytes, one write at a time.
 //
 // Writes never pass `#flushableTo`, which a journaled log advances only over journaled data. A hole
-// in the file is therefore either recoverable from the journal or real corruption.
+// in the file is therefore either recoverable from the journal or real corruption. The exception is
+// a log that skips the journal, which first says so in the ledger.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { KiB, alignDown, alignUp } from '../../base/units.ts'
@@ -57,6 +58,8 @@ export class SegmentBytes implements ChunkOwner {
   /** How many of the oldest chunks the arena may evict. They are completely flushed. */
   #evictableCount = 0
   #forcedTo = 0
+  /** A commit waits for the bytes below. Their write must not wait for the rest of the chunk. */
+  #dueTo = 0
   #failure: unknown = undefined
   #closed = false
   #waiters: { readonly to: number; readonly done: (error?: unknown) => void }[] = []
@@ -101,6 +104,16 @@ export class SegmentBytes implements ChunkOwner {
       if (chunk.flushed < chunk.fill) return chunk.position + chunk.flushed
     }
     return this.length
+  }
+
+  /** The number of appended bytes that may not be written yet. */
+  get blocked(): number {
+    return Math.max(0, this.length - this.#flushableTo)
+  }
+
+  /** The parts of the file that a commit to the segment controls. */
+  get file(): Pick<SegmentFile, 'syncsEachWrite' | 'spare' | 'trim'> {
+    return this.#file
   }
 
   /** The current write error, or undefined. */
@@ -175,9 +188,10 @@ export class SegmentBytes implements ChunkOwner {
     this.#issueWrites()
   }
 
-  /** Resolves when all bytes appended so far are written to the file. */
-  flush(): Promise<void> {
-    const to = this.length
+  /** Resolves when the bytes below `dueTo`, or all so far, are written to the file. */
+  flush(dueTo?: number): Promise<void> {
+    const to = dueTo ?? this.length
+    this.#dueTo = Math.max(this.#dueTo, dueTo ?? 0)
     this.#forcedTo = Math.max(this.#forcedTo, to)
     return new Promise((resolve, reject) => {
       const done = (error?: unknown): void => {
@@ -197,11 +211,11 @@ export class SegmentBytes implements ChunkOwner {
     })
   }
 
-  /** Resolves when all bytes appended so far are durable in the file. */
-  async sync(): Promise<void> {
-    const to = this.length
+  /** Like `flush`, and makes the bytes durable. */
+  async sync(dueTo?: number): Promise<void> {
+    const to = dueTo ?? this.length
     if (this.synced >= to) return
-    await this.flush()
+    await this.flush(dueTo)
     await this.#file.sync()
     this.synced = Math.max(this.synced, to)
   }
@@ -442,8 +456,9 @@ export class SegmentBytes implements ChunkOwner {
       const chunk = this.chunks[i] as Chunk
       if (this.#inFlight >= (this.#appendOnly ? 1 : WRITES_IN_FLIGHT_MAX)) return
       const forced = Math.min(this.#forcedTo - chunk.position, chunk.fill)
-      const needed = chunk.retired ? chunk.fill : forced
+      const wanted = chunk.retired ? chunk.fill : forced
       const allowed = this.#flushableTo - chunk.position
+      const needed = allowed >= wanted ? wanted : this.#dueTo - chunk.position
       if (needed <= chunk.flushed || chunk.issued > chunk.flushed || allowed < needed) continue
       this.#write(chunk, Math.min(chunk.fill, allowed))
     }
@@ -465,15 +480,21 @@ export class SegmentBytes implements ChunkOwner {
     const { arena } = this.host
     const alignedEnd = this.#appendOnly ? target : alignDown(target, DIRECT_ALIGNMENT)
     const work: Promise<void>[] = []
-    if (alignedEnd > from) {
-      work.push(this.#file.write(chunk.position + from, chunk.bytes.subarray(from, alignedEnd)))
+    // A commit waits for its write, and copying all of it is faster than a second write.
+    const isDue = target > alignedEnd && chunk.position + from < this.#dueTo
+    const scratch = isDue ? arena.takeScratch() : null
+    const copyFrom = scratch === null ? alignedEnd : from
+    if (copyFrom > from) {
+      work.push(this.#file.write(chunk.position + from, chunk.bytes.subarray(from, copyFrom)))
     }
-    if (target > alignedEnd) {
-      // Write from a copy, because appends may modify this block during the write.
-      const block = arena.takeBlock()
-      block.fill(0).set(chunk.bytes.subarray(alignedEnd, target))
-      const release = (): void => arena.releaseBlock(block)
-      work.push(this.#file.write(chunk.position + alignedEnd, block).finally(release))
+    if (target > copyFrom) {
+      // Write from a copy, because appends may modify the last block during the write.
+      const memory = scratch ?? arena.takeBlock()
+      const copy = memory.subarray(0, alignUp(target - copyFrom, DIRECT_ALIGNMENT))
+      copy.fill(0, target - copyFrom).set(chunk.bytes.subarray(copyFrom, target))
+      const release = (): void =>
+        scratch === null ? arena.releaseBlock(memory) : arena.releaseScratch(memory)
+      work.push(this.#file.write(chunk.position + copyFrom, copy).finally(release))
     }
     const outcomes = await Promise.allSettled(work)
     this.#inFlight--

@@ -31,6 +31,8 @@ export const FrameKind = {
   append: 1,
   /** No payload: epoch `epoch` of the partition starts at `baseOffset`. */
   epochStart: 2,
+  /** No payload: the segment files were acknowledged up to `baseOffset`, perhaps without a sync. */
+  mark: 3,
 } as const
 
 /** The fields of a frame's header. */
@@ -41,7 +43,7 @@ export interface Frame {
   /** Topic id as UUID text. */
   topicId: string
   partition: number
-  /** The number of times that the log had been truncated, reset or removed. See the ledger. */
+  /** The log's generation in the ledger. */
   generation: number
   epoch: number
   /** Offset of the first record in the payload, or the epoch's first offset. */

@@ -6,11 +6,12 @@
 //   entry: topic id · partition i32 · generation u32 · files u8 · ends u8 · { end i64 }… · lineage
 //   · seed length u32 · [ base i64 · producers ] · change u8 · [ i64 · i64 ]
 //
-// Older versions must still read the file, so two newer fields travel in a trailer that looks like
+// Older versions must still read the file, so the newer fields travel in a trailer that looks like
 // one more entry. It has the partition -1, which those versions drop. Its seed is used as follows:
 //
 //   base       the block's sequence number, which exposes a missing block
 //   producers  0 u8 · { synced end i64 } for each entry of the block, in order
+//              · { skips the journal u8 } for each entry, if any of them does
 //
 // For example, a block for two partitions has three entries, and its trailer has two synced ends.
 // The zero byte keeps the seed from being empty, because a seed length of 0 means no seed.
@@ -39,7 +40,7 @@ export type FileChange =
 export interface LedgerEntry {
   readonly topicId: string
   readonly index: number
-  /** Counts truncations, resets and removals. Journal frames carry their log's generation. */
+  /** Counts the events that revoke journal frames, such as truncations. Frames repeat it. */
   readonly generation: number
   /**
    * The offsets below which the frames of the preceding generations are still valid, oldest first.
@@ -56,6 +57,8 @@ export interface LedgerEntry {
   readonly files: (typeof FILES)[number]
   /** The log is durable outside the journal up to this offset. A shorter log has lost records. */
   readonly syncedEnd: Offset
+  /** Whether the log commits to its segments, so that bytes beyond `syncedEnd` may be torn. */
+  readonly skipsJournal: boolean
 }
 
 /** The content of a ledger file. */
@@ -84,12 +87,13 @@ export const emptyEntry = ({
   change: null,
   files: 'none',
   syncedEnd: offset(0),
+  skipsJournal: false,
 })
 
 /** Encodes one block. */
 export function encodeLedgerBlock(
   crypto: Crypto,
-  entries: Iterable<LedgerEntry>,
+  entries: readonly LedgerEntry[],
   sequence: number,
 ): Uint8Array {
   const to = new Writer(1024)
@@ -101,6 +105,9 @@ export function encodeLedgerBlock(
   for (const entry of entries) {
     encodeEntry(entry, to)
     ends.int64(entry.syncedEnd)
+  }
+  if (entries.some(({ skipsJournal }) => skipsJournal)) {
+    for (const { skipsJournal } of entries) ends.uint8(Number(skipsJournal))
   }
   const seed = { base: offset(sequence), producers: ends.bytes() }
   encodeEntry({ ...emptyEntry(TRAILER), seed }, to)
@@ -139,13 +146,15 @@ export function decodeLedger(crypto: Crypto, bytes: Uint8Array): LedgerFile {
     const block: LedgerEntry[] = []
     while (from.left > 0) block.push(decodeEntry(from))
     const trailer = block.at(-1)?.index === TRAILER.index ? block.pop()?.seed : null
-    const ends = trailer && new Reader(trailer.producers, 1)
-    for (const entry of block) {
+    const extra = trailer?.producers.subarray(1) ?? new Uint8Array(0)
+    // The fields belong to these entries only if there is exactly one for each.
+    const fits = extra.length === 8 * block.length || extra.length === 9 * block.length
+    const ends = new Reader(extra)
+    for (const [i, entry] of block.entries()) {
       // An older version may have copied a trailer to the middle of a block.
       if (entry.index === TRAILER.index) continue
-      // The ends belong to these entries only if there is exactly one for each.
-      const hasEnd = ends && trailer.producers.length === 1 + 8 * block.length
-      entries.push(hasEnd ? { ...entry, syncedEnd: decodeOffset(ends) } : entry)
+      const skipsJournal = extra[8 * block.length + i] === 1
+      entries.push(fits ? { ...entry, syncedEnd: decodeOffset(ends), skipsJournal } : entry)
     }
     const previous = sequence
     sequence = trailer?.base ?? 0
@@ -200,6 +209,7 @@ function decodeEntry(from: Reader): LedgerEntry {
     change,
     files,
     syncedEnd: offset(0),
+    skipsJournal: false,
   }
 }
 

@@ -144,6 +144,12 @@ export class Ledger {
     this.#set({ ...entry, syncedEnd }, this.#slot(key)?.requiredAt ?? 0)
   }
 
+  /** Like `noteSynced`, for a log whose own files are durable up to `end`. */
+  notePersisted(key: Key, end: Offset): void {
+    if (this.get(key).files === 'none' && end > 0) this.update(key, { files: 'present' })
+    this.noteSynced(key, end)
+  }
+
   /** Whether all updates of a partition are durable. */
   isSaved(key: Key): boolean {
     return (this.#slot(key)?.requiredAt ?? 0) <= this.#savedUpdates

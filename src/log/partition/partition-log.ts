@@ -1,7 +1,8 @@
 // The local log of one partition: a sequence of segments, the last of which is active. It assigns
 // offsets, copies batches into the write cache, stages each turn's appends in the journal, and
 // rolls and seals segments. The partition leader decides on acknowledgements and read limits.
-// SegmentBytes writes the files. A follower appends its leader's batches and may truncate.
+// SegmentBytes writes the files. A follower appends its leader's batches and may truncate. While
+// its commits are large, a SegmentCommit takes the journal's place.
 //
 //   opening ──▶ open ──▶ closed        (a deleted partition is closed before its files are removed)
 //                ▲└──▶ truncating
@@ -18,9 +19,11 @@ import type { Journal, JournalOwner } from '../journal/journal.ts'
 import { FrameKind } from '../journal/journal-format.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import type { DamageFinder } from '../store/damage.ts'
-import { LogBounds, type LogStarts } from './log-start.ts'
-import { seedAt, transactionSeedAt } from './transactions.ts'
-import { ignoreTransient } from '../store/free-space.ts'
+import { CommitRoute } from './commit-route.ts'
+import { SegmentCommit, type Commit, type Round } from './segment-commit.ts'
+import { LogFront } from './log-front.ts'
+import type { LogBounds } from './log-start.ts'
+import { seedAt } from './transactions.ts'
 import type { LogReset, Truncation } from '../truncation/truncation.ts'
 import { commitTruncation, prepareReset, prepareTruncation } from '../truncation/truncation.ts'
 import { Segment } from '../segment/segment.ts'
@@ -50,7 +53,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   /** All segments, ascending; the last is active. */
   readonly segments: Segment[]
   readonly purgeOffset: PurgeOffset
-  readonly #bounds: LogBounds
+  readonly #front: LogFront
   #nextOffset: Offset
   #epoch: LeaderEpoch
   #persistedEnd: Offset
@@ -67,6 +70,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   /** Number of group commits that are written but not yet held. */
   #commitsInFlight = 0
   #onHeld: (() => void) | null = null
+  readonly #route = new CommitRoute()
+  #segmentCommit: SegmentCommit | null = null
 
   // Position in the active segment up to which appends have been staged.
   #stagedTo: number
@@ -117,9 +122,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.segments = opened.segments
     this.state = opened.state
     this.purgeOffset = new PurgeOffset(this, opened.purgeOffset)
-    this.#bounds = new LogBounds({ log: opened.logStart, local: opened.localStart }, (starts) =>
-      this.#saveStarts(starts),
-    )
+    this.#front = new LogFront(this, { log: opened.logStart, local: opened.localStart })
     this.#nextOffset = opened.nextOffset
     this.#persistedEnd = opened.persistedEnd
     this.#epoch = opened.state.lineage.latestEpoch ?? leaderEpoch(0)
@@ -134,12 +137,12 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   /** The first offset retained locally or in the archive. */
   get logStart(): Offset {
-    return this.#bounds.log
+    return this.#front.bounds.log
   }
 
   /** The first offset on local disk. Offsets in [logStart, localStart) are only in the archive. */
   get localStart(): Offset {
-    return this.#bounds.local
+    return this.#front.bounds.local
   }
 
   /** The log end offset, which the next appended record receives. */
@@ -190,6 +193,11 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return this.#closed
   }
 
+  /** Whether commits go straight to the segment. */
+  get skipsJournal(): boolean {
+    return this.#segmentCommit !== null
+  }
+
   /** The segment that takes appends. */
   get active(): Segment {
     return must(this.segments.at(-1), 'A partition log has an active segment')
@@ -207,6 +215,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
    * briefly, until the journal can take over without a gap.
    */
   configure(settings: LogSettings): void {
+    if (settings.ackAfter === 'memory') this.returnToJournal()
     const joins = this.#settings.ackAfter === 'memory' && settings.ackAfter !== 'memory'
     if (!joins) {
       this.#pendingSettings = null
@@ -270,23 +279,34 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.host.ledger.update(this.identity, { lineage: this.state.lineage })
     this.stage(this.host.journal)
     this.stagedEpoch = this.#epoch = epoch
+    if (this.#segmentCommit !== null) return this.#segmentCommit.add(this.#stagedCommit(), 0)
+    this.#stageEmpty(FrameKind.epochStart, this.#stagedCommit(), null)
+    this.host.markDirty(this)
+  }
+
+  #stagedCommit(): Commit {
+    const { active: segment, stagedEnd: end, stagedEpoch: epoch } = this
+    return { segment, position: this.#stagedTo, end, epoch }
+  }
+
+  /** Stages a frame without a payload. */
+  #stageEmpty(kind: number, at: Commit, owner: JournalOwner | null): void {
     this.host.journal.stage(
       {
-        kind: FrameKind.epochStart,
+        kind,
         topicIdBytes: this.#topicIdBytes,
         partition: this.identity.index,
         generation: this.#generation,
-        epoch,
-        baseOffset: this.#nextOffset,
-        segmentBase: this.active.base,
-        position: this.active.bytes.length,
+        epoch: at.epoch,
+        baseOffset: at.end,
+        segmentBase: at.segment.base,
+        position: at.position,
         digest: 0,
       },
       [],
-      null,
-      this.#nextOffset,
+      owner,
+      at.end,
     )
-    this.host.markDirty(this)
   }
 
   /**
@@ -297,7 +317,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   append(batch: Uint8Array, nowMs: number): Offset {
     const base = this.#nextOffset
     header.stamp(batch, 0, { baseOffset: base, leaderEpoch: this.#epoch })
-    if (this.#isFullFor(batch) || this.#isOldFor(batch, nowMs)) this.roll()
+    const { active, settings } = this
+    if (active.isFullFor(batch, settings) || active.isOldFor(batch, settings, nowMs)) this.roll()
     this.#add(batch, nowMs)
     return base
   }
@@ -309,7 +330,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   appendReplicated(batch: Uint8Array, nowMs: number): void {
     assert(header.uncheckedBaseOffset(batch, 0) === this.#nextOffset, 'A batch continues the log')
     assert(header.leaderEpoch(batch, 0) === this.#epoch, 'A batch belongs to the latest epoch')
-    if (this.#isFullFor(batch)) this.roll()
+    if (this.active.isFullFor(batch, this.#settings)) this.roll()
     this.#add(batch, nowMs)
   }
 
@@ -342,6 +363,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     if (from === to) return
     this.#stagedTo = to
     this.stagedEpoch = this.#epoch
+    if (this.#segmentCommit !== null)
+      return this.#segmentCommit.add(this.#stagedCommit(), to - from)
     if (this.#settings.ackAfter === 'memory') {
       bytes.allow(Infinity)
       return
@@ -369,6 +392,10 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   held(end: Offset, epoch: number): void {
     this.#commitsInFlight--
+    this.#hold(end, epoch)
+  }
+
+  #hold(end: Offset, epoch: number): void {
     // After a change of `ackAfter`, a commit can overtake one that waits for its sync.
     if (end > this.#heldEnd) this.#heldEnd = end
     if (epoch > this.#heldEpoch) this.#heldEpoch = epoch
@@ -385,7 +412,49 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   written(end: Offset): void {
     this.#commitsInFlight++
+    const route = this.#route.observe(this.active.bytes.blocked, this.host.largeCommitBytes)
+    if (route === 'segment' && this.#maySkipJournal)
+      this.#segmentCommit = new SegmentCommit(this, end)
     this.listener?.written(end)
+  }
+
+  get #maySkipJournal(): boolean {
+    if (this.#closed || this.isTruncating || this.stagedEnd < this.#nextOffset) return false
+    return this.host.gainsFromSkipping(this.#settings)
+  }
+
+  commitToSegment(): boolean {
+    if (this.#segmentCommit?.isLeaving === false) this.stage(this.host.journal)
+    return this.#segmentCommit !== null
+  }
+
+  /** Acknowledges a round of the SegmentCommit. Its mark lets recovery notice a later loss. */
+  committed(commit: Commit, { bytes, ms }: Round): void {
+    const { host } = this
+    this.#generation = host.ledger.get(this.identity).generation
+    this.#stageEmpty(FrameKind.mark, commit, this)
+    if (!host.commitMark(this, ms)) return
+    const route = this.#route.observe(bytes, host.largeCommitBytes)
+    if (route === 'journal' || !host.gainsFromSkipping(this.#settings)) this.returnToJournal()
+    this.#hold(commit.end, commit.epoch)
+  }
+
+  /** Ends the commits to the segment, if any, once they are durable. */
+  returnToJournal(): void {
+    this.#segmentCommit?.leave()
+  }
+
+  /** Called by the SegmentCommit when it ends. */
+  left({ isDurable }: { readonly isDurable: boolean }): void {
+    if (isDurable) {
+      this.#segmentCommit = null
+      this.#generation = this.host.ledger.get(this.identity).generation
+      if (this.stagedEnd < this.#nextOffset) this.host.markDirty(this)
+    } else if (this.host.failure === null) {
+      // The shutdown must not wait for a round that will never come.
+      for (const { bytes } of this.segments) bytes.allow(Infinity)
+    }
+    this.#onHeld?.()
   }
 
   delayed(): void {
@@ -403,20 +472,6 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       // A truncation replaced the segment, and schedules another flush.
       if (this.#closed || !isClosed(error)) throw error
     })
-  }
-
-  #isFullFor(batch: Uint8Array): boolean {
-    const { bytes, base } = this.active
-    if (bytes.length + batch.length > this.#settings.segmentBytes) return true
-    return this.#nextOffset - base + header.lastOffsetDelta(batch, 0) >= 0x7fffffff
-  }
-
-  #isOldFor(batch: Uint8Array, nowMs: number): boolean {
-    const first = this.active.firstAppendMs
-    return (
-      first >= 0 &&
-      Math.max(nowMs, header.uncheckedMaxTimestamp(batch, 0)) - first >= this.#settings.segmentMs
-    )
   }
 
   /** Seals the active segment and starts a new one. Does nothing if it is empty or truncating. */
@@ -465,11 +520,10 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     if (end > this.#persistedEnd) this.#persistedEnd = end
     if (this.#closed) return
     const { ledger } = this.host
-    const { validEnds, files } = ledger.get(this.identity)
+    const { validEnds } = ledger.get(this.identity)
     // The segments now hold all valid batches of earlier generations.
     if (validEnds.length > 0) ledger.update(this.identity, { validEnds: [] })
-    if (files === 'none' && end > 0) ledger.update(this.identity, { files: 'present' })
-    ledger.noteSynced(this.identity, end)
+    ledger.notePersisted(this.identity, end)
   }
 
   /**
@@ -501,7 +555,10 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   /** Runs a truncation while no compaction, deletion, checkpoint or group commit uses the log. */
   async #truncate(prepare: () => Promise<Truncation | null>): Promise<void> {
     const run = async (): Promise<void> => {
-      while (!this.#closed && (this.dirty || this.#commitsInFlight > 0)) {
+      this.returnToJournal()
+      const isCommitting = (): boolean =>
+        this.dirty || this.#commitsInFlight > 0 || (this.skipsJournal && !this.host.stopped)
+      while (!this.#closed && isCommitting()) {
         await new Promise<void>((resolve) => (this.#onHeld = resolve))
       }
       this.#onHeld = null
@@ -539,44 +596,21 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.host.journal.truncated(this, end)
     if (starts !== null || end < this.#persistedEnd) this.#persistedEnd = end
     if (starts === null) return
-    this.#bounds.reset(starts)
+    this.#front.bounds.reset(starts)
     bytes.restrict(0)
-  }
-
-  /**
-   * The start offsets may be ahead of the durable batches. A crash then leaves an empty log at the
-   * new start, which needs the epochs up to there. Deletion must proceed on a full disk, though.
-   */
-  async #saveStarts(starts: LogStarts): Promise<void> {
-    const { ledger } = this.host
-    if (!ledger.isSaved(this.identity)) await ledger.save().catch(ignoreTransient)
-    await this.host.saveLogStart(this.identity, starts)
-  }
-
-  #raiseStarts(starts: LogStarts): void {
-    this.#bounds.raise(starts)
-    this.state.truncateFront(this.logStart)
   }
 
   /**
    * Durably advances the log start offset to `to` and deletes the segments entirely below it. Never
    * lowers the offset. Throws `closed` if the log is closed before the offset is written.
    */
-  async advanceLogStart(to: Offset): Promise<void> {
-    assert(to <= this.#nextOffset, 'The log start stays at or below the end')
-    if (to <= this.logStart) return
-    await this.withSegmentLock(async () => {
-      // A truncation may have run meanwhile.
-      const start = offset(Math.min(to, this.#nextOffset))
-      await this.#bounds.save({ log: start, local: start })
-      this.#raiseStarts({ log: start, local: start })
-    })
-    await this.dropSegmentsBelow(this.logStart)
+  advanceLogStart(to: Offset): Promise<void> {
+    return this.#front.advance(to)
   }
 
   /** Deletes sealed segments entirely below `to`. The log then starts at the first one left. */
   dropSegmentsBelow(to: Offset): Promise<void> {
-    return this.#drop(to, (base) => ({ log: base, local: base }))
+    return this.#front.drop(to, (base) => ({ log: base, local: base }))
   }
 
   /**
@@ -584,53 +618,26 @@ export class PartitionLog implements JournalOwner, DirtyLog {
    * offset. The caller must ensure that they are archived.
    */
   dropArchivedBelow(to: Offset): Promise<void> {
-    return this.#drop(to, (base) => ({ log: this.logStart, local: base }))
+    return this.#front.drop(to, (base) => ({ log: this.logStart, local: base }))
   }
 
   /**
    * Like `dropSegmentsBelow`, for a disk without room for the start offsets. It saves them last, so
    * a crash in between looks like lost segments. Only a follower can afford that.
    */
-  async discardSegmentsBelow(to: Offset): Promise<void> {
-    await this.#drop(to, (base) => ({ log: base, local: base }), false)
-    const save = (): void => {
-      const write = () => this.#bounds.save({ log: this.logStart, local: this.localStart })
-      this.host.background('save the log start', this.withSegmentLock(write), save)
-    }
-    save()
+  discardSegmentsBelow(to: Offset): Promise<void> {
+    return this.#front.discard(to)
   }
 
-  /**
-   * Persists the start offsets, then deletes the segments. A power cut may restore deleted files,
-   * or leave the start offsets as the only record of the next offset.
-   */
-  async #drop(to: Offset, startsFor: (base: Offset) => LogStarts, saves = true): Promise<void> {
-    await this.withSegmentLock(async () => {
-      const kept = this.segments.find((_, i) => (this.segments[i + 1]?.base ?? Infinity) > to)
-      if (kept === undefined || kept === this.segments[0]) return
-      const starts = startsFor(kept.base)
-      const { ledger } = this.host
-      // A truncation or repair of the first segment needs the transactions from the archive.
-      const producers = starts.log < kept.base ? transactionSeedAt(this, kept.base) : null
-      if (producers !== null) ledger.update(this.identity, { seed: { base: kept.base, producers } })
-      if (saves) await this.#bounds.save(starts)
-      // If the log was closed meanwhile, the next open deletes the segments.
-      if (this.#closed) return
-      this.#raiseStarts(starts)
-      if (producers === null && ledger.get(this.identity).seed !== null)
-        ledger.update(this.identity, { seed: null })
-      const dropped: Segment[] = []
-      while (this.segments.length > 1) {
-        const next = must(this.segments[1], 'A second segment')
-        if (next.base > to) break
-        dropped.push(must(this.segments.shift(), 'A first segment'))
-      }
-      for (const segment of dropped) await segment.remove()
-    })
+  /** Deletes a segment that has left the log. A busy log may reuse its file. */
+  async removeSegment(segment: Segment): Promise<void> {
+    await segment.retire()
+    await this.#segmentCommit?.recycle(segment)
+    await segment.remove()
   }
 
   get bounds(): Pick<LogBounds, 'saved' | 'rewrite'> {
-    return this.#bounds
+    return this.#front.bounds
   }
 
   /** Reports that a segment is damaged, at or after offset `from`. Ignores a replaced segment. */
@@ -672,8 +679,9 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   async abandon(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
+    this.returnToJournal()
     this.#onHeld?.()
-    const saved = this.#bounds.close()
+    const saved = this.#front.bounds.close()
     await this.compacting?.abort()
     await this.repairing?.abort()
     for (const segment of [...this.segments]) await segment.close()

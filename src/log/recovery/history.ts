@@ -18,8 +18,21 @@ export function validPayload(
   frame: Frame,
   payload: Uint8Array,
 ): Uint8Array | null {
+  const end = validEnd(entry, frame)
+  if (end === Infinity) return payload
+  let at = 0
+  while (at < payload.length && header.uncheckedNextOffset(payload, at) <= end) {
+    at += header.batchLength(payload, at)
+  }
+  return at === 0 ? null : payload.subarray(0, at)
+}
+
+/** Returns the end offset that a mark still proves. */
+export const markedEnd = (entry: LedgerEntry, mark: Frame): number =>
+  Math.min(mark.baseOffset, validEnd(entry, mark))
+
+function validEnd(entry: LedgerEntry, frame: Frame): number {
   const age = entry.generation - frame.generation
-  if (age === 0) return payload
   if (age < 0) {
     throw new OperatingError(
       'corrupt',
@@ -27,12 +40,7 @@ export function validPayload(
         'last truncation. Restore the data directory from a backup, or replace this replica',
     )
   }
-  const end = entry.validEnds.at(-age) ?? 0
-  let at = 0
-  while (at < payload.length && header.uncheckedNextOffset(payload, at) <= end) {
-    at += header.batchLength(payload, at)
-  }
-  return at === 0 ? null : payload.subarray(0, at)
+  return age === 0 ? Infinity : (entry.validEnds.at(-age) ?? 0)
 }
 
 /**

@@ -30,8 +30,9 @@ import { endOfBatches } from '../segment/segment-ends.ts'
 import type { EpochStart } from '../state/lineage.ts'
 import { seededProducers } from '../truncation/truncation.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
-import { contradictsHistory, recoveredLineage, validPayload } from './history.ts'
+import { contradictsHistory, markedEnd, recoveredLineage, validPayload } from './history.ts'
 import { SEGMENT_OFFSETS_MAX } from '../segment/sparse-index.ts'
+import { SPARE_FILE_NAME } from '../segment/spare-segment.ts'
 import { isOrphanedDoubt } from './doubt-file.ts'
 import { lostSegment } from './lost-segment.ts'
 import type { Hole } from './segment-opener.ts'
@@ -67,6 +68,8 @@ export class PartitionOpening {
   #hole: Hole | null = null
   #starts: LogStarts = { log: offset(0), local: offset(0) }
   #purgeOffset: StoredPurgeOffset = 'missing'
+  /** The files were acknowledged up to this offset, according to the ledger and the marks. */
+  #provenEnd: Offset
   /** Whether an earlier failed open left a quarantine file. */
   readonly #hasQuarantineFile: boolean
   /** Whether the directory contained any files when it was listed. */
@@ -82,6 +85,7 @@ export class PartitionOpening {
     this.identity = identity
     this.#settings = settings
     this.#entry = host.ledger.get(identity)
+    this.#provenEnd = this.#entry.syncedEnd
     this.#state = new PartitionState(settings.producerExpirationMs)
     this.#opener = new SegmentOpener(host, identity, this.#state, names)
     this.#hasQuarantineFile = names.includes(QUARANTINE_FILE_NAME)
@@ -126,7 +130,7 @@ export class PartitionOpening {
       bases.shift()
     }
     for (const name of names) {
-      if (isUnfinished(name) || isOrphanedDoubt(name, names))
+      if (isUnfinished(name) || isOrphanedDoubt(name, names) || name === SPARE_FILE_NAME)
         await this.#host.disk.remove(`${directory}/${name}`)
     }
     const { seed } = this.#entry
@@ -155,7 +159,17 @@ export class PartitionOpening {
 
   /** Whether the bytes that follow the valid batches were durable, so that they cannot be torn. */
   get #wasDurable(): boolean {
-    return this.#settings.ackAfter === 'fsync' || this.#end < this.#entry.syncedEnd
+    return this.#isJournaled || this.#end < this.#provenEnd
+  }
+
+  /** Whether each byte was synced to the journal before it was written to a segment. */
+  get #isJournaled(): boolean {
+    return this.#settings.ackAfter === 'fsync' && !this.#entry.skipsJournal
+  }
+
+  /** Whether `finish` will drop bytes that skipped the journal. They may have been acknowledged. */
+  get hasTornCommit(): boolean {
+    return this.#entry.skipsJournal && (this.#hasExcess || this.#pending.length > 0)
   }
 
   /** Whether replayed batches stay in memory until the hole is known to be harmless. */
@@ -210,7 +224,7 @@ export class PartitionOpening {
   #canBridge(from: Offset, to: Offset | undefined): to is Offset {
     if (to === undefined || to <= this.#starts.local || to - from > SEGMENT_OFFSETS_MAX)
       return false
-    return this.#settings.ackAfter === 'fsync' || to <= this.#entry.syncedEnd
+    return this.#isJournaled || to <= this.#provenEnd
   }
 
   /**
@@ -291,6 +305,10 @@ export class PartitionOpening {
 
   /** Returns whether the last segment has all of the frame's batches now. */
   async #apply(frame: Frame, written: Uint8Array): Promise<boolean> {
+    if (frame.kind === FrameKind.mark) {
+      this.#provenEnd = offset(Math.max(this.#provenEnd, markedEnd(this.#entry, frame)))
+      return false
+    }
     const payload = validPayload(this.#entry, frame, written)
     if (payload === null) return false
     if (frame.kind === FrameKind.epochStart) {
@@ -378,7 +396,7 @@ export class PartitionOpening {
     const last = this.#segments.at(-1)
     if (!this.#hasExcess || last === undefined) return
     const { disk, openFiles } = this.#host
-    if (this.#end < this.#entry.syncedEnd || hasHole)
+    if (this.#end < this.#provenEnd || hasHole)
       await copyAside(this.#host, last.path, { from: last.bytes.length, to: Infinity }).catch(
         ignoreTransient,
       )
@@ -437,6 +455,7 @@ export class PartitionOpening {
         await log.persist()
         await this.#syncDirectory()
       }
+      if (this.#entry.skipsJournal) this.#host.ledger.update(this.identity, { skipsJournal: false })
       if (this.#hasQuarantineFile)
         await removeQuarantineFile(this.#host.disk, partitionDirectory(this.identity))
       this.#host.stopFile.markOpened(this.identity)
@@ -515,6 +534,9 @@ export class PartitionOpening {
     const isLost = files === 'present' && !this.#hasFiles
     // An epoch start beyond the end would look valid again once the log has grown past it.
     const isAhead = saved.epochAt(end) !== saved.latestEpoch
+    // The broker recognizes a short log by its synced end.
+    const isShort = end < this.#provenEnd && this.#provenEnd > this.#entry.syncedEnd
+    if (isShort) ledger.update(this.identity, { syncedEnd: this.#provenEnd })
     const mustSave = isLost || isAhead || this.#hasQuarantineFile || !ledger.isSaved(this.identity)
     if (mustSave || lineage.latestEpoch !== saved.latestEpoch) {
       ledger.update(this.identity, { lineage, files: isLost ? 'lost' : files })
@@ -524,8 +546,7 @@ export class PartitionOpening {
 
   /**
    * Deletes the segments after a gap that the journal did not fill. They were never acknowledged as
-   * durable. For an `fsync` topic the gap is corruption and this throws, because such a topic
-   * writes segment bytes only after the journal has them.
+   * durable. If they were, the gap is corruption and this throws.
    */
   async #dropUnreachable(): Promise<void> {
     const { disk } = this.#host

@@ -1,6 +1,6 @@
 // Restores the acknowledged state of a broker's logs at startup. Replays the journal into the
 // partitions and syncs their segments, so that the journal files can be reused. Partitions without
-// journal frames stay closed until first use.
+// journal frames stay closed until first use, unless they skipped the journal.
 //
 // A partition with damaged files is quarantined. Its journal frames are copied to its directory,
 // and it stays closed while the other partitions serve requests.
@@ -11,11 +11,12 @@ import type { Telemetry } from '../../ports/telemetry.ts'
 import type { JournalWitness, ValidFrame } from '../journal/journal-recovery.ts'
 import { replayJournal, rereadJournal } from '../journal/journal-recovery.ts'
 import type { JournalStart } from '../journal/journal.ts'
+import { FrameKind } from '../journal/journal-format.ts'
 import { QUARANTINE_FILE_NAME, FrameFileWriter } from '../journal/frame-file.ts'
 import type { LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 import { PartitionOpening } from './open-partition.ts'
-import { acceptJournalLoss, type PreviousRun } from './store-loss.ts'
+import { acceptJournalLoss, acceptTornCommits, type PreviousRun } from './store-loss.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 
 /** The broker state and metadata that recovery depends on. */
@@ -87,7 +88,7 @@ export async function recoverLogs(
   }
   const options = { ...journal, skip: recovery.clean }
   const replayed = await replayJournal(host.disk, host.crypto, options, (frames) =>
-    forEachConcurrent(byPartition(frames), OPEN_CONCURRENCY, (group) =>
+    forEachConcurrent(byPartition(usable(frames, journal)), OPEN_CONCURRENCY, (group) =>
       cacheBudget.with(Math.max(1, group.bytes), () =>
         quarantineOnDamage(group.identity, () => apply(group)),
       ),
@@ -96,7 +97,15 @@ export async function recoverLogs(
   const { disk, clock, crypto, directories } = host
   const deps = { disk, clock, crypto, directories, telemetry }
   if (replayed.loss !== null) await acceptJournalLoss(deps, recovery, replayed.loss)
+  const skipping = host.ledger.entries().filter(({ skipsJournal }) => skipsJournal)
+  await forEachConcurrent(skipping, OPEN_CONCURRENCY, ({ topicId, index }) => {
+    const identity = { topicId, index }
+    return quarantineOnDamage(identity, () => apply({ identity, frames: [], bytes: 0 }))
+  })
   const begun = [...openings].filter(isBegun)
+  const torn = begun.filter(([, opening]) => opening.hasTornCommit).map(([, one]) => one.identity)
+  // Without a power cut the marks are exact, so a torn commit was not acknowledged.
+  if (torn.length > 0 && !journal.isSameBoot) await acceptTornCommits(deps, recovery, torn)
   await forEachConcurrent(begun, OPEN_CONCURRENCY, ([key, opening]) =>
     quarantineOnDamage(opening.identity, async () => adopt(key, await opening.finish())),
   )
@@ -107,6 +116,10 @@ export async function recoverLogs(
   }
   return replayed.start
 }
+
+/** A power cut can keep a mark and lose the unsynced bytes that it stands for. */
+const usable = (frames: readonly ValidFrame[], run: JournalWitness): readonly ValidFrame[] =>
+  run.isSameBoot ? frames : frames.filter(({ frame }) => frame.kind !== FrameKind.mark)
 
 /** Groups frames by partition. Order matters only within a partition. */
 function byPartition(frames: readonly ValidFrame[]): Iterable<FrameGroup> {
@@ -144,7 +157,7 @@ async function quarantineFrames(
   }
   if (writers.size === 0) return
   const frames = await rereadJournal(host.disk, host.crypto, witness, (valid) => {
-    for (const { frame, payload } of valid) {
+    for (const { frame, payload } of usable(valid, witness)) {
       const identity = { topicId: frame.topicId, index: frame.partition }
       writers.get(partitionDirectory(identity))?.add(frame, payload)
     }

@@ -6,7 +6,7 @@
 // not truncated, because only the caller knows whether records are missing.
 import { must } from '../../base/assert.ts'
 import { FormatError, OperatingError, isDamage } from '../../base/errors.ts'
-import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
+import { MiB, leaderEpoch, offset, type Offset } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import { DIRECT_ALIGNMENT } from '../../ports/disk.ts'
 import * as header from '../../record/header.ts'
@@ -59,6 +59,9 @@ interface SegmentEnd {
 
 /** Number of footers to prefetch, so that startup does not wait for each file in turn. */
 const FOOTER_PREFETCH = 32
+
+/** A recycled file ends in up to a whole segment of old batches. Searching them all is slow. */
+const RECYCLED_SEARCH = { searchBytesMax: 16 * MiB }
 
 /** Opens one partition's segments. */
 export class SegmentOpener {
@@ -258,6 +261,7 @@ export class SegmentOpener {
         to: size,
         nextOffset: builder.endOffset,
         epoch: builder.maxEpoch,
+        ...(this.#host.ledger.get(this.#identity).skipsJournal && RECYCLED_SEARCH),
       }
       let afterGap = false
       const result = await scanFile(crypto, file, range, (bytes, at, length, position) => {

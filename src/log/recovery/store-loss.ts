@@ -73,6 +73,17 @@ export async function acceptJournalLoss(
   }
 }
 
+/** Reports the logs whose last commit to a segment is torn, or damaged in a way that looks so. */
+export function acceptTornCommits(
+  deps: Deps,
+  run: PreviousRun,
+  partitions: StoreLoss['partitions'],
+): Promise<void> {
+  const reason = 'the end of a segment cannot be proved'
+  const loss = { isCertain: false, discardsFrames: false, partitions, reason, paths: [] }
+  return report(deps, run, loss)
+}
+
 /** Reads the tip of the journal. */
 export async function readWitness({ disk }: Deps, run: PreviousRun): Promise<JournalWitness> {
   const isSameBoot = run.isSameBoot ?? false

@@ -87,6 +87,8 @@ export interface ScanRange {
   readonly epoch: LeaderEpoch
   readonly gaps?: boolean
   readonly batchBytesMax?: number
+  /** How far beyond a fault the scan looks for a valid batch. The default is the whole range. */
+  readonly searchBytesMax?: number
 }
 
 /** Scans bytes that are in memory, as if they were a file whose position 0 is `bytes[0]`. */
@@ -152,6 +154,7 @@ class Scan {
   readonly #visit: BatchVisitor
   readonly #limit: number
   readonly #bytesMax: number
+  readonly #searchBytesMax: number
   readonly #expect: Continuity
   /** The relaxed constraints on a batch after a fault. */
   readonly #afterFault: Continuity
@@ -175,6 +178,7 @@ class Scan {
     this.#visit = visit
     this.#limit = range.to
     this.#bytesMax = range.batchBytesMax ?? BATCH_BYTES_MAX
+    this.#searchBytesMax = range.searchBytesMax ?? Infinity
     const { nextOffset, epoch } = range
     // A scan starts at most 2^31 offsets after the segment's base offset.
     const offsetLimit = Math.min(nextOffset + 2 ** 31, Number.MAX_SAFE_INTEGER - 2 ** 32)
@@ -283,6 +287,7 @@ class Scan {
   /** Searches byte by byte for the next valid batch after a fault. */
   #search(bytes: Uint8Array, start: number, end: number): ReadRequest | null | 'continue' {
     while (this.#searchedBytes <= RESYNC_BYTES_MAX) {
+      if (this.#searchPosition - this.#position > this.#searchBytesMax) return null
       const at = this.#searchPosition - start
       // The magic is at byte 16 of a batch, so a candidate starts 16 bytes before every 2.
       const magic = bytes.indexOf(2, at + header.Field.magic)

@@ -4,7 +4,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { Disk, DiskFile } from '../../ports/disk.ts'
+import type { Disk, DiskFile, OpenOptions } from '../../ports/disk.ts'
 import type { Directories } from '../store/directories.ts'
 import { moveAside } from '../store/set-aside.ts'
 
@@ -24,10 +24,10 @@ const hasKind = (error: unknown, kind: string): boolean =>
 export async function openOrReplace(
   host: LostFileHost,
   { directory, path }: { readonly directory: string; readonly path: string },
-  direct: boolean,
+  options: Omit<OpenOptions, 'mode'>,
 ): Promise<DiskFile> {
   const { disk, directories } = host
-  const open = (): Promise<DiskFile> => disk.open(path, { mode: 'write', direct })
+  const open = (): Promise<DiskFile> => disk.open(path, { mode: 'write', ...options })
   try {
     // A second attempt tells a passing read error from a damaged key.
     return await open().catch((error: unknown) => {

@@ -9,9 +9,11 @@
 // If that sync fails, the host is notified at once and the next write or sync throws.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
-import type { DamageHandler, DiskFile } from '../../ports/disk.ts'
+import { alignUp } from '../../base/units.ts'
+import { DIRECT_ALIGNMENT, type DamageHandler, type DiskFile } from '../../ports/disk.ts'
 import type { OpenFiles, SuspendableFile } from '../cache/open-files.ts'
 import { openOrReplace, writeOrPad, type LostFileHost } from './lost-file.ts'
+import type { SpareSegment } from './spare-segment.ts'
 
 /** The location of a segment file, relative to the data directory. */
 export interface SegmentFileLocation {
@@ -47,6 +49,12 @@ export class SegmentFile implements SuspendableFile {
   #failure: Error | undefined
   #closed = false
   #idleWaiters: (() => void)[] = []
+  /** Whether each write is synced. The handle learns of a change when it is next idle. */
+  syncsEachWrite = false
+  #handleSyncsEachWrite = false
+  /** An old file to use instead of a new one. */
+  spare: Pick<SpareSegment, 'moveTo'> | null = null
+  #hasOldBytes = false
 
   /** `onFailure` receives the errors of background syncs and closes. */
   constructor(
@@ -86,6 +94,8 @@ export class SegmentFile implements SuspendableFile {
   /** Writes `bytes` at `at`. Both must be aligned, and `bytes` must not change during the write. */
   write(at: number, bytes: Uint8Array): Promise<void> {
     this.#isWritten = true
+    const isOutdated = this.syncsEachWrite !== this.#handleSyncsEachWrite
+    if (isOutdated && this.#users === 0 && this.#file?.direct === true) void this.#release()
     return this.#use(async (file) => {
       this.#throwIfFailed()
       try {
@@ -107,6 +117,16 @@ export class SegmentFile implements SuspendableFile {
       this.#throwIfFailed()
       return this.#sync(file)
     })
+  }
+
+  /** Durably ends a recycled file with the block that holds its first `length` bytes. */
+  async trim(length: number): Promise<void> {
+    if (!this.#hasOldBytes) return
+    await this.#use(async (file) => {
+      await file.truncate(alignUp(length, DIRECT_ALIGNMENT))
+      await this.#sync(file)
+    })
+    this.#hasOldBytes = false
   }
 
   async #sync(file: DiskFile): Promise<void> {
@@ -146,7 +166,10 @@ export class SegmentFile implements SuspendableFile {
   async closeIdle(): Promise<void> {
     const idle = !this.#recentlyUsed && this.#users === 0
     this.#recentlyUsed = false
-    if (!idle || this.#file === null) return
+    if (idle && this.#file !== null) await this.#release()
+  }
+
+  async #release(): Promise<void> {
     const { openFiles } = this.#host
     openFiles.used(this)
     await this.suspend()
@@ -221,15 +244,20 @@ export class SegmentFile implements SuspendableFile {
   async #openOrCreate(): Promise<DiskFile> {
     const { directory, path } = this.#location
     const { disk, directories } = this.#host
-    if (this.#entrySynced && this.#isWritten) return openOrReplace(this.#host, this.#location, true)
+    const options = { direct: true, syncsEachWrite: this.syncsEachWrite }
+    this.#handleSyncsEachWrite = this.syncsEachWrite
+    if (this.#entrySynced && this.#isWritten)
+      return openOrReplace(this.#host, this.#location, options)
     if (this.#entrySynced) {
-      return disk.open(path, { mode: 'write', direct: true }).catch((error: unknown) => {
+      return disk.open(path, { mode: 'write', ...options }).catch((error: unknown) => {
         if (!(error instanceof OperatingError) || error.kind !== 'absent') throw error
         throw new OperatingError('corrupt', `Cannot read ${path}: the file is missing`, error)
       })
     }
+    if (!this.#exists && (await this.spare?.moveTo(path)) === true)
+      this.#exists = this.#hasOldBytes = true
     const mode = this.#exists ? 'write' : 'create'
-    const file = await directories.within(directory, () => disk.open(path, { mode, direct: true }))
+    const file = await directories.within(directory, () => disk.open(path, { mode, ...options }))
     this.#exists = true
     try {
       await disk.syncDirectory(directory)

@@ -6,9 +6,10 @@
 import { assert, must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import { KiB, offset } from '../../base/units.ts'
+import * as header from '../../record/header.ts'
 import { AbortedList } from '../state/aborted.ts'
 import { isAbsent } from '../store/directories.ts'
-import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
+import type { LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import { offsetName, partitionDirectory } from '../store/log-host.ts'
 import type { PartitionState } from '../state/partition-state.ts'
 import { SealedSegment, sealTrailer } from './sealed-segment.ts'
@@ -52,6 +53,7 @@ export class Segment {
   #checkpointWrite: Promise<void> | null = null
   #trailer: Uint8Array | null = null
   #sealing: Promise<void> | null = null
+  #trimming: Promise<void> | null = null
   #finalCheckpoint: Promise<void> | null = null
   /** Wall-clock time of the first append in ms, or -1 if empty. Used for time-based rolling. */
   firstAppendMs = -1
@@ -159,6 +161,20 @@ export class Segment {
     return { base, dataLength, indexInterval, index, sidecarBytes: this.#tail?.fileEnd ?? 0 }
   }
 
+  /** Whether `batch` would exceed the segment's size or the range of its index. */
+  isFullFor(batch: Uint8Array, { segmentBytes }: LogSettings): boolean {
+    if (this.bytes.length + batch.length > segmentBytes) return true
+    return this.end - this.base + header.lastOffsetDelta(batch, 0) >= 0x7fffffff
+  }
+
+  /** Whether `batch` comes too long after the first one. */
+  isOldFor(batch: Uint8Array, { segmentMs }: LogSettings, nowMs: number): boolean {
+    const first = this.firstAppendMs
+    return (
+      first >= 0 && Math.max(nowMs, header.uncheckedMaxTimestamp(batch, 0)) - first >= segmentMs
+    )
+  }
+
   /** Indexes a batch that was just appended to `bytes`. */
   indexBatch(batch: Uint8Array, nowMs: number): void {
     const builder = must(this.#builder, 'An active segment has its builder')
@@ -198,9 +214,10 @@ export class Segment {
   async #sealOnce(trailer: Uint8Array): Promise<void> {
     const { crypto, openFiles } = this.#host
     await this.bytes.flush()
+    await this.#trimming?.catch(() => undefined)
     const size = this.bytes.length + trailer.length
     // The trailer is not block-aligned, so write it through a separate buffered handle.
-    const open = (): Promise<DiskFile> => openOrReplace(this.#host, this.bytes, false)
+    const open = (): Promise<DiskFile> => openOrReplace(this.#host, this.bytes, {})
     await openFiles.withFile(open, async (file) => {
       // Write the footer last, after a sync. A valid footer then implies a complete file.
       const footer = trailer.length - FOOTER_BYTES
@@ -220,6 +237,12 @@ export class Segment {
       this.#host.indexes,
       decodeFooter(crypto, end, size),
     )
+  }
+
+  /** Cuts the old bytes off a recycled file, as sealing does. No write may be in flight. */
+  trim(): Promise<void> {
+    if (this.finished) return Promise.resolve()
+    return (this.#trimming = this.bytes.file.trim(this.bytes.flushed))
   }
 
   /** Makes all appends durable. Also writes a sidecar checkpoint if enough data has accumulated. */

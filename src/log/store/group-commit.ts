@@ -1,5 +1,6 @@
 // Commits the appends of all partitions together. At the end of each turn, they go to the journal
-// in one write. If a topic requires a sync, the sync runs concurrently with later turns.
+// in one write. If a topic requires a sync, the sync runs concurrently with later turns. A log
+// with large commits takes another route (partition/segment-commit.ts).
 //
 // If the disk is full, the turn stays open and its appends unacknowledged until space is available.
 // Unlike a failed sync, ENOSPC leaves the file's content known, so the same write can be repeated.
@@ -12,6 +13,9 @@ import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
 import type { LazyFlush } from '../cache/lazy-flush.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { DirtyLog } from './log-host.ts'
+
+/** Twice the interval at which Kafka's consumers commit their offsets by default. */
+const SYNCING_MS = 10_000
 
 /** The services that the group commit needs from the log store. */
 export interface GroupCommitDeps {
@@ -38,6 +42,7 @@ export class GroupCommit {
   }[] = []
   #syncHead = 0
   #syncStartedMs = 0
+  #syncedMs = -Infinity
   readonly #turns: Counter
   readonly #syncSeconds: Histogram
 
@@ -49,7 +54,7 @@ export class GroupCommit {
     )
     this.#syncSeconds = deps.telemetry.histogram(
       'stratalog_journal_sync_seconds',
-      'Duration of journal syncs.',
+      'Duration of the syncs that producers wait for.',
       LATENCY_BUCKETS_S,
     )
   }
@@ -57,6 +62,11 @@ export class GroupCommit {
   /** Whether a commit is due at the end of this turn. */
   get isScheduled(): boolean {
     return this.#scheduled
+  }
+
+  /** Whether the journal was synced lately. If not, its frames rarely leave the page cache. */
+  get isSyncing(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#syncedMs < SYNCING_MS
   }
 
   /** Includes `log` in the next commit. */
@@ -80,6 +90,12 @@ export class GroupCommit {
       return
     }
     this.#turns.value++
+    let kept = 0
+    for (const log of dirty) {
+      if (log.commitToSegment()) log.dirty = false
+      else dirty[kept++] = log
+    }
+    if (kept < dirty.length) dirty.length = kept
     let position: number
     try {
       let skipsSync = false
@@ -124,6 +140,21 @@ export class GroupCommit {
     this.#deps.onCommitted()
   }
 
+  /** Writes the mark of a commit to a segment. On a full disk the mark follows later. */
+  commitMark({ isShared, settings }: DirtyLog, roundMs: number): boolean {
+    const isSynced = settings.ackAfter === 'fsync'
+    if (isSynced) this.#syncSeconds.observe(roundMs / 1000)
+    const journal = this.#deps.journal()
+    try {
+      journal?.commit()
+      journal?.acknowledgeWritten({ isShared: isShared || isSynced })
+    } catch (error) {
+      this.#deps.onFailure(error)
+      return false
+    }
+    return journal !== null
+  }
+
   #requestSync(journal: Journal): void {
     if (this.#syncStartedMs === 0) this.#syncStartedMs = this.#deps.clock.monotonicMs()
     journal.requestSync()
@@ -133,7 +164,7 @@ export class GroupCommit {
   onDurable(position: number): void {
     const now = this.#deps.clock.monotonicMs()
     if (this.#syncStartedMs !== 0) this.#syncSeconds.observe((now - this.#syncStartedMs) / 1000)
-    this.#syncStartedMs = now
+    this.#syncStartedMs = this.#syncedMs = now
     const queue = this.#syncQueue
     let head = this.#syncHead
     while (head < queue.length) {

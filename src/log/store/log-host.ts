@@ -1,6 +1,7 @@
 // The interfaces between a partition log and the log store, and the settings of a log. The store
 // provides the shared disk, write cache and journal through `LogHost`, so that a partition log does
 // not depend on the store's implementation.
+import type { OperatingError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -87,6 +88,8 @@ export interface DirtyLog {
   readonly stagedEnd: Offset
   /** The newest epoch start that is staged, or -1. */
   readonly stagedEpoch: number
+  /** Commits the turn's appends without the journal and returns true, if that is their route. */
+  commitToSegment(): boolean
   /** Stages the appends since the previous call. */
   stage(journal: Journal): void
   /** Reports that offsets below `end` and the start of `epoch` have reached `ackAfter`. */
@@ -133,6 +136,9 @@ export interface LogHost extends SegmentHost {
   readonly truncations: Semaphore
   /** Whether the store is closing or has failed. */
   readonly stopped: boolean
+  readonly failure: Error | null
+  /** A log whose commits average this many bytes skips the journal. */
+  readonly largeCommitBytes: number
   readonly cursor: BatchCursor
   /** The segment data that was unsynced at the last clean shutdown. */
   readonly stopFile: StopFrames
@@ -142,6 +148,10 @@ export interface LogHost extends SegmentHost {
   forgetReads(readKey: string): void
   /** Includes the log in the group commit at the end of this turn. */
   markDirty(log: DirtyLog): void
+  /** Whether the large commits of a log with these settings should skip the journal now. */
+  gainsFromSkipping(settings: LogSettings): boolean
+  /** Writes the staged mark of a round. Returns false if the store has failed. */
+  commitMark(log: DirtyLog, roundMs: number): boolean
   /**
    * Supervises a background task.
    * After a transient failure, `retry` is called once the disk can be written again.
@@ -149,9 +159,13 @@ export interface LogHost extends SegmentHost {
   background(name: string, work: Promise<void>, retry?: () => void): void
   /**
    * Runs `write` until it succeeds, waiting while the disk is full. Throws `closed` if `owner` or
-   * the store closes meanwhile. A permanent error fails the store.
+   * the store closes meanwhile. A permanent error fails the store. By default, a delay is logged.
    */
-  retry(write: () => Promise<void>, owner?: { readonly closed: boolean }): Promise<void>
+  retry(
+    write: () => Promise<void>,
+    owner?: { readonly closed: boolean },
+    onDelay?: (error: OperatingError) => void,
+  ): Promise<void>
   /** Durably records a partition's start offsets. */
   saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void>
 }

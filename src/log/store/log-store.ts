@@ -6,6 +6,7 @@
 //   running ──▶ failed (permanent, no further acknowledgements)        running ──▶ closed
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError, isClosed } from '../../base/errors.ts'
+import { KiB } from '../../base/units.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -55,6 +56,8 @@ const TRUNCATION_CONCURRENCY = 32
 const RETRY_MS = 250
 /** Default of `LogStoreOptions.stopFileThreshold`. */
 const STOP_FILE_THRESHOLD = 256
+/** Default of `LogStoreOptions.largeCommitBytes`. */
+const LARGE_COMMIT_BYTES = 128 * KiB
 
 /** Sizes and limits of a log store. */
 export interface LogStoreOptions {
@@ -69,6 +72,8 @@ export interface LogStoreOptions {
   /** With more open logs than this, shutdown uses the stop file. The default is 256. */
   readonly stopFileThreshold?: number
   readonly journal: JournalOptions
+  /** A log whose commits average this many bytes skips the journal. The default is 128 KiB. */
+  readonly largeCommitBytes?: number | undefined
   /** Appends are rejected when free disk space falls below this. */
   readonly diskReserveBytes: number
 }
@@ -100,6 +105,7 @@ export class LogStore implements LogHost {
   readonly indexes: IndexCache
   readonly diskReader: DiskReader
   readonly cursor: BatchCursor = new BatchCursor()
+  readonly largeCommitBytes: number
   readonly #readErrors: Counter
   readonly #telemetry: Telemetry
   readonly #readFailures: FailureLog
@@ -141,6 +147,7 @@ export class LogStore implements LogHost {
       recovered: 'reads recovered',
     })
     this.#options = options
+    this.largeCommitBytes = options.largeCommitBytes ?? LARGE_COMMIT_BYTES
     this.#onFailure = onFailure
     this.arena = new Arena(options.cacheBytes)
     this.chunkSizes = new ChunkSizes(this.arena, deps.clock)
@@ -240,6 +247,11 @@ export class LogStore implements LogHost {
       () => this.journal.bytesWritten,
     )
     gauge('stratalog_log_partitions', 'Open partition logs.', () => this.openLogs)
+    gauge(
+      'stratalog_log_partitions_skipping_journal',
+      'Logs that commit straight to their segments.',
+      () => [...this.#logs.values()].filter((log) => log.skipsJournal).length,
+    )
     gauge('stratalog_log_disk_free_bytes', 'Free disk space.', () => this.#space.freeBytes)
     gauge('stratalog_log_disk_full', '1 while the disk is too full for producers.', () =>
       this.full ? 1 : 0,
@@ -398,26 +410,42 @@ export class LogStore implements LogHost {
     return work
   }
 
-  async retry(write: () => Promise<void>, owner?: { readonly closed: boolean }): Promise<void> {
+  async retry(
+    write: () => Promise<void>,
+    owner?: { readonly closed: boolean },
+    onDelay?: (error: OperatingError) => void,
+  ): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       try {
         await write()
         return
       } catch (error) {
         this.#onWriteError(error)
-        ignoreTransient(error)
-        if (attempt === 0)
+        if (!isTransient(error)) throw error
+        if (onDelay !== undefined) onDelay(error)
+        else if (attempt === 0)
           this.#telemetry.log('warn', 'truncation delayed', { error: String(error) })
       }
       await sleep(this.clock, RETRY_MS)
       if (this.stopped || owner?.closed === true) {
-        throw new OperatingError('closed', 'Cannot truncate a log: it is closed')
+        throw new OperatingError('closed', 'Cannot change a log: it is closed')
       }
     }
   }
 
+  gainsFromSkipping({ ackAfter }: LogSettings): boolean {
+    // The journal is preallocated, so it is the safer route on a full disk.
+    if (ackAfter === 'memory' || this.full || this.stopped) return false
+    // An append-only disk encrypts each write, and buffers those of segments too.
+    return ackAfter === 'fsync' || this.disk.appendOnly === true || this.#commits.isSyncing
+  }
+
   markDirty(log: DirtyLog): void {
     this.#commits.markDirty(log)
+  }
+
+  commitMark(log: DirtyLog, roundMs: number): boolean {
+    return this.#commits.commitMark(log, roundMs)
   }
 
   background(name: string, work: Promise<void>, retryWrites?: () => void): void {
@@ -536,8 +564,10 @@ export class LogStore implements LogHost {
     let failure = this.#failure
     if (this.stalled) failure ??= new OperatingError('full', 'The disk of the journal is full')
     if (failure === null) {
+      for (const log of this.#logs.values()) log.returnToJournal()
       await this.#checkpointer.stop()
       await Promise.all(this.#background)
+      if (this.#commits.isScheduled) this.#commits.commit()
     }
     if (failure === null) {
       await this.#closeLogs().catch((error: unknown) => {

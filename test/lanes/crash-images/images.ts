@@ -7,7 +7,7 @@ import {
   runCompactionScenario,
   noCompactedCounts,
 } from '../../log/compaction/crash-scenario.ts'
-import { SHAPE, runScenario, noCounts } from '../../log/crash-checks.ts'
+import { runScenario, noCounts, shapeOf } from '../../log/crash-checks.ts'
 
 const [wanted = 1, first = 1, step = 1] = process.argv.slice(2).map(Number)
 const counts = noCounts()
@@ -16,7 +16,7 @@ const failed: string[] = []
 const images = (): number => counts.images + compacted.images
 for (let seed = first; images() < wanted; seed += step) {
   try {
-    await runScenario(new Prng(seed), SHAPE, counts)
+    await runScenario(new Prng(seed), shapeOf(seed), counts)
   } catch (error) {
     failed.push(`seed ${seed}: ${String(error)}`)
   }

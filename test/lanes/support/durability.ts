@@ -126,7 +126,11 @@ const noPlaces = (): Places => Array.from({ length: PARTITIONS }, () => new Map(
 
 /** The value of a producer's `n`th record. It is deterministic, so only the number is stored. */
 const valueOf = (producer: number, n: number): string =>
-  `${producer}:${n}:${'x'.repeat(n % 7 === 0 ? 3_000 : 30)}`
+  `${producer}:${n}:${'x'.repeat(producer === BULK_ID ? 40_000 : n % 7 === 0 ? 3_000 : 30)}`
+
+/** The producer whose requests have 200 KB, so that its partition skips the journal. */
+const BULK_ID = 99
+const BULK_PAUSE_MS = 40
 
 /** Returns a record's unique number, or -1 for a value that no producer generates. */
 function numberOf(value: string): number {
@@ -163,11 +167,11 @@ export class Load {
   }
 
   /**
-   * Starts `count` producers. Disable `idempotent` if acknowledged records may be lost, because the
-   * broker then correctly rejects the next sequence number.
+   * Starts `count` producers, or one of large batches. Disable `idempotent` if acknowledged
+   * records may be lost, because the broker then correctly rejects the next sequence number.
    */
-  async start(bootstrap: string, count: number, idempotent = true): Promise<void> {
-    for (let i = 0; i < count; i++) {
+  async start(bootstrap: string, count: number | 'bulk', idempotent = true): Promise<void> {
+    for (const i of count === 'bulk' ? [BULK_ID] : Array(count).keys()) {
       const kafka = new Kafka({
         clientId: `${this.topic}-${i}`,
         brokers: [bootstrap],
@@ -185,8 +189,10 @@ export class Load {
 
   async #produce(producer: Producer, id: number): Promise<void> {
     for (let n = 0; !this.#stopping;) {
-      const partition = n % PARTITIONS
-      const values = Array.from({ length: 1 + (n % 9) }, (_, i) => valueOf(id, n + i))
+      const isBulk = id === BULK_ID
+      if (isBulk) await pause(BULK_PAUSE_MS)
+      const partition = isBulk ? 0 : n % PARTITIONS
+      const values = Array.from({ length: isBulk ? 5 : 1 + (n % 9) }, (_, i) => valueOf(id, n + i))
       n += values.length
       const messages = values.map((value) => ({ value, partition }))
       const [ack] = await producer.send({ topic: this.topic, acks: -1, messages })

@@ -1,5 +1,8 @@
-// The workload of the kill and powercut lanes: one topic under load for each `ack.after` mode.
+// The workload of the kill and powercut lanes: one topic under load for each `ack.after` mode, and
+// one more with commits that are large enough to skip the journal.
 import { Load, cli } from './durability.ts'
+
+const BULK = 'bulk'
 
 /** The `ack.after` modes under test. */
 interface Modes {
@@ -18,19 +21,20 @@ export class Workload {
 
   constructor(bootstrap: string, prefix: string, { durable, lossy }: Modes) {
     this.#bootstrap = bootstrap
-    this.#topics = [...durable, ...lossy].map((mode) => ({
+    this.#topics = [...durable, ...lossy, BULK].map((mode) => ({
       mode,
-      isDurable: durable.includes(mode),
+      isDurable: !lossy.includes(mode),
       load: new Load(`${prefix}-${mode}`),
     }))
   }
 
-  /** Creates the topics and starts two producers on each. */
+  /** Creates the topics and starts their producers. */
   async start(): Promise<void> {
     for (const { mode, isDurable, load } of this.#topics) {
-      const config = ['--config', `ack.after=${mode}`, '--config', 'segment.bytes=1048576']
+      const level = mode === BULK ? 'fsync' : mode
+      const config = ['--config', `ack.after=${level}`, '--config', 'segment.bytes=1048576']
       await cli(this.#bootstrap, ['topic', 'create', load.topic, ...config, '--partitions', '3'])
-      await load.start(this.#bootstrap, 2, isDurable)
+      await load.start(this.#bootstrap, mode === BULK ? BULK : 2, isDurable)
     }
   }
 

@@ -7,6 +7,7 @@ const EVENTS = [
   'truncate epochs',
   'truncate active',
   'truncate sealed',
+  'truncate outside the journal',
   'reset',
   'remove',
   'interrupted',

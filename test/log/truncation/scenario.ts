@@ -137,6 +137,7 @@ class Replica {
     const next = { ...this.#history, items: items.slice(0, count), held: Math.min(held, count) }
     const kind = removed.base < log.active.base ? 'sealed' : 'active'
     this.#note(end === log.nextOffset ? 'truncate epochs' : `truncate ${kind}`, `${end}`)
+    if (log.skipsJournal) this.#note('truncate outside the journal')
     this.#cuts.push(removed.base)
     this.#change(
       next,
@@ -223,6 +224,7 @@ class Replica {
     const histories = this.#next === null ? [this.#history] : [this.#history, this.#next]
     const results = histories.map((history) => match(history, log, data, loss))
     const found = results.find((result) => typeof result !== 'string')
+    if (log.nextOffset < log.syncedEnd) throw new Error(`Partition ${index} looks damaged`)
     if (found !== undefined && !log.hasLostFiles) return found
     const differences = results.filter((result) => typeof result === 'string')
     throw new Error(`Partition ${index} (${ackAfter}) ${differences.join(', or ')}`)
@@ -237,7 +239,9 @@ export async function runScenario(
   const prng = new Prng(seed)
   const scheduler = new Scheduler()
   const disk = new SimDisk(scheduler, prng.fork(), { direct: prng.chance(0.5), garbage: true })
-  const options = { ...TINY, stopFileThreshold: prng.chance(0.5) ? 0 : 256 }
+  // The logs of every third seed commit to their segments between truncations.
+  const large = seed % 3 === 0 && { largeCommitBytes: 1 + (seed % 200) }
+  const options = { ...TINY, stopFileThreshold: prng.chance(0.5) ? 0 : 256, ...large }
   const runsFull = prng.chance(0.2)
   const replicas = MODES.map((ackAfter, i) => {
     const segmentBytes = (prng.chance(0.5) ? 16 : 1024) * KiB
@@ -246,7 +250,13 @@ export async function runScenario(
   const models = replicas.map(({ model }) => model)
   let ending: (typeof ENDINGS)[number] = 'stop'
   for (let run = 0; ; run++) {
-    const h = await Harness.open({ scheduler, disk }, models, options, ending === 'stop')
+    const isSameBoot: boolean = ending === 'kill'
+    const h = await Harness.open(
+      { scheduler, disk, isSameBoot },
+      models,
+      options,
+      ending === 'stop',
+    )
     for (const replica of replicas) await replica.recover(h, ending)
     if (run === RUNS) return h.close()
     if (runsFull) disk.faults.rates = { writeEnospc: 0.03 }

@@ -1,0 +1,87 @@
+// Moves the start offsets of a log forward and deletes the segments below them. The offsets are
+// saved first, because a power cut may restore deleted files, or leave the offsets as the only
+// record of the next offset.
+import { assert, must } from '../../base/assert.ts'
+import { offset, type Offset } from '../../base/units.ts'
+import type { Segment } from '../segment/segment.ts'
+import { ignoreTransient } from '../store/free-space.ts'
+import { LogBounds, type LogStarts } from './log-start.ts'
+import type { PartitionLog } from './partition-log.ts'
+import { transactionSeedAt } from './transactions.ts'
+
+/** The front of one log. */
+export class LogFront {
+  readonly bounds: LogBounds
+  readonly #log: PartitionLog
+
+  constructor(log: PartitionLog, starts: LogStarts) {
+    this.#log = log
+    this.bounds = new LogBounds(starts, (to) => this.#write(to))
+  }
+
+  /**
+   * The start offsets may be ahead of the durable batches. A crash then leaves an empty log at the
+   * new start, which needs the epochs up to there. Deletion must proceed on a full disk, though.
+   */
+  async #write(starts: LogStarts): Promise<void> {
+    const { host, identity } = this.#log
+    if (!host.ledger.isSaved(identity)) await host.ledger.save().catch(ignoreTransient)
+    await host.saveLogStart(identity, starts)
+  }
+
+  #raise(starts: LogStarts): void {
+    this.bounds.raise(starts)
+    this.#log.state.truncateFront(this.bounds.log)
+  }
+
+  /** Durably advances both start offsets to `to`, and deletes the segments entirely below it. */
+  async advance(to: Offset): Promise<void> {
+    const log = this.#log
+    assert(to <= log.nextOffset, 'The log start stays at or below the end')
+    if (to <= log.logStart) return
+    await log.withSegmentLock(async () => {
+      // A truncation may have run meanwhile.
+      const start = offset(Math.min(to, log.nextOffset))
+      await this.bounds.save({ log: start, local: start })
+      this.#raise({ log: start, local: start })
+    })
+    await log.dropSegmentsBelow(log.logStart)
+  }
+
+  /** Deletes the segments entirely below `to` first, and saves the offsets in the background. */
+  async discard(to: Offset): Promise<void> {
+    const log = this.#log
+    await this.drop(to, (base) => ({ log: base, local: base }), false)
+    const save = (): void => {
+      const write = () => this.bounds.save({ log: log.logStart, local: log.localStart })
+      log.host.background('save the log start', log.withSegmentLock(write), save)
+    }
+    save()
+  }
+
+  /** Deletes the segments entirely below `to`. `startsFor` gets the base of the first one left. */
+  drop(to: Offset, startsFor: (base: Offset) => LogStarts, saves = true): Promise<void> {
+    const log = this.#log
+    const { segments, identity, host } = log
+    return log.withSegmentLock(async () => {
+      const kept = segments.find((_, i) => (segments[i + 1]?.base ?? Infinity) > to)
+      if (kept === undefined || kept === segments[0]) return
+      const starts = startsFor(kept.base)
+      const { ledger } = host
+      // A truncation or repair of the first segment needs the transactions from the archive.
+      const producers = starts.log < kept.base ? transactionSeedAt(log, kept.base) : null
+      if (producers !== null) ledger.update(identity, { seed: { base: kept.base, producers } })
+      if (saves) await this.bounds.save(starts)
+      // If the log was closed meanwhile, the next open deletes the segments.
+      if (log.closed) return
+      this.#raise(starts)
+      if (producers === null && ledger.get(identity).seed !== null)
+        ledger.update(identity, { seed: null })
+      const dropped: Segment[] = []
+      while (segments[1] !== undefined && segments[1].base <= to) {
+        dropped.push(must(segments.shift(), 'A first segment'))
+      }
+      for (const segment of dropped) await log.removeSegment(segment)
+    })
+  }
+}
