@@ -2,7 +2,7 @@
 import type { KafkaHome } from './kafka/kafka.ts'
 import type { LoadClient } from './load/client.ts'
 import type { LoadMode, LoadOptions, LoadResult } from './load/options.ts'
-import { cpuSeconds, residentMib } from './process.ts'
+import { cpuSeconds, residentMib, writtenMib } from './process.ts'
 import type { Figures, RowReport } from './report.ts'
 import { startBare } from './targets/bare.ts'
 import { startOurs } from './targets/ours.ts'
@@ -90,6 +90,7 @@ export async function measure(
   const totalCpu = (): number => pids.reduce((sum, pid) => sum + (cpuSeconds(pid) ?? 0), 0)
   const largestMib = (): number => Math.max(...pids.map((pid) => residentMib(pid) ?? 0))
   const cpu = cpuSeconds(target.pid) === null ? null : totalCpu()
+  const written = writtenMib(bench.plan.parent)
   let loadedMib = largestMib() || null
   const timer = setInterval(() => {
     loadedMib = Math.max(loadedMib ?? 0, largestMib()) || null
@@ -106,6 +107,7 @@ export async function measure(
       p50Us: result.p50_us,
       p99Us: result.p99_us,
       cpuMsPerMib: used === null || mib === 0 ? null : (used * 1000) / mib,
+      writtenPerByte: (writtenMib(bench.plan.parent) - written) / pids.length / mib || null,
       idleMib: null,
       loadedMib,
     }

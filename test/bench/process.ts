@@ -1,7 +1,7 @@
 // Manages the bench's child processes and temporary directories, and cleans them up on exit. CPU
 // and memory figures come from /proc and are null without it.
 import { spawn, type ChildProcess } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -226,6 +226,14 @@ export function cpuSeconds(pid: number): number | null {
     ticks += Number(fields[11]) + Number(fields[12])
   }
   return ticks / CLOCK_TICKS
+}
+
+/** MiB that all processes have written to the device of `directory`. NaN if that is unknown. */
+export function writtenMib(directory: string): number {
+  const { dev } = statSync(directory)
+  const id = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 20) << 8)}`
+  const sectors = read(`/sys/dev/block/${id}/stat`)?.trim().split(/\s+/)[6]
+  return Number(sectors) / 2048
 }
 
 function read(path: string): string | null {

@@ -9,6 +9,8 @@ export interface Figures {
   readonly p99Us: number
   /** Milliseconds of the server's CPU for each MiB. */
   readonly cpuMsPerMib: number | null
+  /** Bytes written to the device for each byte and replica. */
+  readonly writtenPerByte?: number | null
   readonly idleMib: number | null
   readonly loadedMib: number | null
 }
@@ -54,6 +56,7 @@ export function medianFigures(all: readonly Figures[]): Figures {
     p50Us: of((entry) => entry.p50Us) ?? 0,
     p99Us: of((entry) => entry.p99Us) ?? 0,
     cpuMsPerMib: of((entry) => entry.cpuMsPerMib),
+    writtenPerByte: of((entry) => entry.writtenPerByte ?? null),
     idleMib: of((entry) => entry.idleMib),
     loadedMib: of((entry) => entry.loadedMib),
   }

@@ -53,6 +53,7 @@ export const CORE: readonly ProduceRow[] = [
     ofBare: 0.7,
     timesKafka: 3,
     p99OfKafka: 0.25,
+    writtenPerByte: 1.2,
   }),
   produce('spread-write', '16 KiB, 64 × 4 over 16 partitions', SPREAD, {
     ofBare: 0.7,
@@ -64,6 +65,7 @@ export const CORE: readonly ProduceRow[] = [
     ofBare: 0.7,
     timesKafka: 12,
     p99OfKafka: 0.5,
+    writtenPerByte: 1.2,
   }),
   produce('spread-fsync', '16 KiB, 64 × 4 over 16 partitions', SPREAD, {
     ofBare: 0.7,
@@ -75,6 +77,11 @@ export const CORE: readonly ProduceRow[] = [
 const SIZES: readonly ProduceRow[] = [
   produce('large-write', '1 MiB, 4 × 2', LARGE, { ofBare: 0.7, timesKafka: 2.2 }),
   produce('large-fsync', '1 MiB, 4 × 2', LARGE, { ofBare: 0.7, timesKafka: 1.5 }),
+  {
+    ...produce('steady-fsync', '16 KiB, 16 × 4, with retention', SIXTEEN, { writtenPerByte: 1.2 }),
+    isSteady: true,
+    without: ['bare', 'kafka'],
+  },
   produce('single-write', '1 KiB one by one, 16 × 8', SINGLE, { ofBare: 0.5, timesKafka: 2.3 }),
   produce('single-fsync', '1 KiB one by one, 16 × 8', SINGLE, { ofBare: 0.5, timesKafka: 7 }),
   produce('pipelined-write', '1 KiB one by one, 1 × 256', PIPELINED, { perSecond: 90_000 }),

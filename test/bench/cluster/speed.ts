@@ -34,12 +34,16 @@ const SPEED: readonly SpeedRow[] = [
     load: { connections: 1, depth: 8 },
     targets: { timesKafka: 8 },
   },
-  { name: 'sixteen-write', title: '16 KiB, 16 × 4', targets: { timesKafka: 5, p99OfKafka: 0.25 } },
+  {
+    name: 'sixteen-write',
+    title: '16 KiB, 16 × 4',
+    targets: { timesKafka: 5, p99OfKafka: 0.25, writtenPerByte: 1.2 },
+  },
   {
     name: 'sixteen-fsync',
     title: '16 KiB, 16 × 4',
     ackAfter: 'fsync',
-    targets: { timesKafka: 10, p99OfKafka: 0.25 },
+    targets: { timesKafka: 10, p99OfKafka: 0.25, writtenPerByte: 1.2 },
   },
   {
     name: 'large-write',

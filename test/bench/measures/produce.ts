@@ -16,6 +16,10 @@ const KAFKA_GAIN = 1.1
 /** Pause between runs, so that one system's writeback does not slow the next. */
 export const SETTLE_MS = 500
 
+/** Small segments and frequent checks let a short run reach the state of a long one. */
+const STEADY_TOPIC = { 'segment.bytes': String(32 << 20), 'retention.bytes': '1' }
+const STEADY_BROKER = { 'log.retention.check.interval.ms': '50' }
+
 /** Performance targets of a row. Every target that is set must hold. */
 export interface ProduceTargets {
   /** Throughput at least this share of the bare server's. */
@@ -29,6 +33,7 @@ export interface ProduceTargets {
   readonly p50Us?: number
   readonly p99Us?: number
   readonly perSecond?: number
+  readonly writtenPerByte?: number
 }
 
 /** A produce row. */
@@ -38,6 +43,8 @@ export interface ProduceRow {
   readonly ackAfter: AckAfter
   readonly load: Partial<LoadOptions>
   readonly targets: ProduceTargets
+  /** Whether retention deletes segments as fast as the load fills them, as in a running system. */
+  readonly isSteady?: boolean
   /** Systems to skip, because they cannot sustain the load or lack the durability level. */
   readonly without?: readonly System[]
 }
@@ -57,12 +64,15 @@ export function produceRow(row: ProduceRow): Row {
 /** Measures the systems of a row in alternation and returns the medians of each. */
 export async function produceFigures(
   bench: Bench,
-  row: Pick<ProduceRow, 'ackAfter' | 'load' | 'without'>,
+  row: Pick<ProduceRow, 'ackAfter' | 'load' | 'without' | 'isSteady'>,
 ): Promise<RowReport['figures']> {
   const targets: { target: Target; idleMib: number | null; all: Figures[] }[] = []
   for (const system of SYSTEMS) {
     if (row.without?.includes(system) === true) continue
-    const target = await startSystem(bench, system, { ackAfter: row.ackAfter })
+    const target = await startSystem(bench, system, {
+      ackAfter: row.ackAfter,
+      ...(row.isSteady === true && { settings: STEADY_BROKER }),
+    })
     if (target === null) continue
     await sleep(SETTLE_MS)
     targets.push({ target, idleMib: residentMib(target.pid), all: [] })
@@ -93,9 +103,13 @@ export async function warmUp(bench: Bench, run: () => Promise<Figures>): Promise
 export function produceOnce(
   bench: Bench,
   target: Target,
-  row: Pick<ProduceRow, 'ackAfter' | 'load'>,
+  row: Pick<ProduceRow, 'ackAfter' | 'load' | 'isSteady'>,
 ): Promise<Figures> {
-  const topic = { partitions: row.load.partitions ?? 1, ackAfter: row.ackAfter }
+  const topic = {
+    partitions: row.load.partitions ?? 1,
+    ackAfter: row.ackAfter,
+    ...(row.isSteady === true && { settings: STEADY_TOPIC }),
+  }
   return withTopic(target, topic, async (name) => {
     const { figures } = await measure(bench, target, 'produce', { ...row.load, topic: name })
     bench.say(
@@ -137,5 +151,7 @@ export function checksOf(targets: ProduceTargets, figures: RowReport['figures'])
   add(targets.p50Us, ours, { what: 'p50', unit: 'µs', ...most, value: (system) => system.p50Us })
   add(targets.p99Us, ours, { what: 'p99', unit: 'µs', ...most, value: (system) => system.p99Us })
   add(targets.perSecond, ours, { what: 'rate', unit: '/s', ...least, value: (o) => o.perSecond })
+  const written = (o: Figures): number => o.writtenPerByte ?? NaN
+  add(targets.writtenPerByte, ours, { what: 'device bytes', unit: 'x', ...most, value: written })
   return checks
 }
