@@ -9,9 +9,11 @@ import { startBareServer } from '../../src/cli/limits/bare-server.ts'
 import type { BareServer } from '../../src/cli/limits/bare-server.ts'
 import { createNetwork } from '../../src/platform/network.ts'
 import { BatchVerdict, validateBatch } from '../../src/record/validate.ts'
+import { Lab } from '../broker/harness.ts'
+import { createTopic } from '../broker/requests.ts'
 import { RULES, tools } from '../record/support.ts'
 import { comparisonLines } from './compare.ts'
-import { openLoadClient } from './load/client.ts'
+import { openLoadClient, type LoadClient } from './load/client.ts'
 import { encodeBatch, encodeProduce } from './load/frames.ts'
 import { Histogram } from './load/histogram.ts'
 import { LOAD_DEFAULTS, loadArgs, parseLoadArgs } from './load/options.ts'
@@ -20,6 +22,8 @@ import { exists } from './process.ts'
 import { atLeast, atMost, holds, markdown, median } from './report.ts'
 
 const hasCompiler = process.platform === 'linux' && (await exists('cc', '--version'))
+let compiled: Promise<LoadClient> | null = null
+const nativeClient = (): Promise<LoadClient> => (compiled ??= openLoadClient('native'))
 
 describe('the load generator', () => {
   test('sends batches that a broker accepts', () => {
@@ -111,7 +115,7 @@ describe('the bare server', () => {
 
   test.skipIf(!hasCompiler)('serves the native generator', async () => {
     const port = await serve('write')
-    const client = await openLoadClient('native')
+    const client = await nativeClient()
     const load = { port, connections: 3, depth: 2, records: 1, warmup: 0, seconds: 0.2 }
     const result = await client.run('produce', load)
     expect(result.requests_per_s).toBeGreaterThan(0)
@@ -135,6 +139,21 @@ describe('the bare server', () => {
     })
     expect(responded).toBe(false)
   })
+})
+
+test.skipIf(!hasCompiler)('the workload fails unless its groups get what was sent', async () => {
+  const [lab, generator] = await Promise.all([Lab.disk(), nativeClient()])
+  const run = async (configs: Record<string, string>) => {
+    const { name } = await createTopic(await lab.client(), { partitions: 5, configs })
+    const load = { partitions: 5, connections: 2, records: 3, rate: 400, warmup: 0, seconds: 0.1 }
+    return generator.run('workload', { ...load, topic: name, port: lab.broker.kafka.port })
+  }
+  try {
+    expect((await run({})).requests_per_s).toBeGreaterThan(0)
+    await expect(run({ 'message.timestamp.type': 'LogAppendTime' })).rejects.toThrow('wrong batch')
+  } finally {
+    await lab.close()
+  }
 })
 
 describe('the report', () => {

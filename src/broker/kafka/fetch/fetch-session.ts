@@ -73,7 +73,8 @@ export class FetchSessions {
       return this.#create(targets, usesIds, principal)
     }
     if (session === undefined) return failed(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
-    if (session.partitions.usesIds !== usesIds) return failed(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
+    if (session.partitions.usesIds !== usesIds)
+      return failed(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
     if (session.nextEpoch !== sessionEpoch) return failed(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
     session.nextEpoch = sessionEpoch === EPOCH_MAX ? 1 : sessionEpoch + 1
     this.#sessions.delete(sessionId)
