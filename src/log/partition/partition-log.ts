@@ -480,6 +480,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     if (active.bytes.length === 0 || this.isTruncating) return
     this.stage(this.host.journal)
     active.finish(this.state)
+    if (!this.skipsJournal) active.reusable.forget()
     this.#superviseSeal(`seal ${active.bytes.path}`, active.seal())
     const next = Segment.create(this.host, this.identity, this.#nextOffset)
     if (this.#settings.ackAfter !== 'memory') next.bytes.restrict(0)

@@ -20,6 +20,7 @@ import { FOOTER_BYTES, decodeFooter } from './segment-format.ts'
 import type { PreparedCheckpoint } from './segment-tail.ts'
 import { SegmentTail } from './segment-tail.ts'
 import type { SparseIndex } from './sparse-index.ts'
+import { ReusableBytes } from './spare-segment.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 
 /** Minimum data between two sidecar checkpoints. */
@@ -45,6 +46,7 @@ export class Segment {
   aborted: AbortedList
   /** The segment's key in the read cache. It is unique within the process. */
   readonly readKey: string
+  readonly reusable: ReusableBytes = new ReusableBytes()
   readonly #host: LogHost
   #builder: SegmentBuilder | null
   #sealed: SealedSegment | null
@@ -179,6 +181,7 @@ export class Segment {
   indexBatch(batch: Uint8Array, nowMs: number): void {
     const builder = must(this.#builder, 'An active segment has its builder')
     if (this.firstAppendMs < 0) this.firstAppendMs = nowMs
+    this.reusable.add(builder.dataLength, this.bytes.length)
     builder.append(batch, 0, batch.length)
     assert(builder.dataLength === this.bytes.length, 'The index covers all appended bytes')
   }

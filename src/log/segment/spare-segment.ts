@@ -6,13 +6,49 @@
 // later segment of this log, so recovery cannot take them for new ones. For that reason a spare
 // never passes to another log, and does not outlast a truncation or a restart.
 import { OperatingError } from '../../base/errors.ts'
-import { alignDown } from '../../base/units.ts'
+import { KiB, alignDown } from '../../base/units.ts'
 import { DIRECT_ALIGNMENT, type Disk, type DiskFile } from '../../ports/disk.ts'
+import { CRC_EXCLUDED_BYTES } from '../../record/header.ts'
 import type { OpenFiles } from '../cache/open-files.ts'
 import { ignoreTransient } from '../store/free-space.ts'
 
 /** Name of the spare in a partition's directory. An encrypted directory converts such a name. */
 export const SPARE_FILE_NAME = 'next.seg.spare'
+
+/** A write can tear at any multiple of this size. */
+const SECTOR_BYTES = 512
+/** Erasing pays off for this many blocks at first, and for one more in each further interval. */
+const ERASED_MIN = 8
+const ERASED_INTERVAL_BYTES = 64 * KiB
+const ERASED_MAX = 4096
+
+/**
+ * The start of a segment's file that is safe to overwrite. A batch's CRC leaves out its offset. If
+ * a sector ends between the two, a torn write can give an old batch a new offset, and recovery
+ * would accept it. Such batches are therefore erased before their file is reused.
+ */
+export class ReusableBytes {
+  /** The end of the batches that were examined. It stays 0 for a segment from an earlier run. */
+  end = 0
+  /** The positions of the blocks to erase. */
+  readonly blocks: number[] = []
+
+  /** Examines the batch in the bytes `[from, to)`, unless an earlier one was left out. */
+  add(from: number, to: number): void {
+    if (from !== this.end) return
+    if (from % SECTOR_BYTES > SECTOR_BYTES - CRC_EXCLUDED_BYTES) {
+      const blocksMax = Math.min(ERASED_MIN + from / ERASED_INTERVAL_BYTES, ERASED_MAX)
+      if (this.blocks.length >= blocksMax) return
+      this.blocks.push(alignDown(from + CRC_EXCLUDED_BYTES, DIRECT_ALIGNMENT))
+    }
+    this.end = to
+  }
+
+  /** Releases the memory, and rules out a reuse. */
+  forget(): void {
+    this.end = this.blocks.length = 0
+  }
+}
 
 /** The spare of one log. Its operations run one after the other. */
 export class SpareSegment {
@@ -29,10 +65,11 @@ export class SpareSegment {
   }
 
   /** Takes the file of a closed, sealed segment if it can. The caller then removes the segment. */
-  keep(segment: { readonly path: string; readonly dataLength: number }): Promise<void> {
+  keep(segment: { readonly path: string; readonly reusable: ReusableBytes }): Promise<void> {
     const { disk, openFiles } = this.#host
+    const { end, blocks } = segment.reusable
     return this.#enqueue(async () => {
-      if (this.#state !== 'none' || disk.renameUnshared === undefined) return
+      if (this.#state !== 'none' || end === 0 || disk.renameUnshared === undefined) return
       this.#state = 'unfinished'
       try {
         if (!(await disk.renameUnshared(segment.path, this.#path))) return await this.#remove()
@@ -41,8 +78,10 @@ export class SpareSegment {
         const open = (): Promise<DiskFile> => disk.open(this.#path, { mode: 'write' })
         await openFiles.withFile(open, async (file) => {
           // The footer would make the new segment look sealed.
-          const size = Math.min(segment.dataLength, await file.size())
-          await file.truncate(alignDown(size, DIRECT_ALIGNMENT))
+          const size = alignDown(Math.min(end, await file.size()), DIRECT_ALIGNMENT)
+          await file.truncate(size)
+          const zeros = new Uint8Array(DIRECT_ALIGNMENT)
+          for (const at of blocks) if (at < size) await file.writeBehind(at, zeros)
           await file.sync()
         })
         this.#state = 'ready'
