@@ -3,9 +3,11 @@
 import { describe, expect, it } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { KiB, MiB, offset } from '../../src/base/units.ts'
+import { QUARANTINE_FILE_NAME } from '../../src/log/journal/frame-file.ts'
 import type { StoreLoss } from '../../src/log/recovery/store-loss.ts'
 import { SPARE_FILE_NAME } from '../../src/log/segment/spare-segment.ts'
 import type { AckAfter } from '../../src/log/store/log-host.ts'
+import { HEADER_BYTES } from '../../src/record/header.ts'
 import type { SimDisk } from '../sim/disk.ts'
 import { Harness, TINY, partition } from './store-harness.ts'
 
@@ -138,6 +140,26 @@ describe('a commit to a segment', () => {
   })
 })
 
+describe('a log that returns to the journal', () => {
+  it('lets a shutdown end while appends wait for a full journal', async () => {
+    const h = await busy('fsync')
+    h.at(0).returnToJournal()
+    h.append(0, { size: LARGE })
+    const free = h.disk.faults.fill('journal/0')
+    await h.close()
+    free()
+    await (await restart(h, 'crash')).h.verify(0)
+  })
+
+  it('proves its last commits a second later', async () => {
+    const old = await busy('fsync')
+    old.at(0).returnToJournal()
+    await old.scheduler.advance(1000)
+    const { h } = await restart(old, 'crash', (bytes) => bytes.subarray(0, 30 * LARGE))
+    expect(h.store.ledger.get(partition(0)).syncedEnd).toBe(40)
+  })
+})
+
 describe('a recycled file', () => {
   const SPARE = `${DIRECTORY}/${SPARE_FILE_NAME}`
 
@@ -165,6 +187,36 @@ describe('a recycled file', () => {
     await h.verify(0)
     expect(old.disk.peek(h.at(0).active.path).length).toBeLessThan(3 * LARGE)
     expect(old.disk.paths().filter((path) => path.startsWith('damaged'))).toEqual([])
+  })
+
+  // The CRC leaves out the base offset, so the old batch would be valid under the new one.
+  it.each([8, 12, 17])(
+    'revives no old batch if a write tears at byte %i of a header',
+    async (at) => {
+      const size = 3 * 4096 - at - HEADER_BYTES
+      const old = await fresh('fsync')
+      await commit(old, 40, size)
+      await dropOldest(old)
+      old.at(0).roll()
+      await commit(old, 1, size)
+      const { path, end } = old.at(0).active
+      const torn = new Uint8Array(old.disk.peek(path))
+      expect(torn.length).toBeGreaterThan(39 * size)
+      await commit(old, 1, size)
+      torn.set(old.disk.peek(path).subarray(0, 3 * 4096))
+      old.disk.tamper(path, torn)
+      expect((await restart(old, 'crash')).h.at(0).nextOffset).toBe(end)
+    },
+  )
+
+  it('gives its space to a commit that finds the disk full', async () => {
+    const h = await busy('fsync')
+    await dropOldest(h)
+    expect(h.disk.has(SPARE)).toBe(true)
+    h.disk.leaveFree(0)
+    h.append(0, { size: LARGE })
+    await h.scheduler.advance(5000)
+    expect(h.models[0]?.acked).toBe(43)
   })
 
   it('loses its old batches when it is sealed', async () => {
@@ -214,6 +266,32 @@ describe('recovery', () => {
   it('notices damage to the last commit after a kill', async () => {
     const { h } = await restart(await busy('fsync'), 'kill', flip(0))
     expect(h.at(0)).toMatchObject({ nextOffset: 39, syncedEnd: 40 })
+  })
+
+  it('still notices that damage if the power fails after the cut', async () => {
+    const { scheduler, clock, disk, models } = await busy('fsync')
+    clock.kill()
+    disk.kill()
+    const damaged = flip(0)(new Uint8Array(disk.peek(SEGMENT)))
+    disk.tamper(SEGMENT, damaged)
+    let image: SimDisk | undefined
+    disk.faults.plan(() => {
+      if (disk.peek(SEGMENT).length < damaged.length) image ??= disk.copy()
+      return null
+    })
+    await Harness.open({ scheduler, disk, isSameBoot: true }, models, OPTIONS)
+    const h = await Harness.open({ scheduler, disk: must(image, 'image') }, models, OPTIONS)
+    expect([h.at(0).nextOffset, h.at(0).syncedEnd]).toEqual([39, 40])
+  })
+
+  it('starts after a clean stop although a quarantined log has lost its frames', async () => {
+    const { h } = await restart(await busy('fsync', 'fsync'), 'kill', flip(3))
+    h.append(1)
+    await h.close()
+    const { scheduler, disk, models } = h as SimHarness
+    disk.tamper(`${DIRECTORY}/${QUARANTINE_FILE_NAME}`, null)
+    disk.tamper(SEGMENT, flip(30)(new Uint8Array(disk.peek(SEGMENT))))
+    await (await Harness.open({ scheduler, disk }, models, OPTIONS, true, [0])).verify(1)
   })
 
   it('reports that it cannot prove a damaged end after a power cut', async () => {

@@ -127,6 +127,8 @@ export class SegmentCommit {
         this.#wake = null
       }
       host.ledger.update(identity, { skipsJournal: false })
+      // No tick follows, and the next checkpoint may be hours away.
+      host.background('save the ledger', host.ledger.save())
       isDurable = true
     } finally {
       this.#cancelTick?.()
@@ -193,7 +195,11 @@ export class SegmentCommit {
   }
 
   readonly #onDelay = ({ kind }: OperatingError): void => {
-    if (kind === 'full') this.#log.listener?.delayed()
+    if (kind !== 'full') return
+    this.#log.listener?.delayed()
+    // The spare may hold the very space that the round waits for.
+    this.leave()
+    this.#log.host.background('remove a spare segment', this.#spare.discard())
   }
 
   /** All logs tick at the same time, so that they share the writes of the ledger. */

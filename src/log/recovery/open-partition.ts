@@ -482,6 +482,11 @@ export class PartitionOpening {
       const path = must(this.#segments.at(-1), 'A hole is in a segment').path
       throw this.#corruptionError(path, hole.from, hole.to)
     }
+    if (this.#end < this.#provenEnd && this.#provenEnd > this.#entry.syncedEnd) {
+      // The broker recognizes a short log by its synced end. A power cut would void the marks.
+      this.#host.ledger.update(this.identity, { syncedEnd: this.#provenEnd })
+      await this.#host.ledger.save()
+    }
     this.#dismissHole()
     await this.#truncateExcess(hole !== null)
     await this.#dropUnreachable()
@@ -534,9 +539,6 @@ export class PartitionOpening {
     const isLost = files === 'present' && !this.#hasFiles
     // An epoch start beyond the end would look valid again once the log has grown past it.
     const isAhead = saved.epochAt(end) !== saved.latestEpoch
-    // The broker recognizes a short log by its synced end.
-    const isShort = end < this.#provenEnd && this.#provenEnd > this.#entry.syncedEnd
-    if (isShort) ledger.update(this.identity, { syncedEnd: this.#provenEnd })
     const mustSave = isLost || isAhead || this.#hasQuarantineFile || !ledger.isSaved(this.identity)
     if (mustSave || lineage.latestEpoch !== saved.latestEpoch) {
       ledger.update(this.identity, { lineage, files: isLost ? 'lost' : files })

@@ -109,7 +109,9 @@ export async function recoverLogs(
   await forEachConcurrent(begun, OPEN_CONCURRENCY, ([key, opening]) =>
     quarantineOnDamage(opening.identity, async () => adopt(key, await opening.finish())),
   )
-  if (damaged.size > 0) await quarantineFrames(host, journal, damaged, replayed.frames)
+  // After a clean shutdown the journal's frames are obsolete, and were not read.
+  if (damaged.size > 0 && !recovery.clean)
+    await quarantineFrames(host, journal, damaged, replayed.frames)
   if (!recovery.clean) {
     const { frames, bytes, torn } = replayed
     telemetry.log('info', 'journal replayed', { frames, bytes, torn, partitions: openings.size })

@@ -556,6 +556,11 @@ export class LogStore implements LogHost {
     if (this.#closed) return
     if (this.#commits.isScheduled) this.#commits.commit()
     this.#retryWrites()
+    for (const log of this.#logs.values()) {
+      // Waiting appends join the last round. In a full journal they would block the shutdown.
+      if (log.skipsJournal && this.#failure === null) log.stage(this.journal)
+      log.returnToJournal()
+    }
     this.#closed = true
     this.#space.stop()
     this.#lazyFlush.stop()
@@ -564,10 +569,8 @@ export class LogStore implements LogHost {
     let failure = this.#failure
     if (this.stalled) failure ??= new OperatingError('full', 'The disk of the journal is full')
     if (failure === null) {
-      for (const log of this.#logs.values()) log.returnToJournal()
       await this.#checkpointer.stop()
       await Promise.all(this.#background)
-      if (this.#commits.isScheduled) this.#commits.commit()
     }
     if (failure === null) {
       await this.#closeLogs().catch((error: unknown) => {
