@@ -18,7 +18,7 @@
 //   running ◀──unstall── stalled ◀──disk full── running ──I/O error──▶ failed
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { MiB } from '../../base/units.ts'
+import { KiB, MiB, alignUp } from '../../base/units.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { inRestoredDirectory } from '../store/directories.ts'
 import type { Frame } from './journal-format.ts'
@@ -28,6 +28,8 @@ import { StagedFrames } from './staged-frames.ts'
 
 /** Directory of the journal files, relative to the data directory. */
 export const JOURNAL_DIRECTORY = 'journal'
+/** One block of the file system. */
+const ZERO_BLOCK = new Uint8Array(4 * KiB)
 
 /** Path of a journal file by its slot number. */
 export const journalPath = (slot: number): string =>
@@ -291,7 +293,7 @@ export class Journal {
       at = 0
     }
     try {
-      current.file.writeNow(at, parts)
+      current.file.writeNow(at, this.#padded(parts))
     } catch (error) {
       if (isFull(error)) {
         this.#stall(error)
@@ -309,6 +311,20 @@ export class Journal {
     if (!current.preallocated) this.#rotateIfReady()
     if (!current.headerSynced) this.#syncHeader(current)
     return this.position
+  }
+
+  /**
+   * Fills the last block with zeros if the staged frames begin it. Otherwise the kernel would first
+   * read a block that has left the page cache, and the event loop would wait for the device.
+   */
+  #padded(parts: readonly Uint8Array[]): readonly Uint8Array[] {
+    const { at, preallocated } = this.#current
+    const end = at + this.#staged.bytes
+    const blockEnd = alignUp(end, ZERO_BLOCK.length)
+    const isNew = end < blockEnd && blockEnd - ZERO_BLOCK.length >= at
+    const isAllocated = preallocated && blockEnd <= this.#options.fileBytes
+    if (!isNew || !isAllocated || this.#disk.appendOnly === true) return parts
+    return [...parts, ZERO_BLOCK.subarray(0, blockEnd - end)]
   }
 
   /** Records that the committed frames are about to be acknowledged without a sync. */
