@@ -152,6 +152,10 @@ function propertiesOf(
     listeners: `${clients},CONTROLLER://${controller}`,
     'advertised.listeners': `${clients},CONTROLLER://${controller}`,
     'log.dirs': join(directory, 'data'),
+    // The kernel sizes the buffers, as it does for our brokers. Kafka's own are small for loopback.
+    'socket.send.buffer.bytes': '-1',
+    'socket.receive.buffer.bytes': '-1',
+    'replica.socket.receive.buffer.bytes': '-1',
     // Deleted topics leave the disk at once, so that runs do not add up.
     'log.segment.delete.delay.ms': '1000',
     'offsets.topic.replication.factor': String(nodes.length),

@@ -9,8 +9,8 @@ import type { Check, Figures, RowReport } from '../report.ts'
 import { SYSTEMS } from '../targets/target.ts'
 import type { AckAfter, System, Target } from '../targets/target.ts'
 
-/** Kafka warms up for two to six runs, until a run gains less than 10 % over the previous one. */
-const KAFKA_WARMUPS_MIN = 2
+/** Kafka warms up for three to six runs, until a run gains less than 10 % over the best one. */
+const KAFKA_WARMUPS_MIN = 3
 const KAFKA_WARMUPS_MAX = 6
 const KAFKA_GAIN = 1.1
 /** Pause between runs, so that one system's writeback does not slow the next. */
@@ -95,7 +95,7 @@ export async function warmUp(bench: Bench, run: () => Promise<Figures>): Promise
   for (let i = 1; i <= (bench.plan.isQuick ? 1 : KAFKA_WARMUPS_MAX); i++) {
     const { perSecond } = await run()
     if (i >= KAFKA_WARMUPS_MIN && perSecond < before * KAFKA_GAIN) return
-    before = perSecond
+    before = Math.max(before, perSecond)
   }
 }
 
