@@ -5,16 +5,28 @@ import { assert, must } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { Segment } from '../segment/segment.ts'
 import { ignoreTransient } from '../store/free-space.ts'
+import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { LogBounds, type LogStarts } from './log-start.ts'
-import type { PartitionLog } from './partition-log.ts'
-import { transactionSeedAt } from './transactions.ts'
+import { transactionSeedAt, type TransactionalLog } from './transactions.ts'
+
+/** The log whose front moves. */
+export interface ShrinkingLog extends TransactionalLog {
+  readonly host: LogHost
+  readonly identity: PartitionIdentity
+  readonly segments: Segment[]
+  readonly localStart: Offset
+  readonly nextOffset: Offset
+  readonly closed: boolean
+  withSegmentLock(change: () => Promise<void>): Promise<void>
+  removeSegment(segment: Segment): Promise<void>
+}
 
 /** The front of one log. */
 export class LogFront {
   readonly bounds: LogBounds
-  readonly #log: PartitionLog
+  readonly #log: ShrinkingLog
 
-  constructor(log: PartitionLog, starts: LogStarts) {
+  constructor(log: ShrinkingLog, starts: LogStarts) {
     this.#log = log
     this.bounds = new LogBounds(starts, (to) => this.#write(to))
   }
@@ -45,7 +57,7 @@ export class LogFront {
       await this.bounds.save({ log: start, local: start })
       this.#raise({ log: start, local: start })
     })
-    await log.dropSegmentsBelow(log.logStart)
+    await this.drop(log.logStart, (base) => ({ log: base, local: base }))
   }
 
   /** Deletes the segments entirely below `to` first, and saves the offsets in the background. */
