@@ -72,7 +72,10 @@ export class SpareSegment {
       if (this.#state !== 'none' || end === 0 || disk.renameUnshared === undefined) return
       this.#state = 'unfinished'
       try {
-        if (!(await disk.renameUnshared(segment.path, this.#path))) return await this.#remove()
+        if (!(await disk.renameUnshared(segment.path, this.#path))) {
+          await this.#remove()
+          return
+        }
         // A power cut must not bring back the old name with new content.
         await disk.syncDirectory(this.#directory)
         const open = (): Promise<DiskFile> => disk.open(this.#path, { mode: 'write' })
