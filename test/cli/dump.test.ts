@@ -232,6 +232,15 @@ describe('dump of damage', () => {
     expect(kind(cut, 'batch')).toHaveLength(found.length - 1)
   })
 
+  test('reports no damage in a spare, whose batches are deleted', async () => {
+    const cut = await readFile(await damaged(segments()[0] ?? '', 5_000, 'cut'))
+    const spare = join(folder, 'next.seg.spare')
+    for (const bytes of [cut, new Uint8Array(5_000)]) {
+      await writeFile(spare, bytes)
+      expect(await rows(spare)).toMatchObject([{ what: 'spare', bytes: 5_000 }])
+    }
+  })
+
   test('finds damaged frames of a journal, their headers too', async () => {
     const files = live.filter((file) => /\/\d{8}\.wal$/.test(file))
     const lists = await Promise.all(files.map((file) => rows(file)))

@@ -7,7 +7,7 @@ import { journalDecoder } from './journal.ts'
 import { ledgerDecoder } from './ledger.ts'
 import { raftLogDecoder } from './raft-log.ts'
 import { raftSnapshotDecoder, raftStateDecoder } from './raft-state.ts'
-import { segmentDecoder } from './segment.ts'
+import { segmentDecoder, spareDecoder } from './segment.ts'
 import {
   logStartDecoder,
   metaDecoder,
@@ -31,5 +31,6 @@ export const fileDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   journalDecoder(crypto),
   ledgerDecoder(crypto),
   tailDecoder(crypto),
+  spareDecoder,
   segmentDecoder(crypto),
 ]

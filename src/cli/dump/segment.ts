@@ -1,7 +1,7 @@
 // Decodes `<base>.seg`. A first pass finds the corrupt ranges, and a second lists the batches
 // between them. For a sealed segment it also lists the trailer and verifies the data against it.
 // Invalid bytes at the end of an active segment are always reported, because the file alone cannot
-// show whether they are a torn write or corruption.
+// show whether they are a torn write, the old bytes of a recycled file, or corruption.
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
@@ -14,6 +14,7 @@ import { readFooter } from '../../log/segment/sealed-segment.ts'
 import { SectionKind, looksSealed } from '../../log/segment/segment-format.ts'
 import type { SectionLocation, SegmentFooter } from '../../log/segment/segment-format.ts'
 import { verifySegment } from '../../log/segment/segment-verify.ts'
+import { SPARE_FILE_NAME } from '../../log/segment/spare-segment.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { HEADER_BYTES, baseOffset, batchLength, magic } from '../../record/header.ts'
 import type { DumpOptions, DumpRow, FileDecoder } from '../services.ts'
@@ -47,6 +48,17 @@ export const segmentDecoder = (crypto: Crypto): FileDecoder => ({
     name.endsWith('.seg') || (head.length >= HEADER_BYTES && magic(head, 0) === 2),
   dump: (path, options) => dumpSegment(crypto, path, options),
 })
+
+/** Describes the file that awaits reuse. The broker never reads it, so nothing in it is damage. */
+export const spareDecoder: FileDecoder = {
+  name: 'spare',
+  matches: (name) => name === SPARE_FILE_NAME,
+  async *dump(path, options) {
+    const window = await FileWindow.open(path, options)
+    await window.close()
+    yield { what: 'spare', bytes: window.size, text: 'a deleted segment that awaits reuse' }
+  },
+}
 
 async function* dumpSegment(
   crypto: Crypto,
@@ -118,7 +130,7 @@ async function* batchRows(
   }
   if (scan.fault !== null && gaps.length === 0) {
     const text = `${batchFaultName(scan.fault)}: no batch from offset ${scan.nextOffset} on`
-    yield damageRow(scan.end, limit, `${text}; a torn write, or damage`)
+    yield damageRow(scan.end, limit, `${text}; a torn write, a recycled file, or damage`)
   } else if (gaps.length === 0 && scan.end < limit) {
     yield { what: 'zeros', from: scan.end, to: limit }
   }
