@@ -41,7 +41,7 @@ async function busy(...levels: AckAfter[]): Promise<SimHarness> {
 
 /** Ends the process, changes the segment, and recovers without opening partition 0. */
 async function restart(
-  { scheduler, clock, disk, models }: SimHarness,
+  { scheduler, clock, disk, models }: Pick<SimHarness, 'scheduler' | 'clock' | 'disk' | 'models'>,
   how: 'kill' | 'crash',
   harm?: (bytes: Uint8Array) => Uint8Array,
 ): Promise<{ readonly h: Harness; readonly losses: StoreLoss[] }> {
@@ -149,6 +149,13 @@ describe('a log that returns to the journal', () => {
     await h.close()
     free()
     await (await restart(h, 'crash')).h.verify(0)
+  })
+
+  it('leaves no mark that a later power cut could tear', async () => {
+    const { scheduler, clock, disk: old, models } = await busy('fsync')
+    await scheduler.advance(2100)
+    for (const disk of [...old.crashImages(8)])
+      expect((await restart({ scheduler, clock, disk, models }, 'crash')).losses).toEqual([])
   })
 
   it('proves its last commits a second later', async () => {

@@ -129,6 +129,8 @@ export class SegmentCommit {
       host.ledger.update(identity, { skipsJournal: false })
       // No tick follows, and the next checkpoint may be hours away.
       host.background('save the ledger', host.ledger.save())
+      // A torn mark would leave the broker's replicas unproven after a power cut.
+      if (this.#log.settings.ackAfter === 'fsync') host.journal.requestSync()
       isDurable = true
     } finally {
       this.#cancelTick?.()
