@@ -159,10 +159,10 @@ export class ThreadPool<Job, Result> {
   }
 }
 
-/** The worker's side. An exception of `work` ends the thread. */
+/** The worker's side. An exception of `work` ends the thread. The main thread may import it. */
 export function serveJobs(work: (job: never, views: Uint8Array[]) => unknown): void {
-  const port = must(parentPort, 'A worker thread')
-  port.on('message', ({ job, bytes, lengths }: Message<never>) => {
+  const port = parentPort
+  port?.on('message', ({ job, bytes, lengths }: Message<never>) => {
     const startMs = performance.now()
     let at = 0
     const views = lengths.map((length) => bytes.subarray(at, (at += length)))
