@@ -127,8 +127,10 @@ function describeCommand(io: Io): Command {
       const found = await withClient(flags, io, (client) =>
         transactions.describeTransaction(client, id),
       )
-      const partitions = found.topics.flatMap(({ topic, partitions: indexes }) =>
-        indexes.map((index) => `${topic}-${index}`),
+      // The coordinator lists them in the order in which the producer's requests arrived.
+      const topics = found.topics.toSorted((a, b) => a.topic.localeCompare(b.topic))
+      const partitions = topics.flatMap(({ topic, partitions: indexes }) =>
+        indexes.toSorted((a, b) => a - b).map((index) => `${topic}-${index}`),
       )
       await printFields(io, { ...transactionRow(found), partitions }, flags.json === true)
     })
