@@ -164,30 +164,32 @@ test(
   }),
 )
 
-test.each(['intact', 'quarantined'])(
-  'A deleted partition directory is copied again (%s)',
-  (state) =>
-    scenario({ settings: SMALL_SEGMENTS }, async (it, cluster) => {
-      const machine = cluster.machine(3)
-      const values = await fill(it, 20)
-      const directory = `topics/${it.topic.topicId}/0`
-      if (state === 'quarantined') {
-        machine.kill()
-        await machine.disk.remove(directory)
-        await machine.start()
-        expect(cluster.logged('partition quarantined')).toHaveLength(1)
-      }
-      await machine.stop()
+test.each([
+  ['intact', Infinity],
+  ['quarantined', Infinity],
+  ['outside the journal', 1],
+])('A deleted partition directory is copied again (%s)', (state, largeCommitBytes) =>
+  scenario({ settings: SMALL_SEGMENTS, largeCommitBytes }, async (it, cluster) => {
+    const machine = cluster.machine(3)
+    const values = await fill(it, 20)
+    const directory = `topics/${it.topic.topicId}/0`
+    if (state !== 'intact') {
+      machine.kill()
       await machine.disk.remove(directory)
-      cluster.machine(1).kill()
       await machine.start()
-      await cluster.sleep(5000)
-      expect(await it.codeOfProduce(it.metadata.leader, ['x'])).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
-      await cluster.machine(1).start()
-      await it.caughtUp(3)
-      await it.moveTo([3])
-      expect(await it.values()).toEqual(values)
-    })(),
+      expect(cluster.logged('partition quarantined')).toHaveLength(Number(state === 'quarantined'))
+    }
+    await machine.stop()
+    await machine.disk.remove(directory)
+    cluster.machine(1).kill()
+    await machine.start()
+    await cluster.sleep(5000)
+    expect(await it.codeOfProduce(it.metadata.leader, ['x'])).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+    await cluster.machine(1).start()
+    await it.caughtUp(3)
+    await it.moveTo([3])
+    expect(await it.values()).toEqual(values)
+  })(),
 )
 
 /** Restarts a broker, which empties its caches, with a flipped bit in its first segment. */
