@@ -14,7 +14,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { MiB, type Offset } from '../../base/units.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import type { Segment } from '../segment/segment.ts'
-import { SpareSegment } from '../segment/spare-segment.ts'
+import { SpareSegment } from '../recycling/spare-segment.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 import type { LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 

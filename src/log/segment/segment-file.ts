@@ -13,7 +13,7 @@ import { alignUp } from '../../base/units.ts'
 import { DIRECT_ALIGNMENT, type DamageHandler, type DiskFile } from '../../ports/disk.ts'
 import type { OpenFiles, SuspendableFile } from '../cache/open-files.ts'
 import { openOrReplace, writeOrPad, type LostFileHost } from './lost-file.ts'
-import type { SpareSegment } from './spare-segment.ts'
+import type { SpareSegment } from '../recycling/spare-segment.ts'
 
 /** The location of a segment file, relative to the data directory. */
 export interface SegmentFileLocation {

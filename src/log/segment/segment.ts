@@ -20,7 +20,7 @@ import { FOOTER_BYTES, decodeFooter } from './segment-format.ts'
 import type { PreparedCheckpoint } from './segment-tail.ts'
 import { SegmentTail } from './segment-tail.ts'
 import type { SparseIndex } from './sparse-index.ts'
-import { ReusableBytes } from './spare-segment.ts'
+import { ReusableBytes } from '../recycling/reusable-bytes.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 
 /** Minimum data between two sidecar checkpoints. */

@@ -5,50 +5,15 @@
 // The file keeps its old batches until they are overwritten. Their offsets lie below those of any
 // later segment of this log, so recovery cannot take them for new ones. For that reason a spare
 // never passes to another log, and does not outlast a truncation or a restart.
-import { OperatingError } from '../../base/errors.ts'
-import { KiB, alignDown } from '../../base/units.ts'
+import { alignDown } from '../../base/units.ts'
 import { DIRECT_ALIGNMENT, type Disk, type DiskFile } from '../../ports/disk.ts'
-import { CRC_EXCLUDED_BYTES } from '../../record/header.ts'
 import type { OpenFiles } from '../cache/open-files.ts'
+import { isAbsent } from '../store/directories.ts'
 import { ignoreTransient } from '../store/free-space.ts'
+import type { ReusableBytes } from './reusable-bytes.ts'
 
 /** Name of the spare in a partition's directory. An encrypted directory converts such a name. */
 export const SPARE_FILE_NAME = 'next.seg.spare'
-
-/** A write can tear at any multiple of this size. */
-const SECTOR_BYTES = 512
-/** Erasing pays off for this many blocks at first, and for one more in each further interval. */
-const ERASED_MIN = 8
-const ERASED_INTERVAL_BYTES = 64 * KiB
-const ERASED_MAX = 4096
-
-/**
- * The start of a segment's file that is safe to overwrite. A batch's CRC leaves out its offset. If
- * a sector ends between the two, a torn write can give an old batch a new offset, and recovery
- * would accept it. Such batches are therefore erased before their file is reused.
- */
-export class ReusableBytes {
-  /** The end of the batches that were examined. It stays 0 for a segment from an earlier run. */
-  end = 0
-  /** The positions of the blocks to erase. */
-  readonly blocks: number[] = []
-
-  /** Examines the batch in the bytes `[from, to)`, unless an earlier one was left out. */
-  add(from: number, to: number): void {
-    if (from !== this.end) return
-    if (from % SECTOR_BYTES > SECTOR_BYTES - CRC_EXCLUDED_BYTES) {
-      const blocksMax = Math.min(ERASED_MIN + from / ERASED_INTERVAL_BYTES, ERASED_MAX)
-      if (this.blocks.length >= blocksMax) return
-      this.blocks.push(alignDown(from + CRC_EXCLUDED_BYTES, DIRECT_ALIGNMENT))
-    }
-    this.end = to
-  }
-
-  /** Releases the memory, and rules out a reuse. */
-  forget(): void {
-    this.end = this.blocks.length = 0
-  }
-}
 
 /** The spare of one log. Its operations run one after the other. */
 export class SpareSegment {
@@ -89,8 +54,7 @@ export class SpareSegment {
         })
         this.#state = 'ready'
       } catch (error) {
-        ignoreAbsent(error)
-        await this.#remove()
+        await this.#giveUp(error)
       }
     })
   }
@@ -105,8 +69,7 @@ export class SpareSegment {
         this.#state = 'none'
         return true
       } catch (error) {
-        ignoreAbsent(error)
-        await this.#remove()
+        await this.#giveUp(error)
         return false
       }
     })
@@ -115,6 +78,12 @@ export class SpareSegment {
   /** Deletes the spare, if any. */
   discard(): Promise<void> {
     return this.#enqueue(() => this.#remove())
+  }
+
+  /** A log does without a spare if someone has deleted the file, or if the disk is nearly full. */
+  #giveUp(error: unknown): Promise<void> {
+    if (!isAbsent(error)) ignoreTransient(error)
+    return this.#remove()
   }
 
   async #remove(): Promise<void> {
@@ -128,9 +97,4 @@ export class SpareSegment {
     this.#queue = result.catch(() => undefined)
     return result
   }
-}
-
-/** A log does without a spare if someone has deleted the file, or if the disk is short of space. */
-function ignoreAbsent(error: unknown): void {
-  if (!(error instanceof OperatingError && error.kind === 'absent')) ignoreTransient(error)
 }
