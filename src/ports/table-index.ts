@@ -1,0 +1,113 @@
+// The index of one replica of a table: an embedded database that finds records by key. It is a
+// cache of the log. It is never synced, and a damaged or missing one is built again.
+//
+// Calls on one index take effect in the order in which they are made, so a read sees every earlier
+// `apply`, even one that has not resolved. Errors are OperatingErrors: after `corrupt` the caller
+// resets the index, and after `retry`, as on a full disk, the failed call has changed nothing.
+import type { Filter, IndexSpec, KeyRange, Query, Term } from './gateway/tables.ts'
+
+/** A record of the table. */
+export interface Row {
+  readonly key: Uint8Array
+  readonly revision: number
+  readonly timestampMs: number
+  readonly expiresMs: number | null
+  readonly contentType: string | null
+  /** The record's causal header. If it has one, `value` holds all siblings. */
+  readonly causal: Uint8Array | null
+  /** Null is a deletion. */
+  readonly value: Uint8Array | null
+}
+
+/** The position of an index in its log. */
+export interface Applied {
+  /** All records below this offset are applied. */
+  readonly offset: number
+  /** The leader epoch of the last one, which reveals a log that has been replaced. */
+  readonly epoch: number
+}
+
+/** A stretch of the log. Its rows never replace a row with a higher revision. */
+export interface Update {
+  /** Whole record batches, in order. The rows of a transaction wait for its marker. */
+  readonly batches: Uint8Array
+  /** Records below this offset are skipped. */
+  readonly from: number
+  readonly to: Applied
+}
+
+/** The row of a key, which may be a deletion. */
+export interface Found {
+  readonly row: Row | null
+  /** The producer id of an open transaction that has written the key, or -1. */
+  readonly lockedBy: number
+}
+
+/** The settings of an index. */
+export interface IndexSettings {
+  readonly historyMs: number
+  /** How long the row of a deletion stays. */
+  readonly deletionsMs: number
+  readonly indexes: readonly IndexSpec[]
+}
+
+/** The limits of one result. The first row may exceed `bytesMax`. */
+export interface RowLimits {
+  readonly rowsMax: number
+  readonly bytesMax: number
+  readonly isDescending: boolean
+  /** Rows that expire at or before this time are omitted. */
+  readonly nowMs: number
+}
+
+/** Rows in order. */
+export interface Rows<R = Row> {
+  readonly rows: readonly R[]
+  readonly hasMore: boolean
+}
+
+/** The place of a row in the order of a query. */
+export interface SortKey {
+  readonly term: Term
+  readonly key: Uint8Array
+}
+
+/** The state of an index. */
+export interface IndexStatus {
+  readonly applied: Applied
+  readonly keys: number
+  /** The built share of each secondary index, from 0 to 1. */
+  readonly indexProgress: Readonly<Record<string, number>>
+}
+
+/** One replica's index. */
+export interface TableIndex {
+  status(): Promise<IndexStatus>
+  /** Secondary indexes are built and dropped in small steps, between other calls. */
+  configure(settings: IndexSettings): Promise<void>
+  /** Stores the rows and the position together. */
+  apply(update: Update): Promise<void>
+  get(keys: readonly Uint8Array[]): Promise<readonly Found[]>
+  /** Returns the kept versions of a key with revisions in `[from, to)`. */
+  history(key: Uint8Array, span: { from: number; to: number }, limits: RowLimits): Promise<Rows>
+  /** Omits deletions. */
+  scan(range: KeyRange, limits: RowLimits): Promise<Rows>
+  query(query: Query, after: SortKey | null, limits: RowLimits): Promise<Rows<Row & SortKey>>
+  count(filter: Filter | null, nowMs: number): Promise<number>
+  /** Returns the keys that have expired, earliest first. */
+  expired(nowMs: number, keysMax: number): Promise<readonly Uint8Array[]>
+  /** Removes old versions and old deletions. */
+  prune(nowMs: number): Promise<void>
+  /** Empties the index, even a damaged one. */
+  reset(): Promise<void>
+  close(): Promise<void>
+}
+
+/** The indexes of one broker. */
+export interface TableEngine {
+  /** Opens an index, or creates an empty one. `name` is a file name. */
+  open(name: string): Promise<TableIndex>
+  /** Deletes the files of all indexes that are closed and not listed. */
+  keepOnly(names: readonly string[]): Promise<void>
+  close(): Promise<void>
+}
