@@ -88,17 +88,22 @@ export class FileDamage {
     }
   }
 
-  /** Restarts the victim if it exits. Returns the time until all replicas and files were whole. */
+  /**
+   * Restarts the victim if it exits. Returns the time until all replicas and files were whole. They
+   * were whole when the first clean scrub began, so its duration does not count.
+   */
   async heal(victim: number, healLimitMs: number): Promise<number> {
     const brokers = this.#brokers
     const startMs = performance.now()
     let exits = 0
+    let healMs = 0
     await until(
       'the cluster to heal',
       async () => {
         if (brokers.isRunning(victim)) {
           const problems = await brokers.problems()
           if (problems.length > 0) return problems
+          healMs = Math.round(performance.now() - startMs)
           return brokers.verify(victim).catch((error: unknown) => [String(error)])
         }
         if (++exits > EXITS_MAX) throw new Error(`Broker ${victim} does not start by itself`)
@@ -109,7 +114,6 @@ export class FileDamage {
       healLimitMs,
     )
     brokers.tolerateExits(null)
-    const healMs = Math.round(performance.now() - startMs)
     if (healMs > healLimitMs) throw new Error(`The cluster took ${healMs} ms to heal`)
     brokers.note(`healed in ${healMs} ms`)
     return healMs

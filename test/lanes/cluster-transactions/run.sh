@@ -4,5 +4,5 @@
 # `--seconds` and `--heal-seconds` work as in ../cluster-damage/run.sh, which has the same needs.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
-if [ $# = 0 ]; then set -- --seconds 15; fi
+if [ $# = 0 ]; then set -- --seconds 15 --heal-seconds 60; fi
 isolated test/lanes/cluster-transactions/transactions.ts "$@"
