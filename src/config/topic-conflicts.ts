@@ -33,6 +33,7 @@ export function* topicConflicts(context: ConflictContext): Generator<string> {
     }
   }
   if (booleanOf(configs.get('remote.storage.enable') ?? 'false')) yield* tierConflicts(context)
+  if (booleanOf(configs.get('table.enable') ?? 'false')) yield* tableConflicts(context)
   const unknown = listItems(configs.get('tier.stores') ?? '').find(
     (name) => !context.stores.includes(name),
   )
@@ -41,6 +42,16 @@ export function* topicConflicts(context: ConflictContext): Generator<string> {
       `Invalid value ${unknown} for setting tier.stores: this broker has no such store; it has ` +
       `${context.stores.join(', ')}; add others with --mirror NAME=URL`
     )
+  }
+}
+
+/** Yields the conflicts of a table. It sets its own policy, because a default may change. */
+function* tableConflicts({ configs, text }: ConflictContext): Generator<string> {
+  if (configs.get('cleanup.policy') !== 'compact') {
+    yield 'table.enable=true needs cleanup.policy=compact: use table.ttl.ms to expire keys'
+  }
+  if (text('replication.mode') === 'available') {
+    yield 'table.enable=true contradicts replication.mode=available, which can lose records'
   }
 }
 

@@ -1,6 +1,7 @@
 // The table of topic settings: all those of Kafka 4.3, plus Stratalog's own. Defaults are defined
 // only here and in the broker table. An ignored Kafka setting is marked with `noEffect`. A value
 // that requests a guarantee the broker cannot give is rejected.
+import { indexesFault } from '../table/indexes.ts'
 import type { Setting } from './setting.ts'
 import { INT_MAX, LONG_MAX, listItems, rowsOf } from './setting.ts'
 
@@ -12,6 +13,8 @@ const double = rowsOf('double')
 const list = rowsOf('list')
 
 const HOUR_MS = 3_600_000
+/** A hundred years. A time plus this much is still an exact number. */
+const TABLE_MS_MAX = 876_000 * HOUR_MS
 const FIXED_LEVEL =
   'The broker recompresses at a fixed level. ' +
   'Set the level in the producer and use compression.type=producer instead.'
@@ -368,6 +371,27 @@ const tier: readonly Setting[] = [
   ),
 ]
 
+const table: readonly Setting[] = [
+  boolean('table.enable', 'false', 'Whether a compacted topic can be read and written by key.'),
+  string(
+    'table.conflicts',
+    'ordered',
+    'How a table treats concurrent writers. It cannot change while the topic is a table.',
+    { oneOf: ['ordered', 'siblings', 'last-write-wins'] },
+  ),
+  long('table.ttl.ms', 0, 'Time to live of the keys that have none of their own; 0 is unlimited.', {
+    min: 0,
+    max: TABLE_MS_MAX,
+  }),
+  long('table.history.ms', 0, 'How long a replaced value of a table stays readable.', {
+    min: 0,
+    max: TABLE_MS_MAX,
+  }),
+  list('table.indexes', '', 'Secondary indexes of a table, each as name:$.json.path.', {
+    check: (value) => indexesFault(listItems(value)),
+  }),
+]
+
 /** All topic settings, sorted by name. */
 export const TOPIC_SETTINGS: readonly Setting[] = [
   ...retention,
@@ -375,6 +399,7 @@ export const TOPIC_SETTINGS: readonly Setting[] = [
   ...records,
   ...durability,
   ...tier,
+  ...table,
 ].sort((a, b) => (a.name < b.name ? -1 : 1))
 
 const byName = new Map(TOPIC_SETTINGS.map((setting) => [setting.name, setting]))

@@ -1,5 +1,7 @@
 // Converts a topic's settings from text to typed values and derives its quorum sizes. The text must
 // already be validated. Defaults and limits are in topic-settings.ts.
+import type { TableSpec } from '../ports/gateway/tables.ts'
+import { indexesOf } from '../table/indexes.ts'
 import { booleanOf, listItems, numberOf } from './setting.ts'
 import type {
   ACK_AFTER,
@@ -45,6 +47,8 @@ export interface TopicSettings {
   readonly allowsUncleanElection: boolean
   readonly minInsyncReplicas: number
   readonly replicationMode: (typeof REPLICATION_MODES)[number]
+  /** Null unless the topic is a table. */
+  readonly table: TableSpec | null
 }
 
 /**
@@ -67,7 +71,15 @@ export const topicValues = (
     const [local, total] = [number(name), number(totalName)]
     return local === -2 || (total >= 0 && (local < 0 || local > total)) ? total : local
   }
-  const minCompactionLagMs = number('min.compaction.lag.ms')
+  const table: TableSpec | null = booleanOf(text('table.enable'))
+    ? {
+        conflicts: text('table.conflicts') as TableSpec['conflicts'],
+        ttlMs: number('table.ttl.ms'),
+        historyMs: number('table.history.ms'),
+        indexes: indexesOf(listItems(text('table.indexes'))),
+      }
+    : null
+  const minCompactionLagMs = Math.max(number('min.compaction.lag.ms'), table?.historyMs ?? 0)
   const ackAfter = isCached && !isSet('ack.after') ? 'memory' : text('ack.after')
   return {
     isDeleting: policies.includes('delete'),
@@ -100,6 +112,7 @@ export const topicValues = (
     allowsUncleanElection: booleanOf(text('unclean.leader.election.enable')),
     minInsyncReplicas: number('min.insync.replicas'),
     replicationMode: text('replication.mode') as TopicSettings['replicationMode'],
+    table,
   }
 }
 

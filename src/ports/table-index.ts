@@ -45,6 +45,11 @@ export interface Found {
 
 /** The settings of an index. */
 export interface IndexSettings {
+  /**
+   * The time to live of rows without their own expiry, or 0. It applies when a row is read, so a
+   * change affects stored rows. `Row.expiresMs` stays the record's own.
+   */
+  readonly ttlMs: number
   readonly historyMs: number
   /** How long the row of a deletion stays. */
   readonly deletionsMs: number
