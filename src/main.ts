@@ -35,6 +35,7 @@ import { RejectionLog } from './security/tls/rejection-log.ts'
 import type { ObjectStore } from './ports/object-store.ts'
 import type { Telemetry } from './ports/telemetry.ts'
 import type { NamedStore } from './tier/tier-store.ts'
+import type { HostOptions } from './table/index/messages.ts'
 import { VERSION } from './base/version.ts'
 import { Settings } from './config/settings.ts'
 import { createClock } from './platform/clock.ts'
@@ -44,6 +45,7 @@ import { createCrypto } from './platform/crypto.ts'
 import type { DescriptorShares } from './platform/descriptors/limit.ts'
 import {
   descriptorLimit,
+  indexShare,
   shareDescriptors,
   smallLimitWarning,
 } from './platform/descriptors/limit.ts'
@@ -196,6 +198,11 @@ async function assemble(
       telemetry,
       logLevels: telemetry.logLevels,
       openStores: values.usesStore ? open : null,
+      openTableEngine: tableEngine(options.memory === true ? null : dataDirectory, {
+        clock: ports.clock,
+        telemetry,
+        descriptors,
+      }),
     },
     {
       settings,
@@ -224,14 +231,34 @@ async function assemble(
   }
 }
 
+/** The root of a thread is .ts in a checkout and .js in the built package. */
+const threadEntry = (name: string): URL =>
+  new URL(`./${name}.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url)
+
+/** Returns the loader of the tables' engine. Without a directory, the indexes are in memory. */
+function tableEngine(
+  directory: string | null,
+  deps: { clock: Clock; telemetry: Telemetry; descriptors: DescriptorShares | null },
+): BrokerPorts['openTableEngine'] {
+  const { clock, telemetry, descriptors } = deps
+  return async (key) => {
+    const { IndexEngine } = await import('./table/index/engine.ts')
+    const { startThread } = await import('./platform/tables/thread.ts')
+    const folder = directory && path.join(directory, 'tables')
+    const options: HostOptions = {
+      files: folder === null ? null : { folder, bootId: await readBootId(), key },
+      limits: descriptors === null ? {} : { connectionsMax: indexShare(descriptors) },
+    }
+    const plan = { entry: threadEntry('table-thread'), options, telemetry }
+    return new IndexEngine(clock, (...listeners) => startThread(plan, ...listeners))
+  }
+}
+
 /** Creates the threads that validate large batches. None starts before such a batch arrives. */
 function validationPorts(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): ValidationPorts {
-  // The entry point is .ts in a checkout and .js in the built package.
-  const name = import.meta.url.endsWith('.ts') ? './validator-thread.ts' : './validator-thread.js'
-  const entry = new URL(name, import.meta.url)
   const threads = new ThreadPool<readonly BatchRules[], BatchVerdict[]>({
     name: 'validator',
-    entry,
+    entry: threadEntry('validator-thread'),
     clock,
     telemetry,
   })

@@ -1,6 +1,13 @@
 // Compares, formats and concatenates byte arrays without depending on Node's Buffer.
 import { assert } from './assert.ts'
 
+/** Compares in the order of unsigned bytes. A prefix comes first. */
+export function compareBytes(a: Uint8Array, b: Uint8Array): number {
+  const length = Math.min(a.length, b.length)
+  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return (a[i] as number) - (b[i] as number)
+  return a.length - b.length
+}
+
 /** Whether `a` and `b` have equal content. The comparison is not constant-time. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false

@@ -17,6 +17,7 @@ import {
   checkKeys,
   decryptedView,
   encryptExistingFiles,
+  tableKeyOf,
 } from './security/disk-encryption.ts'
 
 const NAME = 'meta.json'
@@ -72,6 +73,8 @@ export class DataDirectory implements MemberStore {
   readonly file: TwinFile
   /** The damaged copies of files that opening has replaced. */
   readonly repaired: string[] = []
+  /** Encrypts the indexes of tables. Null in a plaintext directory. */
+  tableKey: Uint8Array | null = null
   readonly nodeId: number
   /** True if the last shutdown was clean or the directory is new. */
   readonly wasClean: boolean
@@ -139,6 +142,7 @@ export class DataDirectory implements MemberStore {
     const damaged = await repairDirectoryKeys(disk)
     if (damaged !== null) this.repaired.push(damaged)
     this.#decrypted = decryptedView(disk, encryption, keys)
+    this.tableKey = tableKeyOf(encryption, keys)
     if (keys.state === 'encrypted') return
     // The format must keep older versions out before the first file changes.
     await this.#writeMeta(this.wasClean)

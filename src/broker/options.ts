@@ -10,6 +10,7 @@ import type { InitialCredential } from '../security/sasl/initial-credentials.ts'
 import type { Address, Network } from '../ports/network.ts'
 import type { NamedStore } from '../tier/tier-store.ts'
 import type { LogLevels, Telemetry } from '../ports/telemetry.ts'
+import type { TableEngine } from '../ports/table-index.ts'
 import type { TlsTransport } from '../ports/tls.ts'
 import type { DiskEncryption } from './security/disk-encryption.ts'
 import type { ValidationPorts } from './append/prevalidator.ts'
@@ -44,6 +45,11 @@ export interface BrokerPorts {
    * data directory is locked, because a store may be located inside it.
    */
   readonly openStores: (() => Promise<readonly NamedStore[]>) | null
+  /**
+   * Loads the engine of the tables, which the caller closes. Called only while the data directory
+   * is locked, with its `tableKey`.
+   */
+  readonly openTableEngine: (key: Uint8Array | null) => Promise<TableEngine>
 }
 
 /** Options of `Broker.open`. */

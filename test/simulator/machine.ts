@@ -12,6 +12,7 @@ import type { BrokerOptions, BrokerPorts } from '../../src/broker/broker.ts'
 import type { Shared } from '../../src/broker/services/wiring.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { diskEncryption, encryptsHarnesses } from '../log/encrypted/support.ts'
+import { memoryFiles } from '../../src/platform/tables/sqlite.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { SimClock } from '../sim/clock.ts'
 import type { Scheduler, SimClockOptions } from '../sim/clock.ts'
@@ -20,6 +21,7 @@ import { SimDisk } from '../sim/disk.ts'
 import type { SimDiskOptions } from '../sim/disk.ts'
 import type { SimNetwork } from '../sim/network.ts'
 import type { SimBucket, SimObjectStore } from '../sim/object-store.ts'
+import { inProcessEngine } from '../sim/table-engine.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
 import { Files } from './files.ts'
 import { TOOLS } from './records.ts'
@@ -70,6 +72,8 @@ export class Machine {
   settings: Record<string, string>
   /** Assign an earlier `disk.copy()` while the machine is down to restore a backup. */
   disk: SimDisk
+  /** The indexes of tables. A kill keeps their last commits, and a power cut loses them. */
+  indexes = memoryFiles()
   /** Null runs the broker without an object store. */
   bucket: SimBucket | null
   /** Further buckets, by their names in `store.mirrors`. */
@@ -185,6 +189,7 @@ export class Machine {
   powerCut(): void {
     this.#end('powered off')
     this.disk.crash()
+    this.indexes = memoryFiles()
     this.#boots++
   }
 
@@ -192,6 +197,7 @@ export class Machine {
   wipe(): void {
     this.kill()
     this.disk = this.#emptyDisk()
+    this.indexes = memoryFiles()
   }
 
   /** Suspends the process like SIGSTOP. */
@@ -229,6 +235,7 @@ export class Machine {
       telemetry,
       watchAssertions: (watcher) => this.#world.watchAssertions(this.id, watcher),
       openStores: stores.length === 0 ? null : () => Promise.resolve(stores),
+      openTableEngine: () => Promise.resolve(inProcessEngine({ ...TOOLS, clock }, this.indexes)),
     }
   }
 

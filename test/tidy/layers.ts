@@ -29,6 +29,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/broker': 8,
   'src/main.ts': 9,
   'src/validator-thread.ts': 9,
+  'src/table-thread.ts': 9,
   'src/cli': 10,
 }
 
@@ -61,7 +62,13 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
 
 /** Allowed importers of the folders outside the layer order. */
 const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
-  'src/platform': ['src/main.ts', 'src/validator-thread.ts', 'src/cli', 'edge/entry'],
+  'src/platform': [
+    'src/main.ts',
+    'src/validator-thread.ts',
+    'src/table-thread.ts',
+    'src/cli',
+    'edge/entry',
+  ],
   adapters: ['src/main.ts', 'src/cli', 'edge/entry'],
   edge: ['src/main.ts', 'src/cli', 'edge/entry'],
   'edge/entry': ['src/cli'],
@@ -127,7 +134,7 @@ const GLOBALS: ReadonlySet<string> = new Set([
 
 /** Returns the layer table key for a path, or null if it has none. */
 export function partOf(path: string): string | null {
-  if (path === 'src/main.ts' || path === 'src/validator-thread.ts') return path
+  if (/^src\/(main|validator-thread|table-thread)\.ts$/.test(path)) return path
   const [first, second] = path.split('/')
   if (first === 'src' && second !== undefined && path.split('/').length > 2) return `src/${second}`
   if (first === 'edge' && (second === 'entry' || second === 'client')) return `edge/${second}`

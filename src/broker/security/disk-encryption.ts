@@ -1,6 +1,7 @@
 // Decides whether a data directory is encrypted, and prepares it: creates its keys, encrypts its
 // existing files and follows a change of the master key. The checks only read, so a start with a
 // wrong or missing key changes nothing.
+import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { GiB } from '../../base/units.ts'
 import type { Keyring } from '../../encryption/keyring.ts'
@@ -60,6 +61,10 @@ export const decryptedView = (
   { keys }: DirectoryKeys,
 ): EncryptedDisk =>
   new EncryptedDisk(disk, new FileKeys({ cipher, crypto: keyring.ports.crypto }, keys))
+
+/** Returns the key of the tables' indexes. They are built again when it changes. */
+export const tableKeyOf = ({ cipher }: DiskEncryption, { keys }: DirectoryKeys): Uint8Array =>
+  cipher.derive(must(keys.at(-1), 'A directory has a key'), new TextEncoder().encode('tables'))
 
 /** Makes the active master key the only one that the directory needs. */
 export async function activateKeys(

@@ -21,10 +21,11 @@ export interface Conversion {
   onProgress(bytes: number): void
 }
 
-/** Durably encrypts all plaintext files, and deletes the tier's disk cache and damaged files. */
+/** Durably encrypts all plaintext files, and deletes caches, indexes and damaged files. */
 export async function convertDirectory(conversion: Conversion): Promise<void> {
   const { stored } = conversion
   await stored.remove('cache')
+  await stored.remove('tables')
   await stored.remove(ASIDE_DIRECTORY)
   await stored.syncDirectory('')
   const buffer = new Uint8Array(MiB)

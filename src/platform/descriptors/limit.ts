@@ -19,6 +19,8 @@ const SEGMENTS_MIN = 16
 const SEGMENTS_RECOMMENDED = 256
 /** The limit on pending TLS handshakes of all client listeners. It also bounds their memory. */
 const HANDSHAKES_MAX = 1024
+/** The limit on open indexes of tables. It also bounds their memory. */
+const INDEXES_MAX = 512
 /** A cap for systems that report "unlimited". */
 const LIMIT_MAX = 1_048_576
 
@@ -100,6 +102,13 @@ export function shareDescriptors(limit: number, demand: DescriptorDemand): Descr
   const segments = Math.max(SEGMENTS_MIN, rest - connections - http)
   return { connections, http, segments, reserved: RESERVED }
 }
+
+/**
+ * Returns the limit on open indexes of tables, which have two descriptors each. They borrow from
+ * the share of the segments, whose idle files close when no descriptor is free.
+ */
+export const indexShare = ({ segments }: DescriptorShares): number =>
+  Math.min(INDEXES_MAX, Math.floor(segments / 4))
 
 /** Returns the limit on pending TLS handshakes for each of `listeners`. */
 export const handshakeShare = (limit: number, listeners: number): number =>
