@@ -5,6 +5,7 @@ import type { Clock } from '../src/ports/clock.ts'
 import type { Compression } from '../src/ports/compression.ts'
 import type { Crypto } from '../src/ports/crypto.ts'
 import type { Queues } from '../src/ports/gateway/queues.ts'
+import type { Tables } from '../src/ports/gateway/tables.ts'
 import type { Transactor } from '../src/ports/gateway/transactor.ts'
 import type { Upstream } from '../src/ports/upstream.ts'
 import type { Brokers } from './upstream/brokers.ts'
@@ -68,7 +69,9 @@ export interface GatewayDeps {
   readonly transactor?: Transactor
   /** Serves queues. Only a gateway inside a broker has them. */
   readonly queues?: Queues
-  /** The brokers to which a standalone gateway forwards transactions and queue requests. */
+  /** Serves tables. Only a gateway inside a broker has them. */
+  readonly tables?: Tables
+  /** The brokers to which a standalone gateway forwards transactions, queues and tables. */
   readonly forwarder?: Pick<Brokers, 'send'>
   /** Forwards requests to a broker if they would need many subrequests here. */
   readonly relay?: Relay

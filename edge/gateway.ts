@@ -20,6 +20,7 @@ import { mountPages } from './routes/pages.ts'
 import { queueRoutes } from './routes/queues.ts'
 import { readRoutes } from './routes/read.ts'
 import { receiptRoutes } from './routes/receipts.ts'
+import { tableRoutes } from './routes/tables.ts'
 import { tailRoutes } from './routes/tail.ts'
 import { topicRoutes } from './routes/topics.ts'
 import { transactionRoutes } from './routes/transactions.ts'
@@ -43,6 +44,8 @@ const EXPOSED_HEADERS = [
   'stratalog-ranges',
   'stratalog-search-ends',
   'stratalog-cut',
+  'stratalog-context',
+  'stratalog-expires',
 ]
 
 const PROBES = [
@@ -101,6 +104,7 @@ export function createGateway(deps: GatewayDeps): Hono {
     ...groupRoutes(deps),
     ...transactionRoutes(deps, topics),
     ...queueRoutes(deps),
+    ...tableRoutes(deps, topics, tail),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
     ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),

@@ -28,7 +28,7 @@ export interface Operation {
   readonly responses: Readonly<Record<number, ResponseSpec>>
 }
 
-/** An operation, the right that it needs on its `{topic}` or `{group}`, and its handler. */
+/** An operation, its handler, and the right that it needs on the first name in its path. */
 export interface Route extends Operation, Pick<GuardedRoute, 'needs' | 'quota' | 'hint'> {
   handle(context: Context): Response | Promise<Response>
 }
@@ -45,10 +45,12 @@ export interface ResponseSpec {
 /** Registers routes with the app. If `guard` is set, it checks every request first. */
 export function mount(app: Hono, routes: readonly Route[], guard: Guard | null): void {
   for (const route of routes) {
-    const path = route.path.replaceAll(/\{(\w+)\}/g, ':$1')
+    // A key is the rest of the path.
+    const path = route.path.replaceAll(/\{(\w+)\}/g, ':$1').replace(/:key$/, ':key{[^]*}')
+    const name = /:(topic|table|group)\b/.exec(path)?.[1]
     app.on(route.method, path, (context: Context): Response | Promise<Response> => {
       if (guard === null) return route.handle(context)
-      const resource = context.req.param('topic') ?? context.req.param('group')
+      const resource = name === undefined ? undefined : context.req.param(name)
       return admit(guard, context, route, resource).then(() => route.handle(context))
     })
   }

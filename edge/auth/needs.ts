@@ -15,6 +15,7 @@ export type Need =
   | 'describe'
   | 'list'
   | 'settings'
+  | 'alter'
   | 'initialize'
   | 'fetchOffsets'
   | 'commitOffsets'
@@ -34,6 +35,7 @@ const RULES: Readonly<Record<Need, Rule>> = {
   describe: [TOPIC, Operation.DESCRIBE, ['read'], 'describe this topic'],
   list: [TOPIC, Operation.DESCRIBE, ACTIONS, 'describe this topic'],
   settings: [TOPIC, Operation.DESCRIBE_CONFIGS, ACTIONS, 'read the settings of this topic'],
+  alter: [TOPIC, Operation.ALTER_CONFIGS, ['admin'], 'change the settings of this topic'],
   // A new Durable Stream starts with a record.
   initialize: [TOPIC, Operation.WRITE, ['admin'], 'write this topic'],
   fetchOffsets: [GROUP, Operation.DESCRIBE, [], 'describe this group'],

@@ -32,7 +32,8 @@ export function textOf(bytes: Uint8Array): string | null {
   return !text.includes('\ufffd') || equalBytes(encoder.encode(text), bytes) ? text : null
 }
 
-function bytesJson(bytes: Uint8Array | null): string {
+/** Bytes as a string, or as `{"base64": "…"}` if they are not UTF-8. */
+export function bytesJson(bytes: Uint8Array | null): string {
   if (bytes === null) return 'null'
   const text = textOf(bytes)
   return text === null ? `{"base64":"${toBase64(bytes)}"}` : JSON.stringify(text)

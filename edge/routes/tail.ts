@@ -2,8 +2,7 @@
 import { EVENTS_TYPE } from '../media-types.ts'
 import { ISOLATION } from '../read/isolation.ts'
 import type { Route } from '../route.ts'
-import { relayEvents } from '../tail/relayed.ts'
-import { upgradeToSocket, isSocketUpgrade } from '../tail/socket.ts'
+import { relayedStream } from '../tail/relayed.ts'
 import type { Tail } from '../tail/tail.ts'
 import type { Relay, RelayRule } from '../upstream/relay.ts'
 
@@ -54,10 +53,7 @@ export function tailRoutes(relay: Relay | undefined, tail: () => Tail): Route[] 
       },
       handle: async (context) => {
         const response = (await relay?.get(context, RELAY_RULE)) ?? null
-        if (response === null) return tail().handle(context)
-        const { body, ok } = response
-        const isForSocket = ok && body !== null && isSocketUpgrade(context)
-        return isForSocket ? upgradeToSocket(context, relayEvents(body)) : response
+        return response === null ? tail().handle(context) : relayedStream(context, response)
       },
     },
   ]

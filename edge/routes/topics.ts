@@ -190,7 +190,8 @@ function readCount(reader: JsonReader, name: string): number {
   throw reader.problem(`'${name}' must be an integer of at least 1`, at)
 }
 
-function readSetting(reader: JsonReader): string {
+/** Reads the value of a topic setting as text. */
+export function readSetting(reader: JsonReader): string {
   const kind = reader.kind()
   if (kind === 'string') return reader.string()
   if (kind === 'object' || kind === 'array' || kind === 'null') {

@@ -1,9 +1,17 @@
 // Bridges a broker's server-sent events to a WebSocket. Each event is read only after the previous
 // message has been sent, so a slow client's backpressure reaches the broker.
+import type { Context } from 'hono'
 import { GOING_AWAY } from '../../src/ports/web-socket.ts'
 import type { Socket, SocketHandler } from '../../src/ports/web-socket.ts'
 import { SOCKET_FRAMING, encode, eventOf } from './frames.ts'
-import { CLOSE_FAILED, CLOSE_UNSUPPORTED } from './socket.ts'
+import { CLOSE_FAILED, CLOSE_UNSUPPORTED, isSocketUpgrade, upgradeToSocket } from './socket.ts'
+
+/** Returns a broker's response, as a WebSocket if the client has asked for one. */
+export function relayedStream(context: Context, response: Response): Response {
+  const { body, ok } = response
+  const isForSocket = ok && body !== null && isSocketUpgrade(context)
+  return isForSocket ? upgradeToSocket(context, relayEvents(body)) : response
+}
 
 /** Returns a socket handler that forwards `events`, a text/event-stream body, as messages. */
 export function relayEvents(events: ReadableStream<Uint8Array>): SocketHandler {

@@ -6,7 +6,7 @@ import type { Context } from 'hono'
 import { GOING_AWAY } from '../../src/ports/web-socket.ts'
 import type { Socket, SocketHandler, ServerHooks } from '../../src/ports/web-socket.ts'
 import { badRequest } from '../problems.ts'
-import type { EventStream, Outlet } from './stream.ts'
+import type { Outlet, PushStream } from './stream.ts'
 
 /** Close code after a `problem` message (RFC 6455, section 7.4.1). */
 export const CLOSE_FAILED = 1011
@@ -21,9 +21,9 @@ export const isSocketUpgrade = (context: Context): boolean =>
   context.req.header('upgrade')?.toLowerCase() === 'websocket'
 
 /** Returns a socket handler that sends the events of the stream that `open` creates. */
-export function socketHandler(open: (outlet: Outlet) => EventStream): SocketHandler {
+export function socketHandler(open: (outlet: Outlet) => PushStream): SocketHandler {
   let socket: Socket | null = null
-  let stream: EventStream | null = null
+  let stream: PushStream | null = null
   const pull = (): void => stream?.pull()
   return {
     opened: (opened) => {

@@ -19,6 +19,12 @@ export interface Outlet {
   close(problem?: string): void
 }
 
+/** A stream as its connection and its owner see it. `EventStream` describes the methods. */
+export type PushStream = Pick<
+  EventStream,
+  'pull' | 'heartbeat' | 'review' | 'finish' | 'close' | 'sentMs'
+>
+
 /** The services that a stream needs from its owner. */
 export interface StreamHost {
   /** Reads a frame that is not in the feed's buffer. */
@@ -219,15 +225,25 @@ export class EventStream {
     this.finish(encode(''))
   }
 
-  /** Ends the stream with a `problem` event. A reconnecting client gets the full error response. */
   #fail(error: unknown): void {
     if (this.#isClosed) return
-    const problem = problemOf(error)
-    if (problem === null) this.#host.failed(error)
-    const internal = { type: 'internal', title: 'The request failed', status: 500, detail: '' }
-    const { type, title, status, detail } = problem ?? internal
-    const json = JSON.stringify({ type: `urn:stratalog:problem:${type}`, title, status, detail })
-    if (isClosed(error)) this.finish(encode(''))
-    else this.finish(this.#event('problem', encode(json)), title)
+    const event = (data: Uint8Array): Uint8Array => this.#event('problem', data)
+    endWith(this, error, event, (bug) => this.#host.failed(bug))
   }
+}
+
+/** Ends a stream with a `problem` event. A reconnecting client gets the full error response. */
+export function endWith(
+  stream: PushStream,
+  error: unknown,
+  event: (data: Uint8Array) => Uint8Array,
+  failed: (bug: unknown) => void,
+): void {
+  const problem = problemOf(error)
+  if (problem === null) failed(error)
+  const internal = { type: 'internal', title: 'The request failed', status: 500, detail: '' }
+  const { type, title, status, detail } = problem ?? internal
+  const json = JSON.stringify({ type: `urn:stratalog:problem:${type}`, title, status, detail })
+  if (isClosed(error)) stream.finish(encode(''))
+  else stream.finish(event(encode(json)), title)
 }

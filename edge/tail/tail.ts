@@ -21,7 +21,7 @@ import { SSE_FRAMING, SOCKET_FRAMING } from './frames.ts'
 import type { Framing } from './frames.ts'
 import { upgradeToSocket, isSocketUpgrade, socketHandler } from './socket.ts'
 import { EventStream } from './stream.ts'
-import type { Outlet, StreamHost, Subscription, Track } from './stream.ts'
+import type { Outlet, PushStream, StreamHost, Track } from './stream.ts'
 
 /** Maximum partitions per stream. */
 const PARTITIONS_MAX = 256
@@ -52,6 +52,13 @@ const HEADERS = {
   'x-accel-buffering': 'no',
 }
 
+/** Creates a stream, which must call `closed` when it ends. */
+export type Opener = (
+  outlet: Outlet,
+  framing: Framing,
+  closed: (stream: PushStream) => void,
+) => PushStream
+
 /** Owns the tail streams and feeds of one gateway. */
 export class Tail {
   readonly #deps: GatewayDeps
@@ -60,7 +67,7 @@ export class Tail {
   readonly #opening = new Map<string, Promise<Feed>>()
   readonly #feeds = new Map<string, Feed>()
   /** The open streams and their monotonic expiry times. */
-  readonly #streams = new Map<EventStream, number>()
+  readonly #streams = new Map<PushStream, number>()
   readonly #reads: Semaphore
   readonly #host: StreamHost
   #tick: Cancel | null = null
@@ -91,6 +98,14 @@ export class Tail {
     const topic = await this.#topics.requirePartition(Math.max(...partitions), found)
     const tracks = await this.#tracks(topic, partitions, context)
     const subscription = { tracks, caller: callerOf(context) }
+    const open: Opener = (outlet, framing) =>
+      new EventStream(this.#host, subscription, outlet, framing)
+    const isFrozen = tracks.some(({ feed }) => feed.isFrozen)
+    return this.serve(context, open, isFrozen)
+  }
+
+  /** Serves a stream of any source, within the limit and the lifetime of tails. */
+  serve(context: Context, opener: Opener, isFrozen = false): Response {
     if (this.#streams.size >= this.#deps.limits.tailsMax) {
       throw new OperatingError(
         'retry',
@@ -99,41 +114,29 @@ export class Tail {
     }
     // A HEAD response has no body, so a stream would never be consumed.
     if (context.req.method === 'HEAD') return context.body(null, 200, HEADERS)
-    if (isSocketUpgrade(context)) {
-      return upgradeToSocket(
-        context,
-        socketHandler((outlet) => this.#open(subscription, outlet, SOCKET_FRAMING)),
-      )
+    const framing = isSocketUpgrade(context) ? SOCKET_FRAMING : SSE_FRAMING
+    const open = (outlet: Outlet): PushStream => {
+      const stream = opener(outlet, framing, (closed) => this.#streams.delete(closed))
+      const lifetimeMs = this.#lifetimeMs(framing, isFrozen)
+      this.#streams.set(stream, this.#host.now() + lifetimeMs)
+      this.#tick ??= this.#deps.clock.after(TICK_MS, this.#onTick)
+      return stream
     }
+    if (framing === SOCKET_FRAMING) return upgradeToSocket(context, socketHandler(open))
     const { startStream } = (context.env ?? {}) as ServerHooks
-    if (startStream === undefined) return context.body(this.#stream(subscription), 200, HEADERS)
+    if (startStream === undefined) return context.body(readableOf(open), 200, HEADERS)
     const { headers } = context.body(null, 200, HEADERS)
-    return startStream(
-      headers,
-      socketHandler((outlet) => this.#open(subscription, outlet, SSE_FRAMING)),
-    )
+    return startStream(headers, socketHandler(open))
   }
 
-  #stream(subscription: Subscription): ReadableStream<Uint8Array> {
-    let stream: EventStream | null = null
-    const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
-      stream = this.#open(subscription, controller, SSE_FRAMING)
-    }
-    const source = { start, pull: () => stream?.pull(), cancel: () => stream?.close() }
-    return new ReadableStream<Uint8Array>(source, { highWaterMark: 0 })
-  }
-
-  #open(subscription: Subscription, outlet: Outlet, framing: Framing): EventStream {
+  #lifetimeMs(framing: Framing, isFrozen: boolean): number {
     const { isolated = false, crypto } = this.#deps
-    const stream = new EventStream(this.#host, subscription, outlet, framing)
     // A Worker's subrequest limit also applies after a WebSocket upgrade.
     const factor = framing === SOCKET_FRAMING && !isolated ? SOCKET_LIFETIME_FACTOR : 1
-    const isFrozen = subscription.tracks.some(({ feed }) => feed.isFrozen)
     const lifetimeMs = isFrozen
       ? FROZEN_LIFETIME_MS
       : LIFETIME_MS_MIN + (LIFETIME_MS_MAX - LIFETIME_MS_MIN) * crypto.random()
-    this.#streams.set(stream, this.#host.now() + factor * lifetimeMs)
-    return stream
+    return factor * lifetimeMs
   }
 
   async #tracks(
@@ -231,6 +234,15 @@ export class Tail {
     const isIdle = this.#streams.size === 0 && this.#feeds.size === 0
     this.#tick = isIdle ? null : this.#deps.clock.after(TICK_MS, this.#onTick)
   }
+}
+
+function readableOf(open: (outlet: Outlet) => PushStream): ReadableStream<Uint8Array> {
+  let stream: PushStream | null = null
+  const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
+    stream = open(controller)
+  }
+  const source = { start, pull: () => stream?.pull(), cancel: () => stream?.close() }
+  return new ReadableStream<Uint8Array>(source, { highWaterMark: 0 })
 }
 
 /** Parses `0:17,1:4` into offsets by partition. Returns null if the text is malformed. */

@@ -102,7 +102,7 @@ function assertionOf(context: Context): Record<string, string> {
   const caller = callerOf(context)
   if (!caller?.policy) return {}
   const { principal, identity, clientId } = caller
-  const topics = context.req.param('topic') ?? 'stream*'
+  const topics = context.req.param('topic') ?? context.req.param('table') ?? 'stream*'
   const matters = (grant: Grant): boolean =>
     covers(grant, { ...grant, topics }) || covers({ ...grant, topics }, grant)
   const narrowed = {
@@ -113,7 +113,8 @@ function assertionOf(context: Context): Record<string, string> {
   return { [ON_BEHALF_OF]: encodeAssertion({ principal: narrowed, host: identity.host, clientId }) }
 }
 
-function toResponse({ status, headers, body, stream }: BrokerResponse): Response {
+/** Converts a broker's response to one for the client. */
+export function toResponse({ status, headers, body, stream }: BrokerResponse): Response {
   const kept = [...headers].filter(
     ([name]) => !DROPPED_HEADERS.test(name) && !ROUTING_HEADERS.includes(name),
   )

@@ -174,6 +174,8 @@ export interface Upstream {
    */
   autoCreateTopic(name: string, call?: Call): Promise<TopicInfo | null>
   deleteTopic(name: string, call?: Call): Promise<void>
+  /** Sets some settings of a topic. Only the upstream inside a broker can. */
+  configureTopic?(name: string, settings: NewTopicInfo['settings']): Promise<void>
   /**
    * Appends one record batch (magic 2). The caller must not modify `batch` until the promise
    * settles. The log deduplicates by producer id, epoch and sequence while it retains the

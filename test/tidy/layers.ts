@@ -46,6 +46,7 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
     'src/security',
     'src/tier',
     'src/cluster',
+    'src/table',
   ],
   'edge/entry': [
     'edge',

@@ -106,6 +106,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     peers,
     clock,
     admin: upstreamAdmin({ controller, settings, image }),
+    controller,
     creator,
     groups,
     image,

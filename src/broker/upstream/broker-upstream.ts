@@ -4,6 +4,8 @@
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
+import { ConfigOperation, ResourceType } from '../../cluster/decide/configs.ts'
 import { errorOutcome, type Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { AUDIT_READ_ONLY, isHiddenTopic, validateTopicName } from '../../cluster/topic-name.ts'
@@ -31,6 +33,7 @@ import { Groups, type GroupsDeps } from './groups.ts'
 /** Dependencies of BrokerUpstream. */
 export interface BrokerUpstreamDeps extends GroupsDeps {
   readonly admin: TopicAdmin
+  readonly controller: Pick<ControllerApi, 'alterConfigs'>
   settings(): BrokerSettings
   /** Returns the non-default settings that topics inherit from the broker. */
   inherited(): TopicInfo['settings']
@@ -116,6 +119,15 @@ export class BrokerUpstream implements Upstream {
     const disabled = errorOutcome(ErrorCode.TOPIC_DELETION_DISABLED, text)
     const [deleted] = await this.#deps.admin.delete([{ name, topicId: null }], disabled)
     throwIfFailed(deleted)
+  }
+
+  async configureTopic(resourceName: string, settings: NewTopicInfo['settings']): Promise<void> {
+    rejectInternal(resourceName)
+    const operation = ConfigOperation.SET
+    const steps = Object.entries(settings).map(([name, value]) => ({ name, value, operation }))
+    const change = { resourceType: ResourceType.TOPIC, resourceName, steps }
+    const [changed] = await this.#deps.controller.alterConfigs([change], false).catch(rethrow)
+    throwIfFailed(changed)
   }
 
   async append(to: Place, batch: Uint8Array, call?: Call): Promise<Appended> {
