@@ -1,0 +1,38 @@
+// The types that the parts of the table service share.
+import { OperatingError } from '../../base/errors.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
+import type { Settings } from '../../config/settings.ts'
+import type { Consistency } from '../../ports/gateway/tables.ts'
+import type { Table } from '../../table/entry.ts'
+import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import type { ProducerIds } from '../metadata/producer-ids.ts'
+import type { Core } from '../services/core.ts'
+import type { Transactions } from '../transactions/transactions.ts'
+
+/** The parts of a broker on which tables build. */
+export interface TablesDeps extends Core {
+  readonly log: ClusterLog
+  readonly transactions: Transactions
+  readonly producerIds: ProducerIds
+}
+
+/** One attempt to run an operation on a replica. */
+export interface Attempt {
+  readonly consistency: Consistency
+  /** The monotonic time at which it stops waiting for the index or for a lock. */
+  readonly deadlineMs: number
+  /** Whether the origin gives up if this attempt runs out of time. */
+  readonly isLast: boolean
+}
+
+/** The error of an attempt that has changed nothing. The router does not repeat `full`. */
+export const timeUp = ({ isLast }: Attempt, text: string): OperatingError =>
+  new OperatingError(isLast ? 'full' : 'retry', text)
+
+/** Returns the table with this topic id, or null if there is none. */
+export function tableOf(image: ClusterImage, settings: Settings, id: string): Table | null {
+  const topic = image.topicById(id)
+  if (topic === undefined) return null
+  const spec = settings.topic(topic.configs).table
+  return spec && { ...spec, id, name: topic.name, partitions: topic.partitions.size }
+}

@@ -1,0 +1,296 @@
+// The leader's writes to one partition. The lane decides them in groups and in arrival order:
+//
+//   one read of the index ▶ the log beyond the index ▶ decide ▶ one batch ▶ one commit
+//
+// A decision sees the whole log, with records of Kafka producers and appends that have timed out.
+// The last look at the log and the append happen in one turn, and the next group does not wait for
+// the commit. A result is sent once everything that it has seen is committed. If its group has
+// appended nothing, a quorum confirms the leader instead.
+//
+// An expired row gets its tombstone before any decision relies on its absence. No clock can then
+// bring it back. A write to a key of an open transaction waits for the marker.
+import { assert } from '../../base/assert.ts'
+import { ErrorCode, errorName } from '../../base/error-codes.ts'
+import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
+import type { Row } from '../../ports/table-index.ts'
+import { buildBatch, type BatchOptions } from '../../record/builder.ts'
+import { HEADER_BYTES } from '../../record/header.ts'
+import type { AppendOutcome, Partition } from '../../replication/partition.ts'
+import type { Replica } from '../../replication/replica.ts'
+import { tombstoneOf, type Decision, type Situation } from '../../table/decide.ts'
+import type { Table } from '../../table/entry.ts'
+import { expiryOf, keyId, recordOf, type NewRow } from '../../table/record.ts'
+import type { Applier, ApplierDeps } from './applier.ts'
+import { notLeading, openLeader, type Barrier } from './barrier.ts'
+import { timeUp, type Attempt } from './context.ts'
+import { KeyStates } from './key-states.ts'
+
+/** Limits on the unanswered writes of one partition. */
+export const WRITES_MAX = 4096
+const WRITE_BYTES_MAX = 32 * MiB
+/** A group reads at most this many keys, or those of its first write. */
+const GROUP_KEYS_MAX = 1000
+/** Writes wait while the index lacks more offsets than this. */
+export const LAG_MAX = 50_000
+/** The time limit of a commit. */
+const COMMIT_MS = 10_000
+/** An upper bound of a record's lengths, deltas and header names. */
+const RECORD_OVERHEAD_BYTES = 96
+/** Validate as the newest Produce version, which allows all codecs. */
+const PRODUCE_VERSION = 13
+
+/** An atomic write to one partition. */
+export interface Proposal<T> {
+  /** `Situation.rows` has one item for each. */
+  readonly keys: readonly Uint8Array[]
+  /** Whether `decide` ignores the rows. The lane then need not read them. */
+  readonly isBlind: boolean
+  /** The memory that the proposal holds. */
+  readonly bytes: number
+  /** Pure, and may run more than once. A thrown KafkaError is a result, like a failed condition. */
+  decide(situation: Situation): Decision<T>
+  /** Gives the rows a batch of their own, such as that of a transaction. */
+  readonly batch?: {
+    /** Locks of `options.producerId` do not delay the proposal. */
+    readonly options: BatchOptions
+    append(leader: Partition, batch: Uint8Array): AppendOutcome
+  }
+}
+
+/** The parts of a replica that its lane uses. */
+export interface LaneParts {
+  readonly replica: Replica
+  readonly applier: Applier
+  readonly barrier: Barrier
+  readonly table: Table
+}
+
+interface Write {
+  readonly proposal: Proposal<unknown>
+  readonly attempt: Attempt
+  resolve(result: unknown): void
+  reject(error: unknown): void
+}
+
+/** The decided writes of one batch. */
+interface Group {
+  readonly rows: NewRow[]
+  readonly outcomes: { readonly write: Write; readonly hasRows: boolean; answer(): void }[]
+  bytes: number
+}
+
+/** Orders and decides the writes of one replica while it leads. */
+export class Lane {
+  readonly #deps: ApplierDeps
+  readonly #parts: LaneParts
+  #queue: Write[] = []
+  #count = 0
+  #bytes = 0
+  #isRunning = false
+
+  constructor(deps: ApplierDeps, parts: LaneParts) {
+    this.#deps = deps
+    this.#parts = parts
+  }
+
+  /** Resolves once the decision is committed. Only after `fenced` may it have had an effect. */
+  submit<T>(proposal: Proposal<T>, attempt: Attempt): Promise<T> {
+    if (this.#count >= WRITES_MAX || this.#bytes >= WRITE_BYTES_MAX) {
+      this.#deps.metrics.refused.value++
+      const text = `Too many writes wait for this partition of ${this.#parts.table.name}: retry later`
+      return Promise.reject(new OperatingError('full', text))
+    }
+    this.#count++
+    this.#bytes += proposal.bytes
+    return new Promise<T>((resolve, reject) => {
+      this.#enqueue({ proposal, attempt, resolve, reject })
+    }).finally(() => {
+      this.#count--
+      this.#bytes -= proposal.bytes
+    })
+  }
+
+  #enqueue(write: Write): void {
+    this.#queue.push(write)
+    if (this.#isRunning) return
+    this.#isRunning = true
+    this.#deps.supervisor.watch('write to a table', this.#run())
+  }
+
+  async #run(): Promise<void> {
+    await new Promise<void>((resolve) => this.#deps.ports.clock.turn(resolve))
+    while (this.#queue.length > 0) {
+      const writes = this.#take()
+      try {
+        await this.#serve(writes)
+      } catch (error) {
+        for (const write of writes) write.reject(error)
+        if (!(error instanceof KafkaError || error instanceof OperatingError)) {
+          this.#deps.supervisor.halt(asError(error))
+        }
+      }
+    }
+    this.#isRunning = false
+  }
+
+  /** Removes the next group from the queue. */
+  #take(): Write[] {
+    let count = 0
+    let keys = 0
+    for (const { proposal } of this.#queue) {
+      keys += proposal.keys.length
+      if (count > 0 && (keys > GROUP_KEYS_MAX || proposal.batch !== undefined)) break
+      count++
+      if (proposal.batch !== undefined) break
+    }
+    return this.#queue.splice(0, count)
+  }
+
+  /** Throws only before it has decided any write. */
+  async #serve(writes: readonly Write[]): Promise<void> {
+    const { replica, applier } = this.#parts
+    await replica.leader?.pending
+    const leader = openLeader(replica)
+    const needsIndex = writes.some(({ proposal }) => !proposal.isBlind) || this.#hasLocks(leader)
+    const end = leader.offsets.highWatermark - LAG_MAX
+    // A build delays only the writes that need the index.
+    const isBehind = applier.offset < end || !applier.isSound
+    if (isBehind && (needsIndex || applier.progress === 1)) {
+      return this.#defer(writes, end, 'The index is catching up with the log')
+    }
+    const keys = needsIndex ? writes.flatMap(({ proposal }) => proposal.keys) : []
+    const states = new KeyStates(this.#parts, this.#deps.ports.compression, keys)
+    if (needsIndex) await states.readIndex()
+    for (;;) {
+      if (openLeader(replica) !== leader) throw notLeading()
+      const wait = leader.pending ?? this.#relief() ?? states.readLog()
+      if (wait === null) break
+      await wait
+    }
+    if (!needsIndex && this.#hasLocks(leader)) this.#queue.unshift(...writes)
+    else this.#decide(leader, writes, states)
+  }
+
+  /** Whether the index or the log beyond it may hold rows of an undecided transaction. */
+  #hasLocks({ offsets }: Partition): boolean {
+    return this.#parts.replica.log.state.lastStable(offsets.logEnd) < offsets.logEnd
+  }
+
+  #relief(): Promise<void> | null {
+    const { store } = this.#parts.replica.host
+    return store.pressed ? new Promise((resolve) => store.onRelief(resolve)) : null
+  }
+
+  /** Queues the writes again once the index has reached `end`. */
+  #defer(writes: readonly Write[], end: number, why: string): void {
+    const { applier } = this.#parts
+    for (const write of writes) {
+      const { attempt } = write
+      const isLate = this.#deps.ports.clock.monotonicMs() >= attempt.deadlineMs
+      void Promise.resolve(!isLate && applier.reach(end, attempt.deadlineMs)).then((isReached) => {
+        if (isReached) this.#enqueue(write)
+        else write.reject(timeUp(attempt, `${why}: retry later`))
+      })
+    }
+  }
+
+  #decide(leader: Partition, writes: readonly Write[], states: KeyStates): void {
+    const { table } = this.#parts
+    const nowMs = this.#deps.ports.clock.wallMs()
+    const base = leader.offsets.logEnd
+    const group: Group = { rows: [], outcomes: [], bytes: HEADER_BYTES }
+    const add = (rows: readonly NewRow[]): boolean => {
+      const bytes = rows.reduce((sum, row) => sum + sizeOf(row), group.bytes)
+      if (group.rows.length > 0 && bytes > leader.rules.maxBytes) return false
+      group.bytes = bytes
+      for (const row of rows) states.set(row, base + group.rows.push(row) - 1)
+      return true
+    }
+    let own: Proposal<unknown>['batch']
+    let taken = 0
+    for (const write of writes) {
+      const { proposal } = write
+      const ids = states.isEmpty ? [] : proposal.keys.map(keyId)
+      if (ids.some((id) => states.isLocked(id, proposal.batch?.options.producerId))) {
+        this.#defer([write], states.from + 1, 'An open transaction has locked a key')
+        taken++
+        continue
+      }
+      const expired = ids.flatMap((id) => expiredRow(states.row(id), table, nowMs) ?? [])
+      if (!expired.every(({ key }) => add([tombstoneOf(key, nowMs)]))) break
+      this.#deps.metrics.expired.value += expired.length
+      if (proposal.batch !== undefined && group.rows.length > 0) break
+      const rows = ids.map((id) => states.row(id))
+      const revision = base + group.rows.length
+      const outcome = outcomeOf(write, { table, rows, revision, nowMs })
+      const isAlone = group.rows.length === 0
+      if (!add(outcome.rows)) break
+      group.outcomes.push({ write, hasRows: outcome.rows.length > 0, answer: outcome.answer })
+      own = proposal.batch
+      taken++
+      // A batch that may be too large must not fail other writes.
+      if (isAlone && group.bytes > leader.rules.maxBytes) break
+    }
+    const refusal = group.rows.length === 0 ? null : this.#append(leader, group, own)
+    // Without its tombstones the rest would be decided in the same way for ever.
+    if (refusal !== null && taken === 0) throw refusal
+    this.#queue.unshift(...writes.slice(taken))
+    if (refusal === null) this.#commit(leader, group)
+    else for (const { write } of group.outcomes) write.reject(refusal)
+  }
+
+  /** Returns the error if the leader has refused the batch. */
+  #append(leader: Partition, { rows }: Group, own: Proposal<unknown>['batch']): Error | null {
+    const { logEnd } = leader.offsets
+    const batch = buildBatch(rows.map(recordOf), own?.options ?? {}, this.#deps.ports)
+    const outcome = own?.append(leader, batch) ?? leader.append(batch, PRODUCE_VERSION)
+    const { code, message, baseOffset, isDuplicate } = outcome
+    if (code !== 0) return new KafkaError(code, message ?? `Cannot write: ${errorName(code)}`)
+    if (isDuplicate) return new OperatingError('fenced', 'An earlier attempt has written the rows')
+    assert(baseOffset === logEnd, 'Rows get the revisions that were decided')
+    return null
+  }
+
+  #commit(leader: Partition, { rows, outcomes }: Group): void {
+    if (outcomes.length === 0) return
+    this.#deps.metrics.writes.value += outcomes.length
+    const finish = (isSure: boolean): void => {
+      const error = isSure ? null : notLeading()
+      const unknown = isSure ? null : new OperatingError('fenced', UNKNOWN)
+      for (const outcome of outcomes) {
+        if (isSure) outcome.answer()
+        else outcome.write.reject(outcome.hasRows ? unknown : error)
+      }
+    }
+    const confirmed =
+      rows.length > 0 ? null : this.#parts.barrier.confirmedEnd().then(() => true, () => false)
+    const deadlineMs = this.#deps.ports.clock.monotonicMs() + COMMIT_MS
+    leader.acknowledged(leader.offsets.logEnd, deadlineMs, (code) => {
+      if (code !== ErrorCode.NONE || confirmed === null) finish(code === ErrorCode.NONE)
+      else void confirmed.then((isSure) => finish(isSure && this.#parts.replica.leader === leader))
+    })
+  }
+}
+
+const UNKNOWN = 'The write was not confirmed and may still take effect: read the key to find out'
+
+const sizeOf = ({ key, value, contentType, causal }: NewRow): number =>
+  RECORD_OVERHEAD_BYTES + key.length + (value?.length ?? 0) + (contentType?.length ?? 0) + (causal?.length ?? 0)
+
+const expiredRow = (row: Row | null, { ttlMs }: Table, nowMs: number): Row | null =>
+  row !== null && (expiryOf(row, ttlMs) ?? Infinity) <= nowMs ? row : null
+
+/** Decides one write. A refusal is an outcome too, because it has read the keys. */
+function outcomeOf(
+  write: Write,
+  situation: Situation,
+): { readonly rows: readonly NewRow[]; readonly answer: () => void } {
+  try {
+    const { rows, result } = write.proposal.decide(situation)
+    return { rows, answer: () => write.resolve(result) }
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error
+    return { rows: [], answer: () => write.reject(error) }
+  }
+}

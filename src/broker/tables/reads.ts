@@ -1,0 +1,185 @@
+// Reads by key: current values, the version at a revision, and the kept history.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { ABSENT } from '../../ports/gateway/tables.ts'
+import type { Entry, Lookup, Page, Paging, TableCall } from '../../ports/gateway/tables.ts'
+import type { Row } from '../../ports/table-index.ts'
+import { checkKeys, invalid, tombstoneOf } from '../../table/decide.ts'
+import { entryOf, type Table } from '../../table/entry.ts'
+import { partitionOf } from '../../table/record.ts'
+import type { Field } from '../../wire/schema.ts'
+import type { Attempt } from './context.ts'
+import { ROW, bytesOf, packRow, unpackRow, type WireRow } from './fields.ts'
+import type { TableMetrics } from './metrics.ts'
+import type { TableReplica } from './replica.ts'
+import type { Invoke, TableRouter } from './router.ts'
+
+/** The values that one read may return from one partition. */
+const READ_BYTES_MAX = 16 * MiB
+/** The keys of one call to the index, which knows no limit in bytes. */
+const CHUNK_KEYS = 64
+/** Limits of a page of history. */
+const PAGE_ROWS_MAX = 1000
+const PAGE_BYTES_MAX = 4 * MiB
+const END = Number.MAX_SAFE_INTEGER
+const NO_ROW = packRow({ ...tombstoneOf(new Uint8Array(0), 0), revision: ABSENT })
+
+interface GetRequest {
+  readonly minRevision: number
+  /** `atRevision` is -1 for the current version. */
+  readonly lookups: readonly { readonly key: Uint8Array; readonly atRevision: number }[]
+}
+
+interface HistoryRequest {
+  readonly key: Uint8Array
+  readonly from: number
+  readonly to: number
+  readonly rowsMax: number
+  readonly isDescending: boolean
+}
+
+interface Found {
+  readonly rows: readonly WireRow[]
+  readonly hasMore: boolean
+}
+
+const LOOKUP: readonly Field[] = [
+  ['key', 'bytes'],
+  ['atRevision', 'int64'],
+]
+const FOUND: readonly Field[] = [
+  ['rows', '[]struct', { fields: ROW }],
+  ['hasMore', 'bool'],
+]
+
+/** Reads tables by key. */
+export class Reads {
+  readonly #clock: Clock
+  readonly #get: Invoke<GetRequest, Found>
+  readonly #history: Invoke<HistoryRequest, Found>
+
+  constructor(router: TableRouter, clock: Clock, metrics: TableMetrics) {
+    this.#clock = clock
+    this.#get = router.define<GetRequest, Found>({
+      method: 'GetFromTable',
+      kind: 'query',
+      request: [
+        ['minRevision', 'int64'],
+        ['lookups', '[]struct', { fields: LOOKUP }],
+      ],
+      response: FOUND,
+      sizes: { request: ({ lookups }) => bytesOf(lookups), response: ({ rows }) => bytesOf(rows) },
+      run: (replica, request, attempt) => {
+        metrics.reads.value += request.lookups.length
+        return this.#lookUp(replica, request, attempt)
+      },
+    })
+    this.#history = router.define<HistoryRequest, Found>({
+      method: 'ReadTableHistory',
+      kind: 'query',
+      request: [
+        ['key', 'bytes'],
+        ['from', 'int64'],
+        ['to', 'int64'],
+        ['rowsMax', 'int32'],
+        ['isDescending', 'bool'],
+      ],
+      response: FOUND,
+      async run(replica, { key, from, to, rowsMax, isDescending }, attempt) {
+        // A get waits for the key's lock, and deletes it if it has expired.
+        await replica.catchUp(attempt)
+        await replica.liveRows(attempt, [key])
+        const limits = { rowsMax, isDescending, bytesMax: PAGE_BYTES_MAX, nowMs: 0 }
+        const found = await replica.applier.read((index) => index.history(key, { from, to }, limits))
+        return { rows: found.rows.map(packRow), hasMore: found.hasMore }
+      },
+    })
+  }
+
+  /** See `Tables.get`. */
+  async get(table: Table, call: TableCall, lookups: readonly Lookup[]): Promise<(Entry | null)[]> {
+    checkKeys(lookups)
+    const entries = lookups.map((): Entry | null => null)
+    const groups = Map.groupBy(lookups.entries(), ([, { key }]) => partitionOf(key, table.partitions))
+    const read = async ([partition, group]: [number, [number, Lookup][]]): Promise<void> => {
+      let minRevision = -1
+      const wanted = group.map(([, lookup]) => {
+        const atRevision = revisionOf(lookup.atRevision)
+        minRevision = Math.max(minRevision, atRevision, revisionOf(lookup.minRevision))
+        return { key: lookup.key, atRevision }
+      })
+      const { rows } = await this.#get({ table, partition }, { minRevision, lookups: wanted }, call)
+      for (const [at, [place]] of group.entries()) {
+        const row = rows[at] ?? NO_ROW
+        if (row.value !== null) entries[place] = entryOf(unpackRow(row), table)
+      }
+    }
+    await Promise.all(Array.from(groups, read))
+    return entries
+  }
+
+  /** See `Tables.history`. The cursor is the last revision of the previous page. */
+  async history(table: Table, call: TableCall, key: Uint8Array, paging: Paging): Promise<Page> {
+    const { cursor, isDescending } = paging
+    checkKeys([{ key }])
+    if (cursor !== null && !/^\d{1,15}$/.test(cursor)) throw invalid('The cursor is invalid')
+    const { rows, hasMore } = await this.#history(
+      { table, partition: partitionOf(key, table.partitions) },
+      {
+        key,
+        from: cursor === null || isDescending ? 0 : Number(cursor) + 1,
+        to: cursor === null || !isDescending ? END : Number(cursor),
+        rowsMax: Math.max(1, Math.min(paging.limit, PAGE_ROWS_MAX)),
+        isDescending,
+      },
+      call,
+    )
+    const entries = rows.map((row) => entryOf(unpackRow(row), table))
+    return { entries, cursor: hasMore ? String(entries.at(-1)?.revision) : null }
+  }
+
+  async #lookUp(replica: TableReplica, request: GetRequest, attempt: Attempt): Promise<Found> {
+    const { lookups, minRevision } = request
+    const rows: WireRow[] = []
+    await replica.catchUp(attempt, minRevision)
+    for (let from = 0; from < lookups.length; from += CHUNK_KEYS) {
+      const chunk = lookups.slice(from, from + CHUNK_KEYS)
+      const keys = chunk.map(({ key }) => key)
+      const current = await replica.liveRows(attempt, keys, minRevision >= 0)
+      for (const [at, { key, atRevision }] of chunk.entries()) {
+        let row = current[at] ?? null
+        const isCurrent = atRevision < 0 || (row !== null && row.revision <= atRevision)
+        if (!isCurrent) row = await this.#rowAt(replica, key, atRevision)
+        rows.push(row === null ? NO_ROW : packRow(row))
+      }
+      if (bytesOf(rows) > READ_BYTES_MAX && lookups.length > 1) {
+        const text = `The values exceed ${READ_BYTES_MAX} bytes: ask for fewer keys`
+        throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, text)
+      }
+    }
+    return { rows, hasMore: false }
+  }
+
+  /** Returns the version that was current at a revision. Versions are dropped oldest first. */
+  async #rowAt(replica: TableReplica, key: Uint8Array, revision: number): Promise<Row | null> {
+    const span = { from: 0, to: revision + 1 }
+    const limits = { rowsMax: 1, bytesMax: 0, isDescending: true, nowMs: 0 }
+    const [row] = (await replica.applier.read((index) => index.history(key, span, limits))).rows
+    if (row !== undefined) return row
+    // The key was absent only if no later record is old enough to have displaced a version.
+    const { view } = replica.replica
+    const oldestMs = this.#clock.wallMs() - replica.table.historyMs
+    const kept = (await view.findTimestamp(oldestMs + 1, 0))?.offset ?? view.offsets.highWatermark
+    if (revision + 1 >= Math.max(kept, replica.replica.log.purgeOffset.cleanedTo)) return null
+    const text = `Revision ${revision} is older than the kept history: see table.history.ms`
+    throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text)
+  }
+}
+
+function revisionOf(given: number | undefined): number {
+  if (given === undefined) return -1
+  if (Number.isSafeInteger(given) && given >= 0 && given < END) return given
+  throw invalid('The revision is invalid')
+}

@@ -1,0 +1,222 @@
+// The table replicas of one broker. The set follows the metadata: each local replica of a table has
+// an index, and the files of all other indexes are deleted. A tick does the timed work.
+import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { holdersOf } from '../../cluster/image.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
+import type { Cancel } from '../../ports/clock.ts'
+import type { IndexSettings, TableEngine, TableIndex } from '../../ports/table-index.ts'
+import type { Replica } from '../../replication/replica.ts'
+import type { Table } from '../../table/entry.ts'
+import type { Target } from '../cluster-log/partition-lookup.ts'
+import { notLeading } from './barrier.ts'
+import { tableOf, type TablesDeps } from './context.ts'
+import { LAG_MAX } from './lane.ts'
+import type { TableMetrics } from './metrics.ts'
+import { TableReplica } from './replica.ts'
+
+/** The interval at which leaders delete expired keys. */
+const TICK_MS = 1000
+/** Each index drops old versions once in this many ticks. */
+const PRUNE_TICKS = 10
+/** The time limit of one sweep. The next tick continues it. */
+const SWEEP_MS = 5000
+
+interface Held {
+  readonly replica: TableReplica
+  /** The name of its index. */
+  readonly name: string
+  isBusy: boolean
+}
+
+/** A topic that was no table for a while may have lost records, so the name has its log start. */
+const nameOf = ({ identity, log }: Replica): string =>
+  `${identity.topicId}-${identity.index}-${log.logStart}`
+
+/** The local replicas of all tables. */
+export class TableReplicas {
+  readonly #deps: TablesDeps & { readonly metrics: TableMetrics }
+  readonly #tables = new Map<string, Table>()
+  readonly #held = new Map<Replica, Held>()
+  /** The indexes that are closing, by name. One name is open only once. */
+  readonly #closing = new Map<string, Promise<void>>()
+  #engine: Promise<TableEngine> | null = null
+  #hasOrphans = true
+  #ticks = 0
+  #cancelTick: Cancel | null = null
+
+  constructor(deps: TablesDeps, metrics: TableMetrics) {
+    this.#deps = { ...deps, metrics }
+  }
+
+  start(): void {
+    for (const { id } of this.#deps.member.image().allTopics()) this.#describe(id)
+    this.#tick()
+  }
+
+  onMetadata({ topicConfigs, removedTopics, brokerConfigs, partitions }: ImageDelta): void {
+    const ids = [...topicConfigs, ...removedTopics.map(({ id }) => id)]
+    if (brokerConfigs) ids.push(...this.#tables.keys())
+    for (const id of ids) this.#describe(id)
+    if (ids.length > 0 || partitions.some(({ topicId }) => this.#tables.has(topicId))) this.#follow()
+  }
+
+  table(id: string): Table | undefined {
+    return this.#tables.get(id)
+  }
+
+  /** The open replicas. */
+  *[Symbol.iterator](): Generator<TableReplica> {
+    for (const { replica } of this.#held.values()) yield replica
+  }
+
+  /** Returns a replica if its log is open. */
+  find({ topicId, partition }: Target): TableReplica | undefined {
+    const replica = this.#deps.partitions.byId(topicId)?.replicas[partition]
+    return replica && (this.#held.get(replica)?.replica ?? this.#add(replica))
+  }
+
+  /** Opens a replica. Throws NOT_LEADER_OR_FOLLOWER if this broker has none. */
+  async open(target: Target): Promise<TableReplica> {
+    const { partitions } = this.#deps
+    const topic = this.#tables.has(target.topicId) ? partitions.byId(target.topicId) : null
+    if (topic !== null) await partitions.replica(topic, target.partition)
+    const replica = this.find(target)
+    if (replica === undefined) throw notLeading()
+    return replica
+  }
+
+  async close(): Promise<void> {
+    this.#cancelTick?.()
+    this.#cancelTick = null
+    this.#tables.clear()
+    for (const held of this.#held.values()) this.#drop(held)
+    await Promise.allSettled(this.#closing.values())
+    await (await this.#engine?.catch(() => null))?.close()
+  }
+
+  #describe(id: string): void {
+    const table = tableOf(this.#deps.member.image(), this.#deps.settings, id)
+    if (table === null) return void this.#tables.delete(id)
+    this.#tables.set(id, table)
+    for (const replica of this) {
+      if (replica.table.id !== id) continue
+      replica.table = table
+      replica.applier.configure(this.#indexSettings(table))
+    }
+  }
+
+  #indexSettings({ id, ttlMs, historyMs, indexes }: Table): IndexSettings {
+    const { member, settings } = this.#deps
+    const configs = member.image().topicById(id)?.configs ?? new Map<string, string>()
+    const deletionsMs = Math.max(settings.topic(configs).deleteRetentionMs, historyMs)
+    return { ttlMs, historyMs, deletionsMs, indexes }
+  }
+
+  /** Opens and closes replicas to match the metadata. */
+  #follow(): void {
+    const { member, supervisor } = this.#deps
+    for (const [replica, held] of this.#held) {
+      const isTable = this.#tables.has(replica.identity.topicId)
+      if (replica.isClosed || !isTable || held.name !== nameOf(replica)) this.#drop(held)
+    }
+    let isComplete = this.#closing.size === 0
+    for (const topicId of this.#tables.keys()) {
+      for (const one of member.image().topicById(topicId)?.partitions.values() ?? []) {
+        const target = { topicId, partition: one.index }
+        if (!holdersOf(one).includes(member.peers.selfId) || this.find(target)) continue
+        isComplete = false
+        supervisor.watch('open a table', this.open(target).catch(ignoreExpected))
+      }
+    }
+    if (isComplete && this.#hasOrphans) supervisor.watch('delete table indexes', this.#tidy())
+  }
+
+  async #tidy(): Promise<void> {
+    this.#hasOrphans = false
+    try {
+      const engine = await this.#openEngine()
+      if (this.#cancelTick === null) return
+      await engine.keepOnly(Array.from(this.#held.values(), ({ name }) => name))
+    } catch (error) {
+      this.#hasOrphans = true
+      ignoreExpected(error)
+    }
+  }
+
+  #add(replica: Replica): TableReplica | undefined {
+    const table = this.#tables.get(replica.identity.topicId)
+    if (table === undefined) return undefined
+    const name = nameOf(replica)
+    const closing = this.#closing.get(name)
+    const open = async (): Promise<TableIndex> => {
+      await closing
+      return (await this.#openEngine()).open(name)
+    }
+    const options = { replica, table, open, settings: this.#indexSettings(table) }
+    const added = new TableReplica(this.#deps, options)
+    this.#held.set(replica, { replica: added, name, isBusy: false })
+    this.#steer(added)
+    return added
+  }
+
+  #drop({ replica, name }: Held): void {
+    this.#held.delete(replica.replica)
+    replica.replica.setUnready(false)
+    this.#hasOrphans = true
+    const closing = replica.applier
+      .close()
+      .catch(ignoreExpected)
+      .finally(() => this.#closing.get(name) === closing && this.#closing.delete(name))
+    this.#closing.set(name, closing)
+    this.#deps.supervisor.watch('close a table index', closing)
+  }
+
+  #openEngine(): Promise<TableEngine> {
+    const { openTables } = this.#deps.ports
+    if (openTables === undefined) throw new OperatingError('refused', 'This build has no tables')
+    return (this.#engine ??= openTables().catch((error: unknown) => {
+      this.#engine = null
+      throw error
+    }))
+  }
+
+  #tick(): void {
+    this.#cancelTick = this.#deps.ports.clock.after(TICK_MS, () => this.#tick())
+    this.#follow()
+    let turn = this.#ticks++
+    for (const held of this.#held.values()) {
+      this.#steer(held.replica)
+      const prunes = turn++ % PRUNE_TICKS === 0
+      if (held.isBusy || held.replica.applier.progress < 1) continue
+      this.#deps.supervisor.watch('sweep a table', this.#sweep(held, prunes))
+    }
+  }
+
+  /** Keeps the leadership away from a replica whose index would make requests wait. */
+  #steer({ replica, applier }: TableReplica): void {
+    const end = Math.max(replica.log.nextOffset, replica.core.state.inbound?.wholeAt ?? 0)
+    const isBuilding = applier.progress < 1 && end - applier.offset > LAG_MAX
+    replica.setUnready(isBuilding || applier.failure !== null)
+  }
+
+  async #sweep(held: Held, prunes: boolean): Promise<void> {
+    const { replica } = held
+    const { clock } = this.#deps.ports
+    const deadlineMs = clock.monotonicMs() + SWEEP_MS
+    held.isBusy = true
+    try {
+      if (prunes) await replica.applier.read((index) => index.prune(clock.wallMs()))
+      if (!replica.replica.view.isOpen) return
+      await replica.sweep({ consistency: 'linearizable', deadlineMs, isLast: false })
+    } catch (error) {
+      ignoreExpected(error)
+    } finally {
+      held.isBusy = false
+    }
+  }
+}
+
+/** The next tick tries again, and a failing index reports itself. */
+function ignoreExpected(error: unknown): void {
+  if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+}

@@ -1,0 +1,74 @@
+// The table service of one broker. It puts the parts together and implements the Tables port.
+//
+//   reads, writes ──▶ router ──▶ replica ──▶ lane ──▶ log ──▶ applier ──▶ index
+//                                   └──────▶ barrier ───────────────────────▲
+import { OperatingError } from '../../base/errors.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
+import type * as port from '../../ports/gateway/tables.ts'
+import type { Table } from '../../table/entry.ts'
+import type { TablesDeps } from './context.ts'
+import { tableMetrics } from './metrics.ts'
+import { Reads } from './reads.ts'
+import { TableReplicas } from './replicas.ts'
+import { TableRouter } from './router.ts'
+import { Writes } from './writes.ts'
+
+const missing = (): OperatingError => new OperatingError('refused', 'Not available')
+
+/** The tables of a cluster, as one broker serves them. */
+export class TableService implements port.Tables {
+  readonly replicas: TableReplicas
+  readonly router: TableRouter
+  readonly #reads: Reads
+  readonly #writes: Writes
+
+  constructor(deps: TablesDeps) {
+    const { clock, telemetry } = deps.ports
+    const metrics = tableMetrics(telemetry)
+    this.replicas = new TableReplicas(deps, metrics)
+    this.router = new TableRouter(deps, this.replicas)
+    this.#reads = new Reads(this.router, clock, metrics)
+    this.#writes = new Writes(this.router)
+  }
+
+  start(): void {
+    this.replicas.start()
+  }
+
+  onMetadata(delta: ImageDelta): void {
+    this.replicas.onMetadata(delta)
+    this.router.changed()
+  }
+
+  close(): Promise<void> {
+    return this.replicas.close()
+  }
+
+  /** Returns the table of a call, if it can serve. */
+  table(call: port.TableCall): Promise<Table> {
+    return this.router.table(call.table)
+  }
+
+  describe(_call: port.TableCall): Promise<port.TableInfo> {
+    throw missing()
+  }
+
+  async get(call: port.TableCall, lookups: readonly port.Lookup[]): Promise<(port.Entry | null)[]> {
+    return this.#reads.get(await this.table(call), call, lookups)
+  }
+
+  async write(call: port.TableCall, changes: readonly port.Change[]): Promise<port.Written> {
+    return this.#writes.write(await this.table(call), call, changes)
+  }
+
+  async history(call: port.TableCall, key: Uint8Array, paging: port.Paging): Promise<port.Page> {
+    return this.#reads.history(await this.table(call), call, key, paging)
+  }
+
+  readonly scan: port.Tables['scan'] = () => Promise.reject(missing())
+  readonly query: port.Tables['query'] = () => Promise.reject(missing())
+  readonly count: port.Tables['count'] = () => Promise.reject(missing())
+  readonly watch: port.Tables['watch'] = () => {
+    throw missing()
+  }
+}

@@ -1,0 +1,130 @@
+// Decides an atomic list of changes on the current rows of its keys. The result is plain rows, so
+// replicas evaluate nothing and compaction cannot change an outcome.
+import { ErrorCode } from '../base/error-codes.ts'
+import { KafkaError } from '../base/errors.ts'
+import { ABSENT, PRESENT, type Change, type Written } from '../ports/gateway/tables.ts'
+import type { Row } from '../ports/table-index.ts'
+import type { Table } from './entry.ts'
+import { KEYS_PER_CALL_MAX, NEVER, contentTypeFault, keyFault, keyId } from './record.ts'
+import type { NewRow } from './record.ts'
+
+/** The longest time to live: a hundred years. */
+const TTL_MS_MAX = 876_000 * 3_600_000
+const INTEGER = /^-?\d{1,19}$/
+const INTEGER_BYTES_MAX = 64
+const encoder = new TextEncoder()
+
+/** The state on which a write is decided. */
+export interface Situation {
+  readonly table: Table
+  /** The live row of each key. Null if it is absent, deleted or expired, or was not read. */
+  readonly rows: readonly (Row | null)[]
+  /** The revision of the first new row. The others follow without a gap. */
+  readonly revision: number
+  readonly nowMs: number
+}
+
+/** The rows to append, and the result once they are committed. */
+export interface Decision<T> {
+  readonly rows: readonly NewRow[]
+  readonly result: T
+}
+
+/** Builds the error for a request that can never succeed. */
+export const invalid = (text: string): KafkaError => new KafkaError(ErrorCode.INVALID_RECORD, text)
+
+/** Throws INVALID_RECORD unless a call may name these keys. */
+export function checkKeys(items: readonly { readonly key: Uint8Array }[]): void {
+  if (items.length > KEYS_PER_CALL_MAX) {
+    throw invalid(`A request may name at most ${KEYS_PER_CALL_MAX} keys, not ${items.length}`)
+  }
+  for (const { key } of items) {
+    const fault = keyFault(key)
+    if (fault !== null) throw invalid(fault)
+  }
+}
+
+/** Throws INVALID_RECORD unless the changes are well formed. */
+export function checkChanges(changes: readonly Change[]): void {
+  checkKeys(changes)
+  if (changes.length > 1 && new Set(changes.map(({ key }) => keyId(key))).size < changes.length) {
+    throw invalid('A batch may name each key only once')
+  }
+  for (const change of changes) {
+    const fault = changeFault(change)
+    if (fault !== null) throw invalid(fault)
+  }
+}
+
+function changeFault({ kind, value, by = '1', ifRevision = 0, ttlMs = 0 }: Change): string | null {
+  if (!Number.isSafeInteger(ifRevision) || ifRevision < PRESENT) return 'The revision is invalid'
+  if (!Number.isInteger(ttlMs) || ttlMs < 0 || ttlMs > TTL_MS_MAX) {
+    return `A time to live must be 0 to ${TTL_MS_MAX} milliseconds`
+  }
+  if (kind === 'increment' && integerOf(by) === null) return 'The step must be a 64-bit integer'
+  if (kind !== 'put') return null
+  if (value === undefined) return 'A put needs a value'
+  return value.contentType === null ? null : contentTypeFault(value.contentType)
+}
+
+/** Whether the changes can be decided without the current rows. */
+export const isBlind = (changes: readonly Change[]): boolean =>
+  changes.every(
+    ({ kind, ifRevision }) => (kind === 'put' || kind === 'delete') && ifRevision === undefined,
+  )
+
+/** Decides all changes or none. Throws INVALID_RECORD if an increment is impossible. */
+export function decide(changes: readonly Change[], situation: Situation): Decision<Written> {
+  const current = (at: number): number => situation.rows[at]?.revision ?? ABSENT
+  const failures = changes.map(({ ifRevision }, at) => !holds(ifRevision, current(at)))
+  const isApplied = !failures.includes(true)
+  const rows: NewRow[] = []
+  const results = changes.map((change, at) => {
+    if (!isApplied || change.kind === 'check') {
+      return { revision: current(at), isFailed: failures[at] === true, value: null }
+    }
+    const row = rowAfter(change, situation.rows[at] ?? null, situation)
+    const value = change.kind === 'increment' && row.value !== null ? keyId(row.value) : null
+    return { revision: situation.revision + rows.push(row) - 1, isFailed: false, value }
+  })
+  return { rows, result: { isApplied, results } }
+}
+
+const holds = (condition: number | undefined, revision: number): boolean =>
+  condition === undefined || (condition === PRESENT ? revision !== ABSENT : condition === revision)
+
+/** Returns the row that deletes a key. */
+export const tombstoneOf = (key: Uint8Array, timestampMs: number): NewRow => {
+  return { key, timestampMs, expiresMs: null, contentType: null, causal: null, value: null }
+}
+
+function rowAfter(change: Change, before: Row | null, { nowMs }: Situation): NewRow {
+  const { kind, key, value, ttlMs } = change
+  const empty = tombstoneOf(key, nowMs)
+  if (kind === 'delete') return empty
+  const expiresMs = ttlMs === undefined ? null : ttlMs === 0 ? NEVER : nowMs + ttlMs
+  if (kind === 'put' && value !== undefined) {
+    return { ...empty, expiresMs, contentType: value.contentType, value: value.bytes }
+  }
+  return {
+    ...empty,
+    // A counter keeps its own expiry, so it can count the requests of one window.
+    expiresMs: before?.expiresMs ?? expiresMs,
+    contentType: 'application/json',
+    value: encoder.encode(sumOf(before?.value ?? null, change.by ?? '1')),
+  }
+}
+
+function sumOf(value: Uint8Array | null, by: string): string {
+  const start =
+    value === null ? 0n : value.length > INTEGER_BYTES_MAX ? null : integerOf(keyId(value).trim())
+  if (start === null) throw invalid('Cannot increment the key: its value is no 64-bit integer')
+  const sum = start + BigInt(by)
+  if (BigInt.asIntN(64, sum) === sum) return String(sum)
+  throw invalid(`Cannot increment the key: ${start} + ${by} overflows a 64-bit integer`)
+}
+
+function integerOf(text: string): bigint | null {
+  const integer = INTEGER.test(text) ? BigInt(text) : null
+  return integer !== null && BigInt.asIntN(64, integer) === integer ? integer : null
+}
