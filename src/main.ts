@@ -344,9 +344,9 @@ function servingApp(
   const limits = GATEWAY_LIMITS
   const [main, ...mirrors] = stores
   const archive = main && new Archive({ ...ports, store: main.store, mirrors, cache: null })
-  const { upstream, transactor, queues } = broker
+  const { upstream, transactor, queues, tables } = broker
   const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
-  const gateway = createGateway({ ...gatewayDeps, transactor, queues, ...guard?.gateway })
+  const gateway = createGateway({ ...gatewayDeps, transactor, queues, tables, ...guard?.gateway })
   const sweeps = {
     name: 'sweep streams',
     everyMs: SWEEP_MS,

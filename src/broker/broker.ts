@@ -48,6 +48,7 @@ export class Broker {
   readonly upstream: Upstream
   readonly transactor: Wired['transactor']
   readonly queues: Wired['queues']
+  readonly tables: Wired['tables']
   /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: Wired['admin']
   readonly #services: Services
@@ -68,6 +69,7 @@ export class Broker {
     this.upstream = parts.upstream
     this.transactor = parts.transactor
     this.queues = parts.queues
+    this.tables = parts.tables
     this.admin = parts.admin
     this.#services = parts.services
   }

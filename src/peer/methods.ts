@@ -52,6 +52,11 @@ export const PEER_METHODS = {
   // src/broker/http-queues/
   LeaseRecords: [115, 'forward'],
   SettleLeases: [116, 'forward'],
+  // src/broker/tables/
+  GetFromTable: [120, 'forward'],
+  WriteTable: [121, 'forward'],
+  ReadTableHistory: [122, 'forward'],
+  DescribeTable: [123, 'calls'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

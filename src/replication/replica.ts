@@ -63,6 +63,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   /** Whether the next append is sampled for the lag metric. */
   #isSampling = false
   #isFailing = false
+  #isUnready = false
   /** The log end at which a received batch was last refused. */
   #refusedAt = -1
   #isTicking = false
@@ -289,13 +290,20 @@ export class Replica implements LinkedEndpoint, LogListener {
   /** Tells the leader whether this replica is damaged. A damaged leader hands over. */
   damageChanged(): void {
     const { selfId, store } = this.host
-    this.#setDamaged(selfId, store.damage.has(this.identity))
+    this.#setDamaged(selfId, this.#isUnready || store.damage.has(this.identity))
     // The finder may be in the middle of a change to the log.
     store.clock.turn(() => {
       if (this.isClosed) return
       this.held()
       this.monitor?.plan(store.clock.monotonicMs())
     })
+  }
+
+  /** A replica whose services could not answer yet avoids the leadership, like a damaged one. */
+  setUnready(isUnready: boolean): void {
+    if (isUnready === this.#isUnready) return
+    this.#isUnready = isUnready
+    this.damageChanged()
   }
 
   #setDamaged(id: number, isDamaged: boolean): void {

@@ -15,5 +15,12 @@ export interface Table extends TableSpec {
 export function entryOf(row: Row, table: Table): Entry {
   const { key, revision, timestampMs, value, contentType } = row
   const values = value === null ? [] : [{ bytes: value, contentType }]
-  return { key, revision, timestampMs, expiresMs: expiryOf(row, table.ttlMs), values, context: null }
+  return {
+    key,
+    revision,
+    timestampMs,
+    expiresMs: expiryOf(row, table.ttlMs),
+    values,
+    context: null,
+  }
 }

@@ -11,6 +11,8 @@ import * as httpTransactions from '../../src/broker/http-transactions/service.ts
 import * as shareState from '../../src/broker/share-state/service.ts'
 import * as consumerGroups from '../../src/broker/groups/consumer-groups.ts'
 import * as streamsGroups from '../../src/broker/groups/streams-groups.ts'
+import { TABLES } from '../../src/broker/tables/entrance.ts'
+import * as tables from '../../src/broker/tables/service.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
 import * as transactions from '../../src/broker/transactions/service.ts'
 import * as shareGroups from '../../src/group/share/group.ts'
@@ -29,3 +31,4 @@ const LOADED: typeof OPTIONAL = {
 Object.assign(OPTIONAL, LOADED)
 HTTP_QUEUES.load = () => Promise.resolve(httpQueues)
 HTTP_TRANSACTIONS.load = () => Promise.resolve(httpTransactions)
+TABLES.load = () => Promise.resolve(tables)

@@ -33,6 +33,7 @@ import { Maintenance } from '../partitions/maintenance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
 import { createSecurity, type Security } from '../security/security.ts'
 import { ShareStates } from '../share-state/share-states.ts'
+import { tables as tableEntrance, type BrokerTables } from '../tables/entrance.ts'
 import { serveDiagnostics } from '../telemetry/diagnostics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
 import { Transactions } from '../transactions/transactions.ts'
@@ -50,6 +51,7 @@ export interface Wired extends Shared {
   readonly upstream: BrokerUpstream
   readonly transactor: Transactor
   readonly queues: Queues
+  readonly tables: BrokerTables
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
 }
@@ -173,6 +175,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     const sources = { coordinators, shareStates, security: security.http, log }
     services.add(tiering.service(partitions, sources))
   }
+  const tables = services.add(tableEntrance({ ...core, log, transactions, producerIds }))
   services.add(listener)
   services.add(log)
   services.add(upstream)
@@ -222,6 +225,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     upstream,
     transactor,
     queues,
+    tables,
     probes,
     admin,
   }

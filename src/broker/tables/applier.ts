@@ -125,7 +125,9 @@ export class Applier {
     if (this.#isClosed) return Promise.resolve(false)
     this.#armCheck()
     this.urge()
-    return new Promise((resolve) => this.#waiters.add(end, deadlineMs, (code) => resolve(code === 0)))
+    return new Promise((resolve) =>
+      this.#waiters.add(end, deadlineMs, (code) => resolve(code === 0)),
+    )
   }
 
   /** Runs `use` on a sound index. Throws `retry` if the index starts again meanwhile. */
@@ -184,10 +186,14 @@ export class Applier {
       } catch (error) {
         if (!(error instanceof OperatingError) && !isDamage(error)) throw error
         const isRepeated = this.failure !== null
-        this.failure = { reason: error.message, sinceMs: this.failure?.sinceMs ?? clock.monotonicMs() }
+        this.failure = {
+          reason: error.message,
+          sinceMs: this.failure?.sinceMs ?? clock.monotonicMs(),
+        }
         const isCorrupt = isDamage(error) && this.#index !== null
         if (isCorrupt) this.rebuild(error.message)
-        else if (!isRepeated) telemetry.log('warn', 'cannot update a table index', this.#fields(error.message))
+        else if (!isRepeated)
+          telemetry.log('warn', 'cannot update a table index', this.#fields(error.message))
         if (isRepeated || !isCorrupt) await this.#pause(RETRY_MS, () => false)
       }
     }
@@ -246,7 +252,11 @@ export class Applier {
     const from = this.offset
     const purgedTo = log.purgeOffset.value
     if (this.#applied.offset === 0) this.#purgedTo = purgedTo
-    const read = await view.read(offset(from), { maxBytes: UPDATE_BYTES, atLeastOne: true, isolation: 0 })
+    const read = await view.read(offset(from), {
+      maxBytes: UPDATE_BYTES,
+      atLeastOne: true,
+      isolation: 0,
+    })
     const batches = concatBytes(read.parts)
     read.release()
     if (read.code !== 0) {
@@ -254,7 +264,8 @@ export class Applier {
     }
     const { highWatermark } = view.offsets
     if (purgedTo !== log.purgeOffset.value || read.nextOffset > highWatermark) return true
-    if (read.nextOffset <= from) throw new OperatingError('retry', `The log has no batch at ${from}`)
+    if (read.nextOffset <= from)
+      throw new OperatingError('retry', `The log has no batch at ${from}`)
     const epoch = log.state.lineage.epochAt(offset(read.nextOffset - 1)) ?? -1
     const to = { offset: read.nextOffset, epoch }
     this.#deps.metrics.appliedBytes.value += batches.length
@@ -273,7 +284,8 @@ export class Applier {
   /** Waits for `isOver`, or at most `ms`. */
   async #pause(ms: number, isOver: () => boolean): Promise<void> {
     const state = { isTimeUp: false }
-    const isEnded = (): boolean => state.isTimeUp || this.#isClosed || this.#replica.isClosed || isOver()
+    const isEnded = (): boolean =>
+      state.isTimeUp || this.#isClosed || this.#replica.isClosed || isOver()
     if (isEnded()) return
     const timeUp = (): void => {
       state.isTimeUp = true

@@ -74,7 +74,8 @@ export const packChange = (change: Change): WireChange => ({
 export const unpackChange = (change: WireChange): Change => ({
   kind: change.kind as Change['kind'],
   key: change.key,
-  value: change.value === null ? undefined : { bytes: change.value, contentType: change.contentType },
+  value:
+    change.value === null ? undefined : { bytes: change.value, contentType: change.contentType },
   by: change.by ?? undefined,
   ifRevision: change.ifRevision === UNSET ? undefined : change.ifRevision,
   ttlMs: change.ttlMs === UNSET ? undefined : change.ttlMs,

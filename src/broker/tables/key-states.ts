@@ -111,7 +111,8 @@ export class KeyStates {
         const state = record.key === null ? undefined : this.#states.get(keyId(record.key))
         if (state === undefined || record.offset < this.from) continue
         if (producerId >= 0) {
-          state.lockedBy = state.lockedBy === -1 || state.lockedBy === producerId ? producerId : SHARED
+          state.lockedBy =
+            state.lockedBy === -1 || state.lockedBy === producerId ? producerId : SHARED
         } else if (record.offset > (state.row?.revision ?? -1)) state.row = rowOf(record)
       }
     }

@@ -172,9 +172,9 @@ export class Lane {
     else this.#decide(leader, writes, states)
   }
 
-  /** Whether the index or the log beyond it may hold rows of an undecided transaction. */
-  #hasLocks({ offsets }: Partition): boolean {
-    return this.#parts.replica.log.state.lastStable(offsets.logEnd) < offsets.logEnd
+  /** Whether the log has an open transaction. */
+  #hasLocks({ log }: Partition): boolean {
+    return log.state.producers.parts.open.count > 0
   }
 
   #relief(): Promise<void> | null {
@@ -264,7 +264,12 @@ export class Lane {
       }
     }
     const confirmed =
-      rows.length > 0 ? null : this.#parts.barrier.confirmedEnd().then(() => true, () => false)
+      rows.length > 0
+        ? null
+        : this.#parts.barrier.confirmedEnd().then(
+            () => true,
+            () => false,
+          )
     const deadlineMs = this.#deps.ports.clock.monotonicMs() + COMMIT_MS
     leader.acknowledged(leader.offsets.logEnd, deadlineMs, (code) => {
       if (code !== ErrorCode.NONE || confirmed === null) finish(code === ErrorCode.NONE)
@@ -276,7 +281,11 @@ export class Lane {
 const UNKNOWN = 'The write was not confirmed and may still take effect: read the key to find out'
 
 const sizeOf = ({ key, value, contentType, causal }: NewRow): number =>
-  RECORD_OVERHEAD_BYTES + key.length + (value?.length ?? 0) + (contentType?.length ?? 0) + (causal?.length ?? 0)
+  RECORD_OVERHEAD_BYTES +
+  key.length +
+  (value?.length ?? 0) +
+  (contentType?.length ?? 0) +
+  (causal?.length ?? 0)
 
 const expiredRow = (row: Row | null, { ttlMs }: Table, nowMs: number): Row | null =>
   row !== null && (expiryOf(row, ttlMs) ?? Infinity) <= nowMs ? row : null

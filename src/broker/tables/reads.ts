@@ -92,7 +92,9 @@ export class Reads {
         await replica.catchUp(attempt)
         await replica.liveRows(attempt, [key])
         const limits = { rowsMax, isDescending, bytesMax: PAGE_BYTES_MAX, nowMs: 0 }
-        const found = await replica.applier.read((index) => index.history(key, { from, to }, limits))
+        const found = await replica.applier.read((index) =>
+          index.history(key, { from, to }, limits),
+        )
         return { rows: found.rows.map(packRow), hasMore: found.hasMore }
       },
     })
@@ -102,7 +104,9 @@ export class Reads {
   async get(table: Table, call: TableCall, lookups: readonly Lookup[]): Promise<(Entry | null)[]> {
     checkKeys(lookups)
     const entries = lookups.map((): Entry | null => null)
-    const groups = Map.groupBy(lookups.entries(), ([, { key }]) => partitionOf(key, table.partitions))
+    const groups = Map.groupBy(lookups.entries(), ([, { key }]) =>
+      partitionOf(key, table.partitions),
+    )
     const read = async ([partition, group]: [number, [number, Lookup][]]): Promise<void> => {
       let minRevision = -1
       const wanted = group.map(([, lookup]) => {

@@ -53,7 +53,11 @@ export class TableReplica {
    * Runs `use` once the index has `minRevision` and, for a linearizable attempt, all completed
    * writes. Throws an error that the router understands if this replica cannot serve.
    */
-  async read<T>(attempt: Attempt, use: (index: TableIndex) => Promise<T>, minRevision = -1): Promise<T> {
+  async read<T>(
+    attempt: Attempt,
+    use: (index: TableIndex) => Promise<T>,
+    minRevision = -1,
+  ): Promise<T> {
     await this.catchUp(attempt, minRevision)
     return this.applier.read(use)
   }
@@ -75,14 +79,21 @@ export class TableReplica {
     if (reached === true || (await reached)) return
     if (replica.isClosed) throw notLeading()
     const state = applier.failure?.reason ?? `${Math.floor(applier.progress * 100)} % built`
-    throw timeUp(attempt, `The index of ${this.table.name} is behind its log (${state}): retry later`)
+    throw timeUp(
+      attempt,
+      `The index of ${this.table.name} is behind its log (${state}): retry later`,
+    )
   }
 
   /**
    * Returns the live row of each key, after `catchUp`. A linearizable attempt waits for open
    * transactions on these keys, and commits the expiries that it reports.
    */
-  async liveRows(attempt: Attempt, keys: readonly Uint8Array[], awaitsLocks = false): Promise<(Row | null)[]> {
+  async liveRows(
+    attempt: Attempt,
+    keys: readonly Uint8Array[],
+    awaitsLocks = false,
+  ): Promise<(Row | null)[]> {
     const isLinearizable = attempt.consistency === 'linearizable'
     for (;;) {
       const { offset } = this.applier
@@ -93,7 +104,10 @@ export class TableReplica {
       if ((isLinearizable || awaitsLocks) && found.some(({ lockedBy }) => lockedBy !== -1)) {
         await this.#await(attempt, offset + 1, 'An open transaction has locked a key')
       } else if (isLinearizable && found.some(isExpired)) {
-        await this.#expire(attempt, found.filter(isExpired).flatMap(({ row }) => row?.key ?? []))
+        await this.#expire(
+          attempt,
+          found.filter(isExpired).flatMap(({ row }) => row?.key ?? []),
+        )
       } else {
         return found.map((one) => (one.row?.value === null || isExpired(one) ? null : one.row))
       }
@@ -106,7 +120,7 @@ export class TableReplica {
    */
   async sweep(attempt: Attempt): Promise<number> {
     const { clock } = this.#deps.ports
-    for (let nowMs = Infinity; ; ) {
+    for (let nowMs = Infinity; ;) {
       nowMs = Math.min(nowMs, clock.wallMs())
       const keys = await this.applier.read((index) => index.expired(nowMs, EXPIRED_KEYS_MAX))
       if (keys.length === 0) return nowMs
@@ -118,7 +132,11 @@ export class TableReplica {
   async #expire(attempt: Attempt, keys: readonly Uint8Array[]): Promise<void> {
     const proposal = { keys, isBlind: false, bytes: 0, decide: () => NOTHING }
     await this.lane.submit(proposal, attempt)
-    await this.#await(attempt, this.replica.view.offsets.highWatermark, 'Expired keys are being deleted')
+    await this.#await(
+      attempt,
+      this.replica.view.offsets.highWatermark,
+      'Expired keys are being deleted',
+    )
   }
 
   async #await(attempt: Attempt, end: number, why: string): Promise<void> {

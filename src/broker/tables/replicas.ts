@@ -57,7 +57,8 @@ export class TableReplicas {
     const ids = [...topicConfigs, ...removedTopics.map(({ id }) => id)]
     if (brokerConfigs) ids.push(...this.#tables.keys())
     for (const id of ids) this.#describe(id)
-    if (ids.length > 0 || partitions.some(({ topicId }) => this.#tables.has(topicId))) this.#follow()
+    if (ids.length > 0 || partitions.some(({ topicId }) => this.#tables.has(topicId)))
+      this.#follow()
   }
 
   table(id: string): Table | undefined {
@@ -172,9 +173,8 @@ export class TableReplicas {
   }
 
   #openEngine(): Promise<TableEngine> {
-    const { openTables } = this.#deps.ports
-    if (openTables === undefined) throw new OperatingError('refused', 'This build has no tables')
-    return (this.#engine ??= openTables().catch((error: unknown) => {
+    const { ports, directory } = this.#deps
+    return (this.#engine ??= ports.openTableEngine(directory.tableKey).catch((error: unknown) => {
       this.#engine = null
       throw error
     }))

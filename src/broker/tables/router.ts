@@ -147,7 +147,10 @@ export class TableRouter {
         if (id === member.peers.selfId) return await this.#run(operation, item)
         const bytes = operation.sizes?.request(item.request) ?? Infinity
         if (bytes <= REQUEST_BYTES_MAX) return await this.#share(route, id, item)
-        if (item.isAny) return await new Promise((resolve, reject) => this.#send(route, id, [{ item, resolve, reject }]))
+        if (item.isAny)
+          return await new Promise((resolve, reject) =>
+            this.#send(route, id, [{ item, resolve, reject }]),
+          )
       } catch (error) {
         if (!mayRepeat(error, operation.kind)) throw error
       }
@@ -172,7 +175,9 @@ export class TableRouter {
     const { leader = -1, copyset = [] } = image.partition(topicId, partition) ?? {}
     if (!isAny) return leader < 0 ? [] : [leader]
     const rank = (id: number): number => (id === member.peers.selfId ? 0 : id === leader ? 1 : 2)
-    return copyset.filter((id) => rank(id) === 0 || image.isLive(id)).sort((a, b) => rank(a) - rank(b))
+    return copyset
+      .filter((id) => rank(id) === 0 || image.isLive(id))
+      .sort((a, b) => rank(a) - rank(b))
   }
 
   async #run<Q, R>(operation: TableOperation<Q, R>, item: Item<Q>): Promise<R> {
@@ -182,7 +187,8 @@ export class TableRouter {
     const isReady = found !== undefined && (isAny || found.replica.view.isOpen)
     const replica = isReady ? found : await this.#replicas.open(item)
     const consistency: Consistency = isAny ? 'any' : 'linearizable'
-    const deadlineMs = this.#deps.ports.clock.monotonicMs() + (isLast ? LAST_WAIT_MS : FIRST_WAIT_MS)
+    const deadlineMs =
+      this.#deps.ports.clock.monotonicMs() + (isLast ? LAST_WAIT_MS : FIRST_WAIT_MS)
     return operation.run(replica, item.request, { consistency, deadlineMs, isLast })
   }
 
@@ -227,7 +233,10 @@ export class TableRouter {
     const isWrite = operation.kind !== 'query'
     const lost = (isSent: boolean): OperatingError =>
       isWrite && isSent
-        ? new OperatingError('fenced', `Broker ${to} did not respond, but may have applied the write`)
+        ? new OperatingError(
+            'fenced',
+            `Broker ${to} did not respond, but may have applied the write`,
+          )
         : new OperatingError('retry', `Broker ${to} is unavailable: try again later`)
     const cancels: (() => void)[] = []
     let waiting = sent
