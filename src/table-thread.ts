@@ -8,8 +8,8 @@ import { serveThread } from './platform/tables/thread.ts'
 import { IndexHost } from './table/index/host.ts'
 import type { Call, HostOptions } from './table/index/messages.ts'
 
-serveThread((options: HostOptions, post) => {
-  const files = options.files === null ? memoryFiles() : folderFiles(options.files)
+await serveThread(async (options: HostOptions, post) => {
+  const files = options.files === null ? memoryFiles() : await folderFiles(options.files)
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const host = new IndexHost({ ...ports, files, post }, options.limits)
   return (calls: readonly Call[]) => host.receive(calls)

@@ -4,6 +4,9 @@
 //
 // Implemented by platform/tables/sqlite.ts. Contract: test/table/index.test.ts.
 
+/** The size of a database's pages. */
+export const PAGE_BYTES = 4096
+
 /** A parameter or a column. Numbers are bound as REAL. Bytes are copied in both directions. */
 export type SqlValue = Uint8Array | string | number | null
 

@@ -87,6 +87,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@noble/hashes': ['adapters'],
   '@node-rs/crc32': ['src/platform', 'adapters'],
   '@platformatic/wasm-utils': ['src/platform'],
+  '@sqlite.org/sqlite-wasm': ['src/platform'],
   asn1js: ['src/cli'],
   aws4fetch: ['adapters'],
   // Built into the Workers runtime.

@@ -21,7 +21,8 @@ const PRAGMAS =
   'PRAGMA secure_delete = ON; PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY'
 
 /** Creates the databases of a folder. The first use checks the folder. */
-export function folderFiles({ folder, bootId, key }: SqlFolder): SqlFiles {
+export async function folderFiles({ folder, bootId, key }: SqlFolder): Promise<SqlFiles> {
+  const driver = key ? await (await import('./encrypted.ts')).loadEncrypted(key) : connectPlain
   const keyId = key === null ? 'plain' : createHmac('sha256', key).update(OWNER).digest('hex')
   const owner = path.join(folder, OWNER)
   const fileOf = (name: string): string => path.join(folder, name + SUFFIX)
@@ -53,7 +54,7 @@ export function folderFiles({ folder, bootId, key }: SqlFolder): SqlFiles {
     }
   }
   return {
-    open: (name) => inFolder(() => sqlOf(connect(fileOf(name), key))),
+    open: (name) => inFolder(() => sqlOf(connect(fileOf(name), driver))),
     list: () =>
       inFolder(() => fs.readdirSync(folder))
         .filter((name) => name.endsWith(SUFFIX))
@@ -72,16 +73,17 @@ export function folderFiles({ folder, bootId, key }: SqlFolder): SqlFiles {
   }
 }
 
-function connect(file: string, key: Uint8Array | null): Connection {
+function connect(file: string, driver: (file: string) => Connection): Connection {
   let connection: Connection | null = null
   try {
-    if (key !== null) return connectPlain(':memory:')
-    connection = connectPlain(file)
+    // SQLite would let other users read the file. A WAL inherits its mode.
+    fs.closeSync(fs.openSync(file, 'a', 0o600))
+    connection = driver(file)
     connection.exec(PRAGMAS)
     return connection
   } catch (error) {
     connection?.close()
-    throw sqlError(error)
+    throw connection === null ? error : sqlError(error)
   }
 }
 

@@ -14,6 +14,8 @@ export interface Statement {
   run(...values: SqlValue[]): { readonly changes: number | bigint }
   get(...values: SqlValue[]): unknown
   all(...values: SqlValue[]): unknown
+  /** Present if the garbage collector does not free the statement. */
+  finalize?(): void
 }
 
 /** What the drivers have in common. */
@@ -61,11 +63,14 @@ export function sqlOf(connection: Connection): Sql {
   const prepared = (text: string): Statement => {
     let statement = statements.get(text)
     if (statement !== undefined) return statement
-    if (statements.size >= STATEMENTS_MAX) statements.clear()
+    if (statements.size >= STATEMENTS_MAX) {
+      for (const old of statements.values()) old.finalize?.()
+      statements.clear()
+    }
     statements.set(text, (statement = connection.prepare(text)))
     return statement
   }
-  const call = (method: keyof Statement, text: string, values: SqlValue[]): unknown => {
+  const call = (method: 'run' | 'get' | 'all', text: string, values: SqlValue[]): unknown => {
     try {
       return prepared(text)[method](...values)
     } catch (error) {

@@ -43,11 +43,15 @@ export function startThread<Sent, Received>(
 }
 
 /** The worker's side. `create` returns the receiver of messages. The main thread may import it. */
-export function serveThread(
-  create: (options: never, post: Post<unknown>) => (message: never) => void,
-): void {
+export async function serveThread(
+  create: (options: never, post: Post<unknown>) => Promise<(message: never) => void>,
+): Promise<void> {
   const port = parentPort
   if (port === null) return
-  const receive = create(workerData as never, (...sent) => port.postMessage(...sent))
-  port.on('message', receive as (message: unknown) => void)
+  // Not every runtime keeps the messages that arrive before the first listener.
+  const early: unknown[] = []
+  let receive = (message: never): void => void early.push(message)
+  port.on('message', (message) => receive(message as never))
+  receive = await create(workerData as never, (...sent) => port.postMessage(...sent))
+  for (const message of early.splice(0)) receive(message as never)
 }

@@ -6,14 +6,13 @@
 // the last commit and repeats them, so the index never goes back while its process lives.
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { KiB, MiB } from '../../base/units.ts'
-import type { Sql, SqlFiles } from '../../ports/sql.ts'
+import { PAGE_BYTES, type Sql, type SqlFiles } from '../../ports/sql.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { Database } from './database.ts'
 
 /** These limit the pages of a transaction, and so the WAL and the duration of a commit. */
 const COMMIT_ROWS = 16_384
 const COMMIT_BYTES = 8 * MiB
-const PAGE_BYTES = 4 * KiB
 
 /** A change that must not be lost. */
 type Change = (database: Database) => void
