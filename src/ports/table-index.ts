@@ -4,7 +4,7 @@
 // Calls on one index take effect in the order in which they are made, so a read sees every earlier
 // `apply`, even one that has not resolved. Errors are OperatingErrors: after `corrupt` the caller
 // resets the index, and after `retry`, as on a full disk, the failed call has changed nothing.
-import type { Filter, IndexSpec, KeyRange, Query, Term } from './gateway/tables.ts'
+import type { IndexSpec, KeyRange, Query } from './gateway/tables.ts'
 
 /** A record of the table. */
 export interface Row {
@@ -73,8 +73,53 @@ export interface Rows<R = Row> {
 
 /** The place of a row in the order of a query. */
 export interface SortKey {
-  readonly term: Term
+  /** The stored term, which sorts as bytes. It is empty in the order of the keys. */
+  readonly term: Uint8Array
   readonly key: Uint8Array
+}
+
+/** A scan, a query or a count, from a place on. */
+export interface Search extends RowLimits {
+  /** It has passed `queryFault`. */
+  readonly query: Query
+  /** The indexes that the query names. */
+  readonly indexes: readonly IndexSpec[]
+  /** The keys of a scan. It must be unbounded in a query and in a count. */
+  readonly range: KeyRange
+  readonly after: SortKey | null
+  readonly isCount: boolean
+  /** The rows of open transactions below this offset count as locks. */
+  readonly lockedBelow: number
+}
+
+/** The result of a bounded amount of work. */
+export interface Searched {
+  readonly rows: readonly (Row & SortKey)[]
+  readonly count: number
+  /** The search has looked up to this place, inclusive. Null is the end. */
+  readonly next: SortKey | null
+  /** Whether the commit of a locked row could change the result. */
+  readonly isLocked: boolean
+  /** The name of an index that is not built yet. The result is then empty. */
+  readonly unbuilt: string | null
+}
+
+/**
+ * One step of an inspection. `walk` is repeated until it is done. `mark` returns an offset, and
+ * `leaves` then returns the hash tree at that or a later `offset`, which must be applied.
+ */
+export interface InspectionStep {
+  readonly id: number
+  readonly action: 'begin' | 'walk' | 'mark' | 'leaves' | 'end'
+  readonly offset: number
+}
+
+/** The result of a step. Each action sets its own fields. */
+export interface Inspected {
+  readonly bytes?: number
+  readonly isDone?: boolean
+  readonly offset?: number
+  readonly leaves?: readonly number[]
 }
 
 /** The state of an index. */
@@ -97,8 +142,12 @@ export interface TableIndex {
   history(key: Uint8Array, span: { from: number; to: number }, limits: RowLimits): Promise<Rows>
   /** Omits deletions. */
   scan(range: KeyRange, limits: RowLimits): Promise<Rows>
-  query(query: Query, after: SortKey | null, limits: RowLimits): Promise<Rows<Row & SortKey>>
-  count(filter: Filter | null, nowMs: number): Promise<number>
+  /** Other calls run between its steps, so it may also see later updates. */
+  search(search: Search): Promise<Searched>
+  /** Counts the keys that have not expired. */
+  count(nowMs: number): Promise<number>
+  /** Verifies the index while updates go on. Throws `refused` if it has dropped the inspection. */
+  inspect(step: InspectionStep): Promise<Inspected>
   /** Returns the keys that have expired, earliest first. */
   expired(nowMs: number, keysMax: number): Promise<readonly Uint8Array[]>
   /** Removes old versions and old deletions. */

@@ -2,10 +2,12 @@
 // by their names in the port. A read that returns Steps runs between other calls.
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import type { Filter } from '../../ports/gateway/tables.ts'
 import type { Sql } from '../../ports/sql.ts'
-import type { IndexSettings, IndexStatus } from '../../ports/table-index.ts'
+import type { IndexSettings, IndexStatus, Search } from '../../ports/table-index.ts'
 import type { RecordTools } from '../../record/section.ts'
+import { Inspections } from '../query/inspection.ts'
+import { search } from '../query/search.ts'
+import { Secondary } from '../query/secondary.ts'
 import { pack, unpack, type Bodies } from './messages.ts'
 import { RowStore } from './rows.ts'
 
@@ -16,37 +18,44 @@ const GET_BYTES_MAX = 128 * MiB
 export class Database {
   readonly rows: RowStore
   readonly reads: Readonly<Record<string, (...values: never[]) => unknown>>
+  readonly #secondary: Secondary
 
   constructor(sql: Sql, tools: RecordTools) {
     const rows = (this.rows = new RowStore(sql, tools))
-    const unindexed = (): never => {
-      throw new OperatingError('refused', 'Cannot query a table that has no secondary index')
+    const secondary = (this.#secondary = new Secondary(rows))
+    const inspections = new Inspections(rows, secondary, tools.crypto.crc32c)
+    rows.onReplaced = (before, after) => {
+      secondary.replace(before, after)
+      inspections.replace(before, after)
     }
     this.reads = {
       status: (): IndexStatus => {
-        return { applied: rows.state.applied, keys: rows.state.keys, indexProgress: {} }
+        const { applied, keys } = rows.state
+        return { applied, keys, indexProgress: secondary.progress }
       },
       get: (keys: Uint8Array) => this.#get(unpack(keys) as Uint8Array[]),
       history: rows.history.bind(rows),
       scan: rows.scan.bind(rows),
       expired: rows.expired.bind(rows),
-      count: (filter: Filter | null, nowMs: number) => (filter ? unindexed() : rows.count(nowMs)),
-      query: unindexed,
+      count: rows.count.bind(rows),
+      search: (request: Search) => search(rows, secondary, request),
+      inspect: inspections.run.bind(inspections),
     }
   }
 
   configure(settings: IndexSettings): void {
     this.rows.configure(settings)
+    this.#secondary.configure(settings.indexes)
   }
 
   /** Whether `step` has work to do. */
   get isBusy(): boolean {
-    return this.rows.state.retimeFrom !== null
+    return this.rows.state.retimeFrom !== null || this.#secondary.isBusy
   }
 
   /** Does about a millisecond of background work. A rollback may undo it. */
   step(): void {
-    this.rows.retime()
+    if (!this.rows.retime()) this.#secondary.step()
   }
 
   /** Stores what is only in memory, before a commit. */

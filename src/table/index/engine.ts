@@ -125,8 +125,11 @@ export class IndexEngine implements TableEngine {
       },
       history: (key, span, limits) => read('history', [copy(key), span, limits]),
       scan: ({ from, to }, limits) => read('scan', [{ from: copy(from), to: copy(to) }, limits]),
-      query: (query, after, limits) =>
-        read('query', [query, after && { term: after.term, key: copy(after.key) }, limits]),
+      search: ({ range: { from, to }, after, ...rest }) => {
+        const place = after && { term: copy(after.term), key: copy(after.key) }
+        return read('search', [{ ...rest, range: { from: copy(from), to: copy(to) }, after: place }])
+      },
+      inspect: (step) => read('inspect', [step]),
       count: (...values) => read('count', values),
       expired: (...values) => read('expired', values),
       prune: (...values) => read('prune', values),

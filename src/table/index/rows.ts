@@ -61,6 +61,8 @@ export class RowStore {
   onReplaced: (before: Row | null, after: Row | null) => void = () => undefined
   /** Counts the written rows, so that the owner can limit a transaction. */
   written = 0
+  /** The offset of the record or marker that `apply` is at. */
+  applying = 0
   readonly #tools: RecordTools
   readonly #checksum: Checksum
   #hasPending: boolean
@@ -97,6 +99,7 @@ export class RowStore {
       const isControl = header.isControl(batches, at)
       for (const record of recordsOf(batches, at, this.#tools.compression)) {
         if (record.offset < first || record.offset >= to.offset) continue
+        this.applying = record.offset
         const row = isControl ? null : rowOf(record)
         if (row !== null && producer < 0) this.#put(row)
         else if (row !== null) this.#hold(row, producer)

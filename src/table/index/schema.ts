@@ -1,5 +1,6 @@
 // The tables of an index's database, and its state. Changing either needs a new FORMAT. An index
 // of another format counts as damaged, so it is built again and needs no migration.
+import type { IndexSpec } from '../../ports/gateway/tables.ts'
 import type { Sql } from '../../ports/sql.ts'
 import type { Applied, IndexSettings } from '../../ports/table-index.ts'
 import { damaged, type Checksum } from './body.ts'
@@ -15,7 +16,7 @@ export const BODY = 'coalesce(rows.body, (SELECT body FROM large WHERE revision 
 /**
  * `rows` has the newest row of each key. `due_ms` is its expiry under the current settings, and
  * `deleted_ms` is the time of a deletion. `history` has the replaced rows, and `pending` those of
- * open transactions.
+ * open transactions. `terms` has the entries of the secondary indexes.
  */
 const TABLES = `
   CREATE TABLE state (id INTEGER PRIMARY KEY, json TEXT, checksum INTEGER);
@@ -31,7 +32,19 @@ const TABLES = `
   CREATE TABLE pending (revision INTEGER PRIMARY KEY, key BLOB, producer INTEGER, body BLOB);
   CREATE INDEX pending_key ON pending (key);
   CREATE INDEX pending_producer ON pending (producer);
+  CREATE TABLE terms (key BLOB, id INTEGER, term BLOB, PRIMARY KEY (key, id, term)) WITHOUT ROWID;
+  CREATE INDEX terms_by_term ON terms (id, term, key);
 `
+
+/** The state of a secondary index. */
+export interface SecondaryState extends IndexSpec {
+  readonly id: number
+  /** The first key that the build has yet to visit, or null after the build. */
+  buildFrom: number[] | null
+  keysBuilt: number
+  /** Whether a key has ever had several terms. */
+  hasLists: boolean
+}
 
 /** The state of an index. It is stored with each commit. */
 export interface State {
@@ -43,6 +56,10 @@ export interface State {
   settings: IndexSettings
   /** After a change of the time to live, the first key whose `due_ms` may be outdated. */
   retimeFrom: number[] | null
+  secondary: SecondaryState[]
+  /** The ids of the secondary indexes whose entries are being deleted. */
+  dropped: number[]
+  nextSecondaryId: number
 }
 
 /** The settings before the first `configure`. */
@@ -60,7 +77,8 @@ export function loadState(sql: Sql, checksum: Checksum): State {
   if (sql.get('SELECT 1 FROM sqlite_schema') === undefined) {
     sql.exec(TABLES)
     const applied = { offset: 0, epoch: -1 }
-    return { applied, keys: 0, pending: {}, settings: UNCONFIGURED, retimeFrom: null }
+    const none = { secondary: [], dropped: [], nextSecondaryId: 0 }
+    return { applied, keys: 0, pending: {}, settings: UNCONFIGURED, retimeFrom: null, ...none }
   }
   const [json, stored] = sql.get('SELECT json, checksum FROM state') ?? []
   if (typeof json !== 'string' || checksum(encoder.encode(json), FORMAT) !== stored) {
