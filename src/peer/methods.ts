@@ -57,6 +57,10 @@ export const PEER_METHODS = {
   WriteTable: [121, 'forward'],
   ReadTableHistory: [122, 'forward'],
   DescribeTable: [123, 'calls'],
+  // src/broker/tables/query/
+  SearchTable: [130, 'forward'],
+  ReadTableChanges: [131, 'forward'],
+  InspectTableIndex: [132, 'forward'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

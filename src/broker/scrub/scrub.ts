@@ -1,6 +1,6 @@
 // One pass over a broker's files: first the shared ones, then each replica. A leader also compares
-// its partition with the other replicas. The pass reports damaged segments to the registry, whose
-// repair follows by itself. It rewrites the other files from memory.
+// its partition with the other replicas, and the indexes of a table too. The pass reports damaged
+// segments to the registry, whose repair follows by itself. It rewrites the other files from memory.
 import { OperatingError } from '../../base/errors.ts'
 import type { FileDamage, ScrubPace } from '../../flow/inspection.ts'
 import { scrubOffsetFiles } from '../../log/scrub/offset-files.ts'
@@ -22,12 +22,20 @@ const NO_PARTITION = { topic: '', partition: -1 }
 /** Checks some files of the broker, and rewrites the damaged ones. */
 export type FileCheck = (pace: ScrubPace) => Promise<readonly FileDamage[]>
 
+/** The members whose index of a table is being rebuilt, and those that took no part. */
+export interface IndexesCompared {
+  readonly rebuilt: readonly { readonly broker: number; readonly reason: string }[]
+  readonly absent: readonly number[]
+}
+
 /** The components that a scrub uses. */
 export interface ScrubDeps {
   readonly partitions: Partitions
   readonly peers: Pick<Peers, 'selfId' | 'call' | 'handle'>
   readonly telemetry: Telemetry
   readonly fileChecks: readonly FileCheck[]
+  /** Yields nothing unless the partition belongs to a table. */
+  compareIndexes(leader: Replica, plan: ScrubPlan): Promise<IndexesCompared | null> | undefined
 }
 
 /** The scope and the pace of a scrub. */
@@ -139,6 +147,15 @@ export class Scrub {
       this.#add({ ...own, path, state, reason, owner: identity })
     }
     await this.#attempt(place, () => this.#compare(replica, place))
+    await this.#attempt(place, () => this.#compareIndexes(replica, place))
+  }
+
+  async #compareIndexes(replica: Replica, place: Place): Promise<void> {
+    if (replica.placement.leader !== this.#deps.peers.selfId) return
+    const { rebuilt = [], absent = [] } =
+      (await this.#deps.compareIndexes(replica, this.#plan)) ?? {}
+    for (const finding of rebuilt) this.#add({ ...place, ...finding, path: '', state: 'repairing' })
+    if (absent.length > 0) this.#omit(place, `Index not verified on broker ${absent.join(', ')}`)
   }
 
   async #compare(replica: Replica, place: Place): Promise<void> {

@@ -115,7 +115,10 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     settings: () => settings.broker,
     inherited: () => settings.inheritedByTopics(),
   })
-  const scrubber = new Scrubber({ settings, telemetry, partitions, peers, supervisor, fileChecks })
+  const scrubber = new Scrubber({
+    ...{ settings, telemetry, partitions, peers, supervisor, fileChecks },
+    compareIndexes: (replica, plan) => tables.service?.comparisons.compare(replica, plan),
+  })
   const overdue = (): OverdueReport | null => transactions.overdue()
   const probes = new HealthProbes({ member, partitions, clock, settings, overdue })
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })

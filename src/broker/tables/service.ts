@@ -8,6 +8,10 @@ import type * as port from '../../ports/gateway/tables.ts'
 import type { Table } from '../../table/entry.ts'
 import type { TablesDeps } from './context.ts'
 import { tableMetrics } from './metrics.ts'
+import { Comparisons } from './query/comparison.ts'
+import { Feeds } from './query/feeds.ts'
+import { Searches } from './query/searches.ts'
+import { Watch, type WatchDeps } from './query/watch.ts'
 import { Reads } from './reads.ts'
 import { TableReplicas } from './replicas.ts'
 import { TableRouter } from './router.ts'
@@ -19,6 +23,8 @@ const missing = (): OperatingError => new OperatingError('refused', 'Not availab
 export class TableService implements port.Tables {
   readonly replicas: TableReplicas
   readonly router: TableRouter
+  readonly comparisons: Comparisons
+  readonly #ranges: WatchDeps
   readonly #reads: Reads
   readonly #writes: Writes
 
@@ -27,6 +33,9 @@ export class TableService implements port.Tables {
     const metrics = tableMetrics(telemetry)
     this.replicas = new TableReplicas(deps, metrics)
     this.router = new TableRouter(deps, this.replicas)
+    this.comparisons = new Comparisons(deps, this.replicas)
+    const [searches, feeds] = [new Searches(this.router, clock), new Feeds(deps, this.router)]
+    this.#ranges = { ...deps, replicas: this.replicas, searches, feeds }
     this.#reads = new Reads(this.router, clock, metrics)
     this.#writes = new Writes(this.router)
   }
@@ -41,6 +50,7 @@ export class TableService implements port.Tables {
   }
 
   close(): Promise<void> {
+    this.comparisons.close()
     return this.replicas.close()
   }
 
@@ -65,10 +75,23 @@ export class TableService implements port.Tables {
     return this.#reads.history(await this.table(call), call, key, paging)
   }
 
-  readonly scan: port.Tables['scan'] = () => Promise.reject(missing())
-  readonly query: port.Tables['query'] = () => Promise.reject(missing())
-  readonly count: port.Tables['count'] = () => Promise.reject(missing())
-  readonly watch: port.Tables['watch'] = () => {
-    throw missing()
+  async scan(call: port.TableCall, range: port.KeyRange, paging: port.Paging): Promise<port.Page> {
+    return this.#ranges.searches.scan(await this.table(call), call, range, paging)
+  }
+
+  async query(call: port.TableCall, query: port.Query, paging: port.Paging): Promise<port.Page> {
+    return this.#ranges.searches.query(await this.table(call), call, query, paging)
+  }
+
+  async count(call: port.TableCall, filter: port.Filter | null): Promise<number> {
+    return this.#ranges.searches.count(await this.table(call), call, filter)
+  }
+
+  async *watch(
+    call: port.TableCall,
+    range: port.KeyRange,
+    cursor: string | null,
+  ): AsyncGenerator<port.WatchStep> {
+    yield* new Watch(this.#ranges, await this.table(call), call, range).steps(cursor)
   }
 }

@@ -127,7 +127,9 @@ export class IndexEngine implements TableEngine {
       scan: ({ from, to }, limits) => read('scan', [{ from: copy(from), to: copy(to) }, limits]),
       search: ({ range: { from, to }, after, ...rest }) => {
         const place = after && { term: copy(after.term), key: copy(after.key) }
-        return read('search', [{ ...rest, range: { from: copy(from), to: copy(to) }, after: place }])
+        return read('search', [
+          { ...rest, range: { from: copy(from), to: copy(to) }, after: place },
+        ])
       },
       inspect: (step) => read('inspect', [step]),
       count: (...values) => read('count', values),

@@ -105,7 +105,11 @@ export function countOrderOf(filter: Filter | null): string | null {
 /** Returns the names of the indexes that a valid query uses. */
 export function indexNamesOf({ filter, orderBy }: Query): Set<string> {
   const namesOf = (node: Filter): string[] =>
-    'index' in node ? [node.index] : node.op === 'not' ? namesOf(node.filter) : node.filters.flatMap(namesOf)
+    'index' in node
+      ? [node.index]
+      : node.op === 'not'
+        ? namesOf(node.filter)
+        : node.filters.flatMap(namesOf)
   return new Set([...(orderBy === null ? [] : [orderBy]), ...(filter ? namesOf(filter) : [])])
 }
 

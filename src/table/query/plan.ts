@@ -14,8 +14,6 @@ import type { SecondaryState } from '../index/schema.ts'
 import { conditionOf, conjunctsOf, orderRangeOf } from './condition.ts'
 import type { Condition, TermRange } from './condition.ts'
 
-/** The most entries that a gather sorts by key. */
-const GATHER_MAX = 32_768
 /** A lookup costs about as much as sorting this many entries. */
 const LOOKUP_COST = 8
 
@@ -62,8 +60,9 @@ interface Cover {
   readonly isExact: boolean
 }
 
-/** Plans a query whose indexes are built. */
-export const planOf = (rows: RowStore, search: Search): Plan => new Planner(rows, search).plan()
+/** Plans a query whose indexes are built. It gathers fewer than `sortedMax` entries. */
+export const planOf = (rows: RowStore, search: Search, sortedMax: number): Plan =>
+  new Planner(rows, search).plan(sortedMax)
 
 class Planner {
   readonly #rows: RowStore
@@ -79,7 +78,7 @@ class Planner {
     this.#direction = search.isDescending ? piece`DESC` : piece`ASC`
   }
 
-  plan(): Plan {
+  plan(sortedMax: number): Plan {
     const { query, rowsMax, isCount, nowMs } = this.#search
     const condition = conditionOf(query.filter)
     const parts = conjunctsOf(condition)
@@ -89,8 +88,8 @@ class Planner {
     const wanted = isCount || parts.length > 1 ? Infinity : rowsMax * this.#rows.state.keys
     const sizeMax =
       order === null
-        ? Math.min(GATHER_MAX, Math.sqrt(wanted * LOOKUP_COST))
-        : Math.min(GATHER_MAX / LOOKUP_COST, Math.sqrt(wanted))
+        ? Math.min(sortedMax, Math.sqrt(wanted * LOOKUP_COST))
+        : Math.min(sortedMax / LOOKUP_COST, Math.sqrt(wanted))
     const isAlone = order === null && point !== undefined && parts.length === 1
     const [best, cover] = isAlone ? [] : this.#narrowest(parts, Math.ceil(sizeMax))
     const isSorted = order === null ? best?.op === 'range' && best.isPoint : best === order

@@ -11,10 +11,8 @@ import { NO_TERM } from './order.ts'
 import { piece, planOf, type Piece, type Plan } from './plan.ts'
 import type { Secondary } from './secondary.ts'
 
-/** The most lookups of one step. */
-export const STEP_LOOKUPS = 2048
-/** The most steps of one call. */
-const STEPS_MAX = 16
+/** The most lookups of one step, steps of one call, and entries that one step sorts. */
+const BUDGET = { lookups: 2048, steps: 16, sorted: 32_768 }
 
 type Place = [term: Uint8Array | null, key: Uint8Array]
 type Found = Pick<Searched, 'rows' | 'count' | 'next'>
@@ -22,14 +20,20 @@ type Found = Pick<Searched, 'rows' | 'count' | 'next'>
 const NOTHING: Searched = { rows: [], count: 0, next: null, isLocked: false, unbuilt: null }
 
 /** Implements `TableIndex.search`. */
-export function* search(rows: RowStore, secondary: Secondary, request: Search): Steps<Searched> {
+export function* search(
+  rows: RowStore,
+  secondary: Secondary,
+  request: Search,
+  budget: typeof BUDGET = BUDGET,
+): Steps<Searched> {
   const { query, isCount, isDescending, nowMs } = request
   // Searches take turns, however many arrive at once.
   yield
   const range = query.orderBy === null ? rangeAfter(request) : request.range
   const locked = firstLocked(rows, range, request)
   let found: Found | string
-  if (query.filter !== null || query.orderBy !== null) found = yield* run(rows, secondary, request)
+  if (query.filter !== null || query.orderBy !== null)
+    found = yield* run(rows, secondary, request, budget)
   else if (isCount) found = { ...NOTHING, count: yield* rows.count(nowMs) }
   else {
     const result = yield* rows.scan(range, request)
@@ -65,7 +69,12 @@ function firstLocked(rows: RowStore, range: KeyRange, request: Search): Uint8Arr
 }
 
 /** Returns the name of an index instead, if that index is not built. */
-function* run(rows: RowStore, secondary: Secondary, request: Search): Steps<Found | string> {
+function* run(
+  rows: RowStore,
+  secondary: Secondary,
+  request: Search,
+  budget: typeof BUDGET,
+): Steps<Found | string> {
   const { isCount, rowsMax, nowMs } = request
   while (isCount && rows.retime()) yield
   const all = <Columns extends SqlValue[]>({ text, values }: Piece): Columns[] =>
@@ -75,18 +84,18 @@ function* run(rows: RowStore, secondary: Secondary, request: Search): Steps<Foun
   }
   const result = new Collector<Row & SortKey>(request)
   let [count, next] = [0, request.after]
-  let planned: { plan: Plan; shape: string } | null = null
-  for (let step = 0; step < STEPS_MAX; step++) {
+  let planned = null as { plan: Plan; shape: string } | null
+  for (let step = 0; step < budget.steps; step++) {
     const unbuilt = request.indexes.find((spec) => secondary.find(spec)?.buildFrom !== null)
     if (unbuilt !== undefined) return unbuilt.name
     // A plan depends on the ids of the indexes, and on whether they hold lists.
     const shape = rows.state.secondary.map(({ id, hasLists }) => [id, hasLists]).join()
-    if (planned?.shape !== shape) planned = { plan: planOf(rows, request), shape }
+    if (planned?.shape !== shape) planned = { plan: planOf(rows, request, budget.sorted), shape }
     const { test, lookups } = planned.plan
     const source = planned.plan.source(next)
     const wanted = rowsMax - result.rows.length
-    const budget = Math.ceil(STEP_LOOKUPS / (lookups || 1 / 8))
-    const size = isCount || test !== null ? budget : Math.min(budget, wanted)
+    const sizeMax = Math.ceil(budget.lookups / (lookups || 1 / 8))
+    const size = isCount || test !== null ? sizeMax : Math.min(sizeMax, wanted)
     const matches = piece`FROM (${source} LIMIT ${size}) s WHERE ${test ?? piece`1`}`
     if (isCount) count += all<[number]>(piece`SELECT count(*) ${matches}`)[0]?.[0] ?? 0
     const hits = isCount ? [] : all<Place>(piece`SELECT term, key ${matches} LIMIT ${wanted}`)

@@ -168,7 +168,9 @@ export class Comparisons {
     if (!continues) return
     const expire = (): void => {
       this.#leases.delete(id)
-      applier.read((index) => index.inspect({ id, action: 'end', offset: 0 })).catch(() => undefined)
+      applier
+        .read((index) => index.inspect({ id, action: 'end', offset: 0 }))
+        .catch(() => undefined)
     }
     this.#leases.set(id, this.#deps.ports.clock.after(LEASE_MS, expire))
   }

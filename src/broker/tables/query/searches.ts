@@ -4,8 +4,6 @@
 // A page is no snapshot. A key that does not change while a client pages appears exactly once. A
 // linearizable page has every write that completed before the call, so it waits for the open
 // transactions that could change it.
-import { ErrorCode } from '../../../base/error-codes.ts'
-import { KafkaError } from '../../../base/errors.ts'
 import { hex } from '../../../base/bytes.ts'
 import { KiB, MiB } from '../../../base/units.ts'
 import { sleep } from '../../../flow/backoff.ts'
@@ -114,12 +112,22 @@ export class Searches {
   }
 
   /** See `Tables.scan`. */
-  scan(table: Table, call: port.TableCall, range: port.KeyRange, paging: port.Paging): Promise<port.Page> {
+  scan(
+    table: Table,
+    call: port.TableCall,
+    range: port.KeyRange,
+    paging: port.Paging,
+  ): Promise<port.Page> {
     return this.#page(table, call, { ...select(table, NO_QUERY), range }, paging)
   }
 
   /** See `Tables.query`. */
-  query(table: Table, call: port.TableCall, query: port.Query, paging: port.Paging): Promise<port.Page> {
+  query(
+    table: Table,
+    call: port.TableCall,
+    query: port.Query,
+    paging: port.Paging,
+  ): Promise<port.Page> {
     return this.#page(table, call, select(table, query), paging)
   }
 
@@ -127,12 +135,21 @@ export class Searches {
   async count(table: Table, call: port.TableCall, filter: port.Filter | null): Promise<number> {
     const selection = select(table, { filter, orderBy: null })
     const query = { filter, orderBy: countOrderOf(filter) }
-    const request = { ...requestOf({ ...selection, query }), isCount: true, rowsMax: 1, bytesMax: 0 }
+    const request = {
+      ...requestOf({ ...selection, query }),
+      isCount: true,
+      rowsMax: 1,
+      bytesMax: 0,
+    }
     let total = 0
     await forEachConcurrent(Array(table.partitions).keys(), FAN_OUT, async (partition) => {
       let after = NOWHERE
       do {
-        const { count, next } = await this.#search({ table, partition }, { ...request, after }, call)
+        const { count, next } = await this.#search(
+          { table, partition },
+          { ...request, after },
+          call,
+        )
         total += count
         after = next
       } while (after.key !== null)
@@ -141,7 +158,12 @@ export class Searches {
   }
 
   /** Returns a linearizable page of a watch's first values. Open transactions do not delay it. */
-  values(table: Table, call: port.TableCall, range: port.KeyRange, after: SortKey | null): Promise<Stretch> {
+  values(
+    table: Table,
+    call: port.TableCall,
+    range: port.KeyRange,
+    after: SortKey | null,
+  ): Promise<Stretch> {
     const selection = { ...select(table, NO_QUERY), range, awaitsLocks: false }
     const linearizable = { ...call, consistency: 'linearizable' } as const
     return this.#collect(table, linearizable, selection, { after, limit: PAGE.rowsMax })
@@ -155,12 +177,20 @@ export class Searches {
   ): Promise<port.Page> {
     if (!Number.isInteger(limit) || limit < 1) throw invalid('The limit must be a positive integer')
     const { query, indexes, range } = selected
-    const request = JSON.stringify([conditionText(query), indexes, describeRange(range), isDescending])
+    const request = JSON.stringify([
+      conditionText(query),
+      indexes,
+      describeRange(range),
+      isDescending,
+    ])
     const scope = { topicId: table.id, request }
     const after = cursor === null ? null : pagePosition(scope, cursor)
     const wanted = { after, limit: Math.min(limit, PAGE.rowsMax) }
     const { rows, next } = await this.#collect(table, call, { ...selected, isDescending }, wanted)
-    return { entries: rows.map((row) => entryOf(row, table)), cursor: next && pageCursor(scope, next) }
+    return {
+      entries: rows.map((row) => entryOf(row, table)),
+      cursor: next && pageCursor(scope, next),
+    }
   }
 
   async #collect(
@@ -180,7 +210,12 @@ export class Searches {
         rows.push(...round.rows)
         for (const row of round.rows) bytesMax -= rowBytes(row)
         next = round.next
-      } while (next !== null && rows.length < limit && bytesMax > 0 && this.#clock.monotonicMs() < endMs)
+      } while (
+        next !== null &&
+        rows.length < limit &&
+        bytesMax > 0 &&
+        this.#clock.monotonicMs() < endMs
+      )
       return { rows, next }
     } finally {
       release()
@@ -229,7 +264,9 @@ export class Searches {
       const { offset } = applier
       const found = await applier.read((index) => index.search(search))
       if (found.unbuilt !== null) {
-        if (pauses++ === BUILD_WAIT.pausesMax) throw await unbuilt(replica, found.unbuilt)
+        if (pauses++ === BUILD_WAIT.pausesMax) {
+          throw timeUp({ ...attempt, isLast: true }, await unbuilt(replica, found.unbuilt))
+        }
         await sleep(this.#clock, BUILD_WAIT.pauseMs)
       } else if (found.isLocked) {
         const isLate = this.#clock.monotonicMs() >= attempt.deadlineMs
@@ -245,7 +282,10 @@ export class Searches {
 
 /** Checks a query against the table. */
 function select({ indexes }: Table, query: port.Query): Selection {
-  const fault = queryFault(query, indexes.map(({ name }) => name))
+  const fault = queryFault(
+    query,
+    indexes.map(({ name }) => name),
+  )
   if (fault !== null) throw invalid(fault)
   const names = indexNamesOf(query)
   const used = indexes.filter(({ name }) => names.has(name))
@@ -262,9 +302,9 @@ function requestOf(selection: Selection): Omit<Request, 'after' | 'rowsMax' | 'b
   return { json, from: range.from, to: range.to, isDescending, awaitsLocks, isCount: false }
 }
 
-async function unbuilt({ applier, partition }: TableReplica, name: string): Promise<KafkaError> {
+async function unbuilt({ applier, partition }: TableReplica, name: string): Promise<string> {
   const { indexProgress } = await applier.read((index) => index.status())
   const share = Object.hasOwn(indexProgress, name) ? (indexProgress[name] as number) : 0
-  const text = `The index ${name} is being built (${Math.floor(share * 100)} % of partition ${partition})`
-  return new KafkaError(ErrorCode.OFFSET_NOT_AVAILABLE, `${text}: retry later`)
+  const state = `${Math.floor(share * 100)} % of partition ${partition}`
+  return `The index ${name} is being built (${state}): retry later`
 }
