@@ -10,8 +10,13 @@ export const HTTP_TRANSACTIONS = {
   load: (): Promise<typeof loaded> => import('./service.ts'),
 }
 
-/** Returns the service that runs the transactions of gateways. */
-export function httpTransactions(deps: loaded.HttpTransactionsDeps): Service & Transactor {
+/** Runs the transactions of gateways, and lends its runners to tables. */
+export interface TransactorService extends Service, Transactor {
+  readonly service: () => Promise<loaded.HttpTransactions>
+}
+
+/** Returns the service of one broker. */
+export function httpTransactions(deps: loaded.HttpTransactionsDeps): TransactorService {
   let loading: Promise<loaded.HttpTransactions> | null = null
   const service = (): Promise<loaded.HttpTransactions> =>
     (loading ??= HTTP_TRANSACTIONS.load().then(({ HttpTransactions }) => {
@@ -28,6 +33,7 @@ export function httpTransactions(deps: loaded.HttpTransactionsDeps): Service & T
   return {
     start: follow,
     onMetadata: follow,
+    service,
     transact: async (transaction) => (await service()).transact(transaction),
   }
 }

@@ -50,7 +50,7 @@ export interface Term extends Target {
 }
 
 /** One attempt at a transaction. */
-interface Attempt {
+export interface Attempt {
   readonly client: TransactionClient
   readonly session: Session
   /** The partitions that have failed for a temporary reason. */
@@ -90,17 +90,46 @@ export class Runner {
 
   /** Implements `Transactor.transact`. */
   run(transaction: Transaction): Promise<TransactionResult> {
-    const { clock } = this.#deps.ports
     const { key } = transaction
-    const untilMs = clock.monotonicMs() + QUEUED_MS_MAX
+    const queuedMs = this.#deps.ports.clock.monotonicMs()
     return this.#turns.with(1, async () => {
       while (this.#running.has(key)) await Promise.allSettled([this.#running.get(key)])
-      if (clock.monotonicMs() > untilMs)
-        throw new OperatingError('retry', 'Too many transactions are waiting: retry later')
+      this.#checkWait(queuedMs)
       const running = this.#runOnce(transaction).finally(() => this.#running.delete(key))
       this.#running.set(key, running)
       return running
     })
+  }
+
+  /**
+   * Runs another service's transaction on `places`, without a receipt. It commits if `work` returns
+   * true. After `fenced` it may have committed. After any other error it has not, and never will.
+   */
+  lend(places: readonly Place[], work: (attempt: Attempt) => Promise<boolean>): Promise<void> {
+    const queuedMs = this.#deps.ports.clock.monotonicMs()
+    return this.#turns.with(1, async () => {
+      this.#checkWait(queuedMs)
+      this.#checkAvailable(places)
+      const client = await this.#deps.transactions.client()
+      const producer = this.#producers.take()
+      const unavailable: string[] = []
+      let isCommitting = false
+      try {
+        const session = await this.#producers.sessionOf(producer)
+        isCommitting = await work({ client, session, unavailable })
+        if (isCommitting) this.#producers.release(producer, await client.end(session, true))
+        else await this.#abort(producer, unavailable)
+      } catch (error) {
+        await this.#abort(producer, unavailable)
+        if (!isCommitting) throw abortCause(error)
+        throw new OperatingError('fenced', 'The batch may have committed: read its keys', error)
+      }
+    })
+  }
+
+  #checkWait(queuedMs: number): void {
+    if (this.#deps.ports.clock.monotonicMs() <= queuedMs + QUEUED_MS_MAX) return
+    throw new OperatingError('retry', 'Too many transactions are waiting: retry later')
   }
 
   async #runOnce(transaction: Transaction): Promise<TransactionResult> {

@@ -54,13 +54,9 @@ export class HttpTransactions implements Transactor {
   }
 
   async transact(transaction: Transaction): Promise<TransactionResult> {
-    const { log, transactions } = this.#deps
     for (const { topic } of transaction.batches) rejectInternal(topic)
-    // This throws while a broker of an earlier release could become a leader.
-    await transactions.client()
-    const topic = this.#topic ?? (await this.#createTopic())
-    return log.route(
-      targetOf(topic, transaction),
+    return this.#deps.log.route(
+      targetOf(await this.#enable(), transaction),
       {},
       {
         kind: 'idempotent write',
@@ -68,6 +64,29 @@ export class HttpTransactions implements Transactor {
         remote: (send) => send(TRANSACT, transaction),
       },
     )
+  }
+
+  /** Picks the partition of a runner for a transaction without a key. It prefers this broker's. */
+  async anyTarget(): Promise<Target> {
+    const { id, partitions } = await this.#enable()
+    this.follow()
+    const all = this.#runners.size > 0 ? [...this.#runners.keys()] : [...partitions.keys()]
+    const count = Math.min(all.length, HTTP_TRANSACTIONS_PARTITIONS)
+    return { topicId: id, partition: all[Math.floor(this.#deps.ports.crypto.random() * count)] ?? 0 }
+  }
+
+  /** Returns the runner of a partition. Throws NOT_COORDINATOR unless this broker leads it. */
+  runnerOf(partition: number): Runner {
+    this.follow()
+    const runner = this.#runners.get(partition)
+    if (runner !== undefined) return runner
+    throw new KafkaError(ErrorCode.NOT_COORDINATOR, 'Another broker runs this transaction: retry')
+  }
+
+  async #enable(): Promise<TopicImage> {
+    // This throws while a broker of an earlier release could become a leader.
+    await this.#deps.transactions.client()
+    return this.#topic ?? this.#createTopic()
   }
 
   get #topic(): TopicImage | undefined {
@@ -83,10 +102,8 @@ export class HttpTransactions implements Transactor {
   }
 
   async #runHere(transaction: Transaction): Promise<TransactionResult> {
-    this.follow()
-    const runner = this.#topic && this.#runners.get(targetOf(this.#topic, transaction).partition)
-    if (runner !== undefined) return runner.run(transaction)
-    throw new KafkaError(ErrorCode.NOT_COORDINATOR, 'Another broker runs this transaction: retry')
+    const partition = this.#topic ? targetOf(this.#topic, transaction).partition : -1
+    return this.runnerOf(partition).run(transaction)
   }
 }
 
