@@ -99,6 +99,7 @@ const KAFKA_PROBLEMS: Readonly<Record<number, readonly [ContentfulStatusCode, st
   [ErrorCode.TOPIC_DELETION_DISABLED]: [403, 'policy', 'Forbidden by cluster policy'],
   [ErrorCode.POLICY_VIOLATION]: [403, 'policy', 'Forbidden by cluster policy'],
   [ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER]: [409, 'sequence-gap', 'Sequence gap'],
+  [ErrorCode.OPERATION_NOT_ATTEMPTED]: [409, 'too-many-siblings', 'Too many siblings'],
   [ErrorCode.INVALID_PRODUCER_EPOCH]: [403, 'fenced', 'Producer fenced by a newer epoch'],
   [ErrorCode.KAFKA_STORAGE_ERROR]: [503, 'storage', 'Broker storage unavailable'],
   [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS]: [503, 'no-coordinator', 'Coordinator unavailable'],

@@ -20,7 +20,7 @@ import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { UNCOMMITTED, type Appended, type Place, type Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
-import { NAMED_PRODUCER_ID_MIN } from '../../src/record/named-producers.ts'
+import { producerIdFrom } from '../../src/record/named-producers.ts'
 import type { SectionSource } from '../../src/record/section.ts'
 import { ProblemError, badRequest } from '../problems.ts'
 import { parseUnsigned } from '../query.ts'
@@ -195,9 +195,3 @@ const keyReused = (): ProblemError =>
 /** Hashes a client's identifiers into a producer id. */
 const producerIdOf = (crypto: Pick<Crypto, 'sha256'>, names: readonly string[]): number =>
   producerIdFrom(crypto.sha256(new TextEncoder().encode(JSON.stringify(names))))
-
-/** Derives a producer id from eight random or hashed bytes. */
-export function producerIdFrom(bytes: Uint8Array): number {
-  const view = new DataView(bytes.buffer, bytes.byteOffset)
-  return NAMED_PRODUCER_ID_MIN + (view.getUint32(0) >>> 12) * 2 ** 32 + view.getUint32(4)
-}

@@ -10,3 +10,9 @@ export const continuesNamedProducer = (batch: Uint8Array): boolean =>
   batch.length >= header.HEADER_BYTES &&
   header.baseSequence(batch, 0) > 0 &&
   header.producerId(batch, 0) >= NAMED_PRODUCER_ID_MIN
+
+/** Derives a producer id from eight random or hashed bytes. */
+export function producerIdFrom(bytes: Uint8Array): number {
+  const view = new DataView(bytes.buffer, bytes.byteOffset)
+  return NAMED_PRODUCER_ID_MIN + (view.getUint32(0) >>> 12) * 2 ** 32 + view.getUint32(4)
+}

@@ -1,11 +1,10 @@
 // Siblings against a model that keeps every write with the set of all writes that it has seen.
 // SIBLING_HISTORIES=100000 runs the long form.
-import { hash } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
 import type { Row } from '../../src/ports/table-index.ts'
-import { WRITERS_MAX, encodeContext, type Origin } from '../../src/table/conflicts/context.ts'
+import { WRITERS_MAX, encodeContext } from '../../src/table/conflicts/context.ts'
 import { wins, writtenAt } from '../../src/table/conflicts/last-write.ts'
 import * as siblings from '../../src/table/conflicts/siblings.ts'
 import { causalOf, contextOf, fieldsOf, valuesOf } from '../../src/table/conflicts/siblings.ts'
@@ -13,12 +12,9 @@ import { merge, write, type Causal } from '../../src/table/conflicts/vector.ts'
 import { OffsetGap } from '../../src/tier/bucket/offset-gap.ts'
 
 const HISTORIES = Number(process.env['SIBLING_HISTORIES'] ?? 1500)
-const crypto = { sha256: (bytes: Uint8Array) => hash('sha256', bytes, 'buffer') }
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text)
 const KEY = encode('cart')
-const originOf = (id: number): Origin => {
-  return { topicId: `00000000-0000-4000-8000-${String(id).padStart(12, '0')}`, crypto }
-}
+const originOf = (id: number): string => `00000000-0000-4000-8000-${String(id).padStart(12, '0')}`
 const HERE = originOf(0)
 const rowOf = (revision: number, fields: Partial<Row>): Row => {
   const empty = { value: null, contentType: null, causal: null }
@@ -71,7 +67,7 @@ function differenceIn(seed: number, code = REAL): string | null {
       const theirs = pick([from.copy, ...from.backups])
       if (from === at) continue
       const both = code.merge(causalOf(origin, copy.row), causalOf(from.origin, theirs.row))
-      const state = write(both, [], { origin: origin.topicId, offset: revision }, null)
+      const state = write(both, [], { origin, offset: revision }, null)
       at.copy = { row: rowOf(revision, fieldsOf(state)), known: copy.known | theirs.known }
     } else if (dice === 17) at.backups.push(copy)
     else if (dice === 18) {
@@ -187,7 +183,7 @@ describe('the record of a key with siblings', () => {
 describe('a context', () => {
   const row = put(null, 5)
   const context = contextOf(HERE, row)
-  const future = encodeContext(HERE, KEY, [{ origin: HERE.topicId, offset: 6 }])
+  const future = encodeContext(HERE, KEY, [{ origin: HERE, offset: 6 }])
 
   test('is refused if it is cut or changed anywhere', () => {
     for (let at = 0; at < context.length - 1; at++) {

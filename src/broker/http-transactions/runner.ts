@@ -38,6 +38,7 @@ const FINAL: readonly number[] = [
   ErrorCode.INVALID_RECORD,
   ErrorCode.INVALID_TIMESTAMP,
   ErrorCode.POLICY_VIOLATION,
+  ErrorCode.OPERATION_NOT_ATTEMPTED,
   ErrorCode.INVALID_GROUP_ID,
   ErrorCode.UNKNOWN_MEMBER_ID,
   ErrorCode.INCONSISTENT_GROUP_PROTOCOL,

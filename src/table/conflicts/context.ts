@@ -2,15 +2,16 @@
 //
 //   base64url of: format u8 · count · { origin uuid · offset }… · check 8     Numbers are varints.
 //
-// The check is a hash and not a signature. It detects damage and mix-ups. A client that computes one
-// gains nothing, because the leader refuses future dots and a get reveals all others.
+// The check is a CRC-32C and a murmur2 hash of table, key and vector. It is no signature. A client
+// that computes it gains nothing: the leader refuses future dots, and a get reveals all others.
 import { fromBase64, toBase64 } from '../../base/base64.ts'
 import { concatBytes, equalBytes, uuidBytes } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError, KafkaError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
-import type { Crypto } from '../../ports/crypto.ts'
+import { murmur2 } from '../../record/partitioner.ts'
 import { join, type Vector } from './vector.ts'
 
 /** The most writers in a vector. */
@@ -18,12 +19,6 @@ export const WRITERS_MAX = 32
 const FORMAT = 1
 const CHECK_BYTES = 8
 const TEXT_LENGTH_MAX = 1100
-
-/** A table as a writer. */
-export interface Origin {
-  readonly topicId: string
-  readonly crypto: Pick<Crypto, 'sha256'>
-}
 
 /** Appends a vector. */
 export function putVector(to: Writer, vector: Vector): void {
@@ -42,7 +37,7 @@ export function readVector(from: Reader): Vector {
 }
 
 /** Returns text that is safe in URLs and headers. */
-export function encodeContext(origin: Origin, key: Uint8Array, vector: Vector): string {
+export function encodeContext(origin: string, key: Uint8Array, vector: Vector): string {
   const to = new Writer(64)
   to.uint8(FORMAT)
   putVector(to, vector)
@@ -51,7 +46,7 @@ export function encodeContext(origin: Origin, key: Uint8Array, vector: Vector): 
 }
 
 /** Returns the vector of a context. Throws a KafkaError unless this key of this table gave it. */
-export function decodeContext(origin: Origin, key: Uint8Array, text: string): Vector {
+export function decodeContext(origin: string, key: Uint8Array, text: string): Vector {
   const bytes = text.length <= TEXT_LENGTH_MAX ? fromBase64(text) : null
   if (bytes?.[0] !== FORMAT) throw invalidContext('is malformed')
   const body = bytes.subarray(0, -CHECK_BYTES)
@@ -69,8 +64,10 @@ export function decodeContext(origin: Origin, key: Uint8Array, text: string): Ve
 export const invalidContext = (why: string): KafkaError =>
   new KafkaError(ErrorCode.INVALID_RECORD, `The context ${why}: get the key and send its context`)
 
-function checkOf({ topicId, crypto }: Origin, key: Uint8Array, body: Uint8Array): Uint8Array {
-  const keyLength = Uint8Array.of(key.length >> 8, key.length)
-  const hash = crypto.sha256(concatBytes([uuidBytes(topicId), keyLength, key, body]))
-  return hash.subarray(0, CHECK_BYTES)
+function checkOf(origin: string, key: Uint8Array, body: Uint8Array): Uint8Array {
+  const bound = concatBytes([uuidBytes(origin), body, key])
+  const to = new Writer(CHECK_BYTES)
+  to.uint32(crc32c(bound))
+  to.int32(murmur2(bound))
+  return to.bytes()
 }

@@ -13,7 +13,6 @@ import type { Value } from '../../ports/gateway/tables.ts'
 import type { Row } from '../../ports/table-index.ts'
 import { contentTypeFault } from '../record.ts'
 import * as contexts from './context.ts'
-import type { Origin } from './context.ts'
 import { UNWRITTEN, covers, isSameWriter, prune, write, type Causal } from './vector.ts'
 
 /** The media type of a record with several values. */
@@ -35,11 +34,11 @@ export function valuesOf({ value, contentType, causal }: SiblingFields): Value[]
 }
 
 /** Returns the context of a row in a table with siblings. */
-export const contextOf = (origin: Origin, row: Row): string =>
+export const contextOf = (origin: string, row: Row): string =>
   contexts.encodeContext(origin, row.key, causalOf(origin, row).vector)
 
 /** Decodes the state of a key. */
-export function causalOf({ topicId }: Origin, row: Row | null): Causal<Value> {
+export function causalOf(topicId: string, row: Row | null): Causal<Value> {
   if (row === null) return UNWRITTEN
   const { causal, revision } = row
   const values = valuesOf(row)
@@ -88,9 +87,9 @@ export interface SiblingWrite {
 }
 
 /** Merges a write into a key's row. Throws a KafkaError for a bad context, and at a limit. */
-export function writeSibling(origin: Origin, row: Row | null, change: SiblingWrite): SiblingFields {
+export function writeSibling(origin: string, row: Row | null, change: SiblingWrite): SiblingFields {
   const { key, value, revision, isDrained } = change
-  const dot = { origin: origin.topicId, offset: revision }
+  const dot = { origin, offset: revision }
   let seen = change.context === undefined ? [] : contexts.decodeContext(origin, key, change.context)
   if (seen.some((writer) => writer.origin === dot.origin && writer.offset >= revision)) {
     if (!isDrained) throw contexts.invalidContext('names a write that has not happened')

@@ -72,8 +72,8 @@ const TRANSIENT_CODES: ReadonlySet<number> = new Set([
 ])
 
 /**
- * The outcome of a request. `later` means that earlier batches of its producer are missing.
- * `stopped` means that the topic is temporarily unavailable.
+ * The outcome of a request. `later` means that earlier batches of its producer are missing, or that
+ * its key in a table is full of siblings. `stopped` means that the topic is temporarily unavailable.
  */
 type Outcome = Receipt | 'later' | 'stopped'
 
@@ -263,6 +263,7 @@ export class Drain {
     for (const error of errors) if (!isTransient(error) && !isRejection(error)) throw error
     if (errors.some(isTransient)) return 'stopped'
     const [rejection] = errors.filter(isRejection) as [KafkaError]
+    if (rejection.code === ErrorCode.OPERATION_NOT_ATTEMPTED) return 'later'
     // A request appended long before an interruption is rejected now, but already has a receipt.
     const receipt = (await readReceipts(this.#deps.store, name))[index] ?? PENDING
     if (receipt.state !== 'pending') return receipt
