@@ -273,7 +273,8 @@ export class ProduceHandler {
   }
 }
 
-function modeOf(context: Context): Mode {
+/** Parses `mode` and `intake` of the query. */
+export function modeOf(context: Context): Mode {
   const mode = context.req.query('mode') ?? 'append'
   if (mode !== 'append' && mode !== 'intake') throw badRequest("'mode' must be append or intake.")
   if (enumParameter(context, 'intake', ['true', 'false'], 'true') === 'true') return mode

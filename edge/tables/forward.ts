@@ -5,6 +5,7 @@ import type { Context } from 'hono'
 import { toBase64 } from '../../src/base/base64.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { ABSENT, PRESENT, type Change, type Written } from '../../src/ports/gateway/tables.ts'
+import type { TableCall } from '../../src/ports/gateway/tables.ts'
 import type { Place } from '../../src/ports/upstream.ts'
 import { partitionOf } from '../../src/table/record.ts'
 import { callerOf } from '../auth/guard.ts'
@@ -98,7 +99,7 @@ export async function forwardRead(
 /** Forwards a write as a batch. Throws like `Tables.write`, or the broker's problem. */
 export async function forwardWrite(
   services: TableDeps,
-  table: string,
+  { table, requestId }: TableCall,
   changes: readonly Change[],
 ): Promise<Written> {
   const items = changes.map(({ kind, key, value, ifRevision, ...rest }) => ({
@@ -113,6 +114,7 @@ export async function forwardWrite(
     path: `/v1/tables/${table}/batch`,
     type: JSON_TYPE,
     body: JSON.stringify({ changes: items }),
+    ...(requestId !== undefined && { headers: { 'idempotency-key': requestId } }),
     ...(await placeOf(services, table, changes[0]?.key)),
     call: {},
   }

@@ -7,6 +7,7 @@ import { readBody } from '../body.ts'
 import { badRequest } from '../problems.ts'
 import { integerParameter } from '../query.ts'
 import { forwardWrite, type TableDeps } from './forward.ts'
+import { requestIdOf, writeOrStore } from './intake.ts'
 import { checkedType, parseChanges } from './json-in.ts'
 import { TTL, checkedStep, conditionOf, keyOf, tableOf } from './parameters.ts'
 import { CONDITION_FAILED, JSON_HEADERS, resultProblem } from './responses.ts'
@@ -20,11 +21,13 @@ function commit(
   services: TableDeps,
   context: Context,
   changes: readonly Change[],
+  requestId: string | undefined,
 ): Promise<Written> {
   const table = tableOf(context)
   const caller = callerOf(context)
   if (caller !== undefined && changes.some(reveals)) caller.check('read', table)
-  return services.deps.tables?.write({ table }, changes) ?? forwardWrite(services, table, changes)
+  const call = { table, requestId }
+  return services.deps.tables?.write(call, changes) ?? forwardWrite(services, call, changes)
 }
 
 function resultJson({ revision, isFailed, value }: Result): string {
@@ -46,8 +49,11 @@ async function change(
   const ttlMs = integerParameter(context, 'ttlMs', TTL) ?? undefined
   const seen = context.req.header('stratalog-context')
   callerOf(context)?.charge('produce', key.length)
-  const changes = [{ kind, key, value, by, ifRevision, ttlMs, context: seen }]
-  const { isApplied, results } = await commit(services, context, changes)
+  const one = { kind, key, value, by, ifRevision, ttlMs, context: seen }
+  const write = (id: string | undefined): Promise<Written> => commit(services, context, [one], id)
+  const written = await writeOrStore(services, context, one, write)
+  if (written instanceof Response) return written
+  const { isApplied, results } = written
   const result = results[0] as Result
   const etag = result.revision === ABSENT ? {} : { etag: `"${result.revision}"` }
   if (!isApplied) return resultProblem({ ...CONDITION_FAILED, headers: etag }, resultJson(result))
@@ -78,7 +84,7 @@ export async function increment(services: TableDeps, context: Context): Promise<
 /** Handles `POST …/batch`. */
 export async function batch(services: TableDeps, context: Context): Promise<Response> {
   const changes = parseChanges(await bodyOf(services, context))
-  const { isApplied, results } = await commit(services, context, changes)
+  const { isApplied, results } = await commit(services, context, changes, requestIdOf(context))
   const member = `"results":[{${results.map(resultJson).join('},{')}}]`
   if (!isApplied) return resultProblem(CONDITION_FAILED, member)
   return new Response(`{${member}}`, { headers: JSON_HEADERS })

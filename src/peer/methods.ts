@@ -61,6 +61,11 @@ export const PEER_METHODS = {
   SearchTable: [130, 'forward'],
   ReadTableChanges: [131, 'forward'],
   InspectTableIndex: [132, 'forward'],
+  // src/broker/tables/writers/
+  WriteTableOnce: [140, 'forward'],
+  RunTableBatch: [141, 'forward'],
+  LockTableKeys: [142, 'forward'],
+  CheckTableKeys: [143, 'forward'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

@@ -4,8 +4,11 @@ import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError } from '../base/errors.ts'
 import { ABSENT, PRESENT, type Change, type Written } from '../ports/gateway/tables.ts'
 import type { Row } from '../ports/table-index.ts'
+import { wins, writtenAt, writtenMsOf } from './conflicts/last-write.ts'
+import { checkMode, isUnconditional, namesRevision, type Mode } from './conflicts/modes.ts'
+import { contextOf, writeSibling } from './conflicts/siblings.ts'
 import type { Table } from './entry.ts'
-import { KEYS_PER_CALL_MAX, NEVER, contentTypeFault, keyFault, keyId } from './record.ts'
+import { KEYS_PER_CALL_MAX, NEVER, contentTypeFault, expiryOf, keyFault, keyId } from './record.ts'
 import type { NewRow } from './record.ts'
 
 /** The longest time to live: a hundred years. */
@@ -19,9 +22,15 @@ export interface Situation {
   readonly table: Table
   /** The live row of each key. Null if it is absent, deleted or expired, or was not read. */
   readonly rows: readonly (Row | null)[]
+  /** Like `rows`, but with the deletions that the index still has. */
+  readonly lastRows: readonly (Row | null)[]
   /** The revision of the first new row. The others follow without a gap. */
   readonly revision: number
   readonly nowMs: number
+  /** The room for the key, value and headers of one record. */
+  readonly bytesMax: number
+  /** The time at which a gateway stored the write in the intake. */
+  readonly acceptedMs?: number | undefined
 }
 
 /** The rows to append, and the result once they are committed. */
@@ -45,7 +54,7 @@ export function checkKeys(items: readonly { readonly key: Uint8Array }[]): void 
 }
 
 /** Throws INVALID_RECORD unless the changes are well formed. */
-export function checkChanges(changes: readonly Change[]): void {
+export function checkChanges(changes: readonly Change[], table: Mode): void {
   checkKeys(changes)
   if (changes.length > 1 && new Set(changes.map(({ key }) => keyId(key))).size < changes.length) {
     throw invalid('A batch may name each key only once')
@@ -53,6 +62,7 @@ export function checkChanges(changes: readonly Change[]): void {
   for (const change of changes) {
     const fault = changeFault(change)
     if (fault !== null) throw invalid(fault)
+    checkMode(table, change)
   }
 }
 
@@ -68,10 +78,8 @@ function changeFault({ kind, value, by = '1', ifRevision = 0, ttlMs = 0 }: Chang
 }
 
 /** Whether the changes can be decided without the current rows. */
-export const isBlind = (changes: readonly Change[]): boolean =>
-  changes.every(
-    ({ kind, ifRevision }) => (kind === 'put' || kind === 'delete') && ifRevision === undefined,
-  )
+export const isBlind = (changes: readonly Change[], { conflicts }: Table): boolean =>
+  conflicts !== 'siblings' && changes.every(isUnconditional)
 
 /** Decides all changes or none. Throws INVALID_RECORD if an increment is impossible. */
 export function decide(changes: readonly Change[], situation: Situation): Decision<Written> {
@@ -80,12 +88,16 @@ export function decide(changes: readonly Change[], situation: Situation): Decisi
   const isApplied = !failures.includes(true)
   const rows: NewRow[] = []
   const results = changes.map((change, at) => {
-    if (!isApplied || change.kind === 'check') {
+    const last = situation.lastRows[at] ?? null
+    if (!isApplied || change.kind === 'check' || hasLost(situation, last)) {
       return { revision: current(at), isFailed: failures[at] === true, value: null }
     }
-    const row = rowAfter(change, situation.rows[at] ?? null, situation)
+    const revision = situation.revision + rows.length
+    const plain = rowAfter(change, situation.rows[at] ?? null, situation)
+    const row = resolved(change, { plain, last, revision }, situation)
+    rows.push(row)
     const value = change.kind === 'increment' && row.value !== null ? keyId(row.value) : null
-    return { revision: situation.revision + rows.push(row) - 1, isFailed: false, value }
+    return { revision, isFailed: false, value }
   })
   return { rows, result: { isApplied, results } }
 }
@@ -96,6 +108,37 @@ const holds = (condition: number | undefined, revision: number): boolean =>
 /** Returns the row that deletes a key. */
 export const tombstoneOf = (key: Uint8Array, timestampMs: number): NewRow => {
   return { key, timestampMs, expiresMs: null, contentType: null, causal: null, value: null }
+}
+
+/** Returns the row that deletes an expired one. It is no newer write than that one was. */
+export function expiryTombstoneOf(row: Row, { conflicts }: Table, nowMs: number): NewRow {
+  const causal = conflicts === 'last-write-wins' ? writtenAt(Math.min(writtenMsOf(row), nowMs)) : null
+  return { ...tombstoneOf(row.key, nowMs), causal }
+}
+
+const hasLost = ({ table, acceptedMs }: Situation, last: Row | null): boolean =>
+  table.conflicts === 'last-write-wins' && acceptedMs !== undefined && !wins(acceptedMs, last)
+
+/** Adapts the row of a change to the table's conflict mode. */
+function resolved(
+  change: Change,
+  { plain, last, revision }: { plain: NewRow; last: Row | null; revision: number },
+  { table, nowMs, bytesMax, acceptedMs }: Situation,
+): NewRow {
+  if (table.conflicts === 'last-write-wins' && acceptedMs !== undefined) {
+    return { ...plain, causal: writtenAt(Math.min(acceptedMs, nowMs)) }
+  }
+  if (table.conflicts !== 'siblings') return plain
+  // The mode may have changed since another broker checked the request.
+  checkMode(table, change)
+  const { key, kind } = change
+  const context = namesRevision(change) && last ? contextOf(table.id, last) : change.context
+  const value = kind === 'put' ? (change.value ?? null) : null
+  const isDrained = acceptedMs !== undefined
+  const write = { key, value, context, revision, isDrained, bytesMax }
+  const row = { ...plain, ...writeSibling(table.id, last, write) }
+  if (kind === 'put' || row.value === null || last === null) return row
+  return { ...row, expiresMs: expiryOf(last, table.ttlMs) ?? last.expiresMs }
 }
 
 function rowAfter(change: Change, before: Row | null, { nowMs }: Situation): NewRow {

@@ -1,6 +1,7 @@
 // Turns a stored row into the entry that a client sees.
 import type { Entry, TableSpec } from '../ports/gateway/tables.ts'
 import type { Row } from '../ports/table-index.ts'
+import { contextOf, valuesOf } from './conflicts/siblings.ts'
 import { expiryOf } from './record.ts'
 
 /** A table as the metadata describes it. */
@@ -13,14 +14,13 @@ export interface Table extends TableSpec {
 
 /** Returns the entry of a row, which may be a deletion. */
 export function entryOf(row: Row, table: Table): Entry {
-  const { key, revision, timestampMs, value, contentType } = row
-  const values = value === null ? [] : [{ bytes: value, contentType }]
+  const { key, revision, timestampMs } = row
   return {
     key,
     revision,
     timestampMs,
     expiresMs: expiryOf(row, table.ttlMs),
-    values,
-    context: null,
+    values: valuesOf(row),
+    context: table.conflicts === 'siblings' ? contextOf(table.id, row) : null,
   }
 }

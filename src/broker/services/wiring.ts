@@ -175,16 +175,16 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(deliveries)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
-    const sources = { coordinators, shareStates, security: security.http, log }
+    const sources = { coordinators, shareStates, security: security.http, log, tables }
     services.add(tiering.service(partitions, sources))
   }
-  const tables = services.add(tableEntrance({ ...core, log, transactions, producerIds }))
+  const transacting = { ...core, log, transactions, producerIds }
+  const transactor = httpTransactions({ ...transacting, creator, groups, shareStates })
+  const tables = services.add(tableEntrance({ ...transacting, transactor }))
   services.add(listener)
   services.add(log)
   services.add(upstream)
-  const transactor = services.add(
-    httpTransactions({ ...core, log, creator, groups, shareStates, producerIds, transactions }),
-  )
+  services.add(transactor)
   const queues = services.add(httpQueues({ ...core, log, deliveries, shareStates }))
   services.add({
     start: () => authentication.start(options.initialCredentials ?? []),

@@ -5,6 +5,7 @@ import type { Settings } from '../../config/settings.ts'
 import type { Consistency } from '../../ports/gateway/tables.ts'
 import type { Table } from '../../table/entry.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import type { TransactorService } from '../http-transactions/entrance.ts'
 import type { ProducerIds } from '../metadata/producer-ids.ts'
 import type { Core } from '../services/core.ts'
 import type { Transactions } from '../transactions/transactions.ts'
@@ -13,6 +14,7 @@ import type { Transactions } from '../transactions/transactions.ts'
 export interface TablesDeps extends Core {
   readonly log: ClusterLog
   readonly transactions: Transactions
+  readonly transactor: TransactorService
   readonly producerIds: ProducerIds
 }
 

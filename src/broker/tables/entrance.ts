@@ -3,6 +3,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Tables } from '../../ports/gateway/tables.ts'
+import type { Appended } from '../../ports/upstream.ts'
 import type { Service } from '../services/services.ts'
 import type { TablesDeps } from './context.ts'
 import type * as loaded from './service.ts'
@@ -16,6 +17,8 @@ export const TABLES = {
 export interface BrokerTables extends Tables {
   /** The service, or null until it is loaded. */
   readonly service: loaded.TableService | null
+  /** Merges a batch from the intake if it is a put or delete of a table, or else returns null. */
+  drain(topicId: string, batch: Uint8Array): Promise<Appended> | null
 }
 
 /** Returns the service behind the table routes of gateways. */
@@ -50,6 +53,11 @@ export function tables(deps: TablesDeps): Service & BrokerTables {
     close() {
       isClosed = true
       return service?.close()
+    },
+    drain(topicId, batch) {
+      if (!isTable(topicId)) return null
+      if (service !== null) return service.drain(topicId, batch)
+      return Promise.reject(new OperatingError('retry', 'The tables are loading: retry later'))
     },
     describe: async (...call) => (service ?? (await load())).describe(...call),
     get: async (...call) => (service ?? (await load())).get(...call),

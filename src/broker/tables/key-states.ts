@@ -11,9 +11,6 @@ import type { Replica } from '../../replication/replica.ts'
 import { keyId, recordsOf, rowOf, type NewRow } from '../../table/record.ts'
 import type { Applier } from './applier.ts'
 
-/** The lock of a key that two transactions have written. */
-const SHARED = -2
-
 interface KeyState {
   row: Row | null
   lockedBy: number
@@ -80,14 +77,18 @@ export class KeyStates {
 
   /** The key's row, or null if it is absent or deleted. */
   row(id: string): Row | null {
-    const row = this.#states.get(id)?.row ?? null
+    const row = this.lastRow(id)
     return row?.value === null ? null : row
   }
 
-  /** Whether a transaction of another producer may have written the key. */
-  isLocked(id: string, producerId = -1): boolean {
-    const lockedBy = this.#states.get(id)?.lockedBy ?? -1
-    return lockedBy !== -1 && lockedBy !== producerId
+  /** The key's row, which may be a deletion. */
+  lastRow(id: string): Row | null {
+    return this.#states.get(id)?.row ?? null
+  }
+
+  /** Whether an open transaction may have written the key. A producer waits for its own too. */
+  isLocked(id: string): boolean {
+    return (this.#states.get(id)?.lockedBy ?? -1) !== -1
   }
 
   /** Notes a row that is about to be appended. */
@@ -110,10 +111,8 @@ export class KeyStates {
       for (const record of recordsOf(bytes, at, this.#compression)) {
         const state = record.key === null ? undefined : this.#states.get(keyId(record.key))
         if (state === undefined || record.offset < this.from) continue
-        if (producerId >= 0) {
-          state.lockedBy =
-            state.lockedBy === -1 || state.lockedBy === producerId ? producerId : SHARED
-        } else if (record.offset > (state.row?.revision ?? -1)) state.row = rowOf(record)
+        if (producerId >= 0) state.lockedBy = producerId
+        else if (record.offset > (state.row?.revision ?? -1)) state.row = rowOf(record)
       }
     }
     this.#end = read.nextOffset

@@ -18,7 +18,7 @@ import { buildBatch, type BatchOptions } from '../../record/builder.ts'
 import { HEADER_BYTES } from '../../record/header.ts'
 import type { AppendOutcome, Partition } from '../../replication/partition.ts'
 import type { Replica } from '../../replication/replica.ts'
-import { tombstoneOf, type Decision, type Situation } from '../../table/decide.ts'
+import { expiryTombstoneOf, type Decision, type Situation } from '../../table/decide.ts'
 import type { Table } from '../../table/entry.ts'
 import { expiryOf, keyId, recordOf, type NewRow } from '../../table/record.ts'
 import type { Applier, ApplierDeps } from './applier.ts'
@@ -38,7 +38,7 @@ const COMMIT_MS = 10_000
 /** An upper bound of a record's lengths, deltas and header names. */
 const RECORD_OVERHEAD_BYTES = 96
 /** Validate as the newest Produce version, which allows all codecs. */
-const PRODUCE_VERSION = 13
+export const PRODUCE_VERSION = 13
 
 /** An atomic write to one partition. */
 export interface Proposal<T> {
@@ -52,9 +52,8 @@ export interface Proposal<T> {
   decide(situation: Situation): Decision<T>
   /** Gives the rows a batch of their own, such as that of a transaction. */
   readonly batch?: {
-    /** Locks of `options.producerId` do not delay the proposal. */
     readonly options: BatchOptions
-    append(leader: Partition, batch: Uint8Array): AppendOutcome
+    append?(leader: Partition, batch: Uint8Array): AppendOutcome
   }
 }
 
@@ -140,9 +139,11 @@ export class Lane {
     let keys = 0
     for (const { proposal } of this.#queue) {
       keys += proposal.keys.length
-      if (count > 0 && (keys > GROUP_KEYS_MAX || proposal.batch !== undefined)) break
+      const locks = proposal.batch?.options.transactional === true
+      if (count > 0 && keys > GROUP_KEYS_MAX) break
       count++
-      if (proposal.batch !== undefined) break
+      // Later writes must find these rows as locks.
+      if (locks) break
     }
     return this.#queue.splice(0, count)
   }
@@ -169,7 +170,7 @@ export class Lane {
       await wait
     }
     if (!needsIndex && this.#hasLocks(leader)) this.#queue.unshift(...writes)
-    else this.#decide(leader, writes, states)
+    else for (let rest = writes; rest.length > 0; ) rest = this.#decide(leader, rest, states)
   }
 
   /** Whether the log has an open transaction. */
@@ -195,7 +196,8 @@ export class Lane {
     }
   }
 
-  #decide(leader: Partition, writes: readonly Write[], states: KeyStates): void {
+  /** Appends one batch. Returns the writes that can be decided next, on the same states. */
+  #decide(leader: Partition, writes: readonly Write[], states: KeyStates): readonly Write[] {
     const { table } = this.#parts
     const nowMs = this.#deps.ports.clock.wallMs()
     const base = leader.offsets.logEnd
@@ -212,39 +214,44 @@ export class Lane {
     for (const write of writes) {
       const { proposal } = write
       const ids = states.isEmpty ? [] : proposal.keys.map(keyId)
-      if (ids.some((id) => states.isLocked(id, proposal.batch?.options.producerId))) {
+      if (ids.some((id) => states.isLocked(id))) {
         this.#defer([write], states.from + 1, 'An open transaction has locked a key')
         taken++
         continue
       }
       const expired = ids.flatMap((id) => expiredRow(states.row(id), table, nowMs) ?? [])
-      if (!expired.every(({ key }) => add([tombstoneOf(key, nowMs)]))) break
+      if (!expired.every((row) => add([expiryTombstoneOf(row, table, nowMs)]))) break
       this.#deps.metrics.expired.value += expired.length
       if (proposal.batch !== undefined && group.rows.length > 0) break
       const rows = ids.map((id) => states.row(id))
       const revision = base + group.rows.length
-      const outcome = outcomeOf(write, { table, rows, revision, nowMs })
+      const lastRows = ids.map((id) => states.lastRow(id))
+      const bytesMax = leader.rules.maxBytes - HEADER_BYTES - RECORD_OVERHEAD_BYTES
+      const outcome = outcomeOf(write, { table, rows, lastRows, revision, nowMs, bytesMax })
       const isAlone = group.rows.length === 0
       if (!add(outcome.rows)) break
       group.outcomes.push({ write, hasRows: outcome.rows.length > 0, answer: outcome.answer })
       own = proposal.batch
       taken++
       // A batch that may be too large must not fail other writes.
-      if (isAlone && group.bytes > leader.rules.maxBytes) break
+      if (own !== undefined || (isAlone && group.bytes > leader.rules.maxBytes)) break
     }
     const refusal = group.rows.length === 0 ? null : this.#append(leader, group, own)
-    // Without its tombstones the rest would be decided in the same way for ever.
-    if (refusal !== null && taken === 0) throw refusal
-    this.#queue.unshift(...writes.slice(taken))
+    const rest = writes.slice(taken)
     if (refusal === null) this.#commit(leader, group)
     else for (const { write } of group.outcomes) write.reject(refusal)
+    if (refusal === null && !this.#parts.replica.host.store.pressed) return rest
+    // Without its tombstones the rest would be decided in the same way for ever.
+    if (refusal !== null && taken === 0) for (const write of rest) write.reject(refusal)
+    else this.#queue.unshift(...rest)
+    return []
   }
 
   /** Returns the error if the leader has refused the batch. */
   #append(leader: Partition, { rows }: Group, own: Proposal<unknown>['batch']): Error | null {
     const { logEnd } = leader.offsets
     const batch = buildBatch(rows.map(recordOf), own?.options ?? {}, this.#deps.ports)
-    const outcome = own?.append(leader, batch) ?? leader.append(batch, PRODUCE_VERSION)
+    const outcome = own?.append?.(leader, batch) ?? leader.append(batch, PRODUCE_VERSION)
     const { code, message, baseOffset, isDuplicate } = outcome
     if (code !== 0) return new KafkaError(code, message ?? `Cannot write: ${errorName(code)}`)
     if (isDuplicate) return new OperatingError('fenced', 'An earlier attempt has written the rows')

@@ -5,6 +5,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type * as port from '../../ports/gateway/tables.ts'
+import type { Appended } from '../../ports/upstream.ts'
 import type { Table } from '../../table/entry.ts'
 import type { TablesDeps } from './context.ts'
 import { tableMetrics } from './metrics.ts'
@@ -37,7 +38,7 @@ export class TableService implements port.Tables {
     const [searches, feeds] = [new Searches(this.router, clock), new Feeds(deps, this.router)]
     this.#ranges = { ...deps, replicas: this.replicas, searches, feeds }
     this.#reads = new Reads(this.router, clock, metrics)
-    this.#writes = new Writes(this.router)
+    this.#writes = new Writes(deps, this.router)
   }
 
   start(): void {
@@ -69,6 +70,12 @@ export class TableService implements port.Tables {
 
   async write(call: port.TableCall, changes: readonly port.Change[]): Promise<port.Written> {
     return this.#writes.write(await this.table(call), call, changes)
+  }
+
+  /** See `BrokerTables.drain`. */
+  drain(topicId: string, batch: Uint8Array): Promise<Appended> | null {
+    const table = this.replicas.table(topicId)
+    return table === undefined ? null : this.#writes.drain(table, batch)
   }
 
   async history(call: port.TableCall, key: Uint8Array, paging: port.Paging): Promise<port.Page> {

@@ -23,6 +23,8 @@ const APPEND_INTAKE: PeerMethod<IntakeBatch & { readonly topicId: string }, Appe
 export interface IntakeRouterDeps {
   readonly member: TierMember
   readonly log: Pick<ClusterLog, 'route' | 'appendHere'>
+  /** Merges the batch if it is a put or delete of a table, or else returns null. */
+  readonly tables: { drain(topicId: string, batch: Uint8Array): Promise<Appended> | null }
 }
 
 const moved = (): OperatingError =>
@@ -107,6 +109,8 @@ export class IntakeRouter {
     const topic = this.#deps.member.image().topicById(topicId)
     if (topic === undefined) throw deleted()
     rejectInternal(topic.name)
-    return this.#deps.log.appendHere({ topicId, partition }, bytes, { isFromIntake: true })
+    const { tables, log } = this.#deps
+    const merging = tables.drain(topicId, bytes)
+    return merging ?? log.appendHere({ topicId, partition }, bytes, { isFromIntake: true })
   }
 }

@@ -36,6 +36,7 @@ export type TieringPorts = Omit<
 /** The parts of a running broker that tiering uses. */
 export interface TieringSources extends SnapshotSources {
   readonly log: IntakeDrainsDeps['log']
+  readonly tables: IntakeDrainsDeps['tables']
 }
 
 /** Owns all of a broker's object store activity. */
@@ -173,6 +174,7 @@ export class Tiering {
         crypto,
         telemetry,
         log: sources.log,
+        tables: sources.tables,
         background,
         stores: this.tier.stores,
         failureLog: this.tier.failureLog,

@@ -153,6 +153,8 @@ export interface TableCall {
   readonly table: string
   /** Defaults to `linearizable`. Writes ignore it. */
   readonly consistency?: Consistency | undefined
+  /** A single put or delete without a condition is applied once for this id. Others ignore it. */
+  readonly requestId?: string | undefined
   readonly signal?: AbortSignal | undefined
 }
 

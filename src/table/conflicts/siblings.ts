@@ -84,11 +84,13 @@ export interface SiblingWrite {
   readonly revision: number
   /** Whether the write comes from the intake. */
   readonly isDrained: boolean
+  /** The room for the key, value and headers of the record. */
+  readonly bytesMax?: number
 }
 
 /** Merges a write into a key's row. Throws a KafkaError for a bad context, and at a limit. */
 export function writeSibling(origin: string, row: Row | null, change: SiblingWrite): SiblingFields {
-  const { key, value, revision, isDrained } = change
+  const { key, value, revision, isDrained, bytesMax = Infinity } = change
   const dot = { origin, offset: revision }
   let seen = change.context === undefined ? [] : contexts.decodeContext(origin, key, change.context)
   if (seen.some((writer) => writer.origin === dot.origin && writer.offset >= revision)) {
@@ -104,11 +106,15 @@ export function writeSibling(origin: string, row: Row | null, change: SiblingWri
   if (after.vector.length > contexts.WRITERS_MAX) {
     throw tooManySiblings(`The key has siblings from ${contexts.WRITERS_MAX} writers`)
   }
-  return fieldsOf(after)
+  const fields = fieldsOf(after)
+  const parts = [key, fields.value, fields.contentType, fields.causal]
+  if (count > 1 && parts.reduce((sum, part) => sum + (part?.length ?? 0), 0) > bytesMax) {
+    throw tooManySiblings('The siblings of the key would exceed max.message.bytes')
+  }
+  return fields
 }
 
-/** Creates the error of a key that takes no further sibling. */
-export const tooManySiblings = (why: string): KafkaError =>
+const tooManySiblings = (why: string): KafkaError =>
   new KafkaError(
     ErrorCode.OPERATION_NOT_ATTEMPTED,
     `${why}: get the key, merge its values, and put the result with the context`,

@@ -5,7 +5,9 @@
 // restore or a declared loss continues at a later multiple of a billion. Each billion offsets of a
 // table therefore count as another writer, and a new write never claims to have seen a lost one.
 import { assert } from '../../base/assert.ts'
-import { GAP_OFFSETS_MIN } from '../../tier/bucket/offset-gap.ts'
+
+/** Part of the format. Every offset gap ends at a multiple of it. */
+const WRITER_OFFSETS = 1_000_000_000
 
 /** One write. In a vector, it also stands for its writer's earlier writes. */
 export interface Dot {
@@ -29,7 +31,7 @@ export const UNWRITTEN: Causal<never> = { vector: [], siblings: [] }
 /** Whether two dots have the same writer. */
 export const isSameWriter = (a: Dot, b: Dot): boolean =>
   a.origin === b.origin &&
-  Math.floor(a.offset / GAP_OFFSETS_MIN) === Math.floor(b.offset / GAP_OFFSETS_MIN)
+  Math.floor(a.offset / WRITER_OFFSETS) === Math.floor(b.offset / WRITER_OFFSETS)
 
 /** Orders dots by origin and then by offset. */
 export const compare = (a: Dot, b: Dot): number =>
