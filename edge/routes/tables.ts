@@ -4,6 +4,7 @@ import type { Context } from 'hono'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE, JSON_TYPE } from '../media-types.ts'
 import type { Parameter, ResponseSpec, Route, Schema } from '../route.ts'
+import { INTAKE_ACCEPTED } from '../schemas.ts'
 import type * as Handlers from '../tables/handlers.ts'
 import { TABLE_SCHEMAS, type TableSchema } from '../tables/schemas.ts'
 import type { Tail } from '../tail/tail.ts'
@@ -73,6 +74,20 @@ const WRITTEN = {
   200: { ...ok('The write is durable', 'result'), headers: { ETag: 'The new revision' } },
   ...WRITE_FAILURES,
 }
+const STORABLE = [
+  CONTEXT,
+  header('Idempotency-Key', 'Unique request ID. Without a condition, a retry changes nothing'),
+  query('mode', "'intake' stores the write in the bucket at once", { enum: ['append', 'intake'] }),
+  query('intake', "'false' fails the request instead of using the intake", { type: 'boolean' }),
+]
+const STORED = {
+  ...WRITTEN,
+  202: {
+    description: 'The write waits in the bucket for a broker. Ordered tables never do this',
+    content: { [JSON_TYPE]: INTAKE_ACCEPTED },
+  },
+  409: { description: 'The key has too many siblings. Merge them' },
+}
 const PAGE = { 200: ok('A page. Only a null cursor marks the end', 'page') }
 
 const ROUTES: Readonly<Record<Name, Described>> = {
@@ -137,17 +152,17 @@ const ROUTES: Readonly<Record<Name, Described>> = {
     path: KEY,
     needs: 'write',
     summary: 'Store the body and its Content-Type as the value of a key',
-    parameters: [...WRITE, TTL, CONTEXT],
+    parameters: [...WRITE, TTL, ...STORABLE],
     body: { '*/*': {} },
-    responses: WRITTEN,
+    responses: STORED,
   },
   remove: {
     method: 'DELETE',
     path: KEY,
     needs: 'write',
     summary: 'Delete a key',
-    parameters: [...WRITE, CONTEXT],
-    responses: WRITTEN,
+    parameters: [...WRITE, ...STORABLE],
+    responses: STORED,
   },
   increment: {
     method: 'POST',

@@ -112,7 +112,8 @@ export const tombstoneOf = (key: Uint8Array, timestampMs: number): NewRow => {
 
 /** Returns the row that deletes an expired one. It is no newer write than that one was. */
 export function expiryTombstoneOf(row: Row, { conflicts }: Table, nowMs: number): NewRow {
-  const causal = conflicts === 'last-write-wins' ? writtenAt(Math.min(writtenMsOf(row), nowMs)) : null
+  const causal =
+    conflicts === 'last-write-wins' ? writtenAt(Math.min(writtenMsOf(row), nowMs)) : null
   return { ...tombstoneOf(row.key, nowMs), causal }
 }
 

@@ -84,7 +84,9 @@ function differenceIn(seed: number, code = REAL): string | null {
       known.some((other) => (writes[other]?.seen ?? 0) & (1 << one))
     const expected = known.filter((one) => writes[one]?.isPut === true && !isReplaced(one))
     // Plain records and purged tombstones forget other writers, whose values may then return.
-    const actual = numbersOf(at.copy.row).filter((n) => kind !== 'forgetful' || expected.includes(n))
+    const actual = numbersOf(at.copy.row).filter(
+      (n) => kind !== 'forgetful' || expected.includes(n),
+    )
     if (actual.join() !== expected.join()) {
       return `seed ${seed}, step ${step}: [${actual.join()}] instead of [${expected.join()}]`
     }
@@ -187,7 +189,8 @@ describe('a context', () => {
 
   test('is refused if it is cut or changed anywhere', () => {
     for (let at = 0; at < context.length - 1; at++) {
-      const changed = context.slice(0, at) + (context[at] === 'B' ? 'C' : 'B') + context.slice(at + 1)
+      const changed =
+        context.slice(0, at) + (context[at] === 'B' ? 'C' : 'B') + context.slice(at + 1)
       for (const bad of [context.slice(0, at), changed]) {
         expect(() => put(row, 6, { context: bad })).toThrow(/^The context is (malformed|damaged)/)
       }

@@ -72,7 +72,10 @@ export class HttpTransactions implements Transactor {
     this.follow()
     const all = this.#runners.size > 0 ? [...this.#runners.keys()] : [...partitions.keys()]
     const count = Math.min(all.length, HTTP_TRANSACTIONS_PARTITIONS)
-    return { topicId: id, partition: all[Math.floor(this.#deps.ports.crypto.random() * count)] ?? 0 }
+    return {
+      topicId: id,
+      partition: all[Math.floor(this.#deps.ports.crypto.random() * count)] ?? 0,
+    }
   }
 
   /** Returns the runner of a partition. Throws NOT_COORDINATOR unless this broker leads it. */

@@ -166,6 +166,9 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   }
   const dispatch = new Dispatch(servedApis(deps), clock, telemetry)
   const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })
+  const transacting = { ...core, log, transactions, producerIds }
+  const transactor = httpTransactions({ ...transacting, creator, groups, shareStates })
+  const tables = tableEntrance({ ...transacting, transactor })
   const tools = { crypto, compression }
 
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
@@ -178,9 +181,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     const sources = { coordinators, shareStates, security: security.http, log, tables }
     services.add(tiering.service(partitions, sources))
   }
-  const transacting = { ...core, log, transactions, producerIds }
-  const transactor = httpTransactions({ ...transacting, creator, groups, shareStates })
-  const tables = services.add(tableEntrance({ ...transacting, transactor }))
+  services.add(tables)
   services.add(listener)
   services.add(log)
   services.add(upstream)

@@ -170,7 +170,7 @@ export class Lane {
       await wait
     }
     if (!needsIndex && this.#hasLocks(leader)) this.#queue.unshift(...writes)
-    else for (let rest = writes; rest.length > 0; ) rest = this.#decide(leader, rest, states)
+    else for (let rest = writes; rest.length > 0;) rest = this.#decide(leader, rest, states)
   }
 
   /** Whether the log has an open transaction. */

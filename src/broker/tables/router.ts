@@ -142,6 +142,7 @@ export class TableRouter {
     const { operation, method } = route
     const { log, member } = this.#deps
     log.waits.check(signal)
+    let unknownOutcome: OperatingError | null = null
     for (const id of this.#candidates(item)) {
       try {
         if (id === member.peers.selfId) return await this.#run(operation, item)
@@ -153,18 +154,23 @@ export class TableRouter {
           )
       } catch (error) {
         if (!mayRepeat(error, operation.kind)) throw error
+        const isUnknown = error instanceof OperatingError && error.kind === 'fenced'
+        if (isUnknown && operation.kind !== 'query') unknownOutcome = error
       }
     }
     const last = { ...item, isLast: true }
     const { clock } = this.#deps.ports
     const call = { ...(signal && { signal }), deadlineMs: clock.monotonicMs() + CALL_MS }
-    return log.route({ topicId: item.topicId, partition: item.partition }, call, {
+    const routed = log.route({ topicId: item.topicId, partition: item.partition }, call, {
       kind: operation.kind,
       local: () => this.#run(operation, last),
       remote: async (send) => {
         const { results } = await send(method, { items: [last] as Input<Item<Q>>[] })
         return responseOf(results[0])
       },
+    })
+    return routed.catch((error: unknown) => {
+      throw unknownOutcome ?? error
     })
   }
 

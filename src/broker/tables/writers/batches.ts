@@ -86,11 +86,15 @@ export class Batches {
         const forwarded = (): BatchRequest => {
           return { ...request, changes: changes.map(fields.packChange) }
         }
-        return await log.route(target, {}, {
-          kind: 'single attempt',
-          local: () => this.#attempt(table, changes, target.partition),
-          remote: (send) => send(RUN, forwarded()),
-        })
+        return await log.route(
+          target,
+          {},
+          {
+            kind: 'single attempt',
+            local: () => this.#attempt(table, changes, target.partition),
+            remote: (send) => send(RUN, forwarded()),
+          },
+        )
       } catch (error) {
         if (!hasCode(error, ...TEMPORARY)) throw error
         throw new OperatingError('retry', (error as KafkaError).message, error)
@@ -100,7 +104,10 @@ export class Batches {
 
   async #attempt(table: Table, changes: readonly Change[], runner: number): Promise<Written> {
     const checks = partsOf(table, changes.filter(isCheck))
-    const writes = partsOf(table, changes.filter((change) => !isCheck(change)))
+    const writes = partsOf(
+      table,
+      changes.filter((change) => !isCheck(change)),
+    )
     const results: Results = new Map()
     const first = checks.length > 1 ? await this.#read(checks, results) : null
     const validate = async (waitMs?: number): Promise<boolean> => {
