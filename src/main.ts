@@ -198,6 +198,7 @@ async function assemble(
       telemetry,
       logLevels: telemetry.logLevels,
       openStores: values.usesStore ? open : null,
+      hasTableIndexes: async () => (await disk.list('tables')).some((name) => name.endsWith('.db')),
       openTableEngine: tableEngine(options.memory === true ? null : dataDirectory, {
         clock: ports.clock,
         telemetry,

@@ -68,6 +68,7 @@ const schemas = {
     keys: integer('The number of keys.'),
     progress: { type: 'number', description: 'The built share of the table, from 0 to 1.' },
     indexProgress: { type: 'object', description: 'The same for each index.' },
+    problem: { type: 'string', description: 'Why an existing topic cannot become a table.' },
   }),
   entry: ENTRY,
   page: object({ entries: array(ENTRY), cursor: CURSOR }, 'entries', 'cursor'),

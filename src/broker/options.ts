@@ -50,6 +50,8 @@ export interface BrokerPorts {
    * is locked, with its `tableKey`.
    */
   readonly openTableEngine: (key: Uint8Array | null) => Promise<TableEngine>
+  /** Whether the engine has files from an earlier run. It does not load the engine. */
+  readonly hasTableIndexes?: () => Promise<boolean>
 }
 
 /** Options of `Broker.open`. */

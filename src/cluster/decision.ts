@@ -89,6 +89,8 @@ export interface ReplicationRules {
   readonly allowsUncleanElection: boolean
   /** The durability of an acknowledgement. It is fixed within an epoch. */
   readonly ackAfter: string
+  /** Absent or null unless the topic is a table. */
+  readonly table?: { readonly conflicts: string } | null
 }
 
 /** A broker by id and the epoch of its process. */

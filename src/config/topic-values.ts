@@ -79,6 +79,7 @@ export const topicValues = (
         indexes: indexesOf(listItems(text('table.indexes'))),
       }
     : null
+  const mode = text('replication.mode') as TopicSettings['replicationMode']
   const minCompactionLagMs = Math.max(number('min.compaction.lag.ms'), table?.historyMs ?? 0)
   const ackAfter = isCached && !isSet('ack.after') ? 'memory' : text('ack.after')
   return {
@@ -111,7 +112,8 @@ export const topicValues = (
     acceptsDeadLetters: booleanOf(text('errors.deadletterqueue.group.enable')),
     allowsUncleanElection: booleanOf(text('unclean.leader.election.enable')),
     minInsyncReplicas: number('min.insync.replicas'),
-    replicationMode: text('replication.mode') as TopicSettings['replicationMode'],
+    // A table cannot set this mode, but the default may have changed since.
+    replicationMode: table !== null && mode === 'available' ? 'majority' : mode,
     table,
   }
 }

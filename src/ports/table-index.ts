@@ -126,6 +126,8 @@ export interface Inspected {
 export interface IndexStatus {
   readonly applied: Applied
   readonly keys: number
+  /** The index has dropped no version that was current at this revision or later. */
+  readonly historyFrom: number
   /** The built share of each secondary index, from 0 to 1. */
   readonly indexProgress: Readonly<Record<string, number>>
 }

@@ -85,6 +85,8 @@ export interface DescribeReplicasResponse {
   readonly disk: DiskReport | null
   /** Null if there are none. */
   readonly overdue: OverdueReport | null
+  /** The table indexes that cannot be updated. Null if there are none. */
+  readonly stuck: OverdueReport | null
 }
 
 /** The actions of AlterCluster. */
@@ -237,6 +239,7 @@ export const describeReplicasResponse: Schema<DescribeReplicasResponse> = {
     ['diagnostics', 'struct', { tag: 2, fields: diagnosticsFields, nullFrom: 0, default: null }],
     ['disk', 'struct', { tag: 3, fields: diskFields, nullFrom: 0, default: null }],
     ['overdue', 'struct', { tag: 4, fields: overdueFields, nullFrom: 0, default: null }],
+    ['stuck', 'struct', { tag: 5, fields: overdueFields, nullFrom: 0, default: null }],
   ],
 }
 

@@ -235,6 +235,7 @@ export class Machine {
       telemetry,
       watchAssertions: (watcher) => this.#world.watchAssertions(this.id, watcher),
       openStores: stores.length === 0 ? null : () => Promise.resolve(stores),
+      hasTableIndexes: () => Promise.resolve(this.indexes.list().length > 0),
       openTableEngine: () => Promise.resolve(inProcessEngine({ ...TOOLS, clock }, this.indexes)),
     }
   }

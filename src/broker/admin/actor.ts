@@ -47,6 +47,7 @@ export interface AdminDeps {
   readonly image: () => ClusterImage
   readonly describeQuorum: () => Promise<QuorumStatus>
   readonly overdue: () => OverdueReport | null
+  readonly stuck: () => OverdueReport | null
   readonly diagnose: () => Promise<Diagnostics>
   /** Returns the volume's total and free bytes. Unknown values are -1. */
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>

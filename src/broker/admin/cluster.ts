@@ -90,7 +90,7 @@ export class ClusterAdmin {
     wanted: Partial<own.DescribeReplicasRequest> = {},
   ): Promise<Input<own.DescribeReplicasResponse>> {
     demand(this.#actor, Operation.DESCRIBE)
-    const { image, partitions, settings, selfId, diagnose, overdue } = this.#actor
+    const { image, partitions, settings, selfId, diagnose, overdue, stuck } = this.#actor
     const diagnostics = wanted.includeDiagnostics ? await diagnose() : null
     const broken = []
     for (const { id: topicId, partitions: all } of image().allTopics()) {
@@ -102,7 +102,13 @@ export class ClusterAdmin {
       }
     }
     const replicas = [...partitions.status(), ...broken]
-    const report = { replicas, diagnostics, disk: diskReport(partitions.store), overdue: overdue() }
+    const report = {
+      replicas,
+      diagnostics,
+      disk: diskReport(partitions.store),
+      overdue: overdue(),
+      stuck: stuck(),
+    }
     if (!wanted.includeMetadata) return report
     const records = [...imageRecords(image())].filter(
       (one) => one.kind !== 'config' && !isSecurityRecord(one),

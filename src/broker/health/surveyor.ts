@@ -38,6 +38,7 @@ interface Report {
   readonly disk: DiskReport
   readonly exceptions: readonly Exception[]
   readonly overdue?: OverdueReport | null
+  readonly stuck?: OverdueReport | null
   /** The brokers that an older broker knows to be out of sync. It sends no exceptions. */
   readonly behind?: readonly number[]
 }
@@ -58,6 +59,7 @@ const HEALTH_REPORT: PeerMethod<{ readonly isCareful: boolean }, Report> = peerM
     ['disk', 'struct', { fields: diskFields }],
     ['exceptions', '[]struct', { fields: EXCEPTION }],
     ['overdue', 'struct', { tag: 0, fields: overdueFields, nullFrom: 0, default: null }],
+    ['stuck', 'struct', { tag: 1, fields: overdueFields, nullFrom: 0, default: null }],
   ],
 )
 
@@ -78,6 +80,7 @@ export interface SurveyorDeps {
   readonly settings: Settings
   readonly clock: Clock
   readonly overdue: () => OverdueReport | null
+  readonly stuck: () => OverdueReport | null
 }
 
 /** A survey that a broker has gathered. */
@@ -110,14 +113,15 @@ export function quorumStateOf(
 
 /** A report does not vouch for the `changed` partitions, because it may predate their epoch. */
 function expand(
-  { disk, exceptions, overdue = null }: Report,
+  { disk, exceptions, overdue = null, stuck = null }: Report,
   changed: ReadonlySet<string>,
 ): BrokerReport {
   const known = new Map(exceptions.map((one) => [replicaKey(one.topicId, one.index), one]))
-  if (known.size + changed.size === 0) return { disk, overdue, replica: () => SOUND }
+  if (known.size + changed.size === 0) return { disk, overdue, stuck, replica: () => SOUND }
   return {
     disk,
     overdue,
+    stuck,
     replica: (key) => (changed.has(key) ? CLOSED : (known.get(key) ?? SOUND)),
   }
 }
@@ -247,6 +251,7 @@ export class Surveyor {
       disk: diskReport(partitions.store),
       exceptions,
       overdue: this.#deps.overdue(),
+      stuck: this.#deps.stuck(),
     }
   }
 }

@@ -66,6 +66,8 @@ export interface TopicEntry {
 export class Partitions {
   /** Clients' batches reach the partitions through it. */
   readonly admission: Admission
+  /** The offset from which a service that reads a replica still needs its tombstones. */
+  tombstonesNeededFrom: (replica: Replica) => number = () => Infinity
   readonly #deps: ReplicationDeps
   readonly #replication: Replication
   readonly #backlog: Backlog
@@ -377,8 +379,8 @@ export class Partitions {
   }
 
   /** Exclusive end of the tombstones that compaction may purge from a replica. */
-  purgeLimit(replica: Replica): Promise<number> {
-    return this.#replication.purgeLimit(replica)
+  async purgeLimit(replica: Replica): Promise<number> {
+    return Math.min(await this.#replication.purgeLimit(replica), this.tombstonesNeededFrom(replica))
   }
 
   /** Returns true if the topic, as of `image`, may have data in the object store. */

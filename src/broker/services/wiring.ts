@@ -120,7 +120,9 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     compareIndexes: (replica, plan) => tables.service?.comparisons.compare(replica, plan),
   })
   const overdue = (): OverdueReport | null => transactions.overdue()
-  const probes = new HealthProbes({ member, partitions, clock, settings, overdue })
+  const tables = tableEntrance({ ...core, log, transactions, producerIds })
+  const stuck = (): OverdueReport | null => tables.stuck()
+  const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck })
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
   const deps: ApiDeps = {
     clock,
@@ -152,6 +154,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     image,
     probes,
     overdue,
+    stuck,
     describeQuorum: () => member.describeQuorum(),
     diagnose: serveDiagnostics({
       clock,

@@ -27,7 +27,7 @@ const STUCK_MS = 60_000
 const EMPTY: Applied = { offset: 0, epoch: -1 }
 
 /** Dependencies of an Applier. */
-export interface ApplierDeps extends Pick<TablesDeps, 'ports' | 'supervisor'> {
+export interface ApplierDeps extends Pick<TablesDeps, 'ports' | 'supervisor' | 'log'> {
   readonly metrics: TableMetrics
 }
 
@@ -185,16 +185,12 @@ export class Applier {
         if (!hasWork) await this.#awaitRecords()
       } catch (error) {
         if (!(error instanceof OperatingError) && !isDamage(error)) throw error
-        const isRepeated = this.failure !== null
-        this.failure = {
-          reason: error.message,
-          sinceMs: this.failure?.sinceMs ?? clock.monotonicMs(),
-        }
-        const isCorrupt = isDamage(error) && this.#index !== null
-        if (isCorrupt) this.rebuild(error.message)
-        else if (!isRepeated)
-          telemetry.log('warn', 'cannot update a table index', this.#fields(error.message))
-        if (isRepeated || !isCorrupt) await this.#pause(RETRY_MS, () => false)
+        const { message: reason } = error
+        if (this.failure === null)
+          telemetry.log('warn', 'cannot update a table index', this.#fields(reason))
+        this.failure = { reason, sinceMs: this.failure?.sinceMs ?? clock.monotonicMs() }
+        if (isDamage(error) && this.#index !== null) this.rebuild(reason)
+        await this.#pause(RETRY_MS, () => false)
       }
     }
     this.#waiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -250,6 +246,7 @@ export class Applier {
   async #apply(index: TableIndex): Promise<boolean> {
     const { view, log } = this.#replica
     const from = this.offset
+    const end = view.offsets.highWatermark
     const purgedTo = log.purgeOffset.value
     if (this.#applied.offset === 0) this.#purgedTo = purgedTo
     const read = await view.read(offset(from), {
@@ -263,11 +260,12 @@ export class Applier {
       throw new OperatingError('retry', `Cannot read the log: ${read.why ?? errorName(read.code)}`)
     }
     const { highWatermark } = view.offsets
-    if (purgedTo !== log.purgeOffset.value || read.nextOffset > highWatermark) return true
-    if (read.nextOffset <= from)
-      throw new OperatingError('retry', `The log has no batch at ${from}`)
-    const epoch = log.state.lineage.epochAt(offset(read.nextOffset - 1)) ?? -1
-    const to = { offset: read.nextOffset, epoch }
+    // Compaction may have left no batch in the last sealed segments.
+    const next = batches.length > 0 ? read.nextOffset : Math.min(end, log.active.base)
+    if (purgedTo !== log.purgeOffset.value || end > highWatermark || next > highWatermark)
+      return true
+    if (next <= from) throw new OperatingError('retry', `The log has no batch at ${from}`)
+    const to = { offset: next, epoch: log.state.lineage.epochAt(offset(next - 1)) ?? -1 }
     this.#deps.metrics.appliedBytes.value += batches.length
     await index.apply({ batches, from, to })
     this.#applied = to

@@ -25,6 +25,7 @@ export class KeyStates {
   readonly #compression: Compression
   readonly #keys: Uint8Array[] = []
   readonly #states = new Map<string, KeyState>()
+  readonly #purgedTo: number
   #end: number
 
   constructor(
@@ -35,6 +36,7 @@ export class KeyStates {
     this.#replica = replica
     this.#applier = applier
     this.#compression = compression
+    this.#purgedTo = replica.log.purgeOffset.value
     this.from = this.#end = applier.offset
     for (const key of keys) {
       const id = keyId(key)
@@ -62,10 +64,10 @@ export class KeyStates {
     while (!this.isEmpty && this.#end < log.nextOffset) {
       const end = log.nextOffset
       const read = reader.read(offset(this.#end), { end, maxBytes: MiB, atLeastOne: true })
-      if (!(read instanceof Promise)) this.#add(read)
+      if (!(read instanceof Promise)) this.#add(read, end)
       else {
         return read.then(
-          (found) => this.#add(found),
+          (found) => this.#add(found, end),
           (error: unknown) => {
             throw isDamage(error) ? new OperatingError('retry', error.message, error) : error
           },
@@ -97,12 +99,15 @@ export class KeyStates {
     if (state !== undefined) state.row = { ...row, revision }
   }
 
-  #add(read: LogRead): void {
+  #add(read: LogRead, end: number): void {
     // The rows outlive the read.
     const bytes = concatBytes(read.parts)
     read.release()
-    const isPurged = this.#replica.log.purgeOffset.value > this.#end
-    if (bytes.length === 0 || isPurged) {
+    const { log } = this.#replica
+    const isPurged = log.purgeOffset.value > Math.max(this.#end, this.#purgedTo)
+    // Compaction may have left no batch in the last sealed segments.
+    const next = bytes.length > 0 ? read.nextOffset : Math.min(end, log.active.base)
+    if (next <= this.#end || isPurged) {
       throw new OperatingError('retry', `Cannot read the log at ${this.#end}: retry later`)
     }
     for (let at = 0; at < bytes.length; at += header.batchLength(bytes, at)) {
@@ -115,6 +120,6 @@ export class KeyStates {
         else if (record.offset > (state.row?.revision ?? -1)) state.row = rowOf(record)
       }
     }
-    this.#end = read.nextOffset
+    this.#end = next
   }
 }

@@ -13,6 +13,7 @@ import { assert } from '../../base/assert.ts'
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
+import type { Cancel } from '../../ports/clock.ts'
 import type { Row } from '../../ports/table-index.ts'
 import { buildBatch, type BatchOptions } from '../../record/builder.ts'
 import { HEADER_BYTES } from '../../record/header.ts'
@@ -180,7 +181,18 @@ export class Lane {
 
   #relief(): Promise<void> | null {
     const { store } = this.#parts.replica.host
-    return store.pressed ? new Promise((resolve) => store.onRelief(resolve)) : null
+    if (!store.pressed) return null
+    const { log, ports } = this.#deps
+    const untilMs = ports.clock.monotonicMs() + COMMIT_MS
+    const subscribe = (wake: () => void): Cancel => {
+      store.onRelief(wake)
+      return () => undefined
+    }
+    return log.waits.until(untilMs, undefined, subscribe).then(() => {
+      log.waits.check(undefined)
+      if (ports.clock.monotonicMs() < untilMs) return
+      throw new OperatingError('full', 'The broker is overloaded with writes: retry later')
+    })
   }
 
   /** Queues the writes again once the index has reached `end`. */
@@ -204,7 +216,8 @@ export class Lane {
     const group: Group = { rows: [], outcomes: [], bytes: HEADER_BYTES }
     const add = (rows: readonly NewRow[]): boolean => {
       const bytes = rows.reduce((sum, row) => sum + sizeOf(row), group.bytes)
-      if (group.rows.length > 0 && bytes > leader.rules.maxBytes) return false
+      const isFirst = group.rows.length + group.outcomes.length === 0
+      if (!isFirst && bytes > leader.rules.maxBytes) return false
       group.bytes = bytes
       for (const row of rows) states.set(row, base + group.rows.push(row) - 1)
       return true
@@ -228,13 +241,11 @@ export class Lane {
       const lastRows = ids.map((id) => states.lastRow(id))
       const bytesMax = leader.rules.maxBytes - HEADER_BYTES - RECORD_OVERHEAD_BYTES
       const outcome = outcomeOf(write, { table, rows, lastRows, revision, nowMs, bytesMax })
-      const isAlone = group.rows.length === 0
       if (!add(outcome.rows)) break
       group.outcomes.push({ write, hasRows: outcome.rows.length > 0, answer: outcome.answer })
       own = proposal.batch
       taken++
-      // A batch that may be too large must not fail other writes.
-      if (own !== undefined || (isAlone && group.bytes > leader.rules.maxBytes)) break
+      if (own !== undefined) break
     }
     const refusal = group.rows.length === 0 ? null : this.#append(leader, group, own)
     const rest = writes.slice(taken)

@@ -1,4 +1,4 @@
-// The counters of tables. They are registered with a broker's first table.
+// The metrics of tables. They are registered with a broker's first table.
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 
 /** The counters of all tables of one broker. */
@@ -25,4 +25,31 @@ export function tableMetrics(telemetry: Telemetry): TableMetrics {
       'Table indexes emptied and built again.',
     ),
   }
+}
+
+/** The state of one replica's index. */
+interface Gauged {
+  readonly applier: { readonly lag: number; readonly progress: number }
+}
+
+/** Registers the gauges of this broker's replicas. */
+export function registerGauges(
+  telemetry: Telemetry,
+  replicas: Iterable<Gauged> & { stuck(): readonly string[] },
+): void {
+  telemetry.gauge(
+    'stratalog_table_index_lag',
+    'Committed offsets that the slowest table index has yet to apply.',
+    () => [...replicas].reduce((max, { applier }) => Math.max(max, applier.lag), 0),
+  )
+  telemetry.gauge(
+    'stratalog_table_indexes_building',
+    'Table indexes that are being built.',
+    () => [...replicas].filter(({ applier }) => applier.progress < 1).length,
+  )
+  telemetry.gauge(
+    'stratalog_table_indexes_stuck',
+    'Table indexes that cannot be updated.',
+    () => replicas.stuck().length,
+  )
 }

@@ -2,7 +2,6 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import type { Clock } from '../../ports/clock.ts'
 import { ABSENT } from '../../ports/gateway/tables.ts'
 import type { Entry, Lookup, Page, Paging, TableCall } from '../../ports/gateway/tables.ts'
 import type { Row } from '../../ports/table-index.ts'
@@ -56,12 +55,10 @@ const FOUND: readonly Field[] = [
 
 /** Reads tables by key. */
 export class Reads {
-  readonly #clock: Clock
   readonly #get: Invoke<GetRequest, Found>
   readonly #history: Invoke<HistoryRequest, Found>
 
-  constructor(router: TableRouter, clock: Clock, metrics: TableMetrics) {
-    this.#clock = clock
+  constructor(router: TableRouter, metrics: TableMetrics) {
     this.#get = router.define<GetRequest, Found>({
       method: 'GetFromTable',
       kind: 'query',
@@ -172,11 +169,10 @@ export class Reads {
     const limits = { rowsMax: 1, bytesMax: 0, isDescending: true, nowMs: 0 }
     const [row] = (await replica.applier.read((index) => index.history(key, span, limits))).rows
     if (row !== undefined) return row
-    // The key was absent only if no later record is old enough to have displaced a version.
-    const { view } = replica.replica
-    const oldestMs = this.#clock.wallMs() - replica.table.historyMs
-    const kept = (await view.findTimestamp(oldestMs + 1, 0))?.offset ?? view.offsets.highWatermark
-    if (revision + 1 >= Math.max(kept, replica.replica.log.purgeOffset.cleanedTo)) return null
+    // The key was absent only if no version of that time has been dropped.
+    const { historyFrom } = await replica.applier.read((index) => index.status())
+    if (revision >= Math.max(historyFrom, replica.replica.log.purgeOffset.cleanedTo - 1))
+      return null
     const text = `Revision ${revision} is older than the kept history: see table.history.ms`
     throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text)
   }

@@ -20,6 +20,8 @@ const TICK_MS = 1000
 const PRUNE_TICKS = 10
 /** The time limit of one sweep. The next tick continues it. */
 const SWEEP_MS = 5000
+/** An index that has failed for this long is reported. */
+const STUCK_MS = 10_000
 
 interface Held {
   readonly replica: TableReplica
@@ -40,7 +42,7 @@ export class TableReplicas {
   /** The indexes that are closing, by name. One name is open only once. */
   readonly #closing = new Map<string, Promise<void>>()
   #engine: Promise<TableEngine> | null = null
-  #hasOrphans = true
+  #hasOrphans = false
   #ticks = 0
   #cancelTick: Cancel | null = null
 
@@ -84,6 +86,21 @@ export class TableReplicas {
     const replica = this.find(target)
     if (replica === undefined) throw notLeading()
     return replica
+  }
+
+  /** Deletes the files of indexes that no replica needs, once all replicas are open. */
+  deleteOrphans(): void {
+    this.#hasOrphans = true
+  }
+
+  /** Names the replicas whose index has failed for some time, with the reason. */
+  stuck(): string[] {
+    const nowMs = this.#deps.ports.clock.monotonicMs()
+    return [...this].flatMap(({ table, partition, applier: { failure } }) =>
+      failure !== null && nowMs - failure.sinceMs >= STUCK_MS
+        ? `${table.name}-${partition} (${failure.reason})`
+        : [],
+    )
   }
 
   async close(): Promise<void> {
@@ -154,6 +171,8 @@ export class TableReplicas {
       return (await this.#openEngine()).open(name)
     }
     const options = { replica, table, open, settings: this.#indexSettings(table) }
+    // Indexes from before a restart may belong to tables that are gone.
+    this.#hasOrphans ||= this.#engine === null
     const added = new TableReplica(this.#deps, options)
     this.#held.set(replica, { replica: added, name, isBusy: false })
     this.#steer(added)

@@ -5,7 +5,7 @@
 // none of them waits long, because it would delay the others. If that attempt fails without an
 // effect, the operation goes alone through ClusterLog, which waits for failovers.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError, type OperatingErrorKind } from '../../base/errors.ts'
+import { KafkaError, OperatingError, isClosed, type OperatingErrorKind } from '../../base/errors.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import { peerMethod, type PEER_METHODS } from '../../peer/methods.ts'
 import { isUnanswered, type PeerMethod } from '../../peer/peers.ts'
@@ -267,7 +267,9 @@ export class TableRouter {
           }
         },
         (error: unknown) => {
-          const isUnsent = error instanceof OperatingError && !isUnanswered(error)
+          // This broker's own shutdown ends calls that it has sent.
+          const isUnsent =
+            error instanceof OperatingError && !isUnanswered(error) && !isClosed(error)
           for (const one of sent) one.reject(lost(!isUnsent))
         },
       )

@@ -2,23 +2,22 @@
 //
 //   reads, writes ──▶ router ──▶ replica ──▶ lane ──▶ log ──▶ applier ──▶ index
 //                                   └──────▶ barrier ───────────────────────▲
-import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type * as port from '../../ports/gateway/tables.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import type { Table } from '../../table/entry.ts'
 import type { TablesDeps } from './context.ts'
-import { tableMetrics } from './metrics.ts'
 import { Comparisons } from './query/comparison.ts'
 import { Feeds } from './query/feeds.ts'
 import { Searches } from './query/searches.ts'
 import { Watch, type WatchDeps } from './query/watch.ts'
+import { registerGauges, tableMetrics } from './metrics.ts'
+import { ProducerRules } from './producers.ts'
 import { Reads } from './reads.ts'
 import { TableReplicas } from './replicas.ts'
 import { TableRouter } from './router.ts'
+import { Statuses } from './status.ts'
 import { Writes } from './writes.ts'
-
-const missing = (): OperatingError => new OperatingError('refused', 'Not available')
 
 /** The tables of a cluster, as one broker serves them. */
 export class TableService implements port.Tables {
@@ -26,6 +25,8 @@ export class TableService implements port.Tables {
   readonly router: TableRouter
   readonly comparisons: Comparisons
   readonly #ranges: WatchDeps
+  readonly rules: ProducerRules
+  readonly #statuses: Statuses
   readonly #reads: Reads
   readonly #writes: Writes
 
@@ -37,8 +38,11 @@ export class TableService implements port.Tables {
     this.comparisons = new Comparisons(deps, this.replicas)
     const [searches, feeds] = [new Searches(this.router, clock), new Feeds(deps, this.router)]
     this.#ranges = { ...deps, replicas: this.replicas, searches, feeds }
-    this.#reads = new Reads(this.router, clock, metrics)
     this.#writes = new Writes(deps, this.router)
+    this.rules = new ProducerRules(deps, this.replicas)
+    registerGauges(telemetry, this.replicas)
+    this.#statuses = new Statuses(deps, this.router)
+    this.#reads = new Reads(this.router, metrics)
   }
 
   start(): void {
@@ -56,12 +60,14 @@ export class TableService implements port.Tables {
   }
 
   /** Returns the table of a call, if it can serve. */
-  table(call: port.TableCall): Promise<Table> {
-    return this.router.table(call.table)
+  async table(call: port.TableCall): Promise<Table> {
+    const table = await this.router.table(call.table)
+    if (!this.#statuses.isChecked(table)) await this.#statuses.awaitCheck(table)
+    return table
   }
 
-  describe(_call: port.TableCall): Promise<port.TableInfo> {
-    throw missing()
+  async describe(call: port.TableCall): Promise<port.TableInfo> {
+    return this.#statuses.describe(await this.router.table(call.table), call)
   }
 
   async get(call: port.TableCall, lookups: readonly port.Lookup[]): Promise<(port.Entry | null)[]> {

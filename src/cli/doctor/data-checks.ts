@@ -17,6 +17,7 @@ const CHECK_OF: Readonly<Record<Problem['kind'], Check | null>> = {
   'read-only': 'partitions',
   'under-replicated': 'partitions',
   'overdue-transaction': 'partitions',
+  'stuck-index': 'replicas',
   unrepairable: 'replicas',
   damaged: 'replicas',
   incomplete: 'replicas',

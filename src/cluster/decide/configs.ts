@@ -13,6 +13,7 @@ import { scopedId, scopedNames, type Scope } from '../scopes.ts'
 import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
 import { hasLevel } from './features.ts'
 import { withPinnedSettings } from './internal-topics.ts'
+import { tableRecords } from './tables.ts'
 
 /** Kafka's codes for config resource types. */
 export const ResourceType = {
@@ -304,6 +305,9 @@ export const alterConfigs = (
         : wanted
     const error = validateConfigs(image, policy, target, next.size === 0 ? NO_CONFIGS : next)
     if (error.code !== 0) return error
+    const ofTable =
+      target.owner === 'topic' ? tableRecords(current, policy, change.resourceName, next) : []
+    if ('code' in ofTable) return ofTable
     const limit = SCOPES.get(change.resourceType)
     if (limit !== undefined && target.configs.size === 0 && next.size > 0) {
       const { scope, countMax } = limit
@@ -312,7 +316,11 @@ export const alterConfigs = (
       if (count >= countMax) return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
       counts.set(scope, count + 1)
     }
-    const records = [...configRecords(target, next), ...epochsFor(current, policy, target, next)]
+    const records = [
+      ...ofTable,
+      ...configRecords(target, next),
+      ...epochsFor(current, policy, target, next),
+    ]
     current = imageWith(current, records)
     if (records.length > 0) entries.push(records)
     return OK

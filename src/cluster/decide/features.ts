@@ -19,6 +19,9 @@ export const SECURITY_FEATURE: MetadataRecord & FeatureUpdate = {
 /** The level of `stratalog.version` for self-repair, five voters and the `failover` record. */
 export const HEALING_LEVEL = 3
 
+/** Finalizes the level that tables need. An older broker would accept misplaced keys. */
+export const TABLE_FEATURE: typeof SECURITY_FEATURE = { ...SECURITY_FEATURE, level: 3 }
+
 /** Kafka's feature for transactions. Producers use the protocol of KIP-890 from level 2 on. */
 export const TRANSACTION_FEATURE: MetadataRecord & FeatureUpdate = {
   kind: 'feature',
@@ -185,6 +188,16 @@ export const updateFeatures = (
   return { entries: validateOnly ? [] : chunked(upgradeRecords(image, stored)), result: null }
 }
 
+/** Returns why the first use of a level cannot finalize it, or null. */
+export function firstUseFault(
+  image: ClusterImage,
+  feature: FeatureUpdate,
+  finalizesFeatures: boolean,
+): string | null {
+  const manual = finalizesFeatures ? null : `finalize ${feature.name} ${feature.level} first`
+  return hasNeverJoined(image) ? null : (updateFault(image, feature) ?? manual)
+}
+
 /**
  * Makes a decision with security records finalize their level first, so that older brokers cannot
  * join. Throws UNSUPPORTED_VERSION if a registered broker could not read the records, or if the
@@ -195,10 +208,8 @@ export const withSecurityLevel = <Result>(
   { entries, result }: Decision<Result>,
   finalizesFeatures: boolean,
 ): Decision<Result> => {
-  const { name, level } = SECURITY_FEATURE
-  if (entries.length === 0 || hasLevel(image, level)) return { entries, result }
-  const manual = finalizesFeatures ? null : `finalize ${name} ${level} first`
-  const fault = hasNeverJoined(image) ? null : (updateFault(image, SECURITY_FEATURE) ?? manual)
+  if (entries.length === 0 || hasLevel(image, SECURITY_FEATURE.level)) return { entries, result }
+  const fault = firstUseFault(image, SECURITY_FEATURE, finalizesFeatures)
   if (fault === null) return { entries: [[SECURITY_FEATURE], ...entries], result }
   throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `Cannot store security metadata: ${fault}.`)
 }

@@ -21,6 +21,7 @@ import {
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
 import { withPinnedSettings } from './internal-topics.ts'
 import { movableOf } from './movable.ts'
+import { tableRecords, unmarkRecords } from './tables.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
@@ -337,12 +338,17 @@ export const createTopics = (
       fail(errorOutcome(ErrorCode.INVALID_CONFIG, error))
       continue
     }
+    const ofTable = tableRecords(image, policy, name, configs)
+    if ('code' in ofTable) {
+      fail(ofTable)
+      continue
+    }
     request.partitionsLeft -= count
     request.pending.set(collisionKey(name) ?? name, name)
     const topicId = policy.newTopicId()
     const created = { ...OK, name, topicId, partitions: count, replicas, configs: [...configs] }
     results.set(name, created)
-    entries.push(topicEntry(image, policy, created, placed))
+    entries.push([...ofTable, ...topicEntry(image, policy, created, placed)])
   }
   return { entries: validateOnly ? [] : entries, result: [...results.values()] }
 }
@@ -427,6 +433,7 @@ export const deleteTopics = (
     entries.push([
       { kind: 'removeTopic', topicId: topic.id },
       raiseFirstEpoch(image, topic, floors),
+      ...unmarkRecords(image, topic.id),
     ])
     return [{ ...OK, ...known }]
   })
@@ -435,6 +442,7 @@ export const deleteTopics = (
 
 const validateNewPartitions = (
   image: ClusterImage,
+  policy: ControllerPolicy,
   topic: TopicImage | undefined,
   request: NewPartitions,
 ): Outcome => {
@@ -464,6 +472,10 @@ const validateNewPartitions = (
   if (topic.name === TRANSACTIONS_TOPIC || topic.name === SHARE_STATE_TOPIC) {
     const users = topic.name === TRANSACTIONS_TOPIC ? 'producers' : 'share groups'
     const message = `Cannot add partitions to ${topic.name}: ${users} would lose their state.`
+    return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
+  }
+  if (policy.replication(topic.configs).table) {
+    const message = `Cannot add partitions to the table ${topic.name}: its keys would move.`
     return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
   }
   const addedCount = request.count - currentCount
@@ -499,7 +511,7 @@ export const createPartitions = (
     const topic = image.topicByName(name)
     let outcome = duplicates.has(name)
       ? errorOutcome(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.')
-      : validateNewPartitions(image, topic, request)
+      : validateNewPartitions(image, policy, topic, request)
     if (outcome.code === 0 && topic !== undefined) {
       const currentCount = topic.partitions.size
       const count = request.count - currentCount

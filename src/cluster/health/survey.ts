@@ -22,6 +22,7 @@ export interface ReplicaCondition extends Pick<ReplicaReport, 'stage' | 'isWhole
 export interface BrokerReport {
   readonly disk: DiskReport
   readonly overdue?: OverdueReport | null
+  readonly stuck?: OverdueReport | null
   /** Looks a replica up by `replicaKey`. Returns undefined if it is not open. */
   replica(key: string): ReplicaCondition | undefined
 }
@@ -68,12 +69,14 @@ export function brokerReportOf(
     replicas,
     disk,
     overdue = null,
-  }: Pick<DescribeReplicasResponse, 'replicas' | 'disk'> & Pick<BrokerReport, 'overdue'>,
+    stuck = null,
+  }: Pick<DescribeReplicasResponse, 'replicas' | 'disk'> & Pick<BrokerReport, 'overdue' | 'stuck'>,
 ): BrokerReport {
   const [before, after] = [byKey(earlier), byKey(replicas)]
   return {
     disk: disk ?? SOUND_DISK,
     overdue,
+    stuck,
     replica: (key) => {
       const report = after.get(key)
       if (report === undefined) return undefined

@@ -22,6 +22,7 @@ export const PROBLEM_KINDS = [
   'under-replicated',
   'incomplete',
   'overdue-transaction',
+  'stuck-index',
   'voters',
   'placement',
 ] as const
@@ -99,6 +100,7 @@ export function judge(survey: Survey): Verdict {
     ...survey.image.brokers().flatMap(({ id }) => brokerProblems(survey, id, ailing)),
     ...stateProblems(ailing),
     ...transactionProblems(survey),
+    ...indexProblems(survey),
     ...placementProblems(survey.image, partitions),
   ].sort((a, b) => PROBLEM_KINDS.indexOf(a.kind) - PROBLEM_KINDS.indexOf(b.kind))
   const isHealthy = problems.every(({ severity }) => severity !== 'fail')
@@ -201,6 +203,15 @@ function transactionProblems({ reports }: Survey): Problem[] {
       'A transaction ends once its coordinator and all its partitions accept writes. ' +
       "See 'stratalog txn list' and 'stratalog txn list --hanging'."
     return { ...problem('overdue-transaction', { broker, text, advice }), ...overdue }
+  })
+}
+
+function indexProblems({ reports }: Survey): Problem[] {
+  return [...reports].flatMap(([broker, { stuck = null }]) => {
+    if (stuck === null) return []
+    const text = `broker ${broker} cannot update ${stuck.count} table index(es)`
+    const advice = `Remove the cause for ${stuck.examples.join(', ')}. The broker retries by itself.`
+    return { ...problem('stuck-index', { broker, text, advice }), ...stuck }
   })
 }
 

@@ -138,6 +138,8 @@ export interface TableInfo extends TableSpec {
   readonly progress: number
   /** The same for each secondary index. */
   readonly indexProgress: Readonly<Record<string, number>>
+  /** Why an existing topic cannot become a table. */
+  readonly problem?: string
 }
 
 /** One step of a watch. Its cursor resumes after these entries. */

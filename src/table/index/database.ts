@@ -30,8 +30,8 @@ export class Database {
     }
     this.reads = {
       status: (): IndexStatus => {
-        const { applied, keys } = rows.state
-        return { applied, keys, indexProgress: secondary.progress }
+        const { applied, keys, historyFrom } = rows.state
+        return { applied, keys, historyFrom, indexProgress: secondary.progress }
       },
       get: (keys: Uint8Array) => this.#get(unpack(keys) as Uint8Array[]),
       history: rows.history.bind(rows),

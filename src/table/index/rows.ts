@@ -30,6 +30,9 @@ const NO_KEY = new Uint8Array(0)
 const READ = `SELECT ${BODY} FROM rows WHERE key = ?`
 const NEXT = `SELECT key, ${BODY} FROM rows WHERE key >= ? ORDER BY key LIMIT 1`
 const PREVIOUS = `SELECT key, ${BODY} FROM rows WHERE key < ? ORDER BY key DESC LIMIT 1`
+const OLDEST =
+  'SELECT coalesce((SELECT min(revision) FROM history WHERE key = ?), ' +
+  '(SELECT revision FROM rows WHERE key = ?))'
 const LAST = `SELECT key, ${BODY} FROM rows ORDER BY key DESC LIMIT 1`
 
 /** Collects the rows of one result, within its limits. */
@@ -86,6 +89,7 @@ export class RowStore {
     // Otherwise the history would have a hole if it were turned on again.
     if (settings.historyMs === 0 && state.settings.historyMs > 0) {
       this.sql.run('DELETE FROM history')
+      this.#dropped(state.applied.offset - 1)
     }
     state.settings = settings
   }
@@ -136,9 +140,14 @@ export class RowStore {
   }
 
   #keep(row: Row, successor: Row): void {
-    if (this.state.settings.historyMs === 0) return
+    if (this.state.settings.historyMs === 0) return this.#dropped(successor.revision)
     const values = [row.revision, row.key, successor.timestampMs, encodeBody(row, this.#checksum)]
     this.sql.run('INSERT INTO history VALUES (?, ?, ?, ?)', ...values)
+  }
+
+  /** Notes that a version is gone which was current below `revision`. */
+  #dropped(revision: number): void {
+    this.state.historyFrom = Math.max(this.state.historyFrom, revision)
   }
 
   #hold(row: Row, producer: number): void {
@@ -308,7 +317,10 @@ export class RowStore {
       ...[nowMs - historyMs, STEP_ROWS],
     )
     let removed = 0
-    for (const [key, revision] of versions) removed += sql.run(forget, key, revision)
+    for (const [key, revision] of versions) {
+      removed += sql.run(forget, key, revision)
+      this.#dropped(sql.get<[number | null]>(OLDEST, key, key)?.[0] ?? 0)
+    }
     if (removed === 0 && versions.length > 0) throw damaged('its history has lost rows')
     // A deletion must outlast an older pending row, whose commit would bring the key back.
     const deletions = sql.all<[Uint8Array]>(
@@ -320,6 +332,7 @@ export class RowStore {
       const row = this.row(key)
       if (row?.value !== null) throw damaged('a deletion has a value')
       sql.run(forget, key, row.revision)
+      this.#dropped(row.revision)
       if (isLarge(row)) sql.run('DELETE FROM large WHERE revision = ?', row.revision)
       removed += sql.run('DELETE FROM rows WHERE key = ?', key)
       this.onReplaced(row, null)

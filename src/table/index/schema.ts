@@ -51,6 +51,8 @@ export interface State {
   applied: Applied
   /** The number of rows that have a value. */
   keys: number
+  /** See `IndexStatus`. */
+  historyFrom: number
   /** The number of pending rows of each producer id. */
   pending: Record<number, number>
   settings: IndexSettings
@@ -78,7 +80,15 @@ export function loadState(sql: Sql, checksum: Checksum): State {
     sql.exec(TABLES)
     const applied = { offset: 0, epoch: -1 }
     const none = { secondary: [], dropped: [], nextSecondaryId: 0 }
-    return { applied, keys: 0, pending: {}, settings: UNCONFIGURED, retimeFrom: null, ...none }
+    return {
+      applied,
+      keys: 0,
+      historyFrom: 0,
+      pending: {},
+      settings: UNCONFIGURED,
+      retimeFrom: null,
+      ...none,
+    }
   }
   const [json, stored] = sql.get('SELECT json, checksum FROM state') ?? []
   if (typeof json !== 'string' || checksum(encoder.encode(json), FORMAT) !== stored) {

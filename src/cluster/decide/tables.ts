@@ -1,0 +1,51 @@
+// The controller's rules for tables. A table needs a feature level, and keeps its conflict mode.
+//
+// A topic that becomes a table may hold keys in the wrong partitions. It therefore gets a mark,
+// which a broker removes once every partition has been checked. Until then the table serves nothing.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
+import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from '../image.ts'
+import type { MetadataRecord } from '../records.ts'
+import { TOPIC_ROLES } from '../topic-name.ts'
+import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
+
+/** The name of the property that marks an unchecked table. Its value is a metadata version. */
+export const uncheckedMark = (topicId: string): string => `table.unchecked.${topicId}`
+
+const markRecord = (topicId: string, value: string | null): MetadataRecord => {
+  return {
+    kind: 'config',
+    owner: 'broker',
+    ownerId: PROPERTY_OWNER,
+    name: uncheckedMark(topicId),
+    value,
+  }
+}
+
+/** Removes the mark of a topic that is no table any more. */
+export const unmarkRecords = (image: ClusterImage, topicId: string): MetadataRecord[] =>
+  image.property(uncheckedMark(topicId)) === undefined ? [] : [markRecord(topicId, null)]
+
+/** Returns the records that must precede a topic's new settings, or the reason to refuse them. */
+export function tableRecords(
+  image: ClusterImage,
+  policy: ControllerPolicy,
+  name: string,
+  next: ConfigMap,
+): MetadataRecord[] | Outcome {
+  const topic = image.topicByName(name)
+  const before = (topic && policy.replication(topic.configs).table) ?? null
+  const after = policy.replication(next).table ?? null
+  if (after === null) return topic === undefined ? [] : unmarkRecords(image, topic.id)
+  const invalid = (text: string): Outcome => errorOutcome(ErrorCode.INVALID_CONFIG, text)
+  if (TOPIC_ROLES.has(name)) return invalid(`The internal topic ${name} cannot be a table.`)
+  if (before !== null) {
+    const text = `table.conflicts of ${name} is ${before.conflicts}, and cannot change.`
+    return before.conflicts === after.conflicts ? [] : invalid(text)
+  }
+  const mark = topic === undefined ? [] : [markRecord(topic.id, String(image.version))]
+  if (hasLevel(image, TABLE_FEATURE.level)) return mark
+  const fault = firstUseFault(image, TABLE_FEATURE, policy.cluster().finalizesFeatures)
+  if (fault === null) return [TABLE_FEATURE, ...mark]
+  return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, `Cannot make ${name} a table: ${fault}.`)
+}
