@@ -120,7 +120,6 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     compareIndexes: (replica, plan) => tables.service?.comparisons.compare(replica, plan),
   })
   const overdue = (): OverdueReport | null => transactions.overdue()
-  const tables = tableEntrance({ ...core, log, transactions, producerIds })
   const stuck = (): OverdueReport | null => tables.stuck()
   const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck })
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
