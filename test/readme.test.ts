@@ -18,7 +18,7 @@ import { startWorker } from './edge/worker.ts'
 const repository = fileURLToPath(new URL('..', import.meta.url))
 const read = (path: string): string => readFileSync(join(repository, path), 'utf8')
 /** The pages with examples, in the order in which they run. */
-const PAGES = ['README.md', 'docs/usage.md', 'docs/queues.md']
+const PAGES = ['README.md', 'docs/usage.md', 'docs/queues.md', 'docs/tables.md']
 const full = process.env['STRATALOG_README'] === 'full'
 const hasCurl = spawnSync('curl', ['--version']).status === 0
 const START_MS = full ? 300_000 : 60_000

@@ -12,13 +12,14 @@ import type { ConsumeOptions, Isolation } from './consume.ts'
 import { IntakeOrder } from './intake-order.ts'
 import { producedOf, receiptOf } from './receipts.ts'
 import type { Produced, ProducedJson, Receipt } from './receipts.ts'
+import { Table, type TableOptions } from './table/table.ts'
 import { transact, type Committed, type GroupOffset, type Transaction } from './transact.ts'
 import { Transport, pathOf, query } from './transport.ts'
 import type { ConnectOptions } from './transport.ts'
 import { LogRecord, bodyOf } from './records.ts'
 import type { NewRecord, RecordJson } from './records.ts'
 
-export { StratalogError } from './error.ts'
+export { StratalogError, UnknownOutcomeError } from './error.ts'
 export { Queue } from './queue/queue.ts'
 export type { Lease, QueueOptions, ReceiveOptions } from './queue/queue.ts'
 export type { Outcome, QueueRecord } from './queue/record.ts'
@@ -27,6 +28,8 @@ export { Producer } from './producer/producer.ts'
 export type { ProducerOptions, Sent } from './producer/producer.ts'
 export type { Partitioner } from './producer/partitioner.ts'
 export type { Produced, Range, Receipt } from './receipts.ts'
+export type { Change, Entry, Key, Result, Version, WriteOptions } from './table/entry.ts'
+export type * from './table/table.ts'
 export type { Committed, GroupOffset, NewOffset, Transaction } from './transact.ts'
 export type { ConnectOptions } from './transport.ts'
 export type { ConsumeOptions, Gap, Isolation } from './consume.ts'
@@ -149,6 +152,11 @@ export class Log {
     const path = `${pathOf(topic)}/partitions/${partition}/records${query(parameters)}`
     const page = await this.#transport.json<PageJson>(path, { signal })
     return { ...page, records: page.records.map((record) => new LogRecord(partition, record)) }
+  }
+
+  /** Returns the client of a table, without sending a request. */
+  table<T = unknown>(name: string, options: TableOptions = {}): Table<T> {
+    return new Table(this.#transport, name, options)
   }
 
   /** All topics, by name. */

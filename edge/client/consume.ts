@@ -109,7 +109,7 @@ async function* follow(
 }
 
 /** Maximum retries after `error`. An unavailable gateway is retried forever. */
-function retriesMaxFor(error: unknown): number {
+export function retriesMaxFor(error: unknown): number {
   if (!(error instanceof StratalogError)) return 0
   // A 500 may be permanent. A new partition becomes known within seconds.
   if (error.status === 500 || error.type === UNKNOWN_PARTITION) return RETRIES_MAX
@@ -221,7 +221,7 @@ const REPLACED = {
 }
 
 /** Name and data of each event; both may be empty. */
-async function* eventsOf({
+export async function* eventsOf({
   response,
   receive,
 }: OpenResponse): AsyncGenerator<readonly [string, string]> {

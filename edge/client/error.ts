@@ -39,6 +39,11 @@ export class StratalogError extends Error {
   }
 }
 
+/** A write to a table that may have happened, or may still happen. */
+export class UnknownOutcomeError extends StratalogError {
+  override name = 'UnknownOutcomeError'
+}
+
 /** Whether the same request may succeed later. */
 export const isRetriable = (error: unknown): error is StratalogError =>
   error instanceof StratalogError &&

@@ -90,7 +90,8 @@ export function bytesOfData(data: Data | undefined): Uint8Array | null {
   return new TextEncoder().encode(typeof data === 'string' ? data : JSON.stringify(data))
 }
 
-function toJson(data: Data | undefined): BytesJson | undefined {
+/** Encodes data for the gateway. */
+export function toJson(data: Data | undefined): BytesJson | undefined {
   if (data === undefined || data === null || typeof data === 'string') return data
   if (data instanceof ArrayBuffer) return toJson(new Uint8Array(data))
   if (!ArrayBuffer.isView(data)) return JSON.stringify(data)
@@ -101,7 +102,8 @@ function toJson(data: Data | undefined): BytesJson | undefined {
   return { base64: btoa(binary) }
 }
 
-function bytesOf(value: BytesJson): Uint8Array | null {
+/** Decodes the gateway's bytes. */
+export function bytesOf(value: BytesJson): Uint8Array | null {
   if (value === null) return null
   if (typeof value === 'string') return new TextEncoder().encode(value)
   return Uint8Array.from(atob(value.base64), (char) => char.charCodeAt(0))

@@ -1,5 +1,5 @@
-// Sends HTTP requests to a gateway, with retries and backoff. All requests must be idempotent. An
-// idle connection is aborted after a minute, because a connection can fail silently.
+// Sends HTTP requests to a gateway, with retries and backoff. A request must be idempotent, or end
+// its retries. An idle connection is aborted after a minute, because it can fail silently.
 import { StratalogError, isRetriable } from './error.ts'
 
 /** How to reach a gateway. */
@@ -30,6 +30,8 @@ export interface RequestOptions {
 export interface RetriedRequest extends RequestOptions {
   /** Defaults to `RETRIES_MAX`. */
   readonly retriesMax?: number
+  readonly reviver?: Parameters<typeof JSON.parse>[1]
+  /** May throw to end the retries. */
   readonly onRetry?: ((error: StratalogError) => void) | undefined
 }
 
@@ -63,11 +65,12 @@ export class Transport {
 
   /** Sends a request with retries. Returns its JSON body, or null for status 204. */
   async json<T>(path: string, options: RetriedRequest = {}): Promise<T> {
-    const { retriesMax = RETRIES_MAX, onRetry, ...request } = options
+    const { retriesMax = RETRIES_MAX, reviver, onRetry, ...request } = options
     for (let retries = 0; ; retries++) {
       try {
         const { response, receive } = await this.open(path, request)
-        return (response.status === 204 ? null : await receive(response.json())) as T
+        if (response.status === 204) return null as T
+        return await receive(response.text().then((text) => JSON.parse(text, reviver) as T))
       } catch (error) {
         if (!isRetriable(error) || retries >= retriesMax) throw error
         onRetry?.(error)
@@ -139,7 +142,9 @@ export function backOff(retries: number, signal?: AbortSignal, error?: unknown):
 export const pathOf = (topic: string): string => `/v1/topics/${encodeURIComponent(topic)}`
 
 /** Builds a query string from the defined values. */
-export function query(values: Readonly<Record<string, string | number | undefined>>): string {
+export function query(
+  values: Readonly<Record<string, string | number | boolean | undefined>>,
+): string {
   const defined = Object.entries(values).filter(([, value]) => value !== undefined)
   return `?${new URLSearchParams(defined.map(([name, value]) => [name, String(value)]))}`
 }

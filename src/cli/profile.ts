@@ -14,6 +14,8 @@ import type { HostPort } from './values.ts'
 /** Flags of every client command. */
 export interface ClientFlags {
   readonly bootstrap?: string
+  /** Only the table commands use HTTP. */
+  readonly url?: string
   readonly profile?: string
   readonly tls?: boolean
   readonly tlsCa?: string
@@ -29,11 +31,15 @@ export interface ClientFlags {
 /** The addresses of a cluster and the credentials for it. */
 export interface Target {
   readonly bootstrap: readonly HostPort[]
+  /** False if `bootstrap` is the default. */
+  readonly hasBootstrap?: boolean
+  readonly url?: string | undefined
   readonly security: ClientSecurity
 }
 
 const PROFILE_KEYS: ReadonlyMap<string, keyof ClientFlags> = new Map([
   ['bootstrap', 'bootstrap'],
+  ['url', 'url'],
   ['tls', 'tls'],
   ['tls-ca', 'tlsCa'],
   ['tls-cert', 'tlsCert'],
@@ -54,6 +60,8 @@ export async function resolveTarget(given: ClientFlags): Promise<Target> {
   const addresses = (flags.bootstrap ?? '127.0.0.1:9092').split(',')
   return {
     bootstrap: addresses.map((address) => hostPort(address.trim(), '--bootstrap')),
+    hasBootstrap: flags.bootstrap !== undefined,
+    url: flags.url,
     security: { tls: await readTls(flags), login: await readLogin(flags) },
   }
 }

@@ -18,7 +18,7 @@ test('/openapi.json has all paths, with their parameters', async () => {
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
   )
   const served = app.routes
-    .map(({ method, path }) => `${method} ${path.replaceAll(/:(\w+)/g, '{$1}')}`)
+    .map(({ method, path }) => `${method} ${path.replaceAll(/:(\w+)(?:\{.*)?/g, '{$1}')}`)
     .filter((route) => / \/v1\/(?!stream\/)/.test(route))
   const stream = /^\w+ \/v1\/stream\//
   expect(documented.filter((route) => !stream.test(route)).sort()).toEqual(served.sort())

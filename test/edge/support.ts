@@ -89,3 +89,10 @@ export async function jsonOf<T = ResponseJson>(response: Response, status = 200)
   if (response.status !== status) throw new Error(`${response.status} instead: ${text}`)
   return JSON.parse(text) as T
 }
+
+/** Collects the items of an iterable that ends. */
+export async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const list: T[] = []
+  for await (const item of items) list.push(item)
+  return list
+}

@@ -73,7 +73,7 @@ const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
   adapters: ['src/main.ts', 'src/cli', 'edge/entry'],
   edge: ['src/main.ts', 'src/cli', 'edge/entry'],
   'edge/entry': ['src/cli'],
-  'edge/client': [],
+  'edge/client': ['src/cli'],
 }
 
 /** Where each npm package may be imported. */

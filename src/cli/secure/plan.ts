@@ -33,7 +33,7 @@ export interface ClusterPlan {
 export const SETTINGS_FILE = 'stratalog.yaml'
 
 /** The gaps leave room for several brokers on one machine. */
-const PORT_OFFSETS = { sasl: 0, internal: 100, mtls: 200, https: 300 } as const
+export const PORT_OFFSETS = { sasl: 0, internal: 100, mtls: 200, https: 300 } as const
 const PORT_DEFAULT = 9092
 const PORT_MAX = 65_535 - PORT_OFFSETS.https
 const DNS_NAME = /^(?![\d.]+$)(?=.{1,253}$)[a-z\d][a-z\d-]{0,62}(\.[a-z\d][a-z\d-]{0,62})*$/

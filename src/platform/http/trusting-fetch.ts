@@ -9,6 +9,12 @@ import { RUNTIME } from '../process/runtime.ts'
 /** Idle connections close before a server would, so no request is sent on a closing one. */
 const IDLE_MS = 4_000
 
+/** A client certificate and its key, in PEM. */
+interface Identity {
+  readonly cert?: string
+  readonly key?: string
+}
+
 interface DenoHttp {
   createHttpClient(options: { caCerts: string[] }): { close(): void }
 }
@@ -21,7 +27,7 @@ export interface TrustingFetch {
 }
 
 /** Creates a client that trusts the PEM certificates in `ca`. Throws UsageError. */
-export function trustingFetch(ca: string): TrustingFetch {
+export function trustingFetch(ca: string, identity: Identity = {}): TrustingFetch {
   try {
     new X509Certificate(ca)
   } catch {
@@ -30,22 +36,28 @@ export function trustingFetch(ca: string): TrustingFetch {
   const { Deno } = globalThis as { Deno?: DenoHttp }
   if (Deno !== undefined) {
     // Deno's node:tls accepts some forged certificates. Its own client also trusts the public CAs.
-    const own = { client: Deno.createHttpClient({ caCerts: [ca] }) }
+    const own = { client: Deno.createHttpClient({ caCerts: [ca], ...identity }) }
     return {
       fetch: (url, init) => fetch(url, { ...init, ...own }),
       close: () => own.client.close(),
     }
   }
-  if (RUNTIME !== 'bun') return nodeFetch(ca)
-  const own = { tls: { ca, allowPartialTrustChain: true } }
+  if (RUNTIME !== 'bun') return nodeFetch(ca, identity)
+  const own = { tls: { ca, ...identity, allowPartialTrustChain: true } }
   return { fetch: (url, init) => fetch(url, { ...init, ...own }), close: () => undefined }
 }
 
-function nodeFetch(ca: string): TrustingFetch {
+function nodeFetch(ca: string, identity: Identity): TrustingFetch {
   const agent = new https.Agent({ keepAlive: true, timeout: IDLE_MS, allowPartialTrustChain: true })
   const send = (url: string, { method, headers, body, signal }: RequestInit): Promise<Response> =>
     new Promise((resolve, reject) => {
-      const options = { agent, ca, method, headers: Object.fromEntries(new Headers(headers)) }
+      const options = {
+        agent,
+        ca,
+        ...identity,
+        method,
+        headers: Object.fromEntries(new Headers(headers)),
+      }
       const request = https.request(url, { ...options, ...(signal && { signal }) }, (message) => {
         const { statusCode = 0 } = message
         const status = statusCode >= 200 && statusCode < 600 ? statusCode : 502

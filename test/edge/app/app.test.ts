@@ -15,6 +15,7 @@ import { READ } from './read.ts'
 import { REFUSALS } from './refusals.ts'
 import { GatewayClient, type Cases, type Setup } from './gateway-client.ts'
 import { STREAMS } from './streams.ts'
+import { TABLES, TABLE_OUTAGE } from './tables.ts'
 import { LEDGER_OUTAGE, TRANSACTIONS, fillLedger } from './transactions.ts'
 
 const setups = new Map<string, Setup>()
@@ -59,11 +60,12 @@ const run = (cases: Cases): void => {
 
 describe('a gateway', () => {
   run({ ...PRODUCE, ...READ, ...STREAMS, ...TRANSACTIONS, ...QUEUES, ...REFUSALS, ...GUARDED })
+  run(TABLES)
 })
 
 describe('a gateway whose brokers are gone', () => {
   beforeAll(() => broker.close())
-  run({ ...OUTAGE, ...PLANS, ...LEDGER_OUTAGE, ...QUEUE_OUTAGE })
+  run({ ...OUTAGE, ...PLANS, ...LEDGER_OUTAGE, ...QUEUE_OUTAGE, ...TABLE_OUTAGE })
 })
 
 test('the Worker is small', async () => {

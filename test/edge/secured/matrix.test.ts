@@ -11,7 +11,7 @@ import { openGateway } from '../support.ts'
 import { ADMIN, basic, bearer, key, openStage, ports, statusOf } from './stage.ts'
 import type { Credentials, Door, Stage } from './stage.ts'
 
-const { READ, WRITE, CREATE, DELETE, DESCRIBE, ALL } = Operation
+const { READ, WRITE, CREATE, DELETE, DESCRIBE, ALTER_CONFIGS, ALL } = Operation
 const [TOPIC, GROUP, CLUSTER] = [2, 3, 4]
 /** The ACLs of each user, on all resources of a type. */
 const USERS: Readonly<Record<string, readonly (readonly [number, number])[]>> = {
@@ -28,6 +28,11 @@ const USERS: Readonly<Record<string, readonly (readonly [number, number])[]>> = 
     [CLUSTER, CREATE],
     [TOPIC, WRITE],
   ],
+  editor: [
+    [TOPIC, READ],
+    [TOPIC, WRITE],
+  ],
+  tuner: [[TOPIC, ALTER_CONFIGS]],
   deleter: [[TOPIC, DELETE]],
   viewer: [
     [TOPIC, DESCRIBE],
@@ -48,11 +53,13 @@ const STRANGERS = {
   unknownKey: key('unknown'),
 }
 
-const ISSUERS = 'reader consumer oauth readKey roleKey'
+const ISSUERS = 'reader editor consumer oauth readKey roleKey'
 const READERS = `${ISSUERS} token`
-const WRITERS = 'writer owner writeKey'
+const WRITERS = 'writer editor owner writeKey'
 const DESCRIBERS = `${READERS} writer owner deleter viewer`
 const PARTITION = '/v1/topics/:topic/partitions/:partition'
+const TABLE = '/v1/tables/:table'
+const KEY = ':key{[^]*}'
 
 /**
  * The principals that each route admits, and its body. The super user passes every ACL. The trusted
@@ -81,6 +88,22 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   'POST /v1/topics/:topic/queues/:group/receive': ['consumer token'],
   'POST /v1/topics/:topic/queues/:group/settle': ['consumer token', { acknowledge: ['r'] }],
   'DELETE /v1/topics/:topic': ['deleter adminKey'],
+  'GET /v1/tables': ['login'],
+  // The table exists, and a principal that can only create must not learn its definition.
+  [`PUT ${TABLE}`]: ['owner tuner adminKey'],
+  [`GET ${TABLE}`]: [DESCRIBERS],
+  [`GET ${TABLE}/keys`]: [READERS],
+  [`GET ${TABLE}/keys/${KEY}`]: [READERS],
+  [`PUT ${TABLE}/keys/${KEY}`]: [WRITERS, 1],
+  [`DELETE ${TABLE}/keys/${KEY}`]: [WRITERS],
+  [`POST ${TABLE}/increment/${KEY}`]: ['editor'],
+  [`GET ${TABLE}/history/${KEY}`]: [READERS],
+  [`POST ${TABLE}/get`]: [READERS, { keys: ['k'] }],
+  [`POST ${TABLE}/batch`]: [WRITERS, { changes: [{ key: 'k', value: 1 }] }],
+  [`POST ${TABLE}/query`]: [READERS, {}],
+  [`POST ${TABLE}/count`]: [READERS, {}],
+  [`GET ${TABLE}/watch`]: [READERS],
+  [`DELETE ${TABLE}`]: ['deleter adminKey'],
   'PUT /v1/stream/*': ['owner adminKey', []],
   'POST /v1/stream/*': [WRITERS, [1]],
   'GET /v1/stream/*': [READERS],
@@ -161,10 +184,13 @@ function expected(rule: string, name: string, isBroker: boolean): number | 'serv
 
 async function checkAll(door: Door, table: typeof SHARED): Promise<void> {
   await statusOf(door(ADMIN, 'PUT /v1/topics/t'))
+  await statusOf(door(ADMIN, 'PUT /v1/tables/kv', { partitions: 1 }))
   for (const [route, [rule, body]] of Object.entries(table)) {
     const line = route
       .replace('ALL', 'PATCH')
       .replace(':partition', '0')
+      .replace(':table', 'kv')
+      .replace(KEY, 'k')
       .replace('queues/:group', 'queues/q')
       .replace(/:\w+|\*/, 't')
     for (const request of new Set([line, table === BROKER ? line.replace('GET', 'HEAD') : line])) {

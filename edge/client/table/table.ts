@@ -1,0 +1,311 @@
+// The client of one table. It repeats a read after any passing failure, but a write only if the
+// gateway reports that nothing has changed. All keys travel in JSON or base64, so any key works.
+import { eventsOf, retriesMaxFor } from '../consume.ts'
+import { StratalogError, UnknownOutcomeError, isRetriable } from '../error.ts'
+import { toJson } from '../records.ts'
+import { backOff, query } from '../transport.ts'
+import type { OpenResponse, RetriedRequest, Transport } from '../transport.ts'
+import { changeJson, entryOf } from './entry.ts'
+import type { Change, Entry, EntryJson, Key, Result, Version, WriteOptions } from './entry.ts'
+
+/** The settings of a table. */
+export interface TableDefinition {
+  /** Fixed when the table is created. */
+  readonly partitions: number
+  readonly replicas: number
+  readonly conflicts: 'ordered' | 'siblings' | 'last-write-wins'
+  readonly ttlMs: number
+  /** How long a replaced value stays readable. */
+  readonly historyMs: number
+  /** JSON paths by name, such as `{ city: '$.address.city' }`. */
+  readonly indexes: Readonly<Record<string, string>>
+}
+
+/** A table and its state. Progress goes from 0 to 1. */
+export interface TableInfo extends TableDefinition {
+  readonly name: string
+  readonly keys: number
+  readonly progress: number
+  readonly indexProgress: Readonly<Record<string, number>>
+}
+
+/** Options of all calls of a table. */
+export interface TableOptions {
+  /** `any` lets the nearest replica answer reads. It may lag. */
+  readonly consistency?: 'linearizable' | 'any' | undefined
+  /** Passed to `JSON.parse` for each response. It can keep large integers exact. */
+  readonly reviver?: RetriedRequest['reviver']
+  /** Ends all calls and watches. A write may still happen. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Options of a get. */
+export interface GetOptions {
+  /** The replica must have reached this revision of the key. */
+  readonly minRevision?: number | undefined
+  /** Reads the version that was current at this revision. */
+  readonly revision?: number | undefined
+}
+
+/** The keys that start with `prefix` and are in `[from, to)`, in byte order. */
+export type KeyRange = { readonly [Name in 'prefix' | 'from' | 'to']?: Key | undefined }
+
+/** The order and the total number of entries. */
+export interface ListOptions {
+  readonly descending?: boolean | undefined
+  readonly limit?: number | undefined
+}
+
+/** A value that an index can hold. */
+export type Term = string | number | boolean | null
+
+/** Conditions by index name, which must all hold. `$and`, `$or` and `$not` combine others. */
+export interface Where {
+  readonly [index: string]:
+    | Term
+    | { readonly [Op in 'eq' | 'lt' | 'lte' | 'gt' | 'gte' | 'prefix']?: Term }
+    | Where
+    | readonly Where[]
+}
+
+/** Options of a watch. */
+export interface WatchOptions extends KeyRange {
+  /** Resumes an earlier watch. */
+  readonly cursor?: string | undefined
+  /** Called after each group of entries. `isCurrent` tells that all initial values have come. */
+  readonly onProgress?: (cursor: string, isCurrent: boolean) => void
+  readonly signal?: AbortSignal | undefined
+}
+
+interface PageJson {
+  readonly entries: readonly EntryJson[]
+  readonly cursor: string | null
+}
+
+type Paging = { readonly limit: number; readonly cursor: string | undefined }
+
+const PAGE_MAX = 1000
+/** Attempts of an update. They take up to a few minutes. */
+const ATTEMPTS_MAX = 40
+/** Shortens the backoff after a lost swap, to 3 ms at first. */
+const BACKOFF_SHIFT = 5
+
+/** A proxy's 503 proves nothing, so only a gateway's own counts. */
+const isUnapplied = ({ status, type }: StratalogError): boolean =>
+  status === 503 ? type.startsWith('urn:stratalog') : status === 429
+
+function base64Of(key: Key | undefined): string | undefined {
+  const bytes = typeof key === 'string' ? new TextEncoder().encode(key) : key
+  return bytes && btoa(String.fromCharCode(...bytes)).replaceAll('/', '_')
+}
+
+function rangeQuery({ prefix, from, to }: KeyRange): Record<string, string | undefined> {
+  return { prefix: base64Of(prefix), from: base64Of(from), to: base64Of(to), encoding: 'base64url' }
+}
+
+/**
+ * A table whose values have the type `T`, which is not checked. A write throws UnknownOutcomeError
+ * if it may have happened, and another StratalogError if it has not.
+ */
+export class Table<T> {
+  readonly #transport: Transport
+  readonly #path: string
+  readonly #options: TableOptions
+
+  /** See `Log.table`. */
+  constructor(transport: Transport, name: string, options: TableOptions) {
+    this.#transport = transport
+    this.#path = `/v1/tables/${encodeURIComponent(name)}`
+    this.#options = options
+  }
+
+  /** Creates the table or changes its settings. `settings` are those of its topic. */
+  define(
+    definition: Partial<TableDefinition> & { readonly settings?: Record<string, string> } = {},
+  ): Promise<TableDefinition> {
+    return this.#send('', {}, definition, { method: 'PUT' })
+  }
+
+  describe(): Promise<TableInfo> {
+    return this.#send('')
+  }
+
+  /** Returns null if the key does not exist. */
+  async get(key: Key, options: GetOptions = {}): Promise<Entry<T> | null> {
+    return (await this.getMany([key], options))[0] ?? null
+  }
+
+  /** Reads up to 1,000 keys, each at its own moment. */
+  async getMany(keys: readonly Key[], options: GetOptions = {}): Promise<(Entry<T> | null)[]> {
+    const body = { keys: keys.map((key) => ({ ...options, key: toJson(key) })) }
+    const { entries } = await this.#send<{ entries: (EntryJson | null)[] }>('/get', {}, body)
+    return entries.map((json) => (json === null || json.deleted ? null : entryOf(json)))
+  }
+
+  /** Returns the new revision. */
+  async put(key: Key, value: T, options?: WriteOptions): Promise<number> {
+    return (await this.#write({ ...options, key, value }))?.revision as number
+  }
+
+  /** Returns the new revision, or null if the key exists. */
+  create(key: Key, value: T, options?: WriteOptions): Promise<number | null> {
+    return this.swap(key, 'absent', value, options)
+  }
+
+  /** Returns the new revision, or null unless the key has `ifRevision`. */
+  async swap(
+    key: Key,
+    ifRevision: number | 'absent' | 'present',
+    value: T,
+    options?: WriteOptions,
+  ): Promise<number | null> {
+    return (await this.#write({ ...options, key, value, ifRevision }))?.revision ?? null
+  }
+
+  /** Reads, calls `next` and swaps, until no other writer comes between. Returns the new value. */
+  async update(
+    key: Key,
+    next: (value: T | undefined) => T | Promise<T>,
+    options?: WriteOptions,
+  ): Promise<T> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const entry = await this.get(key)
+      const value = await next(entry?.value)
+      if ((await this.swap(key, entry?.revision ?? 'absent', value, options)) !== null) return value
+      await backOff(attempt - BACKOFF_SHIFT, this.#options.signal)
+    }
+    throw new StratalogError(412, { detail: 'The key changes too often: spread its updates.' })
+  }
+
+  /** Replaces the siblings of a key by the result of `merge`, and returns it. */
+  async merge(
+    key: Key,
+    merge: (values: readonly T[]) => T | Promise<T>,
+    options?: WriteOptions,
+  ): Promise<T> {
+    const entry = await this.get(key)
+    const value = await merge(entry?.values ?? [])
+    await this.put(key, value, { ...options, context: entry?.context })
+    return value
+  }
+
+  /** Returns false if `ifRevision` does not hold. */
+  async delete(key: Key, options?: Pick<Change<T>, 'ifRevision' | 'context'>): Promise<boolean> {
+    return (await this.#write({ ...options, op: 'delete', key })) !== undefined
+  }
+
+  /** Adds to an integer and returns the sum. A missing key counts as 0. */
+  async increment(key: Key, by: number | string = 1, options?: WriteOptions): Promise<number> {
+    return (await this.#write({ ...options, op: 'increment', key, by }))?.value as number
+  }
+
+  /** Applies all changes, or none if a condition fails. */
+  async batch(
+    changes: readonly Change<T>[],
+  ): Promise<{ readonly applied: boolean; readonly results: readonly Result[] }> {
+    const body = { changes: changes.map(changeJson) }
+    try {
+      const json = await this.#send<{ results: Result[] }>('/batch', {}, body, {
+        onRetry: (error) => {
+          if (!isUnapplied(error)) throw error
+        },
+      })
+      return { applied: true, ...json }
+    } catch (error) {
+      if (isRetriable(error) && !isUnapplied(error)) {
+        throw new UnknownOutcomeError(error.status, error.problem, error)
+      }
+      const results = (error as Partial<StratalogError>).problem?.['results']
+      if (results === undefined) throw error
+      return { applied: false, results: results as Result[] }
+    }
+  }
+
+  /** Yields entries in the order of their keys. Each page is read at its own moment. */
+  scan({ limit, descending, ...range }: KeyRange & ListOptions = {}): AsyncGenerator<Entry<T>> {
+    const parameters = { ...rangeQuery(range), descending }
+    return this.#list(limit, (paging) => this.#send('/keys', { ...parameters, ...paging }))
+  }
+
+  /** Yields the entries that match, ordered by an index or else by key. */
+  query(
+    where: Where,
+    { limit, ...rest }: ListOptions & { readonly orderBy?: string | undefined } = {},
+  ): AsyncGenerator<Entry<T>> {
+    return this.#list(limit, (paging) => this.#send('/query', {}, { where, ...rest, ...paging }))
+  }
+
+  async count(where: Where = {}): Promise<number> {
+    return (await this.#send<{ count: number }>('/count', {}, { where })).count
+  }
+
+  /** Yields the kept versions of a key. */
+  history(key: Key, { limit, descending }: ListOptions = {}): AsyncGenerator<Version<T>> {
+    const path = `/history/${base64Of(key)}`
+    const parameters = { ...rangeQuery({}), descending }
+    return this.#list(limit, (paging) => this.#send(path, { ...parameters, ...paging }))
+  }
+
+  /** Yields the current entries and then each change. It reconnects without a gap. */
+  async *watch(options: WatchOptions = {}): AsyncGenerator<Version<T>> {
+    const { consistency, reviver } = this.#options
+    const signal = AbortSignal.any([options.signal, this.#options.signal].filter((one) => !!one))
+    let { cursor } = options
+    for (let retries = 0; !signal.aborted; retries++) {
+      let stream: OpenResponse | undefined
+      let failure: unknown
+      try {
+        const parameters = query({ ...rangeQuery(options), consistency, cursor })
+        stream = await this.#transport.open(`${this.#path}/watch${parameters}`, { signal })
+        for await (const [name, data] of eventsOf(stream)) {
+          if (data === '') continue
+          const step = JSON.parse(data, reviver) as Record<string, unknown>
+          if (name === 'problem') throw new StratalogError(Number(step['status']), step)
+          for (const json of step['entries'] as EntryJson[]) yield entryOf(json)
+          cursor = step['cursor'] as string
+          options.onProgress?.(cursor, step['current'] === true)
+          retries = 0
+        }
+        retries = 0
+      } catch (error) {
+        // A token that has expired during a stream can be renewed.
+        const isExpired = stream !== undefined && (error as StratalogError).status === 401
+        if (error === signal.reason) return
+        if (!isExpired && retries >= retriesMaxFor(error)) throw error
+        failure = error
+      } finally {
+        stream?.abort()
+      }
+      await backOff(retries, signal, failure)
+    }
+  }
+
+  /** Returns undefined if the condition has failed. */
+  async #write(change: Change<T>): Promise<Result | undefined> {
+    const { applied, results } = await this.batch([change])
+    return applied ? results[0] : undefined
+  }
+
+  async *#list<E>(left = Infinity, read: (paging: Paging) => Promise<PageJson>): AsyncGenerator<E> {
+    for (let cursor: string | null | undefined; cursor !== null && left > 0;) {
+      const page: PageJson = await read({ limit: Math.min(left, PAGE_MAX), cursor })
+      for (const json of page.entries) yield entryOf<E>(json)
+      left -= page.entries.length
+      cursor = page.cursor
+    }
+  }
+
+  #send<R>(
+    path: string,
+    parameters: Parameters<typeof query>[0] = {},
+    body?: object,
+    request?: RetriedRequest,
+  ): Promise<R> {
+    const { consistency, ...options } = this.#options
+    return this.#transport.json(this.#path + path + query({ ...parameters, consistency }), {
+      ...options,
+      ...(body && { method: 'POST', body: JSON.stringify(body) }),
+      ...request,
+    })
+  }
+}

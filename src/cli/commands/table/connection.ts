@@ -1,0 +1,116 @@
+// Connects the table commands to a broker's HTTP port or a gateway. They take the same login flags
+// and profiles as the commands that speak Kafka's protocol.
+import { Option, type Command } from 'commander'
+import { StratalogError, UnknownOutcomeError } from '../../../../edge/client/error.ts'
+import { Table } from '../../../../edge/client/table/table.ts'
+import { Transport, type ConnectOptions } from '../../../../edge/client/transport.ts'
+import { isConfidential } from '../../../../edge/upstream/discovery.ts'
+import { OperatingError, UsageError } from '../../../base/errors.ts'
+import type { Io } from '../../io.ts'
+import type { Target } from '../../profile.ts'
+import { hostPortText, oneOf } from '../../values.ts'
+import { withListing, type ListingFlags } from '../common.ts'
+
+/** The flags of every table command. */
+export interface TableFlags extends ListingFlags {
+  readonly consistency?: string
+}
+
+/** A connection for one command. */
+export interface Connection {
+  readonly transport: Transport
+  /** The path of the table. */
+  readonly path: string
+  readonly table: Table<unknown>
+}
+
+/** Adds `--url`, the login flags and `--json`. */
+export const withUrl = (command: Command): Command =>
+  withListing(command).addOption(
+    new Option('--url <url>', "a broker's HTTP port or a gateway (default: http://127.0.0.1:8080)")
+      .env('STRATALOG_URL')
+      .helpGroup('Connection:'),
+  )
+
+/** `JSON.rawJSON` is newer than the type library. */
+const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
+
+/** A reviver after which `JSON.stringify` writes each number with its original digits. */
+export function exactNumbers(_: string, value: unknown, parsed?: { source?: string }): unknown {
+  const source = typeof value === 'number' ? parsed?.source : undefined
+  return source === undefined || source === String(value) ? value : rawJSON(source)
+}
+
+/** Without `--url`, a cluster with TLS is taken to have the ports that `secure init` assigns. */
+async function urlOf({ url, bootstrap, hasBootstrap, security }: Target): Promise<string> {
+  if (url !== undefined) {
+    if (/^https?:\/\//.test(url) && URL.canParse(url)) return url
+    throw new UsageError('--url must look like http://127.0.0.1:8080')
+  }
+  const [first] = bootstrap
+  if (security.tls !== undefined && first !== undefined) {
+    const { PORT_OFFSETS } = await import('../../secure/plan.ts')
+    const listener = security.tls.cert === undefined ? PORT_OFFSETS.sasl : PORT_OFFSETS.mtls
+    return `https://${hostPortText({ ...first, port: first.port - listener + PORT_OFFSETS.https })}`
+  }
+  if (hasBootstrap !== true) return 'http://127.0.0.1:8080'
+  throw new UsageError("Tables are served over HTTP: pass a broker's HTTP port as --url")
+}
+
+async function loginOf({ security }: Target, url: string): Promise<Partial<ConnectOptions>> {
+  const login = await security.login?.()
+  if (login === undefined) return {}
+  if (!isConfidential(url)) throw new UsageError('A login needs a --url that starts with https://')
+  if ('token' in login) return { token: login.token }
+  if ('isToken' in login) throw new UsageError('HTTP takes no delegation token: use --user')
+  return { login }
+}
+
+/** Runs `work` with a connection, and words its failures for the terminal. */
+export async function withTable<Result>(
+  name: string,
+  flags: TableFlags,
+  io: Io,
+  work: (connection: Connection) => Promise<Result>,
+): Promise<Result> {
+  const { resolveTarget } = await import('../../profile.ts')
+  const { trustingFetch } = await import('../../../platform/http/trusting-fetch.ts')
+  const target = await resolveTarget(flags)
+  const url = await urlOf(target)
+  const { ca, cert, key } = target.security.tls ?? {}
+  if (cert !== undefined && ca === undefined) throw new UsageError('--tls-cert requires --tls-ca')
+  if (target.security.tls !== undefined && !url.startsWith('https:')) {
+    throw new UsageError('TLS needs a --url that starts with https://')
+  }
+  const { consistency: text = 'linearizable' } = flags
+  const consistency = oneOf(['linearizable', 'any'], text, '--consistency')
+  const login = await loginOf(target, url)
+  const trusting = ca === undefined ? null : trustingFetch(ca, cert && key ? { cert, key } : {})
+  const transport = new Transport({ url, ...login, ...(trusting && { fetch: trusting.fetch }) })
+  const table = new Table(transport, name, {
+    consistency,
+    reviver: exactNumbers,
+    signal: io.stopped,
+  })
+  try {
+    // Fail at once for a wrong address, instead of retrying or reporting an unknown outcome.
+    await transport
+      .json('/healthz', { retriesMax: 0, signal: io.stopped })
+      .catch((error: unknown) => {
+        if (!(error instanceof StratalogError)) throw error
+        if (error.status === 0) throw unreachable(url, error)
+      })
+    return await work({ transport, table, path: `/v1/tables/${encodeURIComponent(name)}` })
+  } catch (error) {
+    if (!(error instanceof UnknownOutcomeError)) throw error
+    throw new OperatingError('fenced', `The write may have happened. ${error.detail}`, error)
+  } finally {
+    trusting?.close()
+  }
+}
+
+function unreachable(url: string, error: Error): OperatingError {
+  let cause = error
+  while (cause.cause instanceof Error) cause = cause.cause
+  return new OperatingError('refused', `Cannot reach ${url}: ${cause.message}; check --url`, error)
+}

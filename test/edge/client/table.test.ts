@@ -1,0 +1,120 @@
+// Tests the table client, a forwarding gateway and a watch under lost connections.
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { UnknownOutcomeError, connect } from '../../../edge/client/client.ts'
+import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
+import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
+import { createClock } from '../../../src/platform/clock.ts'
+import { createCompression } from '../../../src/platform/compression.ts'
+import { createCrypto } from '../../../src/platform/crypto.ts'
+import type { Tables } from '../../../src/ports/gateway/tables.ts'
+import { jsonOf, listOf, openGateway } from '../support.ts'
+import { openStage, type Stage } from './stage.ts'
+
+let stage: Stage
+
+beforeAll(async () => {
+  stage = await openStage()
+  await stage.direct.table('t').define({ partitions: 2 })
+}, 60_000)
+afterAll(() => stage[Symbol.asyncDispose]())
+
+it('repeats a read, but no write that may have happened', async () => {
+  const table = stage.log.table<number>('t')
+  stage.proxy.faults.set('batch', ['lose', 'busy']).set('get', ['lose', 'busy'])
+  await expect(table.increment('once')).rejects.toBeInstanceOf(UnknownOutcomeError)
+  await expect(table.increment('once')).rejects.toBeInstanceOf(UnknownOutcomeError)
+  expect(await table.get('once')).toMatchObject({ value: 1 })
+})
+
+it('repeats a write that a gateway has refused', async () => {
+  const refusals = [Response.json({ type: 'urn:stratalog:problem:unavailable' }, { status: 503 })]
+  const send = async (url: string, init: RequestInit) => refusals.pop() ?? fetch(url, init)
+  expect(await connect({ url: stage.proxy.url, fetch: send }).table('t').increment('again')).toBe(1)
+})
+
+it('a gateway sends a write of unknown outcome to no second broker', async () => {
+  const deps = standaloneDeps({
+    clock: createClock(),
+    crypto: createCrypto(),
+    compression: createCompression(),
+    fetch,
+    brokers: [stage.proxy.url, stage.proxy.url.replace('127.0.0.1', 'localhost')],
+    limits: GATEWAY_LIMITS,
+    store: null,
+    auth: null,
+    cacheBytes: 0,
+    log: () => undefined,
+    background: () => undefined,
+    failed: (error) => expect.unreachable(String(error)),
+  })
+  const app = createGateway(deps)
+  stage.proxy.faults.set('batch', ['lose'])
+  const response = await app.request('/v1/tables/t/increment/far', { method: 'POST' })
+  expect((await jsonOf(response, 504))['detail']).toContain('read the key')
+  expect(await (await app.request('/v1/tables/t/keys/far')).text()).toBe('1')
+})
+
+it('update() loses no concurrent update', async () => {
+  const table = stage.direct.table<number[]>('t')
+  const numbers = [0, 1, 2, 3, 4, 5, 6, 7]
+  await Promise.all(numbers.map((n) => table.update('list', (list = []) => [...list, n])))
+  expect((await table.get('list'))?.value.toSorted()).toEqual(numbers)
+  expect(await table.create('list', [])).toBeNull()
+  expect(await table.delete('list', { ifRevision: 'absent' })).toBe(false)
+})
+
+it('scan() follows its cursor over several pages', async () => {
+  const table = stage.direct.table<number>('many')
+  await table.define({ partitions: 1 })
+  const changes = Array.from({ length: 1200 }, (_, value) => ({ key: `${value + 1000}`, value }))
+  for (const from of [0, 600]) await table.batch(changes.slice(from, from + 600))
+  const values = (await listOf(table.scan({ limit: 1100 }))).map(({ value }) => value)
+  expect(values).toEqual(changes.slice(0, 1100).map(({ value }) => value))
+})
+
+it('watch() resumes without a gap or a repeat, and ends with its signal', async () => {
+  const direct = stage.direct.table<number>('t')
+  const stop = new AbortController()
+  const seen: unknown[] = []
+  await direct.put('w', 0)
+  for await (const { value } of stage.log
+    .table<number>('t')
+    .watch({ prefix: 'w', signal: stop.signal })) {
+    seen.push(value)
+    if (value === 4) stop.abort()
+    else if (seen.length % 2 === 1) {
+      stage.proxy.cut()
+      for (const step of [0, 1]) await direct.put('w', seen.length + step)
+    }
+  }
+  expect(seen).toEqual([0, 1, 2, 3, 4])
+})
+
+it('a watcher that never reads holds no backlog, and counts as a tail', async () => {
+  const { deps } = await openGateway()
+  const watched = { steps: 0, isOpen: true }
+  const tables: Partial<Tables> = {
+    get: () => Promise.resolve([]),
+    async *watch() {
+      try {
+        for (;;)
+          yield await Promise.resolve({
+            entries: [],
+            isCurrent: true,
+            cursor: `${watched.steps++}`,
+          })
+      } finally {
+        watched.isOpen = false
+      }
+    },
+  }
+  const limits = { ...deps.limits, tailsMax: 1 }
+  const app = createGateway({ ...deps, limits, tables: tables as Tables })
+  const reader = (await app.request('/v1/tables/t/watch')).body?.getReader()
+  for (let events = 0; events < 3; events++) await reader?.read()
+  await jsonOf(await app.request('/v1/tables/t/watch'), 503)
+  expect(watched).toEqual({ steps: 2, isOpen: true })
+  await reader?.cancel()
+  expect((await app.request('/v1/tables/t/watch', { method: 'HEAD' })).status).toBe(200)
+  expect(watched.isOpen).toBe(false)
+})
