@@ -1,5 +1,5 @@
-// Sends HTTP requests to a gateway, with retries and backoff. A request must be idempotent, or end
-// its retries. An idle connection is aborted after a minute, because it can fail silently.
+// Sends HTTP requests to a gateway, with retries and backoff. Retried requests must be idempotent.
+// An idle connection is aborted after a minute, because a connection can fail silently.
 import { StratalogError, isRetriable } from './error.ts'
 
 /** How to reach a gateway. */
@@ -30,8 +30,6 @@ export interface RequestOptions {
 export interface RetriedRequest extends RequestOptions {
   /** Defaults to `RETRIES_MAX`. */
   readonly retriesMax?: number
-  readonly reviver?: Parameters<typeof JSON.parse>[1]
-  /** May throw to end the retries. */
   readonly onRetry?: ((error: StratalogError) => void) | undefined
 }
 
@@ -65,12 +63,11 @@ export class Transport {
 
   /** Sends a request with retries. Returns its JSON body, or null for status 204. */
   async json<T>(path: string, options: RetriedRequest = {}): Promise<T> {
-    const { retriesMax = RETRIES_MAX, reviver, onRetry, ...request } = options
+    const { retriesMax = RETRIES_MAX, onRetry, ...request } = options
     for (let retries = 0; ; retries++) {
       try {
         const { response, receive } = await this.open(path, request)
-        if (response.status === 204) return null as T
-        return await receive(response.text().then((text) => JSON.parse(text, reviver) as T))
+        return (response.status === 204 ? null : await receive(response.json())) as T
       } catch (error) {
         if (!isRetriable(error) || retries >= retriesMax) throw error
         onRetry?.(error)

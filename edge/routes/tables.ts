@@ -195,7 +195,7 @@ const ROUTES: Readonly<Record<Name, Described>> = {
     needs: 'write',
     summary: 'Change up to 1000 keys, all or nothing',
     body: json('changes'),
-    responses: { 200: ok('All changes are durable', 'results'), ...WRITE_FAILURES },
+    responses: { ...STORED, 200: ok('All changes are durable', 'results') },
   },
   query: {
     method: 'POST',

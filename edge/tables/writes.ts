@@ -84,7 +84,13 @@ export async function increment(services: TableDeps, context: Context): Promise<
 /** Handles `POST …/batch`. */
 export async function batch(services: TableDeps, context: Context): Promise<Response> {
   const changes = parseChanges(await bodyOf(services, context))
-  const { isApplied, results } = await commit(services, context, changes, requestIdOf(context))
+  const write = (id: string | undefined): Promise<Written> => commit(services, context, changes, id)
+  const only = changes.length === 1 ? changes[0] : undefined
+  const written = await (only
+    ? writeOrStore(services, context, only, write)
+    : write(requestIdOf(context)))
+  if (written instanceof Response) return written
+  const { isApplied, results } = written
   const member = `"results":[{${results.map(resultJson).join('},{')}}]`
   if (!isApplied) return resultProblem(CONDITION_FAILED, member)
   return new Response(`{${member}}`, { headers: JSON_HEADERS })

@@ -3,8 +3,8 @@
 import { eventsOf, retriesMaxFor } from '../consume.ts'
 import { StratalogError, UnknownOutcomeError, isRetriable } from '../error.ts'
 import { toJson } from '../records.ts'
-import { backOff, query } from '../transport.ts'
-import type { OpenResponse, RetriedRequest, Transport } from '../transport.ts'
+import { RETRIES_MAX, backOff, query } from '../transport.ts'
+import type { OpenResponse, Transport } from '../transport.ts'
 import { changeJson, entryOf } from './entry.ts'
 import type { Change, Entry, EntryJson, Key, Result, Version, WriteOptions } from './entry.ts'
 
@@ -34,7 +34,7 @@ export interface TableOptions {
   /** `any` lets the nearest replica answer reads. It may lag. */
   readonly consistency?: 'linearizable' | 'any' | undefined
   /** Passed to `JSON.parse` for each response. It can keep large integers exact. */
-  readonly reviver?: RetriedRequest['reviver']
+  readonly reviver?: Parameters<typeof JSON.parse>[1]
   /** Ends all calls and watches. A write may still happen. */
   readonly signal?: AbortSignal | undefined
 }
@@ -77,6 +77,15 @@ export interface WatchOptions extends KeyRange {
   readonly signal?: AbortSignal | undefined
 }
 
+/** The outcome of a batch. */
+export interface Written {
+  /** False if a condition has failed. Nothing has changed then. */
+  readonly applied: boolean
+  readonly results: readonly Result[]
+  /** Set if the batch is one put or delete that waits in the intake. See `Log.receipt`. */
+  readonly receipt?: string
+}
+
 interface PageJson {
   readonly entries: readonly EntryJson[]
   readonly cursor: string | null
@@ -84,6 +93,10 @@ interface PageJson {
 
 type Paging = { readonly limit: number; readonly cursor: string | undefined }
 
+/** The path of all writes. */
+const BATCH = '/batch'
+/** Stands for the revision of a write in the intake. */
+const PENDING = -1
 const PAGE_MAX = 1000
 /** Attempts of an update. They take up to a few minutes. */
 const ATTEMPTS_MAX = 40
@@ -123,7 +136,7 @@ export class Table<T> {
   define(
     definition: Partial<TableDefinition> & { readonly settings?: Record<string, string> } = {},
   ): Promise<TableDefinition> {
-    return this.#send('', {}, definition, { method: 'PUT' })
+    return this.#send('', {}, definition, 'PUT')
   }
 
   describe(): Promise<TableInfo> {
@@ -142,7 +155,7 @@ export class Table<T> {
     return entries.map((json) => (json === null || json.deleted ? null : entryOf(json)))
   }
 
-  /** Returns the new revision. */
+  /** Returns the new revision, or -1 if the write waits in a gateway's intake. */
   async put(key: Key, value: T, options?: WriteOptions): Promise<number> {
     return (await this.#write({ ...options, key, value }))?.revision as number
   }
@@ -200,21 +213,11 @@ export class Table<T> {
   }
 
   /** Applies all changes, or none if a condition fails. */
-  async batch(
-    changes: readonly Change<T>[],
-  ): Promise<{ readonly applied: boolean; readonly results: readonly Result[] }> {
-    const body = { changes: changes.map(changeJson) }
+  async batch(changes: readonly Change<T>[]): Promise<Written> {
     try {
-      const json = await this.#send<{ results: Result[] }>('/batch', {}, body, {
-        onRetry: (error) => {
-          if (!isUnapplied(error)) throw error
-        },
-      })
-      return { applied: true, ...json }
+      const json = await this.#send<object>(BATCH, {}, { changes: changes.map(changeJson) })
+      return { applied: true, results: [{ revision: PENDING }], ...json }
     } catch (error) {
-      if (isRetriable(error) && !isUnapplied(error)) {
-        throw new UnknownOutcomeError(error.status, error.problem, error)
-      }
       const results = (error as Partial<StratalogError>).problem?.['results']
       if (results === undefined) throw error
       return { applied: false, results: results as Result[] }
@@ -295,17 +298,28 @@ export class Table<T> {
     }
   }
 
-  #send<R>(
+  async #send<R>(
     path: string,
     parameters: Parameters<typeof query>[0] = {},
-    body?: object,
-    request?: RetriedRequest,
+    json?: object,
+    method = json ? 'POST' : 'GET',
   ): Promise<R> {
-    const { consistency, ...options } = this.#options
-    return this.#transport.json(this.#path + path + query({ ...parameters, consistency }), {
-      ...options,
-      ...(body && { method: 'POST', body: JSON.stringify(body) }),
-      ...request,
-    })
+    const { consistency, reviver, signal } = this.#options
+    const url = this.#path + path + query({ ...parameters, consistency })
+    const request = { method, signal, ...(json && { body: JSON.stringify(json) }) }
+    for (let retries = 0; ; retries++) {
+      try {
+        const { response, receive } = await this.#transport.open(url, request)
+        return await receive(response.text().then((text) => JSON.parse(text, reviver) as R))
+      } catch (error) {
+        if (!isRetriable(error)) throw error
+        if (path === BATCH && !isUnapplied(error)) {
+          throw new UnknownOutcomeError(error.status, error.problem, error)
+        }
+        if (retries >= RETRIES_MAX) throw error
+        await backOff(retries, signal, error)
+        signal?.throwIfAborted()
+      }
+    }
   }
 }

@@ -112,12 +112,14 @@ async function write(io: Io, name: string, flags: Flags, change: Change<unknown>
   const ifRevision =
     text === undefined ? ifAbsent && 'absent' : wholeNumber(text, '--if-revision', UNSIGNED)
   const ttlMs = ttl === undefined ? ttl : ttl === '0' ? 0 : duration(ttl, '--ttl')
-  const { applied, results } = await withTable(name, flags, io, ({ table }) =>
+  const { applied, results, receipt } = await withTable(name, flags, io, ({ table }) =>
     table.batch([{ ...change, ifRevision, ttlMs, context }]),
   )
   const { revision = null, value } = results[0] ?? {}
-  const state = revision === null ? 'no key' : `revision ${revision}`
-  if (flags.json === true) await io.out.write(`${jsonOf(results[0])}\n`)
+  const found = revision === null ? 'no key' : `revision ${revision}`
+  const state = receipt === undefined ? found : `waits in the intake with receipt ${receipt}`
+  if (flags.json === true)
+    await io.out.write(`${jsonOf(receipt === undefined ? results[0] : { receipt })}\n`)
   else if (applied) await io.out.write(`${value === undefined ? state : jsonOf(value)}\n`)
   if (!applied) throw new CheckFailedError(`The condition failed: found ${state}`)
 }
