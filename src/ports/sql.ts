@@ -2,7 +2,7 @@
 // OperatingErrors: `corrupt` for a damaged file, and `retry` for other failures of the machine.
 // Either may have ended the open transaction.
 //
-// Implemented by platform/tables/sqlite.ts. Contract: test/table/index.test.ts.
+// Implemented by platform/tables/sqlite.ts. Contract: test/contract/table-index.ts.
 
 /** The size of a database's pages. */
 export const PAGE_BYTES = 4096

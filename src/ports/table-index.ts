@@ -3,7 +3,10 @@
 //
 // Calls on one index take effect in the order in which they are made, so a read sees every earlier
 // `apply`, even one that has not resolved. Errors are OperatingErrors: after `corrupt` the caller
-// resets the index, and after `retry`, as on a full disk, the failed call has changed nothing.
+// resets the index, and after `retry`, as on a full disk, the failed call has changed nothing. The
+// calls behind a failed `apply` fail too. A restart may find the index at an earlier position.
+//
+// Implemented by table/index/engine.ts. Contract: test/contract/table-index.ts.
 import type { IndexSpec, KeyRange, Query } from './gateway/tables.ts'
 
 /** A record of the table. */

@@ -113,7 +113,7 @@ function installVfs({ wasm, capi, vfs }: Sqlite, key: Uint8Array): void {
     try {
       return work() === false ? capi.SQLITE_IOERR_SHORT_READ : capi.SQLITE_OK
     } catch (error) {
-      if (error instanceof FormatError) return capi.SQLITE_CORRUPT
+      if (error instanceof FormatError || errnoOf(error) === 'EIO') return capi.SQLITE_CORRUPT
       return errnoOf(error) === 'ENOSPC' ? capi.SQLITE_FULL : capi.SQLITE_IOERR
     }
   }

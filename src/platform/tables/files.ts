@@ -74,16 +74,16 @@ export async function folderFiles({ folder, bootId, key }: SqlFolder): Promise<S
 }
 
 function connect(file: string, driver: (file: string) => Connection): Connection {
+  // SQLite would let other users read the file. A WAL inherits its mode.
+  fs.closeSync(fs.openSync(file, 'a', 0o600))
   let connection: Connection | null = null
   try {
-    // SQLite would let other users read the file. A WAL inherits its mode.
-    fs.closeSync(fs.openSync(file, 'a', 0o600))
     connection = driver(file)
     connection.exec(PRAGMAS)
     return connection
   } catch (error) {
     connection?.close()
-    throw connection === null ? error : sqlError(error)
+    throw sqlError(error)
   }
 }
 

@@ -7,7 +7,7 @@ import type { Sql, SqlFiles, SqlValue } from '../../ports/sql.ts'
 /** The most prepared statements of one connection. */
 const STATEMENTS_MAX = 64
 /** The failures that say nothing about the content of the database. */
-const TRANSIENT = /disk is full|disk I\/O|unable to open|out of memory|readonly|is locked/
+const TRANSIENT = /disk is full|disk I\/O|unable to open|out of memory|is locked/
 
 /** A prepared statement that returns rows as arrays. */
 export interface Statement {

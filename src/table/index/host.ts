@@ -13,7 +13,7 @@ import type { IndexSettings, Update } from '../../ports/table-index.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { offer, type Bodies, type Call, type Post, type Reply } from './messages.ts'
 import type { Steps } from './rows.ts'
-import { Session } from './session.ts'
+import { CHANGE_BYTES, Session } from './session.ts'
 
 /** The limits of all indexes together. */
 export const HOST_LIMITS = {
@@ -33,18 +33,21 @@ export interface HostDeps extends RecordTools {
   readonly post: Post<Reply>
 }
 
+type Chore = 'commit' | 'truncateWal'
+
 interface Slot {
   readonly session: Session
   /** Calls that have seen fewer failures were made before the caller knew of the last one. */
   failures: number
-  isStepping: boolean
+  /** The jobs without a call that the index has. */
+  readonly queued: Set<Chore | 'step'>
 }
 
 /** A long call, or background work if it has no id. */
 interface Job {
   readonly id: number | null
   readonly slot: Slot
-  readonly steps: Steps<unknown>
+  readonly steps: Iterator<void, unknown>
 }
 
 const retry = (why: string): OperatingError =>
@@ -60,12 +63,12 @@ export class IndexHost {
   readonly #slots = new Map<string, Slot>()
   /** In the order of their last use. */
   readonly #connected = new Set<Slot>()
-  readonly #timers = new Map<'commit' | 'truncateWal', Cancel>()
+  readonly #timers = new Map<Chore, Cancel>()
   #jobs: Job[] = []
   #replies: Reply[] = []
   #isScheduled = false
   #cacheBytes = 0
-  /** The bytes applied since all indexes were last committed. */
+  /** The bytes applied since the last `#limitUncommitted`. */
   #appliedBytes = 0
 
   constructor(deps: HostDeps, limits: Partial<typeof HOST_LIMITS> = {}) {
@@ -92,7 +95,7 @@ export class IndexHost {
     if (method === 'open') {
       const [name, offset] = values as [string, number]
       const session = new Session(files, this.#deps, name)
-      const slot = { session, failures: 0, isStepping: false }
+      const slot = { session, failures: 0, queued: new Set<never>() }
       this.#slots.set(name, slot)
       if (offset > 0) this.#resume(slot, offset)
     } else if (method === 'keepOnly') {
@@ -128,7 +131,7 @@ export class IndexHost {
       session.use(() => undefined)
       throw retry('an earlier update has failed')
     } else if (method === 'apply') {
-      return this.#apply(session, values[0] as Update | null)
+      return this.#apply(slot, values[0] as Update | null)
     } else if (method === 'prune') {
       return this.#prune(slot, values[0] as number)
     } else {
@@ -138,22 +141,30 @@ export class IndexHost {
       this.#startBackground(slot)
       return isSteps(value) ? this.#guard(slot, database, value) : value
     }
-    this.#wrote()
+    this.#wrote(slot)
     this.#startBackground(slot)
     return undefined
   }
 
   /** Returns the new offset. A null update has not fitted into the queue. */
-  #apply(session: Session, update: Update | null): number {
+  #apply(slot: Slot, update: Update | null): number {
     if (update === null) throw retry('too many calls are waiting')
-    if (this.#appliedBytes >= this.#limits.uncommittedBytesMax) {
-      this.#appliedBytes = 0
-      this.#forAll('commit')
-    }
-    session.change(update.batches.length + 1, ({ rows }) => rows.apply(update))
-    this.#appliedBytes += update.batches.length
-    this.#wrote()
+    if (this.#appliedBytes >= this.#limits.uncommittedBytesMax / 2) this.#limitUncommitted()
+    slot.session.change(update.batches.length + 1, ({ rows }) => rows.apply(update))
+    this.#appliedBytes += update.batches.length + CHANGE_BYTES
+    this.#wrote(slot)
     return update.to.offset
+  }
+
+  /** Commits at once if the chores have not kept up. */
+  #limitUncommitted(): void {
+    this.#appliedBytes = 0
+    let bytes = 0
+    for (const { session } of this.#connected) {
+      if (bytes + session.uncommittedBytes > this.#limits.uncommittedBytesMax / 2) {
+        this.#attempt(null, () => session.commit())
+      } else bytes += session.uncommittedBytes
+    }
   }
 
   /** Runs the steps of a read for as long as its connection lives. */
@@ -169,14 +180,14 @@ export class IndexHost {
 
   *#prune(slot: Slot, nowMs: number): Steps<void> {
     while (this.#connect(slot).write(({ rows }) => rows.prune(nowMs))) {
-      this.#wrote()
+      this.#wrote(slot)
       yield
     }
   }
 
   #startBackground(slot: Slot): void {
-    if (slot.isStepping || slot.session.database?.isBusy !== true) return
-    slot.isStepping = true
+    if (slot.queued.has('step') || slot.session.database?.isBusy !== true) return
+    slot.queued.add('step')
     this.#jobs.push({ id: null, slot, steps: this.#background(slot) })
   }
 
@@ -185,11 +196,11 @@ export class IndexHost {
     try {
       while (this.#connect(slot).use((database) => database.isBusy)) {
         slot.session.write((database) => database.step())
-        this.#wrote()
+        this.#wrote(slot)
         yield
       }
     } finally {
-      slot.isStepping = false
+      slot.queued.delete('step')
     }
   }
 
@@ -266,26 +277,36 @@ export class IndexHost {
       if (owner === slot && id !== null) this.#replies.push({ id, error: { kind, message } })
     }
     this.#jobs = this.#jobs.filter((job) => job.slot !== slot)
-    slot.isStepping = false
+    slot.queued.clear()
   }
 
-  #wrote(): void {
-    this.#later('commit', this.#limits.commitMs)
-    this.#later('truncateWal', this.#limits.walMs)
+  /** Arranges the commit of a change. */
+  #wrote(slot: Slot): void {
+    if (slot.session.fullness >= 1) this.#queue(slot, 'commit')
+    this.#later('commit')
+    this.#later('truncateWal')
   }
 
-  #later(action: 'commit' | 'truncateWal', delayMs: number): void {
-    if (this.#timers.has(action)) return
-    const cancel = this.#deps.clock.after(delayMs, () => {
-      this.#timers.delete(action)
-      if (!this.#forAll(action)) this.#later(action, delayMs)
+  #later(chore: Chore): void {
+    if (this.#timers.has(chore)) return
+    const { commitMs, walMs } = this.#limits
+    const cancel = this.#deps.clock.after(chore === 'commit' ? commitMs : walMs, () => {
+      this.#timers.delete(chore)
+      for (const slot of this.#connected) this.#queue(slot, chore)
+      this.#flush()
     })
-    this.#timers.set(action, cancel)
+    this.#timers.set(chore, cancel)
   }
 
-  /** Returns whether all have succeeded. */
-  #forAll(action: 'commit' | 'truncateWal'): boolean {
-    const sessions = [...this.#connected].map(({ session }) => session)
-    return sessions.map((session) => this.#attempt(null, () => session[action]())).every(Boolean)
+  /** Each chore takes a turn of its own, so a call waits for one index at most. */
+  #queue(slot: Slot, chore: Chore): void {
+    if (slot.queued.has(chore)) return
+    slot.queued.add(chore)
+    const next = (): IteratorResult<void> => {
+      slot.queued.delete(chore)
+      if (!this.#attempt(null, () => slot.session[chore]())) this.#later(chore)
+      return { done: true, value: undefined }
+    }
+    this.#jobs.push({ id: null, slot, steps: { next } })
   }
 }

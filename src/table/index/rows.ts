@@ -28,6 +28,11 @@ type Stored = [key: Uint8Array, body: Uint8Array | null]
 
 const NO_KEY = new Uint8Array(0)
 const READ = `SELECT ${BODY} FROM rows WHERE key = ?`
+// With OR FAIL, SQLite does not copy each page in order to undo a single statement.
+const INSERT =
+  'INSERT OR FAIL INTO rows (revision, due_ms, deleted_ms, body, key) VALUES (?, ?, ?, ?, ?)'
+const UPDATE =
+  'UPDATE OR FAIL rows SET revision = ?, due_ms = ?, deleted_ms = ?, body = ? WHERE key = ?'
 const NEXT = `SELECT key, ${BODY} FROM rows WHERE key >= ? ORDER BY key LIMIT 1`
 const PREVIOUS = `SELECT key, ${BODY} FROM rows WHERE key < ? ORDER BY key DESC LIMIT 1`
 const OLDEST =
@@ -98,7 +103,11 @@ export class RowStore {
   apply({ batches, from, to }: Update): void {
     const first = Math.max(from, this.state.applied.offset)
     for (let at = 0; at < batches.length; at += header.batchLength(batches, at)) {
-      if (batches.length - at < header.HEADER_BYTES) throw new FormatError('A batch is cut off')
+      const left = batches.length - at
+      if (left < header.HEADER_BYTES || header.batchLength(batches, at) < header.HEADER_BYTES) {
+        throw new FormatError('A batch is cut off')
+      }
+      if (header.recordCount(batches, at) === 0) continue
       const producer = header.isTransactional(batches, at) ? header.producerId(batches, at) : -1
       const isControl = header.isControl(batches, at)
       for (const record of recordsOf(batches, at, this.#tools.compression)) {
@@ -129,12 +138,12 @@ export class RowStore {
     const isInline = !isLarge(row)
     if (!isInline) sql.run('INSERT INTO large VALUES (?, ?)', row.revision, body)
     sql.run(
-      'REPLACE INTO rows VALUES (?, ?, ?, ?, ?)',
-      row.key,
+      before === null ? INSERT : UPDATE,
       row.revision,
       expiryOf(row, state.settings.ttlMs),
       row.value === null ? row.timestampMs : null,
       isInline ? body : null,
+      row.key,
     )
     this.onReplaced(before, row)
   }

@@ -97,8 +97,9 @@ export function loadState(sql: Sql, checksum: Checksum): State {
   return JSON.parse(json) as State
 }
 
-/** Stores the state in the open transaction. */
+/** Stores the state in the open transaction. An idle index writes nothing. */
 export function saveState(sql: Sql, state: State, checksum: Checksum): void {
   const json = JSON.stringify(state)
+  if (sql.get('SELECT json FROM state')?.[0] === json) return
   sql.run('REPLACE INTO state VALUES (1, ?, ?)', json, checksum(encoder.encode(json), FORMAT))
 }

@@ -5,14 +5,18 @@
 // A failure, such as a full disk, rolls the transaction back. The session keeps the updates since
 // the last commit and repeats them, so the index never goes back while its process lives.
 import { OperatingError, isDamage } from '../../base/errors.ts'
-import { KiB, MiB } from '../../base/units.ts'
+import { MiB } from '../../base/units.ts'
 import { PAGE_BYTES, type Sql, type SqlFiles } from '../../ports/sql.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { Database } from './database.ts'
 
 /** These limit the pages of a transaction, and so the WAL and the duration of a commit. */
-const COMMIT_ROWS = 16_384
-const COMMIT_BYTES = 8 * MiB
+const COMMIT_ROWS = 8192
+const COMMIT_BYTES = 4 * MiB
+/** The memory of a kept change besides its batches. */
+export const CHANGE_BYTES = 512
+/** Limits the duration of a checkpoint. */
+const WAL_BYTES_MAX = 16 * MiB
 
 /** A change that must not be lost. */
 type Change = (database: Database) => void
@@ -44,6 +48,12 @@ export class Session {
     return this.#database
   }
 
+  /** From 1 on the owner should commit. From 2 on the next write does. */
+  get fullness(): number {
+    const rows = this.#database?.rows.written ?? 0
+    return Math.max(rows / COMMIT_ROWS, this.uncommittedBytes / COMMIT_BYTES)
+  }
+
   /** Runs `work`. If it fails with anything but `refused`, its changes are rolled back. */
   use<Result>(work: (database: Database) => Result): Result {
     if (this.#damage !== null) throw this.#damage
@@ -66,8 +76,7 @@ export class Session {
 
   /** Runs work that a rollback may undo. */
   write<Result>(work: (database: Database) => Result): Result {
-    const isFull = (this.#database?.rows.written ?? 0) >= COMMIT_ROWS
-    if (isFull || this.#mustCommit || this.uncommittedBytes >= COMMIT_BYTES) this.commit()
+    if (this.#mustCommit || this.fullness >= 2) this.commit()
     this.#isDirty = true
     return this.use(work)
   }
@@ -78,7 +87,7 @@ export class Session {
     else this.use(change)
     this.#isDirty = true
     this.#changes.push(change)
-    this.uncommittedBytes += bytes + KiB
+    this.uncommittedBytes += bytes + CHANGE_BYTES
   }
 
   commit(): void {
@@ -144,10 +153,11 @@ export class Session {
   }
 
   #setLimits(sql: Sql): void {
-    const pages = Math.ceil(this.#cacheBytes / PAGE_BYTES)
+    const walBytes = Math.min(this.#cacheBytes, WAL_BYTES_MAX)
     sql.exec(
-      `PRAGMA cache_size = ${pages}; PRAGMA wal_autocheckpoint = ${pages}; ` +
-        `PRAGMA journal_size_limit = ${2 * this.#cacheBytes}`,
+      `PRAGMA cache_size = ${Math.ceil(this.#cacheBytes / PAGE_BYTES)}; ` +
+        `PRAGMA wal_autocheckpoint = ${Math.ceil(walBytes / PAGE_BYTES)}; ` +
+        `PRAGMA journal_size_limit = ${Math.ceil(3 * walBytes)}`,
     )
   }
 }
