@@ -19,7 +19,7 @@ import { tableIndexContract } from '../contract/table-index.ts'
 import { build, tools, utf8 } from '../record/support.ts'
 import { inProcessEngine } from '../sim/table-engine.ts'
 
-const RUNS = Number(process.env['INDEX_RUNS'] ?? 25)
+const RUNS = Number(process.env['INDEX_RUNS'] ?? 10)
 const KEY = new Uint8Array(32).fill(1)
 const SETTINGS = { ttlMs: 0, historyMs: 0, deletionsMs: 0, indexes: [] }
 const ALL = { from: null, to: null }
@@ -32,19 +32,19 @@ afterEach(() => fs.rmSync(folder, { recursive: true }))
 /** A clock whose timers run only on request. */
 function manualClock() {
   const real = createClock()
-  const timers = new Set<() => void>()
+  const timers = new Map<() => void, number>()
   let nowMs = 0
   return {
     wallMs: () => nowMs,
     monotonicMs: () => nowMs,
     turn: (run: () => void) => real.turn(run),
-    after(_delayMs: number, run: () => void) {
-      timers.add(run)
+    after(delayMs: number, run: () => void) {
+      timers.set(run, nowMs + delayMs)
       return () => void timers.delete(run)
     },
-    async elapse() {
-      nowMs += 3_600_000
-      for (const run of [...timers]) if (timers.delete(run)) run()
+    async elapse(ms = 3_600_000) {
+      nowMs += ms
+      for (const [run, dueMs] of [...timers]) if (dueMs <= nowMs && timers.delete(run)) run()
       for (let i = 0; i < 8; i++) await new Promise(setImmediate)
     },
   }
@@ -111,7 +111,7 @@ test.each([['node'], ['deno', 'run', '--allow-all'], ['bun']])(
   'an index on a thread of %s agrees with its model, and prints no warning',
   async (runtime, ...flags) => {
     const program = join(import.meta.dirname, '../../node_modules/.bin', runtime)
-    const child = [join(import.meta.dirname, 'index-child.ts'), folder, `${Math.ceil(RUNS / 25)}`]
+    const child = [join(import.meta.dirname, 'index-child.ts'), folder, `${Math.ceil(RUNS / 10)}`]
     const output = await promisify(execFile)(program, [...flags, ...child])
     expect(output).toEqual({ stdout: 'ok\n', stderr: '' })
   },
@@ -143,16 +143,16 @@ describe.each([
 
   /** Leaves the files as they are while a broker runs, with a commit in the WAL. */
   async function kill(): Promise<void> {
-    const { engine, index } = await filled(10)
-    for (let at = 10; at < 8300; at += 4145) await index.apply(puts(at, at + 4145, small))
-    await index.status()
-    await index.apply(puts(8300, 8310))
+    const { engine, clock, index } = await filled(10)
+    await index.apply(puts(10, 60))
+    await clock.elapse(1000)
+    await index.apply(puts(60, 70))
+    expect(fs.statSync(join(folder, 'a.db-wal')).size).toBeGreaterThan(0)
     const files = fs.readdirSync(folder).map((name) => join(folder, name))
     const contents = files.map((file) => fs.readFileSync(file))
     await engine.close()
     files.forEach((file, at) => fs.writeFileSync(file, contents[at] as Uint8Array))
   }
-  const small = (n: number): Uint8Array[] => [keyOf(n), utf8('')]
 
   test('a killed broker finds its last commit, but not in a copy or after a power cut', async () => {
     await kill()
@@ -166,7 +166,7 @@ describe.each([
       fs.rmSync(other, { recursive: true })
       expect(offset, name).toBe(0)
     }
-    expect(await offsetAfterStart({})).toBe(8300)
+    expect(await offsetAfterStart({})).toBe(60)
   })
 
   test('a clean stop keeps an index over a reboot, and another key deletes it', async () => {

@@ -76,6 +76,11 @@ function detectFormat(
   head: Uint8Array,
   decoders: readonly FileDecoder[],
 ): FileDecoder {
+  if (/\.db(-wal)?$/.test(file)) {
+    throw new UsageError(
+      `${file} is the SQLite index of a table; dump the table's segments instead`,
+    )
+  }
   const found = decoders.find((decoder) => decoder.matches(basename(file), head))
   if (found === undefined) {
     const names = decoders.map((decoder) => decoder.name).join(', ')

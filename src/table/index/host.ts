@@ -19,8 +19,8 @@ import { CHANGE_BYTES, Session } from './session.ts'
 export const HOST_LIMITS = {
   /** Each connection has two file descriptors. */
   connectionsMax: 512,
-  cacheBytes: 96 * MiB,
-  uncommittedBytesMax: 32 * MiB,
+  cacheBytes: 48 * MiB,
+  uncommittedBytesMax: 16 * MiB,
   commitMs: 1000,
   /** How long a deleted value may stay in a WAL. */
   walMs: 60_000,
