@@ -187,6 +187,8 @@ async function partsOf(
       blocks += part.end - part.first
       if (parts.length > 0 && blocks > BLOCKS_MAX) break
       const aborted = mayAbort ? await archive.aborted(identity, at, part.toOffset) : []
+      // The list belongs to other objects if a compacted log has just replaced the archive.
+      if (mayAbort && (await archive.segmentAt(identity, at))?.nonce !== entry.nonce) continue
       abortedCount += aborted.length
       parts.push(aborted.length === 0 ? part : { ...part, aborted })
     }

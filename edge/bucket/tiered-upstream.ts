@@ -1,7 +1,7 @@
 // An upstream that reads archived offsets from the bucket and newer offsets from the brokers. Both
 // hold identical batches, so readers cannot see the boundary. Archived reads put no load on the
 // brokers and keep working while they are down. If the store fails or is slow, all reads go to the
-// brokers.
+// brokers. So do those of a compacted topic, whose archive may still have replaced values.
 //
 // Topic names are resolved through the brokers every few seconds, because the bucket's snapshot
 // lags when a topic is deleted and recreated.
@@ -262,6 +262,7 @@ export class TieredUpstream implements Upstream {
       cached !== undefined && this.#clock.monotonicMs() - cached.readMs < this.#limits.namesAgeMsMax
     const topic = isFresh ? cached.topic : await this.topic(place.topic, call)
     if (topic === null || place.partition >= topic.partitions) return null
+    if (topic.settings['cleanup.policy']?.includes('compact') === true) return null
     return { topicId: topic.id, partition: place.partition }
   }
 

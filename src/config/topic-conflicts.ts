@@ -63,9 +63,6 @@ function* tierConflicts({ text, usesStore }: ConflictContext): Generator<string>
       'remote.log.storage.system.enable=false'
     )
   }
-  if (listItems(text('cleanup.policy')).includes('compact')) {
-    yield 'remote.storage.enable=true needs cleanup.policy=delete: a compacted topic is not tiered'
-  }
   const isCopyDisabled = booleanOf(text('remote.log.copy.disable'))
   for (const name of ['retention.ms', 'retention.bytes']) {
     const [local, total] = [numberOf(text(`local.${name}`)), numberOf(text(name))]

@@ -19,7 +19,7 @@ export interface TopicSettings {
   /** Effective local retention. The value -2 is already resolved to the total retention. */
   readonly localRetentionMs: number
   readonly localRetentionBytes: number
-  /** Whether sealed segments are uploaded. Always false for a compacted topic. */
+  /** Whether sealed segments are uploaded. */
   readonly isArchiving: boolean
   readonly uploadLagMaxMs: number
   /** The stores that should hold the archive. An empty list keeps the current placement. */
@@ -63,9 +63,7 @@ export const topicValues = (
   const policies = listItems(text('cleanup.policy'))
   const isCached = isSet('write.caching') && booleanOf(text('write.caching'))
   const isArchiving =
-    booleanOf(text('remote.storage.enable')) &&
-    !booleanOf(text('remote.log.copy.disable')) &&
-    !policies.includes('compact')
+    booleanOf(text('remote.storage.enable')) && !booleanOf(text('remote.log.copy.disable'))
   // Cap local retention at total retention. Earlier versions accepted larger values.
   const localRetention = (name: string, totalName: string): number => {
     const [local, total] = [number(name), number(totalName)]

@@ -6,6 +6,7 @@ import type { PartitionIdentity } from '../log/store/log-host.ts'
 import type { LogStore } from '../log/store/log-store.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
 import type { RecordTools } from '../record/section.ts'
+import type { ArchiveCopy } from '../tier/compacted/archive-copy.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
 import type { Assignment } from './core/state.ts'
 import type { IncompleteReplicas } from './incomplete.ts'
@@ -63,6 +64,8 @@ export interface ReplicaHost {
   hasArchive(): boolean
   /** Reports a stall to the operator. */
   stalled(stall: Stall): void
+  /** Opens the archive for reading. Returns null if there is none, or no store responds. */
+  openCopy(log: PartitionLog): Promise<ArchiveCopy | null>
   /** Opens the archive for a leader. Returns null if the partition has none. */
   openTier(log: PartitionLog, epoch: LeaderEpoch): Promise<PartitionTier> | null
 }

@@ -2,7 +2,7 @@
 // the holes that compaction left on the sender with empty batches, so that the local log stays
 // contiguous. It also follows the leader's segment boundaries and start offsets.
 import { concatBytes } from '../base/bytes.ts'
-import { FormatError, OperatingError } from '../base/errors.ts'
+import { FormatError, OperatingError, asError, isDamage } from '../base/errors.ts'
 import { leaderEpoch, offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
@@ -14,13 +14,18 @@ import { buildBatch } from '../record/builder.ts'
 import { endTransactionMarker } from '../record/control.ts'
 import * as header from '../record/header.ts'
 import { GAP_OFFSETS_MIN, OffsetGap } from '../tier/bucket/offset-gap.ts'
-import type { Append, Baseline, EpochStart, Position, Reset } from './core/messages.ts'
+import type { ArchiveCopy } from '../tier/compacted/archive-copy.ts'
+import type { Append, Baseline, Begin, EpochStart, Position, Reset } from './core/messages.ts'
+import { mayContinue } from './core/purge.ts'
 import type { CoreLog } from './core/state.ts'
 import type { ReplicaHost } from './host.ts'
 import type { PartitionView } from './partition-view.ts'
+import { isSeeded, isUsableSeed, seed } from './repair/seed.ts'
 
 /** Maximum offsets of one empty batch. The offset delta has 31 bits. */
 const FILLER_OFFSETS_MAX = 2_000_000_000
+/** A copy from the archive ends if one read takes this long. */
+const SEED_READ_MS = 30_000
 const PRODUCER_EPOCH_MAX = 0x7fff
 /** Offsets and epochs are checked against the message instead. */
 const ANY_POSITION: Continuity = {
@@ -43,6 +48,9 @@ export class ReplicaLog implements CoreLog {
   isIncomplete: boolean
   /** The high watermark in the last append, capped at the log end. */
   reportedHighWatermark = 0
+  /** The leader's last `begin`, if the log may start from the archive. */
+  begin: Begin | null = null
+  #seeding: AbortController | null = null
   readonly #host: ReplicaHost
   readonly #view: PartitionView
   readonly #log: PartitionLog
@@ -137,7 +145,9 @@ export class ReplicaLog implements CoreLog {
   baseline(skipsArchived: boolean): Baseline {
     const log = this.#log
     const { tier, offsets } = this.#view
-    const archivedEnd = skipsArchived ? Math.min(tier?.archivedEnd ?? 0, offsets.highWatermark) : 0
+    // A compacted log is whole on every disk.
+    const maySkip = skipsArchived && log.settings.compaction === null
+    const archivedEnd = maySkip ? Math.min(tier?.archivedEnd ?? 0, offsets.highWatermark) : 0
     // The archive is a copy of the log, so the purge rule applies to it too.
     const skips = archivedEnd > log.localStart && archivedEnd >= this.purgedTo
     const base = offset(skips ? archivedEnd : this.localStart)
@@ -297,6 +307,14 @@ export class ReplicaLog implements CoreLog {
   reset(to: Reset): void {
     // The message's bytes are borrowed from its frame.
     const owned = { ...to, producers: new Uint8Array(to.producers) }
+    // A seal may need the promise of a replica that has records, and a copy would delay it.
+    const begin = this.isIncomplete || this.end === 0 ? this.begin : null
+    const seeding = (this.#seeding = begin && new AbortController())
+    const empty = async (): Promise<void> => {
+      await this.#makingRoom(to.logStart, () => this.#reset(owned))
+      // Any purge offset is true of an empty log, so a crash between the two steps does no harm.
+      await this.#log.purgeOffset.reset(to.purgedTo)
+    }
     this.#rewrite(async () => {
       if (to.logStart < to.base && !this.hasArchive) {
         throw new OperatingError(
@@ -305,10 +323,45 @@ export class ReplicaLog implements CoreLog {
             'give all brokers the same --store',
         )
       }
-      await this.#makingRoom(to.logStart, () => this.#reset(owned))
-      // Any purge offset is true of an empty log, so a crash between the two steps does no harm.
-      await this.#log.purgeOffset.reset(to.purgedTo)
+      await empty()
+      if (begin === null || seeding === null || to.logStart < to.base) return
+      const copy = await this.#host.openCopy(this.#log)
+      if (copy === null || !isUsableSeed(copy.manifest, to.base, begin)) return
+      await this.#seed(copy, begin.lineage, seeding).catch((error: unknown) => {
+        if (!(error instanceof OperatingError || error instanceof FormatError)) throw error
+        const { topicId, index: partition } = this.#log.identity
+        const fields = { topicId, partition, offset: this.end, reason: asError(error).message }
+        this.#host.telemetry.log('info', 'a replica stops copying from the bucket', fields)
+      })
+      if (!mayContinue(this, begin, this.end)) await empty()
     })
+  }
+
+  /** Ends a copy from the archive, because the epoch has changed or the replica has closed. */
+  interrupt(): void {
+    this.#seeding?.abort(new OperatingError('closed', 'The epoch has ended'))
+    this.#seeding = null
+  }
+
+  async #seed(
+    copy: ArchiveCopy,
+    lineage: readonly EpochStart[],
+    stopping: AbortController,
+  ): Promise<void> {
+    const log = this.#log
+    const { store } = this.#host
+    const { signal } = stopping
+    const giveUp = (): void => stopping.abort(new OperatingError('retry', 'The store is too slow'))
+    let cancel = store.clock.after(SEED_READ_MS, giveUp)
+    const ready = async (): Promise<void> => {
+      cancel()
+      if (store.pressed && !store.full) await new Promise<void>((done) => store.onRelief(done))
+      signal.throwIfAborted()
+      if (store.full || log.closed) throw new OperatingError('full', 'The log takes no records')
+      cancel = store.clock.after(SEED_READ_MS, giveUp)
+    }
+    const fillTo = (end: number): void => this.#fillTo(end, store.clock.wallMs())
+    await seed({ log, fillTo, ready }, copy, lineage, signal).finally(() => cancel())
   }
 
   prepare(logStart: number, isLossy: boolean): void {
@@ -318,8 +371,26 @@ export class ReplicaLog implements CoreLog {
       await this.#view.tierOpening
       const archived = (await this.#view.tier?.loadEnd()) ?? null
       if (archived === null || archived.end <= this.end) return
+      const copy = isSeeded(this.#log.settings) ? await this.#view.tier?.openCopy() : undefined
+      if (copy !== undefined && (await this.#takeArchive(copy))) return
       await this.#reset({ ...archived, base: archived.end })
     })
+  }
+
+  /** Replaces a compacted log with its archive. Returns false if that is damaged. */
+  async #takeArchive(copy: ArchiveCopy): Promise<boolean> {
+    const { lineage, logStart } = copy.manifest
+    // The log start may be inside the first batch.
+    const base = Math.min((await copy.entries())[0]?.base ?? logStart, logStart)
+    await this.#reset({ logStart: base, base, lineage, producers: null })
+    try {
+      await this.#seed(copy, lineage, (this.#seeding = new AbortController()))
+    } catch (error) {
+      if (isDamage(error)) return false
+      throw error
+    }
+    await this.#log.advanceLogStart(logStart)
+    return true
   }
 
   #rewrite(change: () => Promise<void>): void {

@@ -21,6 +21,7 @@ import { Leader } from './leader.ts'
 import type { TopicRules } from './partition.ts'
 import { PartitionView } from './partition-view.ts'
 import { ReplicaLog } from './replica-log.ts'
+import { isSeeded } from './repair/seed.ts'
 import type { LinkedEndpoint } from './transport/links.ts'
 
 /** Delay after a failed truncation or reset, and after a refused batch. */
@@ -162,6 +163,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   /** Applies the partition's current metadata. */
   assign(placement: Placement): void {
     const declinedStreams = this.#declinesStreams
+    if (placement.epoch !== this.placement.epoch) this.#replicaLog.interrupt()
     this.placement = placement
     this.log.isShared = !hasOneReplica(placement)
     if (this.log.isShared) {
@@ -189,6 +191,10 @@ export class Replica implements LinkedEndpoint, LogListener {
     if (message.kind === 'behind' && this.#defer(from, message)) return
     if (message.kind === 'begin' && this.#declinesStreams) return
     if (message.kind === 'begin' && this.#awaitsArchive(from, message)) return
+    if (message.kind === 'begin' && message.epoch === this.placement.epoch) {
+      const maySeed = from === this.placement.leader && isSeeded(this.log.settings)
+      this.#replicaLog.begin = maySeed ? message : null
+    }
     if (message.kind === 'ack' || message.kind === 'promised')
       this.#setDamaged(from, message.isDamaged === true)
     if (message.kind === 'promised' && this.monitor?.declines(from, message) === true) return
@@ -411,6 +417,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   close(code: number): void {
     this.isClosed = true
     this.#cancelRetry?.()
+    this.#replicaLog.interrupt()
     this.log.listener = null
     this.host.links.remove(this)
     events.stop(this.core)

@@ -9,10 +9,13 @@ import type { Core, Frozen } from './core/state.ts'
 import { hasStarted, streamTo } from './core/state.ts'
 import { receivesLog } from './core/takeover.ts'
 import type { ReplicaHost, Stall } from './host.ts'
+import { isSeeded } from './repair/seed.ts'
 
 /** Ticks until the first retry, and between the last ones: 5 and 60 seconds. */
 const PATIENCE_TICKS = 50
 const PATIENCE_TICKS_MAX = 600
+/** A replica that copies the archive gets this many times as long: ten minutes. */
+const SEED_PATIENCE = 120
 
 interface Wait {
   /** Whether the takeover had ended. */
@@ -66,8 +69,15 @@ export class Watchdog {
       const isLinked = this.#host.links.to(peer) !== undefined
       const awaited = isLinked ? awaitedFrom(this.#core, peer) : null
       if (awaited === null) this.#waits.delete(peer)
-      else this.#wait(peer, awaited, ticks)
+      else this.#wait(peer, awaited, this.#maySeed(peer) ? ticks / SEED_PATIENCE : ticks)
     }
+  }
+
+  /** Whether `peer` may be copying the archive. It responds only afterwards. */
+  #maySeed(peer: number): boolean {
+    if (streamTo(this.#core.state, peer)?.stage !== 'resetting') return false
+    const log = this.#host.store.get(this.#identity)
+    return log !== undefined && isSeeded(log.settings)
   }
 
   #wait(peer: number, awaited: Stall['awaits'], ticks: number): void {

@@ -19,6 +19,8 @@ import type { RecordTools } from '../record/section.ts'
 import type { AuditFinding } from './audit/audit-partition.ts'
 import type { AuditedBytes, ScrubbedArchive } from './audit/scrubber.ts'
 import { readLocalManifest, saveLocalManifest } from './bucket/local-manifest.ts'
+import { ArchiveCopy } from './compacted/archive-copy.ts'
+import { OrphanSweep } from './compacted/orphan-sweep.ts'
 import { lineageOf } from './manifest/change.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
 import { archiveEnd, segmentsAfter, type Manifest } from './manifest/manifest.ts'
@@ -56,6 +58,9 @@ export interface TierTask extends Retryable {
 /** Minimum interval between manifest reloads triggered by damaged objects. */
 const RELOAD_INTERVAL_MS = 1_000
 
+/** Compaction waits at least this long for a tier that makes no progress. */
+const UPLOAD_WAIT_MS_MIN = 60_000
+
 const NOTHING: Uploaded = { segments: 0, bytes: 0 }
 
 /** The archive of a partition that this broker leads. */
@@ -67,9 +72,12 @@ export class PartitionTier {
   readonly #replicas: ArchiveReplicaSet
   readonly #reader: ColdReader
   readonly #aborted: AbortedLists
-  /** The upload, cleanup and merge tasks, in that order. */
+  /** The upload, cleanup, merge and orphan tasks, in that order. */
   readonly #primaryTasks: readonly TierTask[]
   readonly #mirrorTasks = new Map<Mirror | Sweep, TierTask>()
+  readonly #orphanSweeps = new Map<ScrubbedArchive, OrphanSweep>()
+  /** The manifest with which uploads began to delay compaction, and the monotonic time. */
+  #delaying: { readonly nonce: string; readonly sinceMs: number } | null = null
   /** Uploads to `#primary`. */
   #uploader: Uploader
   #primary: ArchiveReplica
@@ -118,6 +126,11 @@ export class PartitionTier {
         isSerial: true,
         hasWork: () => this.#isWritable && this.#uploader.mergeable,
         step: () => done(this.#merge()),
+      }),
+      this.#primaryTask({
+        isSerial: false,
+        hasWork: () => this.#isWritable && this.#hasOrphans(this),
+        step: () => done(this.#orphansOf(this).run(this)),
       }),
     ]
   }
@@ -183,6 +196,12 @@ export class PartitionTier {
     return readArchiveEnd({ ...this.#context, store: this.#replicas.readStore }, manifest)
   }
 
+  /** Opens the current version of the archive for reading. Throws like `loadEnd`. */
+  async openCopy(): Promise<ArchiveCopy> {
+    const manifest = await this.#loadPrimary()
+    return new ArchiveCopy({ ...this.#context, store: this.#replicas.readStore }, manifest)
+  }
+
   /** The archive in the primary store. */
   get archive(): PartitionArchive {
     return this.#primary.archive
@@ -195,6 +214,7 @@ export class PartitionTier {
   get archivedEnd(): Offset | null {
     const { manifest, isSuperseded } = this.archive
     if (!this.#isLoaded || manifest === null || isSuperseded || this.isGone) return null
+    if (this.#uploader.replacer.isRequired(manifest)) return null
     const { listed } = this.#replicas
     const required = Math.min(this.log.settings.ackStores, Math.max(listed.length, 1))
     const ends = [endOf(manifest)]
@@ -219,8 +239,8 @@ export class PartitionTier {
       all.push(
         this.#mirrorTask(
           mirror,
-          () => mirror.hasWork(),
-          () => mirror.step(),
+          () => mirror.hasWork() || (mirror.isCurrent && this.#hasOrphans(mirror)),
+          () => this.#mirror(mirror),
         ),
       )
     }
@@ -232,6 +252,47 @@ export class PartitionTier {
       all.push(this.#mirrorTask(sweep, () => sweep.hasWork(), step))
     }
     return all
+  }
+
+  async #mirror(mirror: Mirror): Promise<Uploaded> {
+    const copied = await mirror.step()
+    if (mirror.isCurrent && this.#hasOrphans(mirror)) await this.#orphansOf(mirror).run(mirror)
+    return copied
+  }
+
+  /** Whether the archive is compacted, and a scan for its orphans is due. */
+  #hasOrphans(archive: ScrubbedArchive): boolean {
+    const { sequence = 0, compacted } = this.manifest ?? {}
+    const isCompacted = this.log.settings.compaction !== null || compacted !== undefined
+    return isCompacted && sequence > 0 && this.#orphansOf(archive).isDue
+  }
+
+  #orphansOf(archive: ScrubbedArchive): OrphanSweep {
+    const sweep = this.#orphanSweeps.get(archive) ?? new OrphanSweep(this.#context)
+    this.#orphanSweeps.set(archive, sweep)
+    return sweep
+  }
+
+  /**
+   * The offset below which the log may be compacted now. Compaction waits for uploads, because one
+   * that overtakes them forces a replacement. It does not wait long for a failing store.
+   */
+  compactionLimit(limit: Offset): number {
+    const { manifest } = this
+    const { archive } = this.log.settings
+    const { claimed, hold } = this.#primary.tierStore
+    if (manifest === null || archive === null || !claimed || hold !== null) return Infinity
+    const isReplacing = this.#uploader.replacer.isDue(manifest)
+    if (!isReplacing && !this.#uploader.hasWork(limit)) {
+      this.#delaying = null
+      return Infinity
+    }
+    const nowMs = this.#context.clock.monotonicMs()
+    const { nonce } = manifest
+    if (this.#delaying?.nonce !== nonce) this.#delaying = { nonce, sinceMs: nowMs }
+    const waitMs = Math.max(archive.lagMaxMs, UPLOAD_WAIT_MS_MIN)
+    if (nowMs - this.#delaying.sinceMs >= waitMs) return Infinity
+    return isReplacing ? 0 : archiveEnd(manifest)
   }
 
   /** Yields each mirror's store name and lag in segments. */
@@ -300,14 +361,20 @@ export class PartitionTier {
     if (this.archive.fenced !== null || !this.#primary.tierStore.claimed) return false
     if (this.archive.isSuperseded || this.#mustFence(limit)) return true
     if (!this.#isLoaded || this.#startFor(limit) > this.log.logStart) return true
-    return this.#replicas.canMove || this.#uploader.hasWork(limit)
+    return this.#replicas.canMove || this.#hasUploads(limit)
+  }
+
+  #hasUploads(limit: Offset): boolean {
+    const { manifest } = this.archive
+    if (this.#uploader.hasWork(limit)) return true
+    return manifest !== null && this.#uploader.replacer.isDue(manifest)
   }
 
   /** Whether an earlier leader could still replace the head. An idle partition needs no head. */
   #mustFence(limit: Offset): boolean {
     const { manifest } = this.archive
     if (manifest === null || !this.#hasPredecessor) return false
-    if (manifest.sequence === 0) return this.#uploader.hasWork(limit)
+    if (manifest.sequence === 0) return this.#hasUploads(limit)
     return manifest.writerEpoch < this.owner.epoch
   }
 
@@ -359,11 +426,39 @@ export class PartitionTier {
     // Move the primary only if the target is current. Until then its mirror task catches it up.
     const { canMove } = this.#replicas
     const uploader = this.#uploader
-    const uploaded = await uploader.step(limit)
-    for (const trimmed of uploader.takeTrimmed()) await garbage.addTrimmed(trimmed)
+    let uploaded: Uploaded
+    try {
+      uploaded = await uploader.step(limit)
+      for (const trimmed of uploader.takeTrimmed()) await garbage.addTrimmed(trimmed)
+      uploaded = await this.#replace(limit, uploaded)
+    } catch (error) {
+      this.#sweepOrphans()
+      throw error
+    }
     if (canMove) await this.#replicas.move()
     this.#updatePrimary()
     return uploaded
+  }
+
+  /** Replaces the archive of a compacted log if that is due. Adds its uploads to `uploaded`. */
+  async #replace(limit: Offset, uploaded: Uploaded): Promise<Uploaded> {
+    const { replacer } = this.#uploader
+    const { manifest } = this.archive
+    this.#permit.check()
+    if (manifest === null || !replacer.isDue(manifest)) {
+      if (replacer.pending.size > 0) this.#sweepOrphans()
+      replacer.forget()
+      return uploaded
+    }
+    const added = await replacer.step(manifest, limit)
+    if (added === null) return uploaded
+    this.#sweepOrphans()
+    const bytes = added.reduce((sum, { dataLength }) => sum + dataLength, uploaded.bytes)
+    return { segments: uploaded.segments + added.length, bytes }
+  }
+
+  #sweepOrphans(): void {
+    for (const sweep of this.#orphanSweeps.values()) sweep.request()
   }
 
   /** Repairs objects, trims the manifest, caches it on disk and deletes expired garbage. */
@@ -440,9 +535,10 @@ export class PartitionTier {
     return this.#primary.collectOrphans(keys)
   }
 
-  /** Queues a damaged object for repair from a mirror. */
+  /** Queues a damaged object for repair from a mirror, or from a compacted log. */
   reportDamage(key: string): void {
     if (this.#replicas.mirrors().length > 0) this.#replicas.repair.add(key)
+    else this.#uploader.replacer.reportDamage(key)
   }
 
   /** Whether the archive may contain records at or after `from`. Offset gaps do not count. */

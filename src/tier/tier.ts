@@ -16,8 +16,10 @@ import type { Disk } from '../ports/disk.ts'
 import type { ObjectMemory, ObjectStore } from '../ports/object-store.ts'
 import type { Counter, Telemetry } from '../ports/telemetry.ts'
 import type { BlockCache } from './cache/block-cache.ts'
+import { ArchiveCopy } from './compacted/archive-copy.ts'
+import { purgeLimitOf } from './compacted/rules.ts'
 import { headKey } from './keys.ts'
-import { archiveEnd } from './manifest/manifest.ts'
+import { archiveEnd, type Manifest } from './manifest/manifest.ts'
 import { PartitionTier, type TierTask } from './partition-tier.ts'
 import { BlockReader } from './read/block-reader.ts'
 import { PageCache } from './read/page-cache.ts'
@@ -205,19 +207,42 @@ export class Tier {
   }
 
   /**
-   * Whether the default store or one that the topic lists holds records of `log` from its log start
-   * on. It only reads, so a follower may ask too. Throws the errors of the stores.
+   * Exclusive end of the tombstones that the archives of `log` allow it to purge. It only reads, so
+   * a follower may ask too. Throws the errors of the stores.
    */
-  async holdsRecordsOf({ identity, settings, logStart }: PartitionLog): Promise<boolean> {
+  async purgeLimitOf(log: PartitionLog): Promise<number> {
+    const retentionMs = log.settings.compaction?.deleteRetentionMs ?? Infinity
+    let limit = Infinity
+    for await (const { manifest } of this.#headsOf(log)) {
+      const at = { nowMs: this.#deps.clock.wallMs(), retentionMs }
+      if (archiveEnd(manifest) > log.logStart) limit = Math.min(limit, purgeLimitOf(manifest, at))
+    }
+    return limit
+  }
+
+  /** Opens the primary archive of `log` for reading, or returns null. Throws like the stores. */
+  async openCopy(log: PartitionLog): Promise<ArchiveCopy | null> {
+    for await (const { store, manifest } of this.#headsOf(log)) {
+      const isCurrent = !manifest.isCopy && manifest.generation === this.#deps.generation()
+      if (isCurrent) return new ArchiveCopy({ ...this.#context, store }, manifest)
+    }
+    return null
+  }
+
+  /** Yields the manifests in the default store and in those that the topic lists. */
+  async *#headsOf({
+    identity,
+    settings,
+  }: PartitionLog): AsyncGenerator<{ readonly store: ObjectStore; readonly manifest: Manifest }> {
     const archive = { topicId: identity.topicId, partition: identity.index }
     const key = headKey(archive)
-    for (const [at, store] of this.#stores.entries()) {
-      if (at > 0 && !settings.stores.includes(store.name)) continue
-      const found = await store.storeOf(identity.topicId).get(key)
-      if (found === null) continue
-      if (archiveEnd(readHead(this.#deps.crypto, key, archive, found.bytes)) > logStart) return true
+    for (const [at, claimed] of this.#stores.entries()) {
+      if (at > 0 && !settings.stores.includes(claimed.name)) continue
+      const store = claimed.storeOf(identity.topicId)
+      const found = await store.get(key)
+      if (found !== null)
+        yield { store, manifest: readHead(this.#deps.crypto, key, archive, found.bytes) }
     }
-    return false
   }
 
   /** Starts polling. `partitions` is called on every poll. */

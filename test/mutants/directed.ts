@@ -94,13 +94,14 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'purge-restarts-copies': bug(
     'A slow copy finishes',
     'broker/partitions/replication',
-    '0 : replica.purgeLimit',
-    '0 : Infinity',
+    'Math.min(limit, replica.purgeLimit)',
+    'limit',
   ),
   'purge-despite-archive': bug(
     'Tombstones stay for as long as an archive',
     'broker/partitions/replication',
-    'mayBeArchived ? 0 : ',
+    'Math.min(limit, replica.purgeLimit)',
+    'replica.purgeLimit',
   ),
   'offsets-inherit-weak-mode': bug(
     'The offsets topic inherits no weak startup default',

@@ -67,6 +67,7 @@ export function soleLeader(
     hasArchive: () => false,
     stalled: unexpected,
     openTier: () => null,
+    openCopy: () => Promise.resolve(null),
   }
   const replica = new Replica(host, {
     topicName: 'test',

@@ -54,6 +54,8 @@ export interface TopicPlan {
   readonly isUnclean?: boolean
   /** Whether producers delete keys, and tombstones expire. It needs a compacted topic. */
   readonly hasTombstones?: boolean
+  /** Whether a compacted topic is archived. */
+  readonly isArchived?: boolean
   /** If absent, no record expires during a run. */
   readonly retentionMs?: number
 }
@@ -399,7 +401,6 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     widePartitions: 0,
     hasGroup: prng.chance(0.3),
     ...fixed,
-    topics,
     settings: Object.fromEntries(
       Object.entries(settings).map(([name, value]) => [name, String(value)]),
     ),
@@ -411,6 +412,9 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     syncMs: pick(prng, [1, 4, 20]),
     faultsForMs: (2 + 5 * pace) * sessionMs,
     valueBytes: fixed.valueBytes ?? pick(prng, [1, 100, 600]),
+    topics: topics.map((one) =>
+      one.storage === 'compacted' ? { ...one, isArchived: prng.chance(0.5) } : one,
+    ),
   }
 }
 
@@ -435,6 +439,11 @@ export function configsOf(topic: TopicPlan): Record<string, string> {
       'min.cleanable.dirty.ratio': '0.01',
     }),
     ...(retentionMs !== undefined && { 'retention.ms': String(retentionMs) }),
+    ...(topic.isArchived === true && {
+      'remote.storage.enable': 'true',
+      'tier.upload.max.lag.ms': '2000',
+      'max.compaction.lag.ms': '10000',
+    }),
     ...(storage === 'tiered' && {
       'remote.storage.enable': 'true',
       'local.retention.bytes': '1',

@@ -135,7 +135,9 @@ class SweptReplica implements SweptPartition, CompactedPartition {
   }
 
   get archive(): SweptPartition['archive'] {
-    return this.#replica.view.tier
+    // The archive of a compacted log also counts records that compaction has removed.
+    const { settings, logStart, localStart } = this.log
+    return settings.compaction !== null && logStart === localStart ? null : this.#replica.view.tier
   }
 
   get isFollower(): boolean {
@@ -145,6 +147,10 @@ class SweptReplica implements SweptPartition, CompactedPartition {
 
   limit(): Offset {
     return this.#replica.cleanupLimit
+  }
+
+  uploadLimit(): number {
+    return this.#replica.view.tier?.compactionLimit(this.limit()) ?? Infinity
   }
 
   purgeLimit(): Promise<number> {

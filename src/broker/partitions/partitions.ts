@@ -27,7 +27,7 @@ import { Backlog, SLICE_REPLICAS } from './backlog.ts'
 import { openLog } from './open-log.ts'
 import { isLedBy, isSoleReplica, placementOf } from './placement.ts'
 import { Replication, type ReplicationDeps } from './replication.ts'
-import { logSettings, topicRules } from './topic-rules.ts'
+import { archivesCompacted, logSettings, topicRules, topicSettingsOf } from './topic-rules.ts'
 
 /** Interval between the deadline checks of requests and replicas. */
 const TICK_MS = 100
@@ -354,7 +354,7 @@ export class Partitions {
 
   #topicSettings(topicId: string): TopicSettings | null {
     const topic = this.image().topicById(topicId)
-    return topic === undefined ? null : this.#deps.settings.topic(topic.configs)
+    return topic === undefined ? null : topicSettingsOf(this.image(), this.#deps.settings, topic)
   }
 
   /** Returns a partition's log settings for recovery, or null if it is not in the metadata. */
@@ -366,7 +366,7 @@ export class Partitions {
   ): LogSettings | null {
     const topic = image.topicById(topicId)
     if (topic === undefined || topic.partitions.get(index) === undefined) return null
-    return logSettings(settings.topic(topic.configs), settings)
+    return logSettings(topicSettingsOf(image, settings, topic), settings)
   }
 
   /** The recent processes whose replicas are on this disk. */
@@ -398,7 +398,8 @@ export class Partitions {
   apply(delta: ImageDelta): void {
     for (const topic of delta.removedTopics)
       this.#deps.supervisor.watch('remove topic', this.#removeTopic(topic))
-    for (const id of delta.brokerConfigs ? this.#topics.keys() : delta.topicConfigs)
+    const isGateMoved = archivesCompacted(delta.before) !== archivesCompacted(delta.image)
+    for (const id of delta.brokerConfigs || isGateMoved ? this.#topics.keys() : delta.topicConfigs)
       this.#configure(id)
     this.#applyPartitions(delta)
     if (delta.brokers.length === 0) return

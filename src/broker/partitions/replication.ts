@@ -21,6 +21,7 @@ import { Repairer } from '../../replication/repair/repairer.ts'
 import type { Replica } from '../../replication/replica.ts'
 import { Links } from '../../replication/transport/links.ts'
 import { Pacing } from '../../replication/transport/pacing.ts'
+import type { ArchiveCopy } from '../../tier/compacted/archive-copy.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'
 import type { Tier } from '../../tier/tier.ts'
 import { epochRequests } from './epoch-requests.ts'
@@ -29,7 +30,7 @@ import { ReplicationHealth } from './replication-health.ts'
 /** Limit of the handover at shutdown. The controller moves the remaining partitions. */
 const HAND_OVER_MS = 1000
 const HAND_OVER_CHECK_MS = 5
-/** Compaction waits this long for the object store, and then keeps its tombstones for a round. */
+/** Compaction and new replicas wait this long for a manifest, and then do without. */
 const ARCHIVE_CHECK_MS = 2000
 /** Minimum interval at which idle leaders look for offsets that their followers do not know. */
 const PUBLISH_MS = 2000
@@ -137,22 +138,28 @@ export class Replication implements ReplicaHost {
   }
 
   /**
-   * Exclusive end of the tombstones that a replica may purge. An archive from before the topic was
-   * compacted keeps its old values and cannot be copied again, so all tombstones outlast it.
+   * Exclusive end of the tombstones that a replica may purge. A tombstone outlasts the values that
+   * it deletes in every store, and all stay while a store does not respond.
    */
   async purgeLimit(replica: Replica): Promise<number> {
     const { log } = replica
     if (log.logStart < log.localStart) return 0
     const { tier } = this.#deps
-    const mayBeArchived = await new Promise<boolean>((resolve) => {
-      if (tier === null) return resolve(false)
-      const cancel = this.store.clock.after(ARCHIVE_CHECK_MS, () => resolve(true))
-      void tier
-        .holdsRecordsOf(log)
-        .then(resolve, () => resolve(true))
-        .finally(cancel)
+    const limit = tier === null ? Infinity : await this.#promptly(tier.purgeLimitOf(log), 0)
+    return Math.min(limit, replica.purgeLimit)
+  }
+
+  async openCopy(log: PartitionLog): Promise<ArchiveCopy | null> {
+    const { tier } = this.#deps
+    return tier?.isShared === true ? this.#promptly(tier.openCopy(log), null) : null
+  }
+
+  /** Awaits a request to the stores. Returns `fallback` if it fails or takes too long. */
+  #promptly<T>(request: Promise<T>, fallback: T): Promise<T> {
+    return new Promise((resolve) => {
+      const cancel = this.store.clock.after(ARCHIVE_CHECK_MS, () => resolve(fallback))
+      void request.then(resolve, () => resolve(fallback)).finally(cancel)
     })
-    return mayBeArchived ? 0 : replica.purgeLimit
   }
 
   tick(nowMs: number): void {

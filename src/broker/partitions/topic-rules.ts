@@ -1,5 +1,8 @@
 // Derives the settings of a partition's log and of its leader from the settings of its topic.
 import { MiB } from '../../base/units.ts'
+import { HEALING_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
+import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
+import { isInternalTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import type { LogSettings } from '../../log/store/log-host.ts'
@@ -8,9 +11,33 @@ import type { TopicRules } from '../../replication/partition.ts'
 /** Lower bound of the limit on a produced batch's decompressed size. */
 const DECOMPRESSED_MIN = 64 * MiB
 
+/** The `max.compaction.lag.ms` of an archived topic that has no limit: seven days. */
+const ARCHIVED_LAG_MS = 7 * 86_400_000
+
+/** Whether every broker knows the archives of compacted topics. */
+export const archivesCompacted = (image: ClusterImage): boolean =>
+  image.isAlone || hasLevel(image, HEALING_LEVEL)
+
+/** The settings of a topic. A coordinator's state reaches the bucket in snapshots instead. */
+export function topicSettingsOf(
+  image: ClusterImage,
+  settings: Settings,
+  { name, configs }: TopicImage,
+): TopicSettings {
+  const values = settings.topic(configs)
+  if (!values.isArchiving || !values.isCompacting) return values
+  const isArchiving = archivesCompacted(image) && !isInternalTopic(name)
+  return isArchiving ? values : { ...values, isArchiving }
+}
+
 /** The settings of a partition log. */
 export function logSettings(values: TopicSettings, settings: Settings): LogSettings {
-  const { isCompacting, maxCompactionLagMs } = values
+  const { isCompacting, isArchiving, minCompactionLagMs } = values
+  // Deleted values must leave the bucket in a bounded time.
+  const isUnbounded = isArchiving && values.maxCompactionLagMs >= Number.MAX_SAFE_INTEGER
+  const maxCompactionLagMs = isUnbounded
+    ? Math.max(ARCHIVED_LAG_MS, minCompactionLagMs)
+    : values.maxCompactionLagMs
   return {
     ackAfter: values.ackAfter,
     segmentBytes: values.segmentBytes,
@@ -22,15 +49,16 @@ export function logSettings(values: TopicSettings, settings: Settings): LogSetti
     compaction: isCompacting
       ? {
           deleteRetentionMs: values.deleteRetentionMs,
-          lagMinMs: values.minCompactionLagMs,
+          lagMinMs: minCompactionLagMs,
           lagMaxMs: maxCompactionLagMs,
           dirtyRatioMin: values.minCleanableDirtyRatio,
         }
       : null,
-    archive: values.isArchiving
+    archive: isArchiving
       ? {
-          localRetentionMs: values.localRetentionMs,
-          localRetentionBytes: values.localRetentionBytes,
+          // Compaction reads only the local log.
+          localRetentionMs: isCompacting ? -1 : values.localRetentionMs,
+          localRetentionBytes: isCompacting ? -1 : values.localRetentionBytes,
           lagMaxMs: values.uploadLagMaxMs,
         }
       : null,

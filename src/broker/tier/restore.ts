@@ -1,6 +1,6 @@
 // Rebuilds a data directory from a bucket as a new life of the cluster. It first fences the
 // old life. It then restores topics, settings and group offsets. Archived records stay in
-// the bucket. The result is a single broker, however many the cluster had.
+// the bucket, and only compacted logs return to the disk. The result is a single broker.
 //
 // Records that were acknowledged but not archived are lost, and their offsets are never reused.
 // Each partition resumes after an offset gap. Groups that had caught up move past the gap.
@@ -14,7 +14,7 @@ import {
   TRANSACTION_FEATURE,
 } from '../../cluster/decide/features.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
-import { PROPERTY_OWNER } from '../../cluster/image.ts'
+import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
 import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
@@ -47,7 +47,9 @@ import {
   checkRestorable,
   restorePartition,
   type RestoredPartition,
+  type RestorePartitionPorts,
 } from '../../tier/bucket/restore-partition.ts'
+import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { ArchiveOwner } from '../../tier/upload/partition-archive.ts'
 import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
 import { DataDirectory } from '../data-directory.ts'
@@ -136,7 +138,13 @@ export async function restoreCluster(
   let isComplete = false
   try {
     await saveLife(disk, { life, generation })
-    const found = await restorePartitions({ ...ports, generation }, image)
+    // The brokers' default policy may have been another than this command's.
+    const isCompacted = ({ topicId, compacted }: Manifest): boolean => {
+      const configs = image.topicById(topicId)?.configs ?? NO_CONFIGS
+      if (settings.topic(configs).isCompacting) return true
+      return compacted !== undefined && !configs.has('cleanup.policy')
+    }
+    const found = await restorePartitions({ ...ports, generation, isCompacted }, image)
     const node = await MetadataNode.open({
       ...ports,
       nodeId,
@@ -252,7 +260,7 @@ const keyOf = (topicId: string, index: number): string => `${topicId}/${index}`
 
 /** Restores every archived partition. The result is keyed by `keyOf`. */
 async function restorePartitions(
-  ports: RestorePorts & { readonly generation: number },
+  ports: RestorePartitionPorts,
   image: ClusterImage,
 ): Promise<Map<string, RestoredPartition>> {
   const wanted: { topic: TopicImage; partition: PartitionImage }[] = []

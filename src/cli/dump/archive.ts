@@ -88,9 +88,14 @@ async function* dumpFile(
 }
 
 function headRows(crypto: Crypto, bytes: Uint8Array): DumpRow[] {
-  const { lineage, pages, entries, ...rest } = decodeHead(crypto, bytes)
+  const { lineage, pages, entries, compacted, ...rest } = decodeHead(crypto, bytes)
   return [
     { what: 'manifest', ...rest },
+    ...(compacted?.marks ?? []).map(({ cleanedTo, atMs }) => ({
+      what: 'replacement',
+      cleanedTo,
+      at: timeOf(atMs),
+    })),
     ...lineage.map(({ epoch, start }) => ({ what: 'epoch', epoch, start })),
     ...pages.map((page) => ({
       what: 'page',

@@ -8,7 +8,7 @@
 //   idle ──▶ plan all partitions ──▶ (compact one)* ──▶ idle
 import { must } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
-import { KiB } from '../../base/units.ts'
+import { KiB, offset } from '../../base/units.ts'
 import type { Offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -29,6 +29,8 @@ export interface CompactedPartition {
   readonly log: PartitionLog
   /** Returns the high watermark. Compaction stops there, or at an unstable transaction. */
   limit(): Offset
+  /** Compaction also stops here, so that uploads go first. Default: no limit. */
+  uploadLimit?(): number
   /** Exclusive end of the tombstones that may be purged. It must not take long. Default: all. */
   purgeLimit?(): Promise<number>
   /** Whether the broker sets the record timestamps (LogAppendTime). The default is false. */
@@ -186,7 +188,8 @@ export class Compactor {
     const { active } = log
     const nowMs = this.#nowFor(settings)
     if (!this.#deps.isFull() && mustRoll(active.firstAppendMs, settings, nowMs)) log.roll()
-    const context = { nowMs, limit: log.state.lastStable(partition.limit()) }
+    const stable = log.state.lastStable(partition.limit())
+    const context = { nowMs, limit: offset(Math.min(stable, partition.uploadLimit?.() ?? stable)) }
     return planCompaction(log.segments.map(viewOf), settings, context)
   }
 

@@ -74,7 +74,9 @@ export function planCompaction(
     if (isDirty && lagMinMs > 0 && segment.maxTimestamp > context.nowMs - lagMinMs) break
     if (isDirty) {
       dirtyBytes += segment.dataLength
-      if (footer.minTimestamp > 0) oldestMs = Math.min(oldestMs, footer.minTimestamp)
+      // In a copied segment, empty batches and delete horizons hide the first timestamp.
+      for (const ms of [footer.minTimestamp, segment.maxTimestamp])
+        if (ms > 0) oldestMs = Math.min(oldestMs, ms)
     } else cleanBytes += segment.dataLength
     end = segment.end
   }

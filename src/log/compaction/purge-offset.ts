@@ -61,7 +61,7 @@ export async function loadPurgeOffset(
 }
 
 /** The end of the records that compaction has processed, or 0 if it has processed none. */
-function compactedEnd({ segments }: PurgedLog): number {
+export function compactedEnd({ segments }: Pick<PurgedLog, 'segments'>): number {
   let end = 0
   for (const segment of segments) {
     const footer = segment.sealed?.footer

@@ -11,6 +11,7 @@ import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import * as header from '../../record/header.ts'
+import { cleanedToOf } from '../../tier/compacted/rules.ts'
 import { promiseOf } from '../core/receiver.ts'
 import type { Replica } from '../replica.ts'
 
@@ -156,6 +157,7 @@ async function readArchive(
 ): Promise<CopyResponse> {
   if (tier === null) return NO_COPY
   const limits = { end: offset(to), maxBytes: COPY_BYTES, atLeastOne: true, signal }
+  const before = tier.manifest
   const read = await tier.read(offset(from), limits)
   const batches = concatBytes(read.parts)
   read.release()
@@ -164,5 +166,10 @@ async function readArchive(
   const end = offset(Math.min(read.nextOffset, to))
   const aborted = log.settings.compaction === null ? [] : await tier.aborted(offset(from), end)
   const kept = withoutAborted(batches, aborted)
-  return { ...NO_COPY, to: end, purgedTo: log.purgeOffset.value, batches: kept }
+  // The batches and their transactions must come from one version of a compacted archive.
+  const { manifest } = tier
+  if (manifest?.compacted !== undefined && manifest.nonce !== before?.nonce) return NO_COPY
+  const purgedTo = manifest?.compacted?.purgedTo ?? log.purgeOffset.value
+  const cleanedTo = manifest === null ? 0 : cleanedToOf(manifest)
+  return { ...NO_COPY, to: end, purgedTo, cleanedTo, batches: kept }
 }

@@ -1,4 +1,5 @@
-// Restores one partition from its archive. The records themselves stay in the bucket.
+// Restores one partition from its archive. The records stay in the bucket, and a compacted log
+// also returns to the disk.
 //
 // 1. Upload an offset gap that covers records acknowledged but never archived.
 // 2. Write a manifest with the gap and the next leader epoch. This fences the previous leader.
@@ -15,6 +16,7 @@ import { decodeProducers } from '../../log/state/producer-snapshot.ts'
 import { Producers, type ProducerLimits } from '../../log/state/producers.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
+import { downloadSegments, type DownloadPorts } from '../compacted/download.ts'
 import { headKey, newObjectId, segmentKey, type ArchiveIdentity } from '../keys.ts'
 import { withLineage, withSegments } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
@@ -34,6 +36,8 @@ export interface RestorePartitionPorts extends GapTools {
   readonly store: ObjectStore
   /** The cluster's restore count, including this restore. */
   readonly generation: number
+  /** Whether the partition needs its whole log on disk. By default none does. */
+  isCompacted?(manifest: Manifest): boolean
 }
 
 /** The result of a partition restore. */
@@ -122,7 +126,7 @@ async function takeOver(
       return { ...withLineage(withSegments(current, [entry]), lineage), isCopy: false }
     })
     if (manifest.entries.at(-1)?.nonce === entry.nonce) {
-      await writeLocalFiles(ports, manifest, archivedEnd, segment)
+      await writeLocalFiles({ ...ports, pages }, manifest, archivedEnd, segment)
       return { epoch, records: archiveSize(manifest).records, archivedEnd, nextOffset }
     }
     if (manifest.writerEpoch >= epoch) break
@@ -154,14 +158,18 @@ async function putGap(
 
 /** Writes the files that the log needs to open: gap segment, start offsets and manifest copy. */
 async function writeLocalFiles(
-  { disk, crypto }: RestorePartitionPorts,
+  ports: RestorePartitionPorts & DownloadPorts,
   manifest: Manifest,
   base: Offset,
   segment: Uint8Array,
 ): Promise<void> {
+  const { disk, crypto } = ports
+  const { logStart } = manifest
   const identity = { topicId: manifest.topicId, index: manifest.partition }
   const directory = partitionDirectory(identity)
   await new Directories(disk).make(directory)
+  const isWhole = ports.isCompacted?.(manifest) === true
+  if (isWhole) await downloadSegments(ports, manifest, base)
   const file = await disk.open(segmentPath(identity, base), { mode: 'create' })
   try {
     await file.writeBehind(0, segment)
@@ -170,6 +178,6 @@ async function writeLocalFiles(
     await file.close()
   }
   // Syncs the directory as well.
-  await saveLogStart(disk, directory, { log: manifest.logStart, local: base })
+  await saveLogStart(disk, directory, { log: logStart, local: isWhole ? logStart : base })
   await saveLocalManifest({ disk, crypto }, manifest)
 }

@@ -3,9 +3,11 @@
 //
 //   magic u32 · version u16 · flags u16 · total length u32 · topic id 16 · partition u32
 //   · writer epoch u32 · nonce 16 · sequence uvarlong · log start uvarlong · topic name
-//   · lineage { epoch uvarint · start uvarlong }… · page references… · entries… · crc u32
+//   · lineage { epoch uvarint · start uvarlong }… · page references… · entries…
+//   · in version 2: end · purge offset · marks { cleaned offset · time }…, all uvarlong · crc u32
 //
 // Lists start with a uvarint count. Flag bit 0 marks a mirror. Bits 1 to 15 hold the generation.
+// Only a compacted archive has version 2, so older releases refuse it and still read the others.
 import { assert } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -14,13 +16,13 @@ import { Writer } from '../../base/writer.ts'
 import type { EpochStart } from '../../log/state/lineage.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { decodeEntry, encodeEntry, type SegmentEntry } from './entry.ts'
-import type { Manifest } from './manifest.ts'
+import type { Compacted, Manifest } from './manifest.ts'
 import { decodePageRef, encodePageRef, type PageRef } from './page.ts'
 
 /** Maximum size of an encoded head. */
 export const HEAD_BYTES_MAX: number = 256 * KiB
-/** Version of the format that this code writes, and the newest that it reads. */
-const HEAD_VERSION = 1
+/** The newest version of the format. */
+const HEAD_VERSION = 2
 
 const MAGIC = 0x53544844 // "STHD"
 const NONCE_BYTES = 16
@@ -32,7 +34,7 @@ const GENERATION_MAX = 0x7fff
 export function encodeHead(crypto: Crypto, manifest: Manifest): Uint8Array {
   const to = new Writer(4096)
   to.uint32(MAGIC)
-  to.uint16(HEAD_VERSION)
+  to.uint16(manifest.compacted === undefined ? 1 : HEAD_VERSION)
   assert(manifest.generation <= GENERATION_MAX, 'The generation fits in 15 bits')
   to.uint16((manifest.isCopy ? FLAG_COPY : 0) | (manifest.generation << 1))
   to.uint32(0)
@@ -56,6 +58,7 @@ export function encodeHead(crypto: Crypto, manifest: Manifest): Uint8Array {
   for (const page of manifest.pages) encodePageRef(to, page)
   to.uvarint(manifest.entries.length)
   for (const entry of manifest.entries) encodeEntry(to, entry)
+  if (manifest.compacted !== undefined) encodeCompacted(to, manifest.compacted)
   to.patchUint32(8, to.at + 4)
   to.uint32(crypto.crc32c(to.bytes()))
   return to.copy()
@@ -76,7 +79,7 @@ export function decodeHead(crypto: Crypto, bytes: Uint8Array): Manifest {
         'use the newer Stratalog that wrote it',
     )
   }
-  if (version < HEAD_VERSION) throw new FormatError('A manifest has an unknown version')
+  if (version < 1) throw new FormatError('A manifest has an unknown version')
   const flags = from.uint16()
   if (from.uint32() !== bytes.length) throw new FormatError('A manifest is cut short')
   if (bytes.length > HEAD_BYTES_MAX) throw new FormatError('A manifest exceeds the size limit')
@@ -96,6 +99,7 @@ export function decodeHead(crypto: Crypto, bytes: Uint8Array): Manifest {
   const lineage = readList(body, 2, readEpochStart)
   const pages = readList(body, 24, decodePageRef)
   const entries = readList(body, 40, decodeEntry)
+  const compacted = version === 1 ? null : decodeCompacted(body)
   if (body.left > 0) throw new FormatError('A manifest has bytes left over')
   const manifest = {
     topicId,
@@ -110,10 +114,27 @@ export function decodeHead(crypto: Crypto, bytes: Uint8Array): Manifest {
     pages,
     entries,
     lineage,
+    ...(compacted && { compacted }),
   }
   checkOrder(manifest)
   return manifest
 }
+
+function encodeCompacted(to: Writer, { end, purgedTo, marks }: Compacted): void {
+  to.uvarlong(end)
+  to.uvarlong(purgedTo)
+  to.uvarint(marks.length)
+  for (const { cleanedTo, atMs } of marks) {
+    to.uvarlong(cleanedTo)
+    to.uvarlong(atMs)
+  }
+}
+
+const decodeCompacted = (from: Reader): Compacted => ({
+  end: from.uvarlong(),
+  purgedTo: from.uvarlong(),
+  marks: readList(from, 2, () => ({ cleanedTo: from.uvarlong(), atMs: from.uvarlong() })),
+})
 
 const readEpochStart = (from: Reader): EpochStart => ({
   epoch: leaderEpoch(from.uvarint()),

@@ -8,6 +8,23 @@ import type { ArchiveIdentity } from '../keys.ts'
 import { keptBytesMin, type SegmentEntry } from './entry.ts'
 import type { PageRef } from './page.ts'
 
+/** Since `atMs`, the archive has no record that a later one below `cleanedTo` cancels. */
+export interface CleanMark {
+  readonly cleanedTo: number
+  /** Unix milliseconds. */
+  readonly atMs: number
+}
+
+/** The last replacement of an archive by a compacted log. See compacted/rules.ts. */
+export interface Compacted {
+  /** The archive's end after the replacement. A shorter part of it may lack keys. */
+  readonly end: number
+  /** The purge offset of a copy of the archive. */
+  readonly purgedTo: number
+  /** Oldest first. The last one belongs to this replacement. */
+  readonly marks: readonly CleanMark[]
+}
+
 /** The contents of a partition's archive. */
 export interface Manifest extends ArchiveIdentity {
   /** The topic's name at the last write, for messages and restore. */
@@ -36,6 +53,8 @@ export interface Manifest extends ArchiveIdentity {
   readonly entries: readonly SegmentEntry[]
   /** The known leader epoch history, ascending. */
   readonly lineage: readonly EpochStart[]
+  /** Absent unless a compacted log has replaced the archive. */
+  readonly compacted?: Compacted | undefined
 }
 
 /** The first archived offset, or the log start if the archive is empty. */

@@ -1,6 +1,6 @@
 // Replicates a partition's archive from the primary to a mirror store. It copies segments, then
 // pages, and then writes a head marked as a mirror. A partial copy publishes the prefix that has
-// arrived, provided that it extends the previous one.
+// arrived, provided that it extends the previous one and holds all of a compacted log.
 //
 // Objects that the primary no longer references are deleted after the grace period. This is safe
 // because keys are never reused. Copies keep their keys, so failover, repair and restore can ask
@@ -10,6 +10,7 @@
 import type { Offset } from '../../base/units.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
+import { cleanedToOf, withOwnMarks } from '../compacted/rules.ts'
 import { pageKey } from '../keys.ts'
 import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
@@ -168,8 +169,10 @@ export class Mirror implements ScrubbedArchive {
     const progress = await this.#copy(from, before, copied)
     const isComplete =
       progress.pages === from.pages.length && progress.entries === from.entries.length
-    const next = mirroredPrefix(from, progress)
-    const isProgress = isComplete || archiveEnd(next) > archiveEnd(before)
+    const nowMs = Math.floor(this.#deps.context.clock.wallMs())
+    const next = withOwnMarks(mirroredPrefix(from, progress), before, nowMs)
+    const end = archiveEnd(next)
+    const isProgress = isComplete || (end > archiveEnd(before) && end >= (from.compacted?.end ?? 0))
     if (!isProgress || (!isComplete && copied.segments === 0)) return copied
     let isUnchanged = false
     await archive.change(
@@ -329,6 +332,7 @@ function isSame(copy: Manifest, from: Manifest): boolean {
     copy.isCopy &&
     copy.generation === from.generation &&
     copy.logStart === from.logStart &&
+    cleanedToOf(copy) === cleanedToOf(from) &&
     copy.lineage.length === from.lineage.length &&
     copy.pages.length === from.pages.length &&
     copy.entries.length === from.entries.length &&

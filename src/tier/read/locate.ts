@@ -10,6 +10,13 @@ import type { Page, PageRef } from '../manifest/page.ts'
 /** Loads a page of the manifest being searched. */
 export type LoadPage = (ref: PageRef) => Promise<Page>
 
+/** Every segment in order. Loads all pages. */
+export async function allEntries(manifest: Manifest, loadPage: LoadPage): Promise<SegmentEntry[]> {
+  const paged: SegmentEntry[][] = []
+  for (const ref of manifest.pages) paged.push((await loadPage(ref)).entries())
+  return [...paged.flat(), ...manifest.entries]
+}
+
 /** The segment that holds `at`; null when the archive does not have it. */
 export async function locateOffset(
   manifest: Manifest,

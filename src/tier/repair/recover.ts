@@ -145,6 +145,8 @@ export class ManifestRecovery {
       ...old,
       pages: [],
       entries,
+      // Adopted segments may hold replaced values. The leader then replaces the archive again.
+      compacted: old.compacted && { ...old.compacted, marks: [] },
       writerEpoch,
       generation: this.#generation,
       // A running leader rejects a sequence below the last one it saw. Writes increment the

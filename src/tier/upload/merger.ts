@@ -41,13 +41,16 @@ export interface MergePlan {
   readonly to: number
 }
 
-/** Selects the oldest run of small segments worth merging, or returns null. */
-export function planMerge(entries: readonly SegmentEntry[]): MergePlan | null {
+/**
+ * Selects the oldest run of small segments worth merging, or returns null. Segments below
+ * `compactedEnd` may have holes, which a merged segment cannot.
+ */
+export function planMerge(entries: readonly SegmentEntry[], compactedEnd = 0): MergePlan | null {
   let from = 0
   let bytes = 0
   for (let i = 0; i <= entries.length; i++) {
     const entry = entries[i]
-    const isCandidate = entry !== undefined && isMergeable(entry)
+    const isCandidate = entry !== undefined && entry.base >= compactedEnd && isMergeable(entry)
     const offsets = isCandidate ? entry.end - (entries[from]?.base ?? entry.base) : 0
     const fits = bytes + (entry?.dataLength ?? 0) <= MERGED_BYTES_MAX
     if (isCandidate && fits && offsets <= SEGMENT_OFFSETS_MAX) {

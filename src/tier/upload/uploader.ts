@@ -1,7 +1,7 @@
 // Uploads one partition's sealed segments, data first and manifest second. Several uploads run
 // concurrently and one manifest write commits them all, so a store's limit of one write per key per
 // second does not cap throughput. A segment is archived only once the manifest references it. The
-// scrubber deletes uncommitted uploads as orphans.
+// scrubber deletes uncommitted uploads as orphans. A compacted log may also replace its archive.
 import { must } from '../../base/assert.ts'
 import { OperatingError, asError, isDamage } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -10,10 +10,12 @@ import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { Segment } from '../../log/segment/segment.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectMemory } from '../../ports/object-store.ts'
+import { Replacer } from '../compacted/replacer.ts'
 import { newObjectId, segmentKey } from '../keys.ts'
 import { trimmed, withLineage, withMerged, withSegments, type Trimmed } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveBase, archiveEnd, type Manifest } from '../manifest/manifest.ts'
+import type { PageCache } from '../read/page-cache.ts'
 import type { WritePermit } from '../store/write-permit.ts'
 import type { PartMemory } from './part-memory.ts'
 import type { PartitionArchive } from './partition-archive.ts'
@@ -25,6 +27,7 @@ import { SegmentObject } from './segment-object.ts'
 /** Dependencies of Uploader. */
 export interface UploaderDeps extends PutDeps {
   readonly disk: Disk
+  readonly pages: PageCache
   /** Upload buffer pool, shared by all partitions. */
   readonly memory: PartMemory
   /** Buffer pool for merge inputs. Without it each read allocates. */
@@ -46,6 +49,7 @@ const SEGMENTS_PER_STEP = 16
 
 /** Archives one partition. */
 export class Uploader {
+  readonly replacer: Replacer
   readonly #deps: UploaderDeps
   readonly #log: PartitionLog
   readonly #archive: PartitionArchive
@@ -63,11 +67,21 @@ export class Uploader {
     this.#deps = deps
     this.#log = log
     this.#archive = archive
+    this.replacer = new Replacer(
+      {
+        loadPage: (ref) => deps.pages.load(deps.store, archive.owner, ref),
+        check: () => deps.permit?.check(),
+        open: (segment, use) => this.#open(segment, use),
+        put: (object, base, pending) => this.#put(object, base, pending),
+      },
+      log,
+      archive,
+    )
   }
 
   /** Whether `key` is an upload that is about to be committed to the manifest. */
   isPending(key: string): boolean {
-    return this.#uploading.has(key) || this.#merging.has(key)
+    return this.#uploading.has(key) || this.#merging.has(key) || this.replacer.pending.has(key)
   }
 
   /** Returns and clears the objects that commits trimmed because the log start advanced. */
@@ -101,28 +115,24 @@ export class Uploader {
 
   #plan(manifest: Manifest, limit: Offset): UploadPlan {
     this.#deps.permit?.check()
-    const { segments, logStart } = this.#log
+    const { logStart } = this.#log
+    const segments = this.replacer.isRequired(manifest) ? [] : this.#log.segments
     const archivedEnd = endOf(trimmed(manifest, logStart).manifest)
     return planUpload(segments, { logStart, archivedEnd, limit, countMax: SEGMENTS_PER_STEP })
   }
 
   async #uploadAndCommit(segments: readonly Segment[], base: Offset): Promise<Uploaded> {
-    const entries: (SegmentEntry | undefined)[] = segments.map(() => undefined)
+    const entries: (SegmentEntry | null)[] = segments.map(() => null)
     const failures: Error[] = []
     await forEachConcurrent(segments.entries(), CONCURRENCY, async ([i, segment]) => {
-      try {
-        entries[i] = await this.#upload(segment, i === 0 ? base : segment.base)
-      } catch (error) {
-        // DeleteRecords or retention has overtaken the plan. The next step makes a new one.
-        const isAbsent = error instanceof OperatingError && error.kind === 'absent'
-        if (!isAbsent || segment.end > this.#log.logStart) throw error
-      }
+      const from = i === 0 ? base : segment.base
+      entries[i] = await this.#open(segment, (object) => this.#put(object, from, this.#uploading))
     }).catch((error: unknown) => {
       failures.push(asError(error))
     })
     const uploaded: SegmentEntry[] = []
     for (const entry of entries) {
-      if (entry === undefined) break
+      if (entry === null) break
       uploaded.push(entry)
     }
     if (uploaded.length > 0) await this.#commit(uploaded)
@@ -150,7 +160,18 @@ export class Uploader {
     )
   }
 
-  async #upload(segment: Segment, base: Offset): Promise<SegmentEntry> {
+  /** Returns null if retention or compaction has overtaken the plan. The next step makes one. */
+  async #open<T>(segment: Segment, use: (object: SegmentObject) => Promise<T>): Promise<T | null> {
+    try {
+      return await this.#use(segment, use)
+    } catch (error) {
+      const isAbsent = error instanceof OperatingError && error.kind === 'absent'
+      if (isAbsent && (segment.end <= this.#log.logStart || segment.removed)) return null
+      throw error
+    }
+  }
+
+  async #use<T>(segment: Segment, use: (object: SegmentObject) => Promise<T>): Promise<T | null> {
     const { crypto, disk, memory, pace } = this.#deps
     const log = this.#log
     const onDamage = (reason: string): void => log.reportDamage(segment, 'upload', reason)
@@ -161,6 +182,9 @@ export class Uploader {
       throw error
     })
     try {
+      // Compaction may have given the path to another file.
+      if (log.compacting !== null) await log.withSegmentLock(() => Promise.resolve())
+      if (segment.removed) return null
       const reading = SegmentObject.open(crypto, file, { memory, pace, onDamage })
       const object = await log.reading(segment, 'upload', reading)
       const { baseOffset, endOffset } = object.footer
@@ -169,7 +193,7 @@ export class Uploader {
         onDamage(message)
         throw new OperatingError('corrupt', message)
       }
-      return await this.#put(object, base, this.#uploading)
+      return await use(object)
     } finally {
       await file.close()
     }
@@ -190,9 +214,12 @@ export class Uploader {
   /** Whether the manifest has a run of small segments worth merging. */
   get mergeable(): boolean {
     const { manifest } = this.#archive
+    // Compaction joins the small segments of its log.
+    if (this.#log.settings.compaction !== null) return false
     if (manifest !== this.#planned) {
       this.#planned = manifest
-      this.#mergePlan = manifest === null ? null : planMerge(manifest.entries)
+      this.#mergePlan =
+        manifest === null ? null : planMerge(manifest.entries, manifest.compacted?.end)
     }
     return this.#mergePlan !== null
   }
@@ -204,7 +231,7 @@ export class Uploader {
   async mergeOnce(): Promise<readonly SegmentEntry[]> {
     const { crypto, store, memory: sending, readMemory: reading } = this.#deps
     const manifest = await this.#archive.load()
-    const plan = planMerge(manifest.entries)
+    const plan = planMerge(manifest.entries, manifest.compacted?.end)
     if (plan === null) return []
     const merged = manifest.entries.slice(plan.from, plan.to)
     const identity = this.#archive.owner

@@ -45,6 +45,19 @@ describe('TieredUpstream', () => {
     expect(brokers.readFrom[0]).toBe(stage.end)
   })
 
+  test('reads a compacted topic from the brokers, and from the bucket only without them', async () => {
+    const topic = await brokers.topic('orders')
+    const settings = { 'cleanup.policy': 'compact' }
+    brokers.topic = () => Promise.resolve(topic && { ...topic, settings })
+    const asked = { from: 0, bytesMax: 1, waitMs: 0 }
+    ;(await upstream.read(ORDERS, asked)).release()
+    expect(brokers.readFrom).toEqual([0])
+    await stage.stop()
+    const read = await upstream.read(ORDERS, asked)
+    read.release()
+    expect(read.nextOffset).toBe(PER_BATCH)
+  })
+
   test('reports the log end to a reader that reaches the archive end', async () => {
     await stage.append()
     const asked = { from: stage.end - 1, bytesMax: 1, waitMs: 0 }

@@ -144,8 +144,7 @@ test(
   ),
 )
 
-// A known limit, see docs/transactions.md.
-test.fails(
+test(
   'An archive that two leaders began from differently compacted logs hides aborted records',
   compacted({ settings: lazyThird, replicas: [3, 1, 2] }, async (model) => {
     const { cluster, topic } = model.it

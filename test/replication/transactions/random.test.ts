@@ -9,7 +9,8 @@ import { COMPACTED, Model, SETTINGS, TIERED } from './model.ts'
 
 const FIRST = Number(process.env['SIM_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['SIM_SEEDS'] ?? 6) }, (_, i) => FIRST + i)
-const KINDS = [{}, TIERED, COMPACTED]
+const ARCHIVED = { ...COMPACTED, ...TIERED, 'max.compaction.lag.ms': '2000' }
+const KINDS = [{}, TIERED, COMPACTED, {}, TIERED, ARCHIVED]
 const ROUNDS = 8
 const PRODUCERS = 4
 
@@ -117,7 +118,7 @@ for (const seed of SEEDS) {
   const steps = async (it: Scenario): Promise<void> => {
     const run = new Run(it)
     const { model } = run
-    model.isCompacted = configs === COMPACTED
+    model.isCompacted = 'cleanup.policy' in configs
     for (let round = 0; round < ROUNDS; round++) {
       await run.traffic()
       await run.pick(run.faults)()

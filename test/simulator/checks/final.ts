@@ -9,6 +9,7 @@ import type { Partition, Run } from '../run.ts'
 import { setConfig } from '../workload/admin.ts'
 import { unpadded } from '../workload/consumer.ts'
 import type { TransactionWorkload } from '../workload/transactions/workload.ts'
+import { compareBucket } from './bucket.ts'
 import { eventually } from './liveness.ts'
 import { compareReplica, membersOf } from './replicas.ts'
 
@@ -41,6 +42,7 @@ export async function checkFinalState(
   for (const [partition, records] of contents) {
     for (const machine of membersOf(run, partition))
       await compareReplica(run, machine, partition, records)
+    if (partition.topic.plan.isArchived === true) await compareBucket(run, partition, records)
     const deleted = [...partition.deletions.values()].reduce((sum, count) => sum + count, 0)
     if (records.filter(({ isTombstone }) => isTombstone).length < deleted)
       run.count('expired tombstone')
@@ -50,12 +52,13 @@ export async function checkFinalState(
 /** Yields the uploads and deletions that are still due. */
 function* backgroundWork({ cluster, image, lost, partitions, topics }: Run): Generator<string> {
   for (const { topic, index, name } of partitions) {
-    if (topic.plan.storage !== 'tiered') continue
+    const { storage, isArchived = false } = topic.plan
+    if (storage !== 'tiered' && !isArchived) continue
     for (const { broker } of cluster.running) {
       const leader = broker.partitions?.byId(topic.topicId)?.replicas[index]?.leader
       if (leader === undefined) continue
       const archivedEnd = Math.max(leader.tier?.archivedEnd ?? 0, leader.log.logStart)
-      if (archivedEnd < leader.log.active.base)
+      if (archivedEnd < (isArchived ? leader.log.nextOffset : leader.log.active.base))
         yield `${name} is archived only below ${archivedEnd}`
     }
   }

@@ -127,7 +127,7 @@ describe('decodeHead()', () => {
     const error = decodeError(readHead, flipped(golden, 4 * 8 + 1))
     expect(error).toMatchObject({ kind: 'refused' })
     expect(error?.message).toBe(
-      'Cannot read a manifest of format 513: this version reads up to 1; ' +
+      'Cannot read a manifest of format 513: this version reads up to 2; ' +
         'use the newer Stratalog that wrote it',
     )
   })

@@ -1,0 +1,92 @@
+// Writes the archived segments of a compacted partition to the disk of a restored broker.
+// Compaction and table indexes read only the local log. An object may begin with offsets that an
+// earlier one has, so each file gets the batches of its entry and a new trailer.
+import { concatBytes } from '../../base/bytes.ts'
+import { OperatingError } from '../../base/errors.ts'
+import { MiB, offset, type Offset } from '../../base/units.ts'
+import { Semaphore } from '../../flow/semaphore.ts'
+import { sealTrailer } from '../../log/segment/sealed-segment.ts'
+import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
+import { segmentPath } from '../../log/segment/segment.ts'
+import { AbortedList } from '../../log/state/aborted.ts'
+import type { Crypto } from '../../ports/crypto.ts'
+import type { Disk } from '../../ports/disk.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
+import * as header from '../../record/header.ts'
+import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
+import type { Manifest } from '../manifest/manifest.ts'
+import { BlockReader } from '../read/block-reader.ts'
+import type { PageCache } from '../read/page-cache.ts'
+import { UNPOOLED_MEMORY } from '../read/read-memory.ts'
+import { readTrailer } from '../repair/survey.ts'
+import { ArchiveCopy } from './archive-copy.ts'
+
+/** Dependencies of `downloadSegments`. */
+export interface DownloadPorts {
+  readonly disk: Disk
+  readonly store: ObjectStore
+  readonly crypto: Crypto
+  readonly pages: PageCache
+}
+
+const IN_FLIGHT_BYTES = 64 * MiB
+
+/**
+ * Writes and syncs the segments of `manifest` below `end`. The partition's directory must exist.
+ * Throws `corrupt` or `absent` if an object is damaged.
+ */
+export async function downloadSegments(
+  ports: DownloadPorts,
+  manifest: Manifest,
+  end: Offset,
+): Promise<void> {
+  const inFlightBytes = new Semaphore({ unitsMax: IN_FLIGHT_BYTES, waitersMax: 64 })
+  const reading = { crypto: ports.crypto, memory: UNPOOLED_MEMORY, cache: null, inFlightBytes }
+  const blocks = new BlockReader(reading, { aheadBytesMax: 0 })
+  const copy = new ArchiveCopy({ ...ports, blocks }, manifest)
+  for (const entry of await copy.entries()) {
+    if (entry.end > manifest.logStart && entry.base < end) await download(ports, copy, entry)
+  }
+}
+
+async function download(
+  { disk, store, crypto }: DownloadPorts,
+  copy: ArchiveCopy,
+  entry: SegmentEntry,
+): Promise<void> {
+  const { manifest } = copy
+  const trailer = await readTrailer(crypto, { store, identity: manifest, entry })
+  if (trailer === null) {
+    const key = entryKey(manifest, entry)
+    throw new OperatingError('corrupt', `Cannot restore ${key}: it is missing or damaged`)
+  }
+  const { footer, producers } = trailer
+  // The log start may be inside a batch, which must stay whole.
+  const base = entry.base <= manifest.logStart ? entry.objectBase : entry.base
+  const builder = new SegmentBuilder(base, crypto)
+  const identity = { topicId: manifest.topicId, index: manifest.partition }
+  const file = await disk.open(segmentPath(identity, base), { mode: 'create' })
+  try {
+    let hasHoles = footer.compacted
+    for await (const batches of copy.batches(entry, entry.base)) {
+      const position = builder.dataLength
+      const kept = batches.filter((batch) => header.uncheckedBaseOffset(batch, 0) >= base)
+      for (const batch of kept) {
+        hasHoles ||= header.uncheckedBaseOffset(batch, 0) > builder.endOffset
+        builder.append(batch, 0, batch.length)
+      }
+      if (kept.length > 0) await file.writeBehind(position, concatBytes(kept))
+    }
+    const aborted = new AbortedList()
+    for (const span of trailer.aborted.spans) if (span.lastOffset >= base) aborted.push(span)
+    const cleanedTo = offset(Math.max(footer.cleanedTo, base))
+    const compacted = { endOffset: entry.end, cleanedTo, maxEpoch: footer.maxEpoch }
+    hasHoles ||= builder.endOffset < entry.end
+    const lineage = trailer.lineage.slice(base, entry.end)
+    const input = { builder, aborted, lineage, producers, ...(hasHoles && { compacted }) }
+    await file.writeBehind(builder.dataLength, new Uint8Array(sealTrailer(crypto, input)))
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}

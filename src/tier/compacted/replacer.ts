@@ -1,0 +1,222 @@
+// Replaces a partition's archive with the leader's compacted log. It uploads the segments that the
+// bucket lacks and swaps all entries in one head write, so readers and mirrors see the old archive
+// or the new one. rules.ts decides when.
+//
+//   roll ──▶ wait until the log is stable up to the roll ──▶ upload ──▶ swap
+//
+// Compaction has removed records because of later ones. The new archive reaches the end that the
+// log had after that, so it has those later records and the markers of their transactions.
+// Compaction pauses meanwhile. A retry reuses the finished uploads.
+import { must } from '../../base/assert.ts'
+import { equalBytes } from '../../base/bytes.ts'
+import { offset, type Offset } from '../../base/units.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
+import { compactedEnd } from '../../log/compaction/purge-offset.ts'
+import type { PartitionLog } from '../../log/partition/partition-log.ts'
+import type { Segment } from '../../log/segment/segment.ts'
+import { trimmed, withLineage } from '../manifest/change.ts'
+import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
+import { archiveEnd, type Compacted, type Manifest } from '../manifest/manifest.ts'
+import { allEntries, type LoadPage } from '../read/locate.ts'
+import { unlessDamaged } from '../read/page-cache.ts'
+import type { PartitionArchive } from '../upload/partition-archive.ts'
+import type { SegmentObject } from '../upload/segment-object.ts'
+import { isWorthReplacing, mayAppend, withMark } from './rules.ts'
+
+/** The uploader, as a Replacer uses it. */
+export interface ReplacerDeps {
+  readonly loadPage: LoadPage
+  /** Throws `closed` once the leader's epoch has ended. */
+  check(): void
+  /** Opens a local segment for `use`. Returns null if it has left the log. */
+  open<T>(segment: Segment, use: (object: SegmentObject) => Promise<T>): Promise<T | null>
+  /** Uploads an object under a new key, which it adds to `pending`. */
+  put(object: SegmentObject, base: Offset, pending: Set<string>): Promise<SegmentEntry>
+}
+
+/** Maximum concurrent uploads per partition. */
+const CONCURRENCY = 4
+
+/** Replaces one partition's archive. */
+export class Replacer {
+  /** Keys of uploads that are not yet in the manifest. */
+  readonly pending: Set<string> = new Set()
+  readonly #deps: ReplacerDeps
+  readonly #log: PartitionLog
+  readonly #archive: PartitionArchive
+  readonly #uploaded = new Map<Segment, SegmentEntry>()
+  /** Keys of damaged objects. The log has their records. */
+  readonly #damaged = new Set<string>()
+  /** The end to reach. It holds while `first` is in the log, which every compaction replaces. */
+  #goal: { readonly first: Segment; readonly end: Offset } | null = null
+
+  constructor(deps: ReplacerDeps, log: PartitionLog, archive: PartitionArchive) {
+    this.#deps = deps
+    this.#log = log
+    this.#archive = archive
+  }
+
+  /** Whether the log is or was compacted, and is all on this disk. */
+  #applies({ compacted }: Manifest): boolean {
+    const { settings, logStart, localStart, purgeOffset } = this.#log
+    if (logStart < localStart) return false
+    return settings.compaction !== null || compacted !== undefined || purgeOffset.cleanedTo > 0
+  }
+
+  /** Whether the log cannot continue the archive. */
+  isRequired(manifest: Manifest): boolean {
+    return this.#applies(manifest) && !mayAppend(this.#log, manifest)
+  }
+
+  /** Whether `step` has something to do. */
+  isDue(manifest: Manifest): boolean {
+    if (this.isRequired(manifest)) return true
+    const log = this.#log
+    const { compaction } = log.settings
+    if (compaction === null || !this.#applies(manifest)) return false
+    const at = { cleanedTo: compactedEnd(log), nowMs: log.host.clock.wallMs() }
+    const { lagMaxMs } = compaction
+    return this.#damaged.size > 0 || isWorthReplacing(log, manifest, { ...at, lagMaxMs })
+  }
+
+  /** Has the next replacement upload the records of the object `key` again. */
+  reportDamage(key: string): void {
+    if (this.#log.settings.compaction !== null) this.#damaged.add(key)
+  }
+
+  /** Gives up the unfinished replacement, if any. Its uploads become orphans. */
+  forget(): void {
+    this.#goal = null
+    this.#uploaded.clear()
+    this.pending.clear()
+  }
+
+  /**
+   * Replaces the archive if the log is ready. Offsets below `limit` are committed and stable.
+   * Returns the new objects, or null if the archive is unchanged. Throws like Uploader.step().
+   */
+  async step(manifest: Manifest, limit: Offset): Promise<readonly SegmentEntry[] | null> {
+    const log = this.#log
+    const segments = this.#readySegments(limit)
+    if (segments === null || (segments.at(-1)?.end ?? 0) < archiveEnd(manifest)) return null
+    // A truncation or repair takes the turn back.
+    const turn = { abort: (): Promise<void> => Promise.resolve(release()) }
+    const release = (): void => {
+      if (log.compacting === turn) log.compacting = null
+    }
+    log.compacting = turn
+    try {
+      const entries = await this.#upload(manifest, segments)
+      const isSwapped = await this.#swap(manifest, segments, entries, () => log.compacting === turn)
+      if (!isSwapped) return null
+      const added = entries.filter((entry) => this.pending.has(entryKey(manifest, entry)))
+      this.forget()
+      this.#damaged.clear()
+      return added
+    } finally {
+      release()
+    }
+  }
+
+  /** The segments up to the goal, or null while they are not all sealed and stable. */
+  #readySegments(limit: Offset): Segment[] | null {
+    const log = this.#log
+    const isDamaged = log.host.damage.has(log.identity)
+    if (log.compacting !== null || log.isTruncating || isDamaged) return null
+    const first = must(log.segments[0], 'A log has a segment')
+    if (this.#goal?.first !== first) {
+      log.roll()
+      this.#goal = { first, end: log.nextOffset }
+    }
+    const ready: Segment[] = []
+    for (const segment of log.segments) {
+      if (segment.sealed === null || segment.end > limit) break
+      if (segment.end > log.logStart) ready.push(segment)
+    }
+    return (ready.at(-1)?.end ?? 0) >= this.#goal.end ? ready : null
+  }
+
+  /** Returns an entry for each segment that is still in the log. */
+  async #upload(manifest: Manifest, segments: readonly Segment[]): Promise<SegmentEntry[]> {
+    const deps = this.#deps
+    const archived = await unlessDamaged(allEntries(manifest, deps.loadPage), [])
+    const intact = archived.filter((entry) => !this.#damaged.has(entryKey(manifest, entry)))
+    const byEnd = new Map(intact.map((entry) => [entry.end, entry]))
+    const found = new Map(this.#uploaded)
+    this.#uploaded.clear()
+    this.pending.clear()
+    for (const segment of segments) {
+      const entry = found.get(segment)
+      if (entry === undefined) continue
+      this.#uploaded.set(segment, entry)
+      this.pending.add(entryKey(manifest, entry))
+    }
+    const missing = segments.filter((segment) => !found.has(segment))
+    await forEachConcurrent(missing, CONCURRENCY, async (segment) => {
+      await deps.open(segment, async (object) => {
+        const same = await unchanged(object, byEnd.get(segment.end))
+        const entry = same ?? (await deps.put(object, segment.base, this.pending))
+        found.set(segment, entry)
+        if (same === null) this.#uploaded.set(segment, entry)
+      })
+    })
+    return segments.flatMap((segment) => found.get(segment) ?? [])
+  }
+
+  async #swap(
+    planned: Manifest,
+    segments: readonly Segment[],
+    entries: readonly SegmentEntry[],
+    hasTurn: () => boolean,
+  ): Promise<boolean> {
+    const log = this.#log
+    const { end } = must(segments.at(-1), 'A replacement has a segment')
+    let isSwapped = false
+    await this.#archive.change((current) => {
+      this.#deps.check()
+      // Retention may have deleted the oldest segments meanwhile.
+      const logStart = offset(Math.max(log.logStart, current.logStart))
+      const live = segments.filter((segment) => segment.end > logStart)
+      const kept = entries.filter((entry) => entry.end > logStart)
+      const isIntact = kept.length === live.length && live.every(({ removed }) => !removed)
+      isSwapped = isIntact && hasTurn() && !current.isCopy && hasSameObjects(current, planned)
+      if (!isSwapped) return null
+      const compacted = this.#compacted(current, end)
+      const next = { ...current, pages: [], entries: kept, ...(compacted && { compacted }) }
+      const lineage = log.state.lineage.slice(kept[0]?.base ?? logStart, end).entries()
+      return withLineage(trimmed(next, logStart).manifest, lineage)
+    })
+    return isSwapped
+  }
+
+  /** A topic that is no longer compacted gets no marks, because older brokers may archive it. */
+  #compacted({ compacted }: Manifest, end: Offset): Compacted | undefined {
+    const log = this.#log
+    const { compaction } = log.settings
+    if (compaction === null && compacted === undefined) return undefined
+    const mark = { cleanedTo: compactedEnd(log), atMs: Math.floor(log.host.clock.wallMs()) }
+    const marks = withMark(compacted?.marks ?? [], mark, compaction?.deleteRetentionMs ?? 0)
+    return { end, purgedTo: Math.min(log.purgeOffset.cleanedTo, end), marks }
+  }
+}
+
+/** Returns `entry` if its object has the batches and transactions of `object`, or else null. */
+async function unchanged(
+  object: SegmentObject,
+  entry: SegmentEntry | undefined,
+): Promise<SegmentEntry | null> {
+  const { baseOffset, dataLength } = object.footer
+  if (entry?.objectBase !== baseOffset || entry.dataLength !== dataLength) return null
+  await object.complete()
+  const own = object.entry({ ...entry, base: baseOffset })
+  // Equal batches may come with different lists of aborted transactions.
+  const isSame = equalBytes(own.root, entry.root) && own.stable === entry.stable
+  return isSame && !own.hasAborted && !entry.hasAborted ? { ...entry, base: baseOffset } : null
+}
+
+/** The orphan collector rewrites a head without changing it. */
+function hasSameObjects(a: Manifest, b: Manifest): boolean {
+  const names = ({ pages, entries }: Manifest): string =>
+    [...pages.map(({ hash }) => hash), ...entries.map(({ nonce }) => nonce)].join()
+  return names(a) === names(b)
+}
