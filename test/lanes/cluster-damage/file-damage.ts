@@ -23,10 +23,11 @@ const CUT_PROGRESS_MS = 10_000
 
 type Comeback = () => void
 
-function snapshotOf(data: string): Snapshot {
+function snapshotOf(data: string, prefix = ''): Snapshot {
   const paths = readdirSync(data, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name))
+    .filter((path) => relative(data, path).startsWith(prefix))
   return new Map(paths.sort().map((path) => [relative(data, path), readFileSync(path)]))
 }
 
@@ -50,8 +51,8 @@ export class FileDamage {
     this.#prng = prng
   }
 
-  /** Damages a file of `victim`. Resolves when all brokers are started again. */
-  async strike(victim: number, load: Load): Promise<void> {
+  /** Damages a file of `victim` whose path has `prefix`. Resolves when all are started again. */
+  async strike(victim: number, load: Pick<Load, 'progress'>, prefix = ''): Promise<void> {
     const brokers = this.#brokers
     const prng = this.#prng
     const [lagging = 0, witness = 0] = sample(prng, brokers.ids, 3).filter((id) => id !== victim)
@@ -67,7 +68,7 @@ export class FileDamage {
     brokers.tolerateExits(victim)
     await this.#whileStill(victim, () => {
       const damage = must(
-        drawCorruption(prng, snapshotOf(this.#dataOf(victim)), earlier),
+        drawCorruption(prng, snapshotOf(this.#dataOf(victim), prefix), earlier),
         'A broker has files',
       )
       apply(this.#dataOf(victim), damage)

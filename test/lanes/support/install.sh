@@ -27,7 +27,8 @@ build_go_programs() {
   mkdir -p "$STORES/bin" &&
     install_go versitygw "$VERSITYGW" &&
     install_go fake-gcs-server "$FAKE_GCS" &&
-    go -C "$root/test/lanes/go" build -mod=readonly -o /dev/null .
+    go -C "$root/test/lanes/go" build -mod=readonly -o /dev/null . &&
+    go -C "$root/test/lanes/cluster-tables" build -mod=readonly -o /dev/null .
 }
 
 # A download may fail once.
