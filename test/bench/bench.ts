@@ -39,7 +39,7 @@ export interface Bench {
 export interface Row {
   readonly name: string
   readonly title: string
-  run(bench: Bench): Promise<Pick<RowReport, 'figures' | 'checks' | 'skipped'>>
+  run(bench: Bench): Promise<Pick<RowReport, 'figures' | 'stores' | 'checks' | 'skipped'>>
   /** Stops the servers that consecutive rows with this same function share. */
   readonly release?: () => Promise<void>
 }

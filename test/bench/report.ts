@@ -15,6 +15,17 @@ export interface Figures {
   readonly loadedMib: number | null
 }
 
+/** The key-value stores of the table rows, in the order in which they take turns. */
+export const STORES = ['ours', 'etcd', 'nats'] as const
+
+/** The name of one store. */
+export type StoreName = (typeof STORES)[number]
+
+/** The figures of one store. CPU times are for each operation. */
+export type StoreFigures = Readonly<
+  Record<'perSecond' | 'p99Ms' | 'serverCpuUs' | 'clientCpuUs', number>
+>
+
 /** A measured value and its limit. */
 export interface Check {
   readonly what: string
@@ -31,6 +42,7 @@ export interface RowReport {
   readonly name: string
   readonly title: string
   readonly figures: Partial<Record<System, Figures>>
+  readonly stores?: Partial<Record<StoreName, StoreFigures>>
   readonly checks: readonly Check[]
   /** The reason why the row did not run. */
   readonly skipped?: string
@@ -82,11 +94,38 @@ const HEAD = [
   ...['CPU ms/MiB bare · ours · Kafka', 'RSS MiB idle → loaded', 'Targets'],
 ]
 
-/** The table as Markdown, one line a row. */
+const STORE_COLUMNS = {
+  perSecond: 'Keys/s',
+  p99Ms: 'p99 ms',
+  serverCpuUs: 'Server CPU µs/key',
+  clientCpuUs: 'Client CPU µs/key',
+} satisfies Record<keyof StoreFigures, string>
+
+const STORE_HEAD = [
+  'Row',
+  ...Object.values(STORE_COLUMNS).map((title) => `${title} ours · etcd · NATS`),
+  'Targets',
+]
+
+/** The results as Markdown, one line a row. Rows that compare stores get a second table. */
 export function markdown(reports: readonly RowReport[]): string {
-  const lines = reports.map((report) => `| ${cells(report).join(' | ')} |`)
-  return [`| ${HEAD.join(' | ')} |`, `|${HEAD.map(() => '---|').join('')}`, ...lines].join('\n')
+  const table = (head: readonly string[], rows: readonly string[][]): string[] => {
+    const [first, ...lines] = [head, ...rows].map((row) => `| ${row.join(' | ')} |`)
+    return rows.length === 0 ? [] : [[first, `|${'---|'.repeat(head.length)}`, ...lines].join('\n')]
+  }
+  return [
+    ...table(HEAD, reports.filter(({ stores }) => stores === undefined).map(cells)),
+    ...table(STORE_HEAD, reports.filter(({ stores }) => stores !== undefined).map(storeCells)),
+  ].join('\n\n')
 }
+
+const storeCells = ({ name, title, stores, checks }: RowReport): string[] => [
+  `\`${name}\` ${title}`,
+  ...(Object.keys(STORE_COLUMNS) as (keyof StoreFigures)[]).map((column) =>
+    STORES.map((store) => formatNumber(stores?.[store]?.[column] ?? null)).join(' · '),
+  ),
+  checks.map(checkText).join('; '),
+]
 
 function cells(report: RowReport): string[] {
   const { bare, ours, kafka } = report.figures

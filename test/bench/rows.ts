@@ -25,6 +25,8 @@ import { consumerTool, producerTool } from './measures/tools.ts'
 import { partitionsRow } from './measures/partitions.ts'
 import { produceRow } from './measures/produce.ts'
 import type { ProduceRow } from './measures/produce.ts'
+import { tableSizeRows } from './tables/size.ts'
+import { tableSpeedRows } from './tables/speed.ts'
 import type { AckAfter } from './targets/target.ts'
 
 const ONE = { connections: 1, depth: 8 }
@@ -129,4 +131,6 @@ export const ROWS: readonly Row[] = [
   ...workloadRows,
   ...clusterStabilityRows,
   ...clusterScaleRows,
+  ...tableSpeedRows,
+  ...tableSizeRows,
 ]
