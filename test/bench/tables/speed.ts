@@ -1,4 +1,4 @@
-// Compares a table with etcd and NATS KV in alternating rounds. Consecutive rows share the clusters.
+// Compares a table with etcd and NATS KV in alternating rounds. Consecutive rows share them.
 // `--systems ours` leaves the peers out.
 import type { Bench, Row } from '../bench.ts'
 import { atLeast, formatNumber, median, STORES } from '../report.ts'
