@@ -303,7 +303,7 @@ test.each(SEEDS)('The bucket always has a past state of the log under faults, se
           // Most of these kills interrupt a replacement.
           const leader = cluster.machine(it.metadata.leader)
           const untilMs = cluster.nowMs + 1000
-          const isBusy = () => it.replica(leader.id)?.log.compacting != null
+          const isBusy = () => Boolean(it.replica(leader.id)?.log.compacting)
           await cluster.until(() => isBusy() || cluster.nowMs > untilMs)
           await cluster.sleep(prng.below(100))
           if (round % 4 === 1) leader.kill()

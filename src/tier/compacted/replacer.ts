@@ -100,7 +100,12 @@ export class Replacer {
     const segments = this.#readySegments(limit)
     if (segments === null || (segments.at(-1)?.end ?? 0) < archiveEnd(manifest)) return null
     // A truncation or repair takes the turn back.
-    const turn = { abort: (): Promise<void> => Promise.resolve(release()) }
+    const turn = {
+      abort: (): Promise<void> => {
+        release()
+        return Promise.resolve()
+      },
+    }
     const release = (): void => {
       if (log.compacting === turn) log.compacting = null
     }

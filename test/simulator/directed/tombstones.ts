@@ -192,7 +192,8 @@ export const TOMBSTONES: Scenarios = {
       await alter(cluster, it.topic.name, evicting)
       await churn(it)
       await cluster.until(() => (it.replica(2)?.log.localStart ?? 0) > 1)
-      assert.deepEqual(await recordsOfKey(it), [KEY, 'tombstone'])
+      // The compacted log has replaced the archive.
+      assert.deepEqual(await recordsOfKey(it), ['tombstone'])
     },
   ),
 
