@@ -27,6 +27,8 @@ export interface TableInfo extends TableDefinition {
   readonly keys: number
   readonly progress: number
   readonly indexProgress: Readonly<Record<string, number>>
+  /** Why an existing topic cannot become a table. */
+  readonly problem?: string
 }
 
 /** Options of all calls of a table. */

@@ -117,8 +117,9 @@ export const TABLES: Cases = {
     await jsonOf(await define({ historyMs: 1000 }))
     const expected = { partitions: 3, historyMs: 1000, indexes: { n: '$.n' } }
     expect(await jsonOf(await define({ indexes: { n: '$.n' } }))).toMatchObject(expected)
-    expect(await open.getJson(`${path}/keys/k`)).toEqual({ n: 1 })
-    expect(await open.getJson(path)).toMatchObject({ ...expected, keys: 1 })
+    const read = async (): Promise<string> => (await open.get(`${path}/keys/k`)).text()
+ await expect.poll(read, { timeout: 60_000 }).toBe('{"n": 1}')
+    await expect.poll(() => open.getJson(path), { timeout: 60_000 }).toMatchObject({ ...expected, keys: 1 })
     expect(await open.getJson('/v1/tables')).toContainEqual(await jsonOf(await define({})))
     expect(await typeOf(define({ partitions: 4 }), 409)).toBe('table-differs')
     await jsonOf(await define({ indexes: { n: "$.n' --" } }), 400)

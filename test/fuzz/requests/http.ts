@@ -56,6 +56,8 @@ const TIMES = ['0', '2024-01-01T00:00:00Z', '+275760-09-13T00:00:00Z', '0000-01-
 const PLAUSIBLE: Readonly<Record<string, readonly string[]>> = {
   path: ['s1', 's1', 's2', 'a/s3'],
   group: ['g1'],
+  table: ['ordered', 'siblings'],
+  key: ['a', 'b', 'a/b'],
   grants: ['read:plain'],
   partitions: ['0', '0,1', '0,0', '2147483648'],
   from: ['earliest', 'latest', '-5', ...TIMES],
@@ -164,6 +166,10 @@ class Run {
         const body = JSON.stringify({ partitions: 2, replicas: 1, settings })
         const headers = { 'content-type': 'application/json' }
         await this.#send({ method: 'PUT', path: `/v1/topics/${name}`, headers, body })
+      }
+      for (const conflicts of PLAUSIBLE['table'] ?? []) {
+        const body = JSON.stringify({ partitions: 2, replicas: 1, conflicts, historyMs: 60_000 })
+        await this.#send({ method: 'PUT', path: `/v1/tables/${conflicts}`, body })
       }
       await this.#forgeNote(round + 1)
       const left = [
