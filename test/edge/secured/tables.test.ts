@@ -37,6 +37,8 @@ describe.each<[string, string, () => Door]>([
   const grant = async (operation: number): Promise<void> => {
     await stage.add({ principal: `User:${user}`, resourceName: user, operation })
     stage.advance()
+    // Only the first request waits for a gateway's new policy.
+    await status('GET /v1/tables')
   }
 
   test('needs Create for a new table and AlterConfigs for a change', async () => {

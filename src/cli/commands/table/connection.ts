@@ -32,6 +32,10 @@ export const withUrl = (command: Command): Command =>
       .helpGroup('Connection:'),
   )
 
+const LOGINS =
+  'pass a valid --user and --password-file, or a key or token in --token-file. A certificate ' +
+  "needs the broker's listener.name.http.ssl.client.auth"
+
 /** `JSON.rawJSON` is newer than the type library. */
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
 
@@ -102,6 +106,9 @@ export async function withTable<Result>(
       })
     return await work({ transport, table, path: `/v1/tables/${encodeURIComponent(name)}` })
   } catch (error) {
+    if (error instanceof StratalogError && error.status === 401) {
+ throw new OperatingError('refused', `Cannot log in at ${url}: ${LOGINS}`, error)
+}
     if (!(error instanceof UnknownOutcomeError)) throw error
     throw new OperatingError('fenced', `The write may have happened. ${error.detail}`, error)
   } finally {
