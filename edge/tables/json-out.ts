@@ -1,5 +1,5 @@
 // Encodes entries as JSON. A value appears in one of three members: `value` holds JSON exactly as
-// it was written, `text` holds other UTF-8, and `base64` the rest. A batch accepts the same members.
+// it was written, `text` holds other UTF-8, and `base64` the rest. A batch accepts the same.
 import { toBase64 } from '../../src/base/base64.ts'
 import type { Entry, Page, Value } from '../../src/ports/gateway/tables.ts'
 import { bytesJson, textOf } from '../json/records-out.ts'

@@ -1,4 +1,4 @@
-// Parses the URL and the headers of a table request. A key is the rest of the path, percent-encoded.
+// Parses the URL and headers of a table request. A key is the rest of the path, percent-encoded.
 // URLs cannot carry "." and "..", or bytes that are not UTF-8, so `?encoding=base64url` exists.
 import type { Context } from 'hono'
 import { fromBase64 } from '../../src/base/base64.ts'

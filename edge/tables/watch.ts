@@ -135,7 +135,10 @@ class WatchStream implements PushStream {
   async #read(): Promise<void> {
     this.#isReading = true
     const next = await this.#source.steps.next()
-    if (next.done === true) return this.finish()
+    if (next.done === true) {
+      this.finish()
+      return
+    }
     const { entries, isCurrent, cursor } = next.value
     // A line break would end the event. In JSON it can only be white space.
     const member = entriesMember(entries).replaceAll(/[\r\n]/g, ' ')

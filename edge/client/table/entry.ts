@@ -1,5 +1,5 @@
-// Converts a table's keys, values and entries to and from the gateway's JSON. A Uint8Array is stored
-// as it is, and any other value as JSON.
+// Converts a table's keys, values and entries to and from the gateway's JSON. A Uint8Array is
+// stored as it is, and any other value as JSON.
 import { bytesOf, toJson } from '../records.ts'
 
 /** A key of 1 to 4,096 bytes. A key that is read is a string unless it is not UTF-8. */

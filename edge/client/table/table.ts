@@ -93,7 +93,10 @@ interface PageJson {
   readonly cursor: string | null
 }
 
-type Paging = { readonly limit: number; readonly cursor: string | undefined }
+interface Paging {
+  readonly limit: number
+  readonly cursor: string | undefined
+}
 
 /** The path of all writes. */
 const BATCH = '/batch'
@@ -254,7 +257,7 @@ export class Table<T> {
   /** Yields the current entries and then each change. It reconnects without a gap. */
   async *watch(options: WatchOptions = {}): AsyncGenerator<Version<T>> {
     const { consistency, reviver } = this.#options
-    const signal = AbortSignal.any([options.signal, this.#options.signal].filter((one) => !!one))
+    const signal = AbortSignal.any([options.signal ?? [], this.#options.signal ?? []].flat())
     let { cursor } = options
     for (let retries = 0; !signal.aborted; retries++) {
       let stream: OpenResponse | undefined

@@ -118,8 +118,10 @@ export const TABLES: Cases = {
     const expected = { partitions: 3, historyMs: 1000, indexes: { n: '$.n' } }
     expect(await jsonOf(await define({ indexes: { n: '$.n' } }))).toMatchObject(expected)
     const read = async (): Promise<string> => (await open.get(`${path}/keys/k`)).text()
- await expect.poll(read, { timeout: 60_000 }).toBe('{"n": 1}')
-    await expect.poll(() => open.getJson(path), { timeout: 60_000 }).toMatchObject({ ...expected, keys: 1 })
+    await expect.poll(read, { timeout: 60_000 }).toBe('{"n": 1}')
+    await expect
+      .poll(() => open.getJson(path), { timeout: 60_000 })
+      .toMatchObject({ ...expected, keys: 1 })
     expect(await open.getJson('/v1/tables')).toContainEqual(await jsonOf(await define({})))
     expect(await typeOf(define({ partitions: 4 }), 409)).toBe('table-differs')
     await jsonOf(await define({ indexes: { n: "$.n' --" } }), 400)
@@ -148,6 +150,12 @@ export const TABLES: Cases = {
     await table.delete('a')
     expect((await watch.next()).value).toMatchObject({ deleted: true })
     await watch.return(undefined)
+    const socket = new WebSocket(`${open.url.replace('http', 'ws')}${path}/watch?prefix=c`)
+    const message = await new Promise<MessageEvent<string>>(
+      (resolve) => (socket.onmessage = resolve),
+    )
+    socket.close()
+    expect(JSON.parse(message.data)).toMatchObject({ data: { entries: [{ key: 'c' }] } })
     const [first] = await listOf(table.history('a', { limit: 1 }))
     expect(await table.get('a', { revision: first?.revision })).toMatchObject({ value: { n: 0 } })
   },
@@ -164,6 +172,8 @@ export const TABLES: Cases = {
     await jsonOf(await put('other'), 400)
     await jsonOf(await put('k'))
     expect(await table.get('k')).toMatchObject({ values: [3] })
+    const change = '{"changes": [{"key": "late", "value": 1}]}'
+    await jsonOf(await open.post(`${path}/batch?mode=intake`, change), 202)
   },
 }
 

@@ -66,7 +66,7 @@ describe.each<[string, string, () => Door]>([
     expect(deleted).toEqual({ revision: expect.any(Number) as number })
     await grant(READ)
     expect(await revealing()).toEqual([412, 200, 200])
-    const changes = [...'abc'].map((key) => ({ key, value: { n: 2 } }))
+    const changes = ['a', 'b', 'c'].map((key) => ({ key, value: { n: 2 } }))
     expect(await status(`POST ${TABLE}/batch`, { changes })).toBe(200)
     const counted = await door(basic(user), `POST ${TABLE}/count`, { where: { n: 1 } })
     expect(await jsonOf(counted)).toEqual({ count: 3 })

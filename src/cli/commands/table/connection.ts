@@ -107,8 +107,8 @@ export async function withTable<Result>(
     return await work({ transport, table, path: `/v1/tables/${encodeURIComponent(name)}` })
   } catch (error) {
     if (error instanceof StratalogError && error.status === 401) {
- throw new OperatingError('refused', `Cannot log in at ${url}: ${LOGINS}`, error)
-}
+      throw new OperatingError('refused', `Cannot log in at ${url}: ${LOGINS}`, error)
+    }
     if (!(error instanceof UnknownOutcomeError)) throw error
     throw new OperatingError('fenced', `The write may have happened. ${error.detail}`, error)
   } finally {

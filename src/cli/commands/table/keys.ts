@@ -91,7 +91,8 @@ function getCommand(io: Io): Command {
             const options = { signal: io.stopped }
             const open = await transport.open(`${path}/keys/${encoded}${parameters}`, options)
             await io.out.write(new Uint8Array(await open.receive(open.response.arrayBuffer())))
-            return io.out.isTerminal ? await io.out.write('\n') : undefined
+            if (io.out.isTerminal) await io.out.write('\n')
+            return
           } catch (error) {
             if (!(error instanceof StratalogError)) throw error
             if (error.type.endsWith(':unknown-key')) throw missing
