@@ -1,5 +1,5 @@
 // The types that the parts of the table service share.
-import { OperatingError } from '../../base/errors.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { Consistency } from '../../ports/gateway/tables.ts'
@@ -37,4 +37,9 @@ export function tableOf(image: ClusterImage, settings: Settings, id: string): Ta
   if (topic === undefined) return null
   const spec = settings.topic(topic.configs).table
   return spec && { ...spec, id, name: topic.name, partitions: topic.partitions.size }
+}
+
+/** Rethrows a bug, and drops the failures after which the caller tries again. */
+export function ignoreExpected(error: unknown): void {
+  if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
 }

@@ -1,6 +1,5 @@
 // The table replicas of one broker. The set follows the metadata: each local replica of a table has
 // an index, and the files of all other indexes are deleted. A tick does the timed work.
-import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { holdersOf } from '../../cluster/image.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Cancel } from '../../ports/clock.ts'
@@ -9,15 +8,17 @@ import type { Replica } from '../../replication/replica.ts'
 import type { Table } from '../../table/entry.ts'
 import type { Target } from '../cluster-log/partition-lookup.ts'
 import { notLeading } from './barrier.ts'
-import { tableOf, type TablesDeps } from './context.ts'
+import { ignoreExpected, tableOf, type TablesDeps } from './context.ts'
 import { LAG_MAX } from './lane.ts'
 import type { TableMetrics } from './metrics.ts'
 import { TableReplica } from './replica.ts'
 
 /** The interval at which leaders delete expired keys. */
 const TICK_MS = 1000
-/** Each index drops old versions once in this many ticks. */
-const PRUNE_TICKS = 10
+/** The interval at which an index drops old versions. */
+const PRUNE_MS = 10_000
+/** An index without changes and without keys that expire soon is left alone for this long. */
+const IDLE_MS = 60_000
 /** The time limit of one sweep. The next tick continues it. */
 const SWEEP_MS = 5000
 /** An index that has failed for this long is reported. */
@@ -28,6 +29,9 @@ interface Held {
   /** The name of its index. */
   readonly name: string
   isBusy: boolean
+  prunedMs: number
+  /** The state in which the last sweep has found nothing to expire for IDLE_MS. */
+  idle: { readonly offset: number; readonly table: Table; readonly wallMs: number } | null
 }
 
 /** A topic that was no table for a while may have lost records, so the name has its log start. */
@@ -43,7 +47,6 @@ export class TableReplicas {
   readonly #closing = new Map<string, Promise<void>>()
   #engine: Promise<TableEngine> | null = null
   #hasOrphans = false
-  #ticks = 0
   #cancelTick: Cancel | null = null
 
   constructor(deps: TablesDeps, metrics: TableMetrics) {
@@ -174,7 +177,13 @@ export class TableReplicas {
     // Indexes from before a restart may belong to tables that are gone.
     this.#hasOrphans ||= this.#engine === null
     const added = new TableReplica(this.#deps, options)
-    this.#held.set(replica, { replica: added, name, isBusy: false })
+    this.#held.set(replica, {
+      replica: added,
+      name,
+      isBusy: false,
+      prunedMs: -Infinity,
+      idle: null,
+    })
     this.#steer(added)
     return added
   }
@@ -202,12 +211,14 @@ export class TableReplicas {
   #tick(): void {
     this.#cancelTick = this.#deps.ports.clock.after(TICK_MS, () => this.#tick())
     this.#follow()
-    let turn = this.#ticks++
+    const wallMs = this.#deps.ports.clock.wallMs()
     for (const held of this.#held.values()) {
-      this.#steer(held.replica)
-      const prunes = turn++ % PRUNE_TICKS === 0
-      if (held.isBusy || held.replica.applier.progress < 1) continue
-      this.#deps.supervisor.watch('sweep a table', this.#sweep(held, prunes))
+      const { idle, replica } = held
+      this.#steer(replica)
+      const isUnchanged = idle?.offset === replica.applier.offset && idle.table === replica.table
+      if (isUnchanged && Math.abs(wallMs - idle.wallMs) < IDLE_MS) continue
+      if (held.isBusy || replica.applier.progress < 1) continue
+      this.#deps.supervisor.watch('sweep a table', this.#sweep(held))
     }
   }
 
@@ -215,27 +226,36 @@ export class TableReplicas {
   #steer({ replica, applier }: TableReplica): void {
     const end = Math.max(replica.log.nextOffset, replica.core.state.inbound?.wholeAt ?? 0)
     const isBuilding = applier.progress < 1 && end - applier.offset > LAG_MAX
-    replica.setUnready(isBuilding || applier.failure !== null)
+    // A leader slows its writers down instead.
+    const isLagging = replica.leader === undefined && applier.lag > LAG_MAX
+    replica.setUnready(isBuilding || isLagging || applier.failure !== null)
   }
 
-  async #sweep(held: Held, prunes: boolean): Promise<void> {
+  async #sweep(held: Held): Promise<void> {
     const { replica } = held
+    const { applier, table } = replica
     const { clock } = this.#deps.ports
-    const deadlineMs = clock.monotonicMs() + SWEEP_MS
+    const [nowMs, wallMs] = [clock.monotonicMs(), clock.wallMs()]
+    const idle = { offset: applier.offset, table, wallMs }
     held.isBusy = true
     try {
-      if (prunes) await replica.applier.read((index) => index.prune(clock.wallMs()))
-      if (!replica.replica.view.isOpen) return
-      await replica.sweep({ consistency: 'linearizable', deadlineMs, isLast: false })
+      if (nowMs - held.prunedMs >= PRUNE_MS) {
+        held.prunedMs = nowMs
+        await applier.read((index) => index.prune(wallMs))
+      }
+      const soon = await applier.read((index) => index.expired(wallMs + IDLE_MS, 1))
+      held.idle = soon.length === 0 ? idle : null
+      if (soon.length === 0 || !replica.replica.view.isOpen) return
+      await replica.sweep({
+        consistency: 'linearizable',
+        deadlineMs: nowMs + SWEEP_MS,
+        isLast: false,
+      })
     } catch (error) {
+      // The next tick tries again, and a failing index reports itself.
       ignoreExpected(error)
     } finally {
       held.isBusy = false
     }
   }
-}
-
-/** The next tick tries again, and a failing index reports itself. */
-function ignoreExpected(error: unknown): void {
-  if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
 }

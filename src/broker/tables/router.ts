@@ -255,6 +255,7 @@ export class TableRouter {
       else end()
     }
     this.#watchers.add(check)
+    check()
     const items = sent.map(({ item }) => item) as Input<Item<Q>>[]
     void member.peers
       .call(method, to, { items }, { deadlineMs: ports.clock.monotonicMs() + CALL_MS })

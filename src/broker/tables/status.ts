@@ -12,7 +12,7 @@ import type { Table } from '../../table/entry.ts'
 import { partitionOf } from '../../table/record.ts'
 import type { Field } from '../../wire/schema.ts'
 import { notLeading } from './barrier.ts'
-import type { Attempt, TablesDeps } from './context.ts'
+import { ignoreExpected, type Attempt, type TablesDeps } from './context.ts'
 import type { TableReplica } from './replica.ts'
 import type { Invoke, TableRouter } from './router.ts'
 
@@ -111,7 +111,8 @@ export class Statuses {
       all.reduce((sum, status) => sum + share(status), 0) / all.length
     const progress = mean((status) => status.progress)
     if (mark !== undefined && progress === 1) {
-      await member.controller.setProperty(uncheckedMark(id), mark, null)
+      // Without a controller, the next request asks the leaders again.
+      await member.controller.setProperty(uncheckedMark(id), mark, null).catch(ignoreExpected)
     }
     const indexProgress = table.indexes.map(({ name }): [string, number] => [
       name,
@@ -164,11 +165,9 @@ export class Statuses {
     }
     const started = check
     if (!check.isDone) {
+      // After a failure, the next request continues the scan.
       check.running ??= this.#scan(replica, check)
-        .catch((error: unknown) => {
-          // The next request continues the scan.
-          if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
-        })
+        .catch(ignoreExpected)
         .finally(() => (started.running = null))
     }
     return check

@@ -96,6 +96,20 @@ test('a condition sees a write that has timed out and commits later', () =>
     expect(await table.get('key')).toBe('late')
   }))
 
+test('an index that is ahead of a log that has lost records is built again', () =>
+  withTable(
+    { cluster: { brokers: 1 }, configs: { 'ack.after': 'memory', 'flush.ms': '60000' } },
+    async (table, c) => {
+      await table.put('lost', 'x')
+      await c.sleep(3000)
+      c.machine(1).kill()
+      await c.machine(1).start()
+      await c.client.produce(table.topic, ['first', 'second'])
+      expect([await table.get('lost'), await table.get('first')]).toEqual([null, 'first'])
+      expect(c.logged('the log has been replaced')).toHaveLength(1)
+    },
+  ))
+
 const COMPACTING = {
   replicas: REPLICAS,
   configs: { 'delete.retention.ms': '100', 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0' },

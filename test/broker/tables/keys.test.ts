@@ -128,7 +128,7 @@ test('history and reads at a revision last as long as the setting', () =>
       expect(isDescending ? values.toReversed() : values).toEqual(['one', null, 'two'])
       expect(second.cursor).toBeNull()
     }
-    await c.sleep(32_000)
+    await c.sleep(90_000)
     // A longer history brings nothing back.
     await alter(c, 'table', { 'table.history.ms': '1000000' })
     await expect(at(1)).rejects.toThrow('older than the kept history')
