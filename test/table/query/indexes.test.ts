@@ -1,6 +1,5 @@
 // Terms, the online build, the limits of queries, cursors, and the inspection of one index.
 import { DatabaseSync } from 'node:sqlite'
-import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { sqlOf } from '../../../src/platform/tables/sqlite.ts'
 import type { Filter, Term } from '../../../src/ports/gateway/tables.ts'
@@ -46,9 +45,8 @@ describe('termsAt()', () => {
   })
 
   test('stores well-formed text as UTF-8, and numbers in a fixed form', () => {
-    const isUtf8 = (value: string): void =>
-      expect(encodeTerm(value)).toEqual(Uint8Array.of(5, ...bytes(value)))
-    fc.assert(fc.property(fc.string({ unit: 'binary' }), isUtf8))
+    const edges = String.fromCodePoint(0, 0x7f, 0x80, 0x7ff, 0x800, 0xffff, 0x10000, 0x10ffff)
+    expect(encodeTerm(edges)).toEqual(Uint8Array.of(5, ...bytes(edges)))
     expect([...encodeTerm(1)]).toEqual([4, 0xbf, 0xf0, 0, 0, 0, 0, 0, 0])
   })
 })

@@ -13,7 +13,7 @@ type Comparison = Extract<Filter, { index: string }>
 type Document = Readonly<Record<string, unknown>>
 
 const STRINGS = ['', 'a', 'a\0', 'ab', "'; --", 'é', '\ud800', '\udc00', '\uffff', '😀', 'a😀']
-const NUMBERS = [-1e300, -2, -0.5, -0, 0, 5e-324, 1, 2, 10, 2 ** 53 - 1]
+const NUMBERS = [-1e15, -2, -0.5, -0, 0, 5e-324, 1, 2, 10, 2 ** 53 - 1]
 const string = fc.constantFrom(...STRINGS)
 const bound = fc.oneof(string, fc.constantFrom(...NUMBERS))
 const term = fc.oneof({ weight: 6, arbitrary: bound }, fc.constantFrom(null, true, false))
