@@ -142,14 +142,16 @@ test('pages and counts agree with the model', () => {
           .reduce((a, b) => merge(a, b, limits), { rows: [], next: null })
         expect(page.rows.length).toBeLessThanOrEqual(limits.rowsMax)
         keys.push(...page.rows.map(({ key }) => text(key)))
+        expect(page.next ?? 'end', JSON.stringify([query, limits, budget])).not.toEqual(next)
         next = page.next
       } while (next !== null)
-      expect(keys).toEqual(expected(table, query, limits.isDescending ? -1 : 1))
+      expect(keys, JSON.stringify([query, limits, budget])).toEqual(expected(table, query, limits.isDescending ? -1 : 1))
       let total = 0
       for (const one of partitions) {
         do {
           const counted = { filter: where, orderBy: countOrderOf(where) }
           const found = one.search(counted, { isCount: true, rowsMax: 1, after: next }, budget)
+          expect(found.next ?? 'end', JSON.stringify([counted, budget])).not.toEqual(next)
           total += found.count
           next = found.next
         } while (next !== null)
@@ -157,5 +159,5 @@ test('pages and counts agree with the model', () => {
       expect(total).toBe(expected(table, { filter: where, orderBy: null }, 1).length)
     }
   })
-  fc.assert(property, { numRuns: Number(process.env['QUERY_RUNS'] ?? 30) })
+  fc.assert(property, { endOnFailure: true, numRuns: Number(process.env['QUERY_RUNS'] ?? 30) })
 }, 600_000)
