@@ -18,7 +18,11 @@ const keyOf = (n: number): Uint8Array => Buffer.from(`order-${String(n).padStart
 const is = (op: 'eq' | 'lt', index: string, term: number): Filter => ({ op, index, term })
 
 async function load(): Promise<void> {
-  const settings = { 'cleanup.policy': 'compact', 'table.enable': 'true', 'table.indexes': 'customer:$.customer,total:$.total' }
+  const settings = {
+    'cleanup.policy': 'compact',
+    'table.enable': 'true',
+    'table.indexes': 'customer:$.customer,total:$.total',
+  }
   await broker.upstream.createTopic({ name: 'orders', partitions, settings })
   for (let from = 0; from < keys; from += 1000) {
     const changes = Array.from({ length: 1000 }, (_, i): Change => {
@@ -40,12 +44,20 @@ async function measure(what: string, count: number, work: (n: number) => Promise
     times.push(performance.now() - startMs)
   }
   const { user, system } = process.cpuUsage(cpu)
-  const [median, most] = [count >> 1, count - 1].map((at) => times.sort((a, b) => a - b)[at]?.toFixed(1))
-  console.log(`${what}: median ${median} ms, max ${most} ms, CPU ${((user + system) / count / 1000).toFixed(1)} ms`)
+  const [median, most] = [count >> 1, count - 1].map((at) =>
+    times.sort((a, b) => a - b)[at]?.toFixed(1),
+  )
+  console.log(
+    `${what}: median ${median} ms, max ${most} ms, CPU ${((user + system) / count / 1000).toFixed(1)} ms`,
+  )
 }
 
 const query = (filter: Filter, orderBy: string | null = null) =>
-  tables.query(call, { filter, orderBy }, { limit: 100, cursor: null, isDescending: orderBy !== null })
+  tables.query(
+    call,
+    { filter, orderBy },
+    { limit: 100, cursor: null, isDescending: orderBy !== null },
+  )
 
 try {
   await measure('load', 1, load)

@@ -18,9 +18,15 @@ test('a scrub finds a changed term in the file of an index, and rebuilds it', as
     await fetch(`http://127.0.0.1:${lab.broker.http.port}/v1/tables/carts/keys/a`)
     const client = await lab.restart()
     const verify = async () => {
-      const poll = (scrubId: number) => client.call(Api.verifyReplicas, 0, { scrubId, topic: 'carts' })
+      const poll = (scrubId: number) =>
+        client.call(Api.verifyReplicas, 0, { scrubId, topic: 'carts' })
       const first = await poll(-1)
-      return first.isDone ? first : until(() => poll(first.scrubId), ({ isDone }) => isDone)
+      return first.isDone
+        ? first
+        : until(
+            () => poll(first.scrubId),
+            ({ isDone }) => isDone,
+          )
     }
     await until(verify, ({ omissions, findings }) => omissions.length + findings.length === 0)
     const names = readdirSync(lab.directory ?? '', { recursive: true, encoding: 'utf8' })

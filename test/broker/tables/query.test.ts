@@ -47,12 +47,16 @@ test('pages continue on any broker, and omit deleted and expired keys', () =>
       const query = { filter: atLeast(-5), orderBy: 'n' }
       const found = await pages((paging) => next().query(call, query, paging), { limit: 3 })
       expect(found).toEqual([['k1005', 'k1002', 'k1001'], ['k1000']])
-      expect([await next().count(call, atLeast(-5)), await next().count(call, null)]).toEqual([4, 10])
+      expect([await next().count(call, atLeast(-5)), await next().count(call, null)]).toEqual([
+        4, 10,
+      ])
     }
     const { cursor } = await next().scan(table.call, ALL, { ...FIRST, limit: 1 })
     const reversed = next().scan(table.call, ALL, { limit: 1, cursor, isDescending: true })
     await expect(reversed).rejects.toThrow(/another range/)
-    await expect(next().query(table.call, { filter: null, orderBy: 'm' }, FIRST)).rejects.toThrow(/no index "m"/)
+    await expect(next().query(table.call, { filter: null, orderBy: 'm' }, FIRST)).rejects.toThrow(
+      /no index "m"/,
+    )
   }))
 
 test('an open transaction delays only the linearizable reads that it could change', () =>
@@ -63,14 +67,20 @@ test('an open transaction delays only the linearizable reads that it could chang
     await producer.init()
     await producer.send(table.topic, '2')
     const watch = port.watch(call, ALL, null)[Symbol.asyncIterator]()
-    expect((await watch.next()).value).toMatchObject({ entries: [{ key: bytes('a') }], isCurrent: false })
+    expect((await watch.next()).value).toMatchObject({
+      entries: [{ key: bytes('a') }],
+      isCurrent: false,
+    })
     expect(keysOf(await port.scan(call, { from: null, to: bytes('k') }, FIRST))).toEqual(['a'])
     expect(await port.count({ ...call, consistency: 'any' }, atLeast(0))).toBe(1)
     await expect(port.scan(call, ALL, FIRST)).rejects.toThrow(/open transaction/)
     const counting = port.count(call, atLeast(0))
     await producer.end(true)
     expect(await counting).toBe(2)
-    expect((await watch.next()).value).toMatchObject({ entries: [{ key: bytes('k') }], isCurrent: true })
+    expect((await watch.next()).value).toMatchObject({
+      entries: [{ key: bytes('k') }],
+      isCurrent: true,
+    })
   }))
 
 test('a watch that resumes on other brokers, beside writes and a failover, misses nothing', () =>
@@ -105,8 +115,13 @@ test('a watch that resumes on other brokers, beside writes and a failover, misse
     }
     await table.put('k1012', 'brief', { ttlMs: 100 })
     await cluster.sleep(2000)
-    const expected = (await pages((paging) => table.at().scan(table.call, range, paging), { limit: 1000 })).flat()
-    const isDone = () => seen.size === expected.length && seen.get('k2090') === 'turn 7' && seen.get('k1011') === 'turn 7'
+    const expected = (
+      await pages((paging) => table.at().scan(table.call, range, paging), { limit: 1000 })
+    ).flat()
+    const isDone = () =>
+      seen.size === expected.length &&
+      seen.get('k2090') === 'turn 7' &&
+      seen.get('k1011') === 'turn 7'
     for (let turn = 0; !isDone(); turn++) await step(turn)
     expect([...seen.keys()].sort()).toEqual(expected)
     expect(expected).not.toContain('k1012')
@@ -118,8 +133,11 @@ test('watchers share their reads, and one that does not read causes none', () =>
     const read = log.read.bind(log)
     let reads = 0
     log.read = (...values) => (reads++, read(...values))
-    const watches = Array.from({ length: 50 }, () => table.at(2).watch(table.call, ALL, null)[Symbol.asyncIterator]())
-    const pull = () => Promise.all(watches.map(async (one) => keysOf((await one.next()).value as WatchStep)))
+    const watches = Array.from({ length: 50 }, () =>
+      table.at(2).watch(table.call, ALL, null)[Symbol.asyncIterator](),
+    )
+    const pull = () =>
+      Promise.all(watches.map(async (one) => keysOf((await one.next()).value as WatchStep)))
     await pull()
     await pull()
     const pulling = pull()
@@ -131,7 +149,8 @@ test('watchers share their reads, and one that does not read causes none', () =>
 
 test('a watch fails clearly after a purge, and after its table is deleted', () =>
   withTable({ configs: PURGING, cluster: { settings: CLEANING } }, async (table, cluster) => {
-    const open = (cursor: string | null) => table.at().watch(table.call, ALL, cursor)[Symbol.asyncIterator]()
+    const open = (cursor: string | null) =>
+      table.at().watch(table.call, ALL, cursor)[Symbol.asyncIterator]()
     await table.put('a', '1')
     const { cursor } = (await open(null).next()).value as WatchStep
     await remove(table, 'a')
@@ -160,7 +179,10 @@ test('healthy indexes agree under writes, expiries and uneven compaction', () =>
     const writing = (async () => {
       for (let n = 0; state.isWriting; n++) {
         const [key, other] = [`k${1000 + ((n * 37) % 600)}`, `k${1000 + ((n * 37 + 1) % 600)}`]
-        await table.write([put(key, String(n), n % 3 ? {} : { ttlMs: 20 }), { kind: 'delete', key: bytes(other) }])
+        await table.write([
+          put(key, String(n), n % 3 ? {} : { ttlMs: 20 }),
+          { kind: 'delete', key: bytes(other) },
+        ])
       }
     })()
     for (let round = 0; round < 4; round++) expect(await scrubAll(cluster)).toEqual(CLEAN)

@@ -102,13 +102,17 @@ describe('a secondary index', () => {
     const isLocked = (more: object, orderBy: string | null = null): boolean =>
       index.search({ filter: null, orderBy }, { lockedBelow: 11, ...more }).isLocked
     expect([5, 6].map((rowsMax) => isLocked({ rowsMax }))).toEqual([false, true])
-    expect([4, 5].map((rowsMax) => isLocked({ rowsMax, isDescending: true }))).toEqual([false, true])
+    expect([4, 5].map((rowsMax) => isLocked({ rowsMax, isDescending: true }))).toEqual([
+      false,
+      true,
+    ])
     expect(isLocked({ rowsMax: 1 }, 'n')).toBe(true)
     expect(isLocked({ lockedBelow: 10 })).toBe(false)
   })
 })
 
-const nested = (depth: number): Filter => (depth === 1 ? eq(1) : { op: 'not', filter: nested(depth - 1) })
+const nested = (depth: number): Filter =>
+  depth === 1 ? eq(1) : { op: 'not', filter: nested(depth - 1) }
 
 test.each<[Filter, RegExp]>([
   [eq(1, 'other'), /no index "other".*are: n$/],
@@ -131,7 +135,8 @@ test('a cursor has a fixed form, and is refused if it is changed or foreign', ()
   expect(cursors.watchPosition(scope, cursor, 2)).toEqual(position)
   expect(() => cursors.watchPosition({ ...scope, topicId: 'new' }, cursor, 2)).toThrow(/deleted/)
   expect(() => cursors.watchPosition({ ...scope, request: '' }, cursor, 2)).toThrow(/range/)
-  for (const count of [1, 3]) expect(() => cursors.watchPosition(scope, cursor, count)).toThrow(/malformed/)
+  for (const count of [1, 3])
+    expect(() => cursors.watchPosition(scope, cursor, count)).toThrow(/malformed/)
   for (let at = 0; at < cursor.length; at++) {
     for (const bad of [cursor.slice(0, at), `${cursor.slice(0, at)}A${cursor.slice(at)}`]) {
       expect(() => cursors.watchPosition(scope, bad, 2)).toThrow(/malformed/)
@@ -201,8 +206,19 @@ describe('an inspection', () => {
   })
 
   test('outvotedLeaves() names minorities by leaf, and all sides of a tie', () => {
-    expect(outvotedLeaves([[1, 5], [2, 6], [1, 6]])).toEqual([[1], [0], []])
-    expect(outvotedLeaves([[1, 5], [1, 6]])).toEqual([[1], [1]])
+    expect(
+      outvotedLeaves([
+        [1, 5],
+        [2, 6],
+        [1, 6],
+      ]),
+    ).toEqual([[1], [0], []])
+    expect(
+      outvotedLeaves([
+        [1, 5],
+        [1, 6],
+      ]),
+    ).toEqual([[1], [1]])
     expect(outvotedLeaves([[1]])).toEqual([[]])
   })
 })

@@ -70,13 +70,22 @@ function compare(a: Term, b: Term): number {
 }
 
 const termsOf = (value: Document, name: string): Term[] =>
-  [value[name]].flat().filter((one) => one === null || !/object|undefined/.test(typeof one)) as Term[]
+  [value[name]]
+    .flat()
+    .filter((one) => one === null || !/object|undefined/.test(typeof one)) as Term[]
 
 function holds({ op, term: wanted }: Comparison, found: Term): boolean {
   if (typeof found !== typeof wanted) return false
   const order = compare(found, wanted)
   const prefix = rankOf(wanted).every((part, at) => part === rankOf(found)[at])
-  return { eq: order === 0, lt: order < 0, lte: order <= 0, gt: order > 0, gte: order >= 0, prefix }[op]
+  return {
+    eq: order === 0,
+    lt: order < 0,
+    lte: order <= 0,
+    gt: order > 0,
+    gte: order >= 0,
+    prefix,
+  }[op]
 }
 
 const isBound = (node: Filter): node is Comparison => /^[lg]t/.test(node.op)
@@ -145,7 +154,9 @@ test('pages and counts agree with the model', () => {
         expect(page.next ?? 'end', JSON.stringify([query, limits, budget])).not.toEqual(next)
         next = page.next
       } while (next !== null)
-      expect(keys, JSON.stringify([query, limits, budget])).toEqual(expected(table, query, limits.isDescending ? -1 : 1))
+      expect(keys, JSON.stringify([query, limits, budget])).toEqual(
+        expected(table, query, limits.isDescending ? -1 : 1),
+      )
       let total = 0
       for (const one of partitions) {
         do {

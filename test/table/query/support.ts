@@ -73,7 +73,11 @@ export class TestIndex {
     return this.database.reads[method]?.(...(values as never[])) as Result
   }
 
-  search(query: Query, more: Partial<Search> = {}, budget?: Parameters<typeof search>[3]): Searched {
+  search(
+    query: Query,
+    more: Partial<Search> = {},
+    budget?: Parameters<typeof search>[3],
+  ): Searched {
     const { rows } = this.database
     const request: Search = {
       query,
