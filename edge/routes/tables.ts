@@ -74,9 +74,8 @@ const WRITTEN = {
   200: { ...ok('The write is durable', 'result'), headers: { ETag: 'The new revision' } },
   ...WRITE_FAILURES,
 }
-const STORABLE = [
-  CONTEXT,
-  header('Idempotency-Key', 'Unique request ID. Without a condition, a retry changes nothing'),
+const ONCE = [
+  header('Idempotency-Key', 'Unique request ID. It makes a single put or delete safe to repeat'),
   query('mode', "'intake' stores the write in the bucket at once", { enum: ['append', 'intake'] }),
   query('intake', "'false' fails the request instead of using the intake", { type: 'boolean' }),
 ]
@@ -152,7 +151,7 @@ const ROUTES: Readonly<Record<Name, Described>> = {
     path: KEY,
     needs: 'write',
     summary: 'Store the body and its Content-Type as the value of a key',
-    parameters: [...WRITE, TTL, ...STORABLE],
+    parameters: [...WRITE, TTL, CONTEXT, ...ONCE],
     body: { '*/*': {} },
     responses: STORED,
   },
@@ -161,7 +160,7 @@ const ROUTES: Readonly<Record<Name, Described>> = {
     path: KEY,
     needs: 'write',
     summary: 'Delete a key',
-    parameters: [...WRITE, ...STORABLE],
+    parameters: [...WRITE, CONTEXT, ...ONCE],
     responses: STORED,
   },
   increment: {
@@ -194,6 +193,7 @@ const ROUTES: Readonly<Record<Name, Described>> = {
     path: `${TABLE}/batch`,
     needs: 'write',
     summary: 'Change up to 1000 keys, all or nothing',
+    parameters: ONCE,
     body: json('changes'),
     responses: { ...STORED, 200: ok('All changes are durable', 'results') },
   },

@@ -111,7 +111,7 @@ export async function forwardWrite(
   }))
   const request: BrokerRequest = {
     method: 'POST',
-    path: `/v1/tables/${table}/batch`,
+    path: `/v1/tables/${table}/batch?intake=false`,
     type: JSON_TYPE,
     body: JSON.stringify({ changes: items }),
     ...(requestId !== undefined && { headers: { 'idempotency-key': requestId } }),

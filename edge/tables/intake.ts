@@ -22,25 +22,26 @@ import { HEADERS } from './responses.ts'
 /** The room that the leader's headers need in the record. */
 const HEADERS_BYTES_MAX = 1024
 const RULE =
-  'Only a put or delete without a condition, on a table with siblings or last write wins, can ' +
-  'wait in the intake of a gateway with a store.'
+  'Only a single put or delete without a condition, on a table with siblings or last write wins, ' +
+  'can wait in the intake of a gateway with a store.'
 
 /** Returns the client's Idempotency-Key. Throws a 400 problem if it is invalid. */
-export const requestIdOf = ({ req }: Context): string | undefined =>
+const requestIdOf = ({ req }: Context): string | undefined =>
   parseIdempotency((name) => (name === 'idempotency-key' ? req.header(name) : undefined))?.name
 
-/** Runs `write`, or stores the change in the intake and returns a 202 response with its receipt. */
+/** Runs `write`, or stores a single change in the intake and returns a 202 response with its receipt. */
 export async function writeOrStore(
   services: TableDeps,
   context: Context,
-  change: Change,
+  [change, second]: readonly Change[],
   write: (requestId: string | undefined) => Promise<Written>,
 ): Promise<Written | Response> {
   const { deps } = services
   const way = modeOf(context)
   const inbox = way === 'direct' ? undefined : deps.inbox
-  const table = inbox && isUnconditional(change) ? await findTable(services, context) : null
-  if (inbox === undefined || table === null) {
+  const isStorable = inbox && change && second === undefined && isUnconditional(change)
+  const table = isStorable ? await findTable(services, context) : null
+  if (!isStorable || table === null) {
     if (way === 'intake') throw badRequest(RULE)
     const writing = write(requestIdOf(context))
     return inbox === undefined ? writing : writing.catch(explain)

@@ -7,7 +7,7 @@ import { readBody } from '../body.ts'
 import { badRequest } from '../problems.ts'
 import { integerParameter } from '../query.ts'
 import { forwardWrite, type TableDeps } from './forward.ts'
-import { requestIdOf, writeOrStore } from './intake.ts'
+import { writeOrStore } from './intake.ts'
 import { checkedType, parseChanges } from './json-in.ts'
 import { TTL, checkedStep, conditionOf, keyOf, tableOf } from './parameters.ts'
 import { CONDITION_FAILED, JSON_HEADERS, resultProblem } from './responses.ts'
@@ -49,9 +49,9 @@ async function change(
   const ttlMs = integerParameter(context, 'ttlMs', TTL) ?? undefined
   const seen = context.req.header('stratalog-context')
   callerOf(context)?.charge('produce', key.length)
-  const one = { kind, key, value, by, ifRevision, ttlMs, context: seen }
-  const write = (id: string | undefined): Promise<Written> => commit(services, context, [one], id)
-  const written = await writeOrStore(services, context, one, write)
+  const changes = [{ kind, key, value, by, ifRevision, ttlMs, context: seen }]
+  const write = (id: string | undefined): Promise<Written> => commit(services, context, changes, id)
+  const written = await writeOrStore(services, context, changes, write)
   if (written instanceof Response) return written
   const { isApplied, results } = written
   const result = results[0] as Result
@@ -85,10 +85,7 @@ export async function increment(services: TableDeps, context: Context): Promise<
 export async function batch(services: TableDeps, context: Context): Promise<Response> {
   const changes = parseChanges(await bodyOf(services, context))
   const write = (id: string | undefined): Promise<Written> => commit(services, context, changes, id)
-  const only = changes.length === 1 ? changes[0] : undefined
-  const written = await (only
-    ? writeOrStore(services, context, only, write)
-    : write(requestIdOf(context)))
+  const written = await writeOrStore(services, context, changes, write)
   if (written instanceof Response) return written
   const { isApplied, results } = written
   const member = `"results":[{${results.map(resultJson).join('},{')}}]`

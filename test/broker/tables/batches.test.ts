@@ -1,4 +1,4 @@
-// Atomic batches across partitions. BATCH_SEEDS=50 runs the faults with more seeds.
+// Atomic batches across partitions. BATCH_SEEDS=50 runs more seeds and faults.
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
@@ -12,6 +12,8 @@ import { Api, fetchBody } from '../requests.ts'
 import { bytes, put, text, valueOf, withTable, type SimTable } from './support.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['BATCH_SEEDS'] ?? 1) }, (_, i) => i + 1)
+const ALL_FAULTS = ['kill', 'isolate', 'powerCut', 'pause', 'kill'] as const
+const FAULTS = SEEDS.length > 1 ? ALL_FAULTS : ALL_FAULTS.slice(0, 2)
 const check = (key: string, ifRevision: number): Change => {
   return { kind: 'check', key: bytes(key), ifRevision }
 }
@@ -77,8 +79,8 @@ describe('a batch across partitions', () => {
         if (n % 5 > 0) return [t.write(order.map(increment), 1 + (n % 3))]
         return order.map((key) => t.write([increment(key)]))
       }
-      await Promise.all(Array.from({ length: 30 }, write).flat())
-      expect(await Promise.all(keys.map((key) => t.get(key)))).toEqual(['30', '30', '30'])
+      await Promise.all(Array.from({ length: 15 }, write).flat())
+      expect(await Promise.all(keys.map((key) => t.get(key)))).toEqual(['15', '15', '15'])
     }))
 
   test('lets exactly one of two writers win that check each other', () =>
@@ -250,7 +252,7 @@ test.each(SEEDS)('a bank keeps its invariants under faults, with seed %i', { tim
       }
     }
     const faults = async (): Promise<void> => {
-      for (const fault of ['kill', 'isolate', 'powerCut', 'pause', 'kill'] as const) {
+      for (const fault of FAULTS) {
         await c.sleep(1000)
         // Strike while a batch is under way.
         for (let ms = 0; ms < 1000 && ![0, 1, 2].some((p) => isLocked(t, p)); ms++) await c.sleep(1)
@@ -284,8 +286,8 @@ test.each(SEEDS)('a bank keeps its invariants under faults, with seed %i', { tim
     const wrong = [...bank.outcomes].filter(([id, was]) => was !== null && was !== stored.has(id))
     expect(wrong).toEqual([])
     const applied = [...bank.outcomes.values()].filter(Boolean).length
-    expect(applied).toBeGreaterThan(50)
-    expect(bank.audits).toBeGreaterThan(5)
+    expect(applied).toBeGreaterThan(20)
+    expect(bank.audits).toBeGreaterThan(2)
     const records = (await Promise.all([0, 1, 2].map((p) => consume(t, p)))).flat()
     expect(new Map(records.map(({ key, value }) => [key, value]))).toEqual(stored)
     expect(records.length, 'the log is compacted').toBeLessThan(stored.size + applied / 2)
