@@ -22,8 +22,8 @@ const LOADING = { code: ErrorCode.NOT_ENOUGH_REPLICAS, message: 'The table is st
 export interface BrokerTables extends Tables {
   /** The service, or null until it is loaded. */
   readonly service: loaded.TableService | null
-  /** Merges a batch from the intake if it is a put or delete of a table, or else returns null. */
-  drain(topicId: string, batch: Uint8Array): Promise<Appended> | null
+  /** Merges a batch from the intake if it is a put or delete of a table, or else calls `append`. */
+  drain(topicId: string, batch: Uint8Array, append: () => Promise<Appended>): Promise<Appended>
   /** The indexes that cannot be updated, or null. */
   stuck(): OverdueReport | null
 }
@@ -90,10 +90,9 @@ export function tables(deps: TablesDeps): Service & BrokerTables {
       isClosed = true
       return service?.close()
     },
-    drain(topicId, batch) {
-      if (!isTable(topicId)) return null
-      if (service !== null) return service.drain(topicId, batch)
-      return Promise.reject(new OperatingError('retry', 'The tables are loading: retry later'))
+    async drain(topicId, batch, append) {
+      if (!isTable(topicId)) return append()
+      return (service ?? (await load())).drain(topicId, batch) ?? append()
     },
     describe: async (...call) => (service ?? (await load())).describe(...call),
     get: async (...call) => (service ?? (await load())).get(...call),

@@ -78,7 +78,7 @@ export class TableService implements port.Tables {
     return this.#writes.write(await this.table(call), call, changes)
   }
 
-  /** See `BrokerTables.drain`. */
+  /** Merges a put or delete from the intake. Returns null for any other batch. */
   drain(topicId: string, batch: Uint8Array): Promise<Appended> | null {
     const table = this.replicas.table(topicId)
     return table === undefined ? null : this.#writes.drain(table, batch)

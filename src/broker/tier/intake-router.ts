@@ -23,8 +23,10 @@ const APPEND_INTAKE: PeerMethod<IntakeBatch & { readonly topicId: string }, Appe
 export interface IntakeRouterDeps {
   readonly member: TierMember
   readonly log: Pick<ClusterLog, 'route' | 'appendHere'>
-  /** Merges the batch if it is a put or delete of a table, or else returns null. */
-  readonly tables: { drain(topicId: string, batch: Uint8Array): Promise<Appended> | null }
+  /** Merges a put or delete of a table, and calls `append` for any other batch. */
+  readonly tables: {
+    drain(topicId: string, batch: Uint8Array, append: () => Promise<Appended>): Promise<Appended>
+  }
 }
 
 const moved = (): OperatingError =>
@@ -110,7 +112,8 @@ export class IntakeRouter {
     if (topic === undefined) throw deleted()
     rejectInternal(topic.name)
     const { tables, log } = this.#deps
-    const merging = tables.drain(topicId, bytes)
-    return merging ?? log.appendHere({ topicId, partition }, bytes, { isFromIntake: true })
+    return tables.drain(topicId, bytes, () =>
+      log.appendHere({ topicId, partition }, bytes, { isFromIntake: true }),
+    )
   }
 }
