@@ -49,7 +49,7 @@ const click = (id: number): unknown => ({
   value: { page: `/products/${id % 77}`, ms: id % 250 },
 })
 
-/** Returns the seconds spent on scripts, layout and styles since the session began. */
+/** Returns the CPU seconds spent on scripts, layout and styles since the session began. */
 async function workOf(session: CDPSession): Promise<number> {
   const { metrics } = await session.send('Performance.getMetrics')
   const names = ['ScriptDuration', 'LayoutDuration', 'RecalcStyleDuration']
@@ -180,7 +180,8 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
     const page = await open(context, '#topic=clicks')
     await page.getByText('Live', { exact: true }).waitFor()
     const session = await context.newCDPSession(page)
-    await session.send('Performance.enable')
+    // Wall time would include the time in which other processes have the CPU.
+    await session.send('Performance.enable', { timeDomain: 'threadTicks' })
     const before = await workOf(session)
     const beganMs = performance.now()
     for (let sent = 0; sent < 5_000; sent += 50) {
