@@ -29,7 +29,10 @@ const RULE =
 const requestIdOf = ({ req }: Context): string | undefined =>
   parseIdempotency((name) => (name === 'idempotency-key' ? req.header(name) : undefined))?.name
 
-/** Runs `write`, or stores a single change in the intake and returns a 202 response with its receipt. */
+/**
+ * Runs `write`, or stores a single change in the intake and returns a 202 response with its
+ * receipt.
+ */
 export async function writeOrStore(
   services: TableDeps,
   context: Context,

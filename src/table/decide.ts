@@ -3,7 +3,7 @@
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError } from '../base/errors.ts'
 import { ABSENT, PRESENT, type Change, type Written } from '../ports/gateway/tables.ts'
-import type { Row } from '../ports/table-index.ts'
+import type { Row } from '../ports/tables/table-index.ts'
 import { wins, writtenAt, writtenMsOf } from './conflicts/last-write.ts'
 import { checkMode, isUnconditional, namesRevision, type Mode } from './conflicts/modes.ts'
 import { contextOf, writeSibling } from './conflicts/siblings.ts'

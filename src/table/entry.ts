@@ -1,6 +1,6 @@
 // Turns a stored row into the entry that a client sees.
 import type { Entry, TableSpec } from '../ports/gateway/tables.ts'
-import type { Row } from '../ports/table-index.ts'
+import type { Row } from '../ports/tables/table-index.ts'
 import { contextOf, valuesOf } from './conflicts/siblings.ts'
 import { expiryOf } from './record.ts'
 

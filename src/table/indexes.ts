@@ -18,7 +18,7 @@ export const indexesOf = (items: readonly string[]): IndexSpec[] =>
 export function indexesFault(items: readonly string[]): string | null {
   if (items.length > INDEXES_MAX) return `a table has at most ${INDEXES_MAX} indexes`
   if (!items.every((item) => (ITEM.exec(item)?.[2]?.length ?? Infinity) <= PATH_LENGTH_MAX)) {
-    return 'each item must be a name and a JSON path, as in customer:$.customer.id or sku:$.items[*].id'
+    return 'each item must be a name and a JSON path, as in customer:$.customer.id'
   }
   const names = new Set(indexesOf(items).map(({ name }) => name))
   return names.size < items.length ? 'it names an index twice' : null

@@ -2,14 +2,14 @@
 // carry the rest, so consumers and compaction need to know nothing of tables.
 //
 //   content-type        the media type of the value
-//   stratalog-expires   milliseconds since 1970 in decimal, or `never`. It overrides the table's TTL
+//   stratalog-expires   milliseconds since 1970 in decimal, or `never`. Overrides the table's TTL
 //   stratalog-causal    the causal state of a key with siblings
 //
 // Decoding accepts any record, because a topic may be older than its table.
 import { equalBytes } from '../base/bytes.ts'
 import { MiB } from '../base/units.ts'
 import type { Compression } from '../ports/compression.ts'
-import type { Row } from '../ports/table-index.ts'
+import type { Row } from '../ports/tables/table-index.ts'
 import type { NewRecord } from '../record/builder.ts'
 import type { RecordHeader } from '../record/cursor.ts'
 import { murmur2 } from '../record/partitioner.ts'

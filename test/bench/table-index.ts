@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
-import type { TableIndex } from '../../src/ports/table-index.ts'
+import type { TableIndex } from '../../src/ports/tables/table-index.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { threadEngine } from '../table/thread-engine.ts'
 

@@ -1,5 +1,6 @@
 // Measures indexed queries through the table service of one broker, with the engine on its thread:
-// `node test/bench/table-query.ts [KEYS] [PARTITIONS]`. Each query is linearizable and asks for 100.
+// `node test/bench/table-query.ts [KEYS] [PARTITIONS]`. Each query is linearizable and asks for
+// 100.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -44,12 +45,11 @@ async function measure(what: string, count: number, work: (n: number) => Promise
     times.push(performance.now() - startMs)
   }
   const { user, system } = process.cpuUsage(cpu)
+  const cpuMs = ((user + system) / count / 1000).toFixed(1)
   const [median, most] = [count >> 1, count - 1].map((at) =>
     times.sort((a, b) => a - b)[at]?.toFixed(1),
   )
-  console.log(
-    `${what}: median ${median} ms, max ${most} ms, CPU ${((user + system) / count / 1000).toFixed(1)} ms`,
-  )
+  console.log(`${what}: median ${median} ms, max ${most} ms, CPU ${cpuMs} ms`)
 }
 
 const query = (filter: Filter, orderBy: string | null = null) =>

@@ -5,7 +5,12 @@ import fc from 'fast-check'
 import { compareBytes, concatBytes, equalBytes, hex } from '../../src/base/bytes.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { CODECS } from '../../src/ports/compression.ts'
-import type { IndexSettings, Row, TableEngine, TableIndex } from '../../src/ports/table-index.ts'
+import type {
+  IndexSettings,
+  Row,
+  TableEngine,
+  TableIndex,
+} from '../../src/ports/tables/table-index.ts'
 import { endTransactionMarker } from '../../src/record/control.ts'
 import { NEVER, recordOf } from '../../src/table/record.ts'
 import { build, tools } from '../record/support.ts'
@@ -18,7 +23,9 @@ export interface EngineRig {
 }
 
 const filled = (length: number, byte: number): Uint8Array => new Uint8Array(length).fill(byte)
-const KEYS: Uint8Array[] = [[0], [0, 0], [97], [97, 0], [255]].map((bytes) => Uint8Array.of(...bytes))
+const KEYS: Uint8Array[] = [[0], [0, 0], [97], [97, 0], [255]].map((bytes) =>
+  Uint8Array.of(...bytes),
+)
 KEYS.push(filled(5000, 98))
 const key = fc.constantFrom(...KEYS)
 const time = fc.integer({ min: 0, max: 40 })

@@ -1,8 +1,8 @@
 // The real engine of the tables, with its host on the caller's thread and clock.
 import { memoryFiles } from '../../src/platform/tables/sqlite.ts'
 import type { Clock } from '../../src/ports/clock.ts'
-import type { SqlFiles } from '../../src/ports/sql.ts'
-import type { TableEngine } from '../../src/ports/table-index.ts'
+import type { SqlFiles } from '../../src/ports/tables/sql.ts'
+import type { TableEngine } from '../../src/ports/tables/table-index.ts'
 import type { RecordTools } from '../../src/record/section.ts'
 import { IndexEngine } from '../../src/table/index/engine.ts'
 import { IndexHost, type HOST_LIMITS } from '../../src/table/index/host.ts'

@@ -1,6 +1,6 @@
 // Runs the contract of the index on a thread with files, plain and encrypted, on any runtime. One
 // connection for two indexes makes each of them close and open often.
-import type { TableEngine, TableIndex } from '../../src/ports/table-index.ts'
+import type { TableEngine, TableIndex } from '../../src/ports/tables/table-index.ts'
 import { tableIndexContract } from '../contract/table-index.ts'
 import { threadEngine } from './thread-engine.ts'
 

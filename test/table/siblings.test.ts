@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
-import type { Row } from '../../src/ports/table-index.ts'
+import type { Row } from '../../src/ports/tables/table-index.ts'
 import { WRITERS_MAX, encodeContext } from '../../src/table/conflicts/context.ts'
 import { wins, writtenAt } from '../../src/table/conflicts/last-write.ts'
 import * as siblings from '../../src/table/conflicts/siblings.ts'

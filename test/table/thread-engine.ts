@@ -1,8 +1,8 @@
 // The engine of the tables as a broker runs it: on a thread, with files.
 import { createClock } from '../../src/platform/clock.ts'
 import { startThread } from '../../src/platform/tables/thread.ts'
-import type { SqlFolder } from '../../src/ports/sql.ts'
-import type { TableEngine } from '../../src/ports/table-index.ts'
+import type { SqlFolder } from '../../src/ports/tables/sql.ts'
+import type { TableEngine } from '../../src/ports/tables/table-index.ts'
 import { IndexEngine } from '../../src/table/index/engine.ts'
 import type { HostOptions } from '../../src/table/index/messages.ts'
 

@@ -1,6 +1,7 @@
 // One pass over a broker's files: first the shared ones, then each replica. A leader also compares
 // its partition with the other replicas, and the indexes of a table too. The pass reports damaged
-// segments to the registry, whose repair follows by itself. It rewrites the other files from memory.
+// segments to the registry, whose repair follows by itself. It rewrites the other files from
+// memory.
 import { OperatingError } from '../../base/errors.ts'
 import type { FileDamage, ScrubPace } from '../../flow/inspection.ts'
 import { scrubOffsetFiles } from '../../log/scrub/offset-files.ts'

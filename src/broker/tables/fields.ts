@@ -1,6 +1,6 @@
 // Rows and changes between brokers. The codec has no null numbers, so a negative one stands in.
 import type { Change, Written } from '../../ports/gateway/tables.ts'
-import type { Row } from '../../ports/table-index.ts'
+import type { Row } from '../../ports/tables/table-index.ts'
 import type { Field } from '../../wire/schema.ts'
 
 const NULLABLE = { nullFrom: 0, default: null }

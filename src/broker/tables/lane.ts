@@ -14,7 +14,7 @@ import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { Cancel } from '../../ports/clock.ts'
-import type { Row } from '../../ports/table-index.ts'
+import type { Row } from '../../ports/tables/table-index.ts'
 import { buildBatch, type BatchOptions } from '../../record/builder.ts'
 import { HEADER_BYTES } from '../../record/header.ts'
 import type { AppendOutcome, Partition } from '../../replication/partition.ts'
@@ -98,7 +98,7 @@ export class Lane {
   submit<T>(proposal: Proposal<T>, attempt: Attempt): Promise<T> {
     if (this.#count >= WRITES_MAX || this.#bytes >= WRITE_BYTES_MAX) {
       this.#deps.metrics.refused.value++
-      const text = `Too many writes wait for this partition of ${this.#parts.table.name}: retry later`
+      const text = `Too many writes wait for a partition of ${this.#parts.table.name}: retry later`
       return Promise.reject(new OperatingError('full', text))
     }
     this.#count++

@@ -5,7 +5,7 @@
 //   applier              the position of the index, and its rebuild
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import type { Found, IndexSettings, Row, TableIndex } from '../../ports/table-index.ts'
+import type { Found, IndexSettings, Row, TableIndex } from '../../ports/tables/table-index.ts'
 import type { Replica } from '../../replication/replica.ts'
 import type { Table } from '../../table/entry.ts'
 import { expiryOf } from '../../table/record.ts'

@@ -3,7 +3,7 @@
 import { holdersOf } from '../../cluster/image.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Cancel } from '../../ports/clock.ts'
-import type { IndexSettings, TableEngine, TableIndex } from '../../ports/table-index.ts'
+import type { IndexSettings, TableEngine, TableIndex } from '../../ports/tables/table-index.ts'
 import type { Replica } from '../../replication/replica.ts'
 import type { Table } from '../../table/entry.ts'
 import type { Target } from '../cluster-log/partition-lookup.ts'

@@ -25,7 +25,9 @@ const LAST_WAIT_MS = 5000
 const CALL_MS = 15_000
 /** Time for a replaced leader to report the outcome of a write. */
 const REPLACED_GRACE_MS = 500
-/** Limits of a shared call. A larger request goes alone, and so does a response beyond the limit. */
+/**
+ * Limits of a shared call. A larger request goes alone, and so does a response beyond the limit.
+ */
 const ITEMS_MAX = 256
 const REQUEST_BYTES_MAX = 64 * KiB
 const RESPONSES_BYTES_MAX = 8 * MiB
@@ -233,7 +235,9 @@ export class TableRouter {
     return new Promise((resolve, reject) => outbox.push({ item, resolve, reject }))
   }
 
-  /** Makes one call. An operation ends early if its broker is replaced, because that may be hung. */
+  /**
+   * Makes one call. An operation ends early if its broker is replaced, because that may be hung.
+   */
   #send<Q, R>({ operation, method }: Route<Q, R>, to: number, sent: Pending<Q, R>[]): void {
     const { member, ports } = this.#deps
     const isWrite = operation.kind !== 'query'

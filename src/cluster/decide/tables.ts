@@ -1,7 +1,8 @@
 // The controller's rules for tables. A table needs a feature level, and keeps its conflict mode.
 //
 // A topic that becomes a table may hold keys in the wrong partitions. It therefore gets a mark,
-// which a broker removes once every partition has been checked. Until then the table serves nothing.
+// which a broker removes once every partition has been checked. Until then the table serves
+// nothing.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
 import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from '../image.ts'

@@ -210,7 +210,7 @@ function indexProblems({ reports }: Survey): Problem[] {
   return [...reports].flatMap(([broker, { stuck = null }]) => {
     if (stuck === null) return []
     const text = `broker ${broker} cannot update ${stuck.count} table index(es)`
-    const advice = `Remove the cause for ${stuck.examples.join(', ')}. The broker retries by itself.`
+    const advice = `Remove the cause for ${stuck.examples.join(', ')}. The broker keeps trying.`
     return { ...problem('stuck-index', { broker, text, advice }), ...stuck }
   })
 }

@@ -1,13 +1,13 @@
 // Connects to encrypted databases. The runtimes' SQLite has no cipher and accepts no file system of
-// ours, so this is SQLite's own WebAssembly build, with a VFS that stores SealedFiles. The VFS opens
-// only databases and their WALs, so no temporary file can hold plaintext.
+// ours, so this is SQLite's own WebAssembly build, with a VFS that stores SealedFiles. The VFS
+// opens only databases and their WALs, so no temporary file can hold plaintext.
 //
 // Statements call the C functions directly, because the package's wrappers allocate for each value.
 import * as fs from 'node:fs'
 import loadSqlite from '@sqlite.org/sqlite-wasm'
 import { must } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
-import { PAGE_BYTES, type SqlValue } from '../../ports/sql.ts'
+import { PAGE_BYTES, type SqlValue } from '../../ports/tables/sql.ts'
 import { errnoOf } from '../disk-error.ts'
 import { SealedFile } from './sealed-file.ts'
 import type { Connection, Statement } from './sqlite.ts'

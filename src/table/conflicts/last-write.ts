@@ -1,13 +1,13 @@
 // Last write wins. The time of a write is the wall clock of the machine that acknowledged it: the
 // leader, or the gateway that stored it in the intake.
 //
-// A write that reaches the leader is the last one by definition, so it always wins. A write from the
-// intake loses against a later time. On a tie, the write that reaches the leader last wins.
+// A write that reaches the leader is the last one by definition, so it always wins. A write from
+// the intake loses against a later time. On a tie, the write that reaches the leader last wins.
 //
 //   stratalog-causal    format u8 · time i64 ms     Without it, the time is the record's timestamp.
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
-import type { Row } from '../../ports/table-index.ts'
+import type { Row } from '../../ports/tables/table-index.ts'
 
 /** Siblings have format 1. */
 const FORMAT = 2

@@ -1,6 +1,6 @@
 // The record of a key with siblings. It holds all of them, so compaction may drop older records.
 //
-//   value               none: a tombstone. One: its plain bytes and media type. Several: SIBLINGS_TYPE,
+//   value               none: a tombstone. One: its bytes and media type. Several: SIBLINGS_TYPE,
 //                       { type length i16, or -1 · type · length i32 · bytes }…
 //   stratalog-causal    format u8 · vector · { position of the writer · offset }… for each sibling
 //
@@ -10,7 +10,7 @@ import { FormatError, KafkaError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
 import type { Value } from '../../ports/gateway/tables.ts'
-import type { Row } from '../../ports/table-index.ts'
+import type { Row } from '../../ports/tables/table-index.ts'
 import { contentTypeFault } from '../record.ts'
 import * as contexts from './context.ts'
 import { UNWRITTEN, covers, isSameWriter, prune, write, type Causal } from './vector.ts'

@@ -7,7 +7,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import { KiB } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import type { Row } from '../../ports/table-index.ts'
+import type { Row } from '../../ports/tables/table-index.ts'
 import { int32At } from '../../record/header.ts'
 import { keyId } from '../record.ts'
 

@@ -2,8 +2,8 @@
 // by their names in the port. A read that returns Steps runs between other calls.
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import type { Sql } from '../../ports/sql.ts'
-import type { IndexSettings, IndexStatus, Search } from '../../ports/table-index.ts'
+import type { Sql } from '../../ports/tables/sql.ts'
+import type { IndexSettings, IndexStatus, Search } from '../../ports/tables/table-index.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { Inspections } from '../query/inspection.ts'
 import { search } from '../query/search.ts'

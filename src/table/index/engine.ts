@@ -5,7 +5,7 @@ import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { IndexSettings, TableEngine, TableIndex } from '../../ports/table-index.ts'
+import type { IndexSettings, TableEngine, TableIndex } from '../../ports/tables/table-index.ts'
 import { decodeBody } from './body.ts'
 import { offer, pack, unpack, type Bodies, type Call, type Post, type Reply } from './messages.ts'
 

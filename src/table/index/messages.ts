@@ -5,7 +5,7 @@ import type { OperatingErrorKind } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { KiB } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
-import type { SqlFolder } from '../../ports/sql.ts'
+import type { SqlFolder } from '../../ports/tables/sql.ts'
 
 /** The start of a host's thread. Without `files`, the indexes are in memory. */
 export interface HostOptions {

@@ -1,8 +1,8 @@
 // The tables of an index's database, and its state. Changing either needs a new FORMAT. An index
 // of another format counts as damaged, so it is built again and needs no migration.
 import type { IndexSpec } from '../../ports/gateway/tables.ts'
-import type { Sql } from '../../ports/sql.ts'
-import type { Applied, IndexSettings } from '../../ports/table-index.ts'
+import type { Sql } from '../../ports/tables/sql.ts'
+import type { Applied, IndexSettings } from '../../ports/tables/table-index.ts'
 import { damaged, type Checksum } from './body.ts'
 
 const FORMAT = 1

@@ -6,7 +6,7 @@
 // the last commit and repeats them, so the index never goes back while its process lives.
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import { PAGE_BYTES, type Sql, type SqlFiles } from '../../ports/sql.ts'
+import { PAGE_BYTES, type Sql, type SqlFiles } from '../../ports/tables/sql.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { Database } from './database.ts'
 
@@ -81,7 +81,9 @@ export class Session {
     return this.use(work)
   }
 
-  /** Makes a change that survives rollbacks. Only a `change` with bytes is refused on a full disk. */
+  /**
+   * Makes a change that survives rollbacks. Only a `change` with bytes is refused on a full disk.
+   */
   change(bytes: number, change: Change): void {
     if (bytes > 0) this.write(change)
     else this.use(change)

@@ -9,7 +9,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError, KafkaError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
-import type { SortKey } from '../../ports/table-index.ts'
+import type { SortKey } from '../../ports/tables/table-index.ts'
 
 const VERSION = 1
 const LENGTH_MAX = 64 * 1024

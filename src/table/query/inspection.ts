@@ -11,7 +11,7 @@
 import { compareBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import type { Inspected, InspectionStep, Row } from '../../ports/table-index.ts'
+import type { Inspected, InspectionStep, Row } from '../../ports/tables/table-index.ts'
 import { int32At } from '../../record/header.ts'
 import { damaged, encodeBody, type Checksum } from '../index/body.ts'
 import { STEP_ROWS, type RowStore } from '../index/rows.ts'

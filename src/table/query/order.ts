@@ -6,7 +6,7 @@
 // partitions there are.
 import { compareBytes } from '../../base/bytes.ts'
 import type { KeyRange } from '../../ports/gateway/tables.ts'
-import type { Row, SortKey } from '../../ports/table-index.ts'
+import type { Row, SortKey } from '../../ports/tables/table-index.ts'
 
 /** The term of a row in the order of the keys. */
 export const NO_TERM: Uint8Array = new Uint8Array(0)

@@ -7,8 +7,8 @@
 //   keys     all keys
 // The rest of the filter costs one lookup for each candidate and comparison.
 import { must } from '../../base/assert.ts'
-import type { SqlValue } from '../../ports/sql.ts'
-import type { Search, SortKey } from '../../ports/table-index.ts'
+import type { SqlValue } from '../../ports/tables/sql.ts'
+import type { Search, SortKey } from '../../ports/tables/table-index.ts'
 import type { RowStore } from '../index/rows.ts'
 import type { SecondaryState } from '../index/schema.ts'
 import { conditionOf, conjunctsOf, orderRangeOf } from './condition.ts'

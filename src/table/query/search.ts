@@ -3,8 +3,8 @@
 // so the work for a caller that has gone ends too.
 import { compareBytes } from '../../base/bytes.ts'
 import type { KeyRange } from '../../ports/gateway/tables.ts'
-import type { SqlValue } from '../../ports/sql.ts'
-import type { Row, Search, Searched, SortKey } from '../../ports/table-index.ts'
+import type { SqlValue } from '../../ports/tables/sql.ts'
+import type { Row, Search, Searched, SortKey } from '../../ports/tables/table-index.ts'
 import { damaged } from '../index/body.ts'
 import { Collector, keyAfter, type RowStore, type Steps } from '../index/rows.ts'
 import { NO_TERM } from './order.ts'

@@ -6,7 +6,7 @@
 // index with a new id.
 import { compareBytes } from '../../base/bytes.ts'
 import type { IndexSpec } from '../../ports/gateway/tables.ts'
-import type { Row } from '../../ports/table-index.ts'
+import type { Row } from '../../ports/tables/table-index.ts'
 import { valuesOf } from '../conflicts/siblings.ts'
 import { STEP_ROWS, type RowStore } from '../index/rows.ts'
 import type { SecondaryState } from '../index/schema.ts'

@@ -73,7 +73,8 @@ const TRANSIENT_CODES: ReadonlySet<number> = new Set([
 
 /**
  * The outcome of a request. `later` means that earlier batches of its producer are missing, or that
- * its key in a table is full of siblings. `stopped` means that the topic is temporarily unavailable.
+ * its key in a table is full of siblings. `stopped` means that the topic is temporarily
+ * unavailable.
  */
 type Outcome = Receipt | 'later' | 'stopped'
 

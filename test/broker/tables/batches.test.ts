@@ -31,7 +31,7 @@ async function consume({ cluster: { client }, topic }: SimTable, partition: numb
   const leader = await client.leaderOf(topic, partition)
   const records = []
   const end = await client.offsetFrom(leader, topic, 'latest', partition)
-  for (let at = 0; at < end; ) {
+  for (let at = 0; at < end;) {
     const body = fetchBody(topic, at, { partition, isolationLevel: 1, maxWaitMs: 500 })
     const { responses } = await client.call(leader, Api.fetch, 16, body)
     const data = succeeded(responses[0]?.partitions[0])
@@ -66,7 +66,9 @@ describe('a batch across partitions', () => {
         )
       }
       await expect(t.write([put(a, 'x'), increment(c)])).rejects.toThrow('no 64-bit integer')
-      await expect(t.write([put(a, 'x'), put(c, 'x'.repeat(2e6))])).rejects.toMatchObject({ code: 10 })
+      await expect(t.write([put(a, 'x'), put(c, 'x'.repeat(2e6))])).rejects.toMatchObject({
+        code: 10,
+      })
       expect(await Promise.all([a, b, c].map((key) => t.get(key)))).toEqual(['a', '1', 'c'])
     }),
   )
@@ -113,26 +115,35 @@ describe('a batch across partitions', () => {
     }))
 
   test("keeps its locks through a failover, and loses them soon after its runner's death", () =>
-    withTable({ replicas: [[1, 2, 3], [2, 3, 1], [3, 1, 2]] }, async (t, c) => {
-      const [a, b] = spread(t, 'k')
-      await t.write([put(a, 'old'), put(b, 'old')], 3)
-      const { lane } = must(t.replica(2, 1), 'A replica')
-      const submit = lane.submit.bind(lane)
-      lane.submit = () => new Promise(() => undefined)
-      void t.write([put(a, 'new'), put(b, 'new')], 3).catch(() => undefined)
-      await c.until(() => isLocked(t, 0))
-      lane.submit = submit
-      await c.machine(1).stop()
-      let isRead = false
-      const reading = t.get(a, { via: 2 }).finally(() => (isRead = true))
-      await c.machine(1).start()
-      await c.sleep(500)
-      expect([isRead, isLocked(t, 0)]).toEqual([false, true])
-      const killedMs = c.nowMs
-      c.machine(3).kill()
-      expect(await reading).toBe('old')
-      expect(c.nowMs - killedMs).toBeLessThan(2000)
-    }))
+    withTable(
+      {
+        replicas: [
+          [1, 2, 3],
+          [2, 3, 1],
+          [3, 1, 2],
+        ],
+      },
+      async (t, c) => {
+        const [a, b] = spread(t, 'k')
+        await t.write([put(a, 'old'), put(b, 'old')], 3)
+        const { lane } = must(t.replica(2, 1), 'A replica')
+        const submit = lane.submit.bind(lane)
+        lane.submit = () => new Promise(() => undefined)
+        void t.write([put(a, 'new'), put(b, 'new')], 3).catch(() => undefined)
+        await c.until(() => isLocked(t, 0))
+        lane.submit = submit
+        await c.machine(1).stop()
+        let isRead = false
+        const reading = t.get(a, { via: 2 }).finally(() => (isRead = true))
+        await c.machine(1).start()
+        await c.sleep(500)
+        expect([isRead, isLocked(t, 0)]).toEqual([false, true])
+        const killedMs = c.nowMs
+        c.machine(3).kill()
+        expect(await reading).toBe('old')
+        expect(c.nowMs - killedMs).toBeLessThan(2000)
+      },
+    ))
 })
 
 /** The clients of a bank. Each call goes through a random broker. */
@@ -215,7 +226,8 @@ class Bank {
       const { isApplied } = await this.#via((via) => this.#t.write([...changes, put(id, id)], via))
       this.outcomes.set(id, isApplied)
     } catch (error) {
-      if (!(error instanceof OperatingError) || error.kind !== 'fenced') this.outcomes.set(id, false)
+      if (!(error instanceof OperatingError) || error.kind !== 'fenced')
+        this.outcomes.set(id, false)
       throw error
     }
   }
@@ -238,58 +250,63 @@ class Bank {
 
 const COMPACTED = { 'segment.ms': '2000', 'min.cleanable.dirty.ratio': '0.01' }
 
-test.each(SEEDS)('a bank keeps its invariants under faults, with seed %i', { timeout: 120_000 }, (seed) => {
-  const cluster = { seed, settings: { 'log.cleaner.backoff.ms': '1000' } }
-  return withTable({ partitions: 3, configs: COMPACTED, cluster }, async (t, c) => {
-    const bank = new Bank(t)
-    const state = { isOver: false }
-    const repeat = async (step: () => Promise<void>): Promise<void> => {
-      while (!state.isOver) {
-        await step().catch((error: unknown) => {
-          if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
-        })
-        await c.sleep(c.prng.below(300))
+test.each(SEEDS)(
+  'a bank keeps its invariants under faults, with seed %i',
+  { timeout: 120_000 },
+  (seed) => {
+    const cluster = { seed, settings: { 'log.cleaner.backoff.ms': '1000' } }
+    return withTable({ partitions: 3, configs: COMPACTED, cluster }, async (t, c) => {
+      const bank = new Bank(t)
+      const state = { isOver: false }
+      const repeat = async (step: () => Promise<void>): Promise<void> => {
+        while (!state.isOver) {
+          await step().catch((error: unknown) => {
+            if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+          })
+          await c.sleep(c.prng.below(300))
+        }
       }
-    }
-    const faults = async (): Promise<void> => {
-      for (const fault of FAULTS) {
-        await c.sleep(1000)
-        // Strike while a batch is under way.
-        for (let ms = 0; ms < 1000 && ![0, 1, 2].some((p) => isLocked(t, p)); ms++) await c.sleep(1)
-        await c.sleep(c.prng.below(5))
-        const machine = c.machine(1 + c.prng.below(3))
-        if (fault === 'isolate') c.isolate([machine.id])
-        else machine[fault]()
-        await c.sleep(500 + c.prng.below(3000))
-        c.heal()
-        machine.resume()
-        await c.startAll()
+      const faults = async (): Promise<void> => {
+        for (const fault of FAULTS) {
+          await c.sleep(1000)
+          // Strike while a batch is under way.
+          for (let ms = 0; ms < 1000 && ![0, 1, 2].some((p) => isLocked(t, p)); ms++)
+            await c.sleep(1)
+          await c.sleep(c.prng.below(5))
+          const machine = c.machine(1 + c.prng.below(3))
+          if (fault === 'isolate') c.isolate([machine.id])
+          else machine[fault]()
+          await c.sleep(500 + c.prng.below(3000))
+          c.heal()
+          machine.resume()
+          await c.startAll()
+        }
+        state.isOver = true
       }
-      state.isOver = true
-    }
-    const steps = [
-      ...[0, 1].map(() => () => bank.transfer()),
-      ...([0, 1] as const).map((doctor) => () => bank.leave(doctor)),
-      () => bank.count(),
-      () => bank.compare(),
-      () => bank.audit(),
-    ]
-    await Promise.all([faults(), ...steps.map(repeat)])
-    await c.sleep(15_000)
-    for (const key of spread(t, 'roll')) await t.put(key, 'roll')
-    await c.sleep(5000)
-    await bank.audit()
+      const steps = [
+        ...[0, 1].map(() => () => bank.transfer()),
+        ...([0, 1] as const).map((doctor) => () => bank.leave(doctor)),
+        () => bank.count(),
+        () => bank.compare(),
+        () => bank.audit(),
+      ]
+      await Promise.all([faults(), ...steps.map(repeat)])
+      await c.sleep(15_000)
+      for (const key of spread(t, 'roll')) await t.put(key, 'roll')
+      await c.sleep(5000)
+      await bank.audit()
 
-    const paging = { limit: 1000, cursor: null, isDescending: false }
-    const { entries } = await t.at().scan(t.call, { from: null, to: null }, paging)
-    const stored = new Map(entries.map((entry) => [text(entry.key), valueOf(entry)]))
-    const wrong = [...bank.outcomes].filter(([id, was]) => was !== null && was !== stored.has(id))
-    expect(wrong).toEqual([])
-    const applied = [...bank.outcomes.values()].filter(Boolean).length
-    expect(applied).toBeGreaterThan(20)
-    expect(bank.audits).toBeGreaterThan(2)
-    const records = (await Promise.all([0, 1, 2].map((p) => consume(t, p)))).flat()
-    expect(new Map(records.map(({ key, value }) => [key, value]))).toEqual(stored)
-    expect(records.length, 'the log is compacted').toBeLessThan(stored.size + applied / 2)
-  })
-})
+      const paging = { limit: 1000, cursor: null, isDescending: false }
+      const { entries } = await t.at().scan(t.call, { from: null, to: null }, paging)
+      const stored = new Map(entries.map((entry) => [text(entry.key), valueOf(entry)]))
+      const wrong = [...bank.outcomes].filter(([id, was]) => was !== null && was !== stored.has(id))
+      expect(wrong).toEqual([])
+      const applied = [...bank.outcomes.values()].filter(Boolean).length
+      expect(applied).toBeGreaterThan(20)
+      expect(bank.audits).toBeGreaterThan(2)
+      const records = (await Promise.all([0, 1, 2].map((p) => consume(t, p)))).flat()
+      expect(new Map(records.map(({ key, value }) => [key, value]))).toEqual(stored)
+      expect(records.length, 'the log is compacted').toBeLessThan(stored.size + applied / 2)
+    })
+  },
+)

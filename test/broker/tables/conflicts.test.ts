@@ -52,7 +52,9 @@ describe('a table with siblings', () => {
       await t.put('cart', 'de', { ifRevision: (await t.entry('cart'))?.revision })
       await t.write([remove('cart', { context: await contextOf(t, 'cart') })])
       expect(await t.entry('cart')).toBeNull()
-      const consumed = (await c.client.readAll(t.topic)).map((one) => (one.isTombstone ? '' : one.value))
+      const consumed = (await c.client.readAll(t.topic)).map((one) =>
+        one.isTombstone ? '' : one.value,
+      )
       const set = (...all: string[]): string =>
         all.map((value) => `\ufffd\ufffd\0\0\0\x01${value}`).join('')
       expect(consumed).toEqual(['a', 'b', set(...'bc'), set(...'bcd'), 'd', set(...'de'), 'de', ''])

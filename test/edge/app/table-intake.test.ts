@@ -120,7 +120,9 @@ test('puts and deletes wait in the intake, and are merged once', { timeout: 180_
     expect(proxy.lost.splice(0)).toEqual([200])
     await vi.waitFor(async () => {
       for (const receipt of receipts) {
-        expect(await gateway.getJson(`/v1/receipts/${receipt}`)).toMatchObject({ state: 'committed' })
+        expect(await gateway.getJson(`/v1/receipts/${receipt}`)).toMatchObject({
+          state: 'committed',
+        })
       }
     }, WAIT)
     expect(await read('siblings', `${name}-twice`)).toBe('once')

@@ -3,8 +3,8 @@ import { DatabaseSync } from 'node:sqlite'
 import { describe, expect, test } from 'vitest'
 import { sqlOf } from '../../../src/platform/tables/sqlite.ts'
 import type { Filter, Term } from '../../../src/ports/gateway/tables.ts'
-import type { Sql } from '../../../src/ports/sql.ts'
-import type { IndexStatus, Inspected } from '../../../src/ports/table-index.ts'
+import type { Sql } from '../../../src/ports/tables/sql.ts'
+import type { IndexStatus, Inspected } from '../../../src/ports/tables/table-index.ts'
 import { fieldsOf } from '../../../src/table/conflicts/siblings.ts'
 import { indexesFault } from '../../../src/table/indexes.ts'
 import { queryFault } from '../../../src/table/query/condition.ts'
@@ -179,7 +179,8 @@ describe('an inspection', () => {
 
   // The padding makes the database too large for SQLite's own check.
   const sorted = (body: string): string => `
-    DROP INDEX terms_by_term; CREATE TABLE copy (id, term, key, PRIMARY KEY (id, term, key)) WITHOUT ROWID;
+    DROP INDEX terms_by_term;
+    CREATE TABLE copy (id, term, key, PRIMARY KEY (id, term, key)) WITHOUT ROWID;
     INSERT INTO copy SELECT id, term, key FROM terms; ${body};
     CREATE INDEX terms_by_term ON terms (id, term, key); PRAGMA writable_schema = ON;
     UPDATE sqlite_schema SET rootpage = (SELECT rootpage FROM sqlite_schema WHERE name = 'copy')

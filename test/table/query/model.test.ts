@@ -3,7 +3,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Filter, Query, Term } from '../../../src/ports/gateway/tables.ts'
-import type { SortKey } from '../../../src/ports/table-index.ts'
+import type { SortKey } from '../../../src/ports/tables/table-index.ts'
 import { countOrderOf, queryFault } from '../../../src/table/query/condition.ts'
 import { merge, type Stretch } from '../../../src/table/query/order.ts'
 import { partitionOf } from '../../../src/table/record.ts'

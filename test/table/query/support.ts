@@ -1,8 +1,8 @@
 // One index on the test's thread, with a log that the test writes.
 import { memoryFiles } from '../../../src/platform/tables/sqlite.ts'
 import type { Query } from '../../../src/ports/gateway/tables.ts'
-import type { Sql } from '../../../src/ports/sql.ts'
-import type { Search, Searched } from '../../../src/ports/table-index.ts'
+import type { Sql } from '../../../src/ports/tables/sql.ts'
+import type { Search, Searched } from '../../../src/ports/tables/table-index.ts'
 import { buildBatch, type BatchOptions } from '../../../src/record/builder.ts'
 import { endTransactionMarker } from '../../../src/record/control.ts'
 import { Database } from '../../../src/table/index/database.ts'

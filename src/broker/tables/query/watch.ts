@@ -7,7 +7,7 @@
 // therefore never goes back or repeats. The cursor holds the whole state, so any broker resumes it.
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { KeyRange, TableCall, WatchStep } from '../../../ports/gateway/tables.ts'
-import type { Row } from '../../../ports/table-index.ts'
+import type { Row } from '../../../ports/tables/table-index.ts'
 import { UNCOMMITTED, type Call } from '../../../ports/upstream.ts'
 import { asError } from '../../../base/errors.ts'
 import { invalid } from '../../../table/decide.ts'

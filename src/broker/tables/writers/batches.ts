@@ -1,6 +1,6 @@
-// Atomic batches across partitions. Each is a Kafka transaction, which a runner of HTTP transactions
-// lends its producer to. The rows of an open transaction lock their keys, so the locks are in the
-// log and survive a failover. If the runner dies, its successor aborts the transaction.
+// Atomic batches across partitions. Each is a Kafka transaction, which a runner of HTTP
+// transactions lends its producer to. The rows of an open transaction lock their keys, so the locks
+// are in the log and survive a failover. If the runner dies, its successor aborts the transaction.
 //
 //   read the checks ▶ decide and lock each partition's writes ▶ validate the checks ▶ commit
 //

@@ -7,7 +7,7 @@
 // calls behind a failed `apply` fail too. A restart may find the index at an earlier position.
 //
 // Implemented by table/index/engine.ts. Contract: test/contract/table-index.ts.
-import type { IndexSpec, KeyRange, Query } from './gateway/tables.ts'
+import type { IndexSpec, KeyRange, Query } from '../gateway/tables.ts'
 
 /** A record of the table. */
 export interface Row {
