@@ -1,0 +1,60 @@
+// The contract of the three codecs, and the limits that all of them enforce.
+// Payloads are hostile: a codec's work and memory are bounded by the payload's size, and it throws
+// only PayloadError.
+import type { Shape, Value } from '../shape.ts'
+
+/** The deepest nesting of records, lists and maps in a payload. Protobuf's parsers allow 100. */
+export const DEPTH_MAX = 100
+
+/** Returns how many values a payload may hold. Nulls and defaults take no bytes. */
+export const valuesMax = (payloadBytes: number): number => 4096 + 32 * payloadBytes
+
+/** A payload or a JSON text that does not fit its schema. */
+export class PayloadError extends Error {
+  override name = 'PayloadError'
+  /** What is wrong, without the field: `must be a string`. */
+  readonly reason: string
+  /** The path of the value, as in `items[2].price`, or '' for the whole payload. */
+  field = ''
+
+  constructor(reason: string) {
+    super(reason)
+    this.reason = reason
+  }
+}
+
+/** Prepends a field's name or an item's index to the path of a PayloadError. Returns `error`. */
+export function within(error: unknown, step: string | number): unknown {
+  if (!(error instanceof PayloadError)) return error
+  const head = typeof step === 'number' ? `[${step}]` : step.slice(0, 100)
+  const isJoined = error.field === '' || error.field.startsWith('[')
+  error.field = `${head}${isJoined ? '' : '.'}${error.field}`
+  error.message = `field ${error.field} ${error.reason}`
+  return error
+}
+
+/** Converts the payloads of one type. A payload excludes the framing. */
+export interface Codec {
+  readonly shape: Shape
+  /** Throws PayloadError unless the payload is valid. */
+  check(payload: Uint8Array): void
+  /** Returns a value of `shape`, which may hold views of the payload. Throws PayloadError. */
+  decode(payload: Uint8Array): Value
+  /** Returns the payload as JSON text, with exact integers. Throws PayloadError. */
+  toJson(payload: Uint8Array): string
+  /** Encodes JSON text. Throws PayloadError. */
+  fromJson(text: string): Uint8Array
+}
+
+/** A compiled schema. */
+export interface Codecs {
+  /** Whether payloads start with message indexes, as Protobuf's do. */
+  readonly hasIndexes: boolean
+  /**
+   * Returns the codec of the message at `indexes`, by default the first. Equal indexes give the
+   * same object. Avro and JSON Schema have one codec. Throws PayloadError for an unknown message.
+   */
+  codec(indexes?: readonly number[]): Codec
+  /** Returns the indexes of the message with this full or simple name, or null. */
+  indexesOf(name: string): readonly number[] | null
+}
