@@ -13,6 +13,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/wire': 2,
   'src/raft': 2,
   'src/encryption': 2,
+  'src/schema': 2,
   'src/log': 3,
   'src/peer': 3,
   'src/security': 3,

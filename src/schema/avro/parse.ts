@@ -1,0 +1,215 @@
+// Parses an Avro schema by the specification 1.12. Like Java's parser, it lets a default fit any
+// branch of a union. It generates no code, so it also runs where `eval` is forbidden.
+import type { SchemaSource } from '../../ports/gateway/schemas.ts'
+import { isObject, parseJson, shown } from '../json-text.ts'
+import { SchemaError } from '../limits.ts'
+import { AVRO_PRIMITIVES, type AvroField, type AvroType } from './types.ts'
+import type { Logical, Named } from './types.ts'
+
+type Json = Readonly<Record<string, unknown>>
+
+const NAME = /^[\p{L}_][\p{L}\p{N}_]*$/u
+const FULL_NAME_LENGTH_MAX = 1000
+/** Defaults of unions of records could otherwise take exponential time. */
+const DEFAULT_STEPS_MAX = 1_000_000
+
+/** Returns the full name of `name` in a namespace. */
+export const qualified = (name: string, namespace: string): string =>
+  name.includes('.') || namespace === '' ? name.replace(/^\./, '') : `${namespace}.${name}`
+
+/** Returns the namespace of a full name. */
+export const namespaceOf = (name: string): string =>
+  name.slice(0, Math.max(0, name.lastIndexOf('.')))
+
+/** Returns the name by which a union tells its branches apart. */
+export const branchName = (type: AvroType): string => ('name' in type ? type.name : type.kind)
+
+function fail(path: string, reason: string): never {
+  throw new SchemaError(path === '' ? reason : `field ${path}: ${reason}`)
+}
+
+function strings(value: unknown, what: string, path: string): string[] {
+  if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value
+  return fail(path, `${what} must be an array of strings`)
+}
+
+function checkNames(names: readonly string[], what: string, path: string): void {
+  const seen = new Set<string>()
+  for (const name of names) {
+    if (!NAME.test(name)) fail(path, `${shown(name)} is not a valid name of a ${what}`)
+    if (seen.has(name)) fail(path, `the ${what} ${shown(name)} occurs twice`)
+    seen.add(name)
+  }
+}
+
+const logicalOf = ({ logicalType, precision, scale }: Json): Logical => ({
+  ...(typeof logicalType === 'string' && { logicalType }),
+  ...(typeof precision === 'number' && { precision }),
+  ...(typeof scale === 'number' && { scale }),
+})
+
+class Parser {
+  readonly #named = new Map<string, AvroType>()
+  /** The names that the current text defines. Two references may define the same type. */
+  readonly #own = new Set<string>()
+  readonly #defaults: [AvroField, string][] = []
+  #steps = 0
+
+  parse(text: string): AvroType {
+    this.#own.clear()
+    const type = this.#type(parseJson(text), '', '')
+    for (const [field, path] of this.#defaults.splice(0)) {
+      if (this.#fits(field.default, field.type)) continue
+      fail(path, `the default ${shown(field.default)} is not of type ${branchName(field.type)}`)
+    }
+    return type
+  }
+
+  #type(json: unknown, namespace: string, path: string): AvroType {
+    if (typeof json === 'string') return this.#lookUp(json, namespace, path)
+    if (Array.isArray(json)) return this.#union(json, namespace, path)
+    if (!isObject(json)) return fail(path, `${shown(json)} is not a type`)
+    const { type, size } = json
+    switch (type) {
+      case 'array':
+        return { kind: type, items: this.#type(json.items, namespace, path) }
+      case 'map':
+        return { kind: type, values: this.#type(json.values, namespace, path) }
+      case 'record':
+      case 'error':
+        return this.#record(json, this.#name(json, namespace, path), path)
+      case 'enum':
+        return this.#enum(json, this.#name(json, namespace, path), path)
+      case 'fixed': {
+        if (typeof size !== 'number' || size !== (size | 0) || size < 0) {
+          return fail(path, `${shown(size)} is not a size`)
+        }
+        const named = this.#name(json, namespace, path)
+        return this.#define({ kind: type, size, ...named, ...logicalOf(json) })
+      }
+    }
+    if (typeof type !== 'string') return fail(path, `"type" must be a name, not ${shown(type)}`)
+    const found = this.#lookUp(type, namespace, path)
+    return 'name' in found ? found : { ...found, ...logicalOf(json) }
+  }
+
+  #lookUp(name: string, namespace: string, path: string): AvroType {
+    const kind = AVRO_PRIMITIVES.find((primitive) => primitive === name)
+    if (kind !== undefined) return { kind }
+    const found = this.#named.get(qualified(name, namespace)) ?? this.#named.get(name)
+    return found ?? fail(path, `the type ${shown(name)} is not defined`)
+  }
+
+  #name(json: Json, enclosing: string, path: string): Named {
+    const namespace = json.namespace ?? enclosing
+    if (typeof json.name !== 'string') return fail(path, `the ${shown(json.type)} has no name`)
+    if (typeof namespace !== 'string') return fail(path, 'a namespace must be a string')
+    const name = qualified(json.name, namespace)
+    if (name.length > FULL_NAME_LENGTH_MAX) fail(path, `the name ${shown(name)} is too long`)
+    // Java has long accepted any namespace, and connectors derive them from host names.
+    checkNames([name.slice(name.lastIndexOf('.') + 1)], 'type', path)
+    if (this.#own.has(name) || AVRO_PRIMITIVES.some((primitive) => primitive === name)) {
+      fail(path, `the type ${name} is defined twice`)
+    }
+    this.#own.add(name)
+    const aliases = strings(json.aliases ?? [], 'aliases', path)
+    return { name, aliases: aliases.map((alias) => qualified(alias, namespaceOf(name))) }
+  }
+
+  #define(type: AvroType & Named): AvroType {
+    this.#named.set(type.name, type)
+    return type
+  }
+
+  #union(json: readonly unknown[], namespace: string, path: string): AvroType {
+    const branches = json.map((branch) => this.#type(branch, namespace, path))
+    const names = new Set<string>()
+    for (const branch of branches) {
+      if (branch.kind === 'union') fail(path, 'a union cannot contain a union')
+      if (names.has(branchName(branch))) fail(path, `the union has ${branchName(branch)} twice`)
+      names.add(branchName(branch))
+    }
+    return { kind: 'union', branches }
+  }
+
+  #enum(json: Json, named: Named, path: string): AvroType {
+    const symbols = strings(json.symbols, 'symbols', path)
+    checkNames(symbols, 'symbol', path)
+    const fallback = symbols.find((symbol) => symbol === json.default)
+    if (fallback === undefined && typeof json.default === 'string') {
+      fail(path, `the default ${shown(json.default)} is not a symbol of ${named.name}`)
+    }
+    return this.#define({ kind: 'enum', symbols, ...named, ...(fallback && { default: fallback }) })
+  }
+
+  #record(json: Json, named: Named, path: string): AvroType {
+    if (!Array.isArray(json.fields)) return fail(path, `the record ${named.name} has no fields`)
+    const fields: AvroField[] = []
+    const record = this.#define({ kind: 'record', fields, ...named })
+    for (const item of json.fields as unknown[]) {
+      if (!isObject(item) || typeof item.name !== 'string') {
+        return fail(path, `a field of ${named.name} has no name`)
+      }
+      const at = `${path}${path && '.'}${item.name.slice(0, 100)}`
+      const field: AvroField = {
+        name: item.name,
+        type: this.#type(item.type, namespaceOf(named.name), at),
+        aliases: strings(item.aliases ?? [], 'aliases', at),
+        ...('default' in item && { default: item.default }),
+        ...(typeof item.doc === 'string' && { doc: item.doc }),
+      }
+      if ('default' in field) this.#defaults.push([field, at])
+      fields.push(field)
+    }
+    const names = fields.map(({ name }) => name)
+    checkNames(names, 'field', path)
+    return record
+  }
+
+  #fits(value: unknown, type: AvroType): boolean {
+    this.#steps += type.kind === 'enum' ? 1 + (type.symbols.length >> 4) : 1
+    if (this.#steps > DEFAULT_STEPS_MAX) fail('', 'its defaults are too complex')
+    switch (type.kind) {
+      case 'null':
+        return value === null
+      case 'boolean':
+        return typeof value === 'boolean'
+      case 'int':
+        return typeof value === 'number' && value === (value | 0)
+      case 'long':
+        return Number.isInteger(value) && Math.abs(value as number) <= 2 ** 63
+      case 'float':
+      case 'double':
+        return typeof value === 'number' || /^"(NaN|-?Infinity)"$/.test(shown(value))
+      case 'string':
+      case 'bytes':
+      case 'fixed':
+        return typeof value === 'string'
+      case 'enum':
+        return type.symbols.includes(value as string)
+      case 'array':
+        return Array.isArray(value) && value.every((item) => this.#fits(item, type.items))
+      case 'map':
+        return isObject(value) && Object.values(value).every((at) => this.#fits(at, type.values))
+      case 'union':
+        return type.branches.some((branch) => this.#fits(value, branch))
+      case 'record':
+        this.#steps += type.fields.length
+        return (
+          isObject(value) &&
+          type.fields.every((field) =>
+            Object.hasOwn(value, field.name)
+              ? this.#fits(value[field.name], field.type)
+              : 'default' in field,
+          )
+        )
+    }
+  }
+}
+
+/** Parses a schema, which may use the named types of its references. Throws SchemaError. */
+export function parseAvro({ text, references }: Omit<SchemaSource, 'type'>): AvroType {
+  const parser = new Parser()
+  for (const reference of references) parser.parse(reference.text)
+  return parser.parse(text)
+}

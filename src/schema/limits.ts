@@ -1,0 +1,16 @@
+// The limits on users' schemas, and the error of a schema that is refused. Parsers run on a
+// broker's main thread, so these limits bound their time and their stack.
+
+/** Maximum length of one schema's text. Its record must fit in a batch of 1 MB. */
+export const SCHEMA_LENGTH_MAX = 900_000
+/** Maximum length of a schema together with all its direct and indirect references. */
+export const SOURCE_LENGTH_MAX = 4_000_000
+/** Maximum number of direct and indirect references. */
+export const REFERENCES_MAX = 1000
+/** Maximum nesting of brackets and braces in a schema's text. */
+export const NESTING_MAX = 200
+
+/** A schema that is malformed or exceeds a limit. The message names the place and the reason. */
+export class SchemaError extends Error {
+  override name = 'SchemaError'
+}

@@ -1,0 +1,114 @@
+// A parsed Protobuf schema. It has the structure of a FileDescriptorProto, whether it came from
+// text or from a descriptor: a map is a repeated field of a nested entry message.
+// `parseProtobuf(source)` in parse.ts returns a ProtoSchema.
+
+/** The types of fields. The number of a type in a descriptor is its index plus one. */
+export const FIELD_TYPES = [
+  ...['double', 'float', 'int64', 'uint64', 'int32', 'fixed64', 'fixed32', 'bool', 'string'],
+  ...['group', 'message', 'bytes', 'uint32', 'enum', 'sfixed32', 'sfixed64', 'sint32', 'sint64'],
+] as const
+
+/** See `FIELD_TYPES`. */
+export type FieldType = (typeof FIELD_TYPES)[number]
+
+/** A scalar as written in a .proto file, such as `true`, `-1` or `"a"`, or a message's fields. */
+export type OptionValue = string | readonly ProtoOption[]
+
+/** An option, such as `packed` or `(confluent.field_meta)`. A repeated one occurs many times. */
+export interface ProtoOption {
+  readonly name: string
+  readonly value: OptionValue
+}
+
+/** A declaration. */
+export interface Declared {
+  name: string
+  options: ProtoOption[]
+}
+
+/** A field or an extension. */
+export interface ProtoField extends Declared {
+  number: number
+  /** A field of proto3 without a label is `optional`. */
+  label: 'optional' | 'required' | 'repeated'
+  type: FieldType
+  /** The key in `ProtoSchema.types` of a message, a group or an enum. Otherwise ''. */
+  typeName: string
+  /** The index in `oneofs`, or null. */
+  oneof: number | null
+  /** Whether a field of proto3 has the label `optional`. It is in no oneof here. */
+  isProto3Optional: boolean
+  /** The declared `json_name`, if it differs from the name in camel case. */
+  jsonName: string | null
+  /** The declared default as in a descriptor: a string is bare, and bytes have C escapes. */
+  defaultValue: string | null
+  /** The full name of the message that an extension extends. Otherwise ''. */
+  extendee: string
+}
+
+/** The numbers from `start` to `end`, both included. */
+export interface Range {
+  start: number
+  end: number
+}
+
+/** The numbers and names that a message or an enum may not use. */
+export interface Reserving {
+  reservedRanges: Range[]
+  reservedNames: string[]
+}
+
+/** The declarations in a file or a message, each kind in the order of the text. */
+export interface Scope {
+  messages: ProtoMessage[]
+  enums: ProtoEnum[]
+  extensions: ProtoField[]
+}
+
+/** A message. */
+export interface ProtoMessage extends Declared, Reserving, Scope {
+  kind: 'message'
+  /** With the package, and without a leading dot. */
+  fullName: string
+  fields: ProtoField[]
+  oneofs: Declared[]
+  extensionRanges: Range[]
+  /** Whether this is the entry of a map. Its fields are the key and the value. */
+  isMapEntry: boolean
+}
+
+/** An enum. */
+export interface ProtoEnum extends Declared, Reserving {
+  kind: 'enum'
+  fullName: string
+  values: (Declared & { number: number })[]
+}
+
+/** A method of a service. */
+export interface ProtoMethod extends Declared {
+  input: string
+  output: string
+  streamsInput: boolean
+  streamsOutput: boolean
+}
+
+/** A .proto file. */
+export interface ProtoFile extends Scope {
+  /** `proto2`, `proto3`, or an edition such as `2023`. */
+  syntax: string
+  package: string
+  imports: { path: string; kind: '' | 'public' | 'weak' }[]
+  options: ProtoOption[]
+  services: (Declared & { methods: ProtoMethod[] })[]
+}
+
+/** A file whose type names are resolved. */
+export interface ProtoSchema {
+  readonly file: ProtoFile
+  /** The messages and enums of the file and of all that it imports, by full name. */
+  readonly types: ReadonlyMap<string, ProtoMessage | ProtoEnum>
+  /** The file that declares each of `types`. Its syntax decides packing and presence. */
+  readonly files: ReadonlyMap<string, ProtoFile>
+  /** The extensions of all these files, by full name. */
+  readonly extensions: ReadonlyMap<string, ProtoField>
+}
