@@ -11,6 +11,7 @@
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
 //   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg       or .enc, if encrypted
+//   <xx>/<topicId>/iceberg/                           see iceberg/head.ts
 //
 // Offsets are padded to 20 digits so that keys sort in offset order.
 import { hex } from '../base/bytes.ts'
@@ -46,6 +47,9 @@ const padded = (value: number): string => String(value).padStart(20, '0')
 
 /** Key prefix of all objects of a topic. */
 export const topicPrefix = (topicId: string): string => `${topicId.substring(0, 2)}/${topicId}/`
+
+/** Key prefix of a topic's Iceberg tables. It sorts after the topic's partitions. */
+export const icebergPrefix = (topicId: string): string => `${topicPrefix(topicId)}iceberg/`
 
 /** Key prefix of all objects of a partition. */
 export const partitionPrefix = ({ topicId, partition }: ArchiveIdentity): string =>

@@ -26,6 +26,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/share': 6,
   'src/table': 6,
   'src/share-state': 6,
+  'src/iceberg': 6,
   'src/config': 7,
   'src/broker': 8,
   'src/main.ts': 9,
