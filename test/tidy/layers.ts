@@ -101,6 +101,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   picocolors: ['src/cli'],
   pino: ['src/platform', 'src/main.ts'],
   pkijs: ['src/cli', 'src/platform'],
+  protobufjs: ['src/schema'],
   ws: ['src/platform'],
   yaml: ['src/config', 'src/cli'],
   zod: ['src/config', 'edge'],

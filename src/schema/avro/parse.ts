@@ -1,14 +1,17 @@
 // Parses an Avro schema by the specification 1.12. Like Java's parser, it lets a default fit any
-// branch of a union. It generates no code, so it also runs where `eval` is forbidden.
+// branch of a union. A default that does not fit counts as absent, because Confluent's registry
+// accepts such schemas and connectors produce them.
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import { isObject, parseJson, shown } from '../json-text.ts'
 import { SchemaError } from '../limits.ts'
 import { AVRO_PRIMITIVES, type AvroField, type AvroType } from './types.ts'
 import type { Logical, Named } from './types.ts'
 
-type Json = Readonly<Record<string, unknown>>
+type Attribute = 'type' | 'name' | 'namespace' | 'aliases' | 'doc' | 'default' | keyof Logical
+type Json = Partial<Record<Attribute | 'fields' | 'symbols' | 'items' | 'values' | 'size', unknown>>
 
 const NAME = /^[\p{L}_][\p{L}\p{N}_]*$/u
+const NOT_FINITE: readonly unknown[] = ['NaN', 'Infinity', '-Infinity']
 const FULL_NAME_LENGTH_MAX = 1000
 /** Defaults of unions of records could otherwise take exponential time. */
 const DEFAULT_STEPS_MAX = 1_000_000
@@ -52,15 +55,14 @@ class Parser {
   readonly #named = new Map<string, AvroType>()
   /** The names that the current text defines. Two references may define the same type. */
   readonly #own = new Set<string>()
-  readonly #defaults: [AvroField, string][] = []
+  readonly #defaults: { type: AvroType; default?: unknown }[] = []
   #steps = 0
 
   parse(text: string): AvroType {
     this.#own.clear()
     const type = this.#type(parseJson(text), '', '')
-    for (const [field, path] of this.#defaults.splice(0)) {
-      if (this.#fits(field.default, field.type)) continue
-      fail(path, `the default ${shown(field.default)} is not of type ${branchName(field.type)}`)
+    for (const field of this.#defaults.splice(0)) {
+      if (!this.#fits(field.default, field.type)) delete field.default
     }
     return type
   }
@@ -69,6 +71,10 @@ class Parser {
     if (typeof json === 'string') return this.#lookUp(json, namespace, path)
     if (Array.isArray(json)) return this.#union(json, namespace, path)
     if (!isObject(json)) return fail(path, `${shown(json)} is not a type`)
+    return this.#object(json, namespace, path)
+  }
+
+  #object(json: Json, namespace: string, path: string): AvroType {
     const { type, size } = json
     switch (type) {
       case 'array':
@@ -146,8 +152,8 @@ class Parser {
     if (!Array.isArray(json.fields)) return fail(path, `the record ${named.name} has no fields`)
     const fields: AvroField[] = []
     const record = this.#define({ kind: 'record', fields, ...named })
-    for (const item of json.fields as unknown[]) {
-      if (!isObject(item) || typeof item.name !== 'string') {
+    for (const item of json.fields as (Json | null)[]) {
+      if (typeof item?.name !== 'string') {
         return fail(path, `a field of ${named.name} has no name`)
       }
       const at = `${path}${path && '.'}${item.name.slice(0, 100)}`
@@ -158,7 +164,7 @@ class Parser {
         ...('default' in item && { default: item.default }),
         ...(typeof item.doc === 'string' && { doc: item.doc }),
       }
-      if ('default' in field) this.#defaults.push([field, at])
+      if ('default' in field) this.#defaults.push(field)
       fields.push(field)
     }
     const names = fields.map(({ name }) => name)
@@ -180,7 +186,7 @@ class Parser {
         return Number.isInteger(value) && Math.abs(value as number) <= 2 ** 63
       case 'float':
       case 'double':
-        return typeof value === 'number' || /^"(NaN|-?Infinity)"$/.test(shown(value))
+        return typeof value === 'number' || NOT_FINITE.includes(value)
       case 'string':
       case 'bytes':
       case 'fixed':

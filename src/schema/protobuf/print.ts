@@ -1,0 +1,229 @@
+// Prints a linked file as text. The text depends only on the declarations, so a .proto file and its
+// descriptor print alike. Messages keep their order, because payloads name them by index.
+//
+// The normalized form also sorts imports, fields, values and reservations, and uses full names.
+import { byText } from '../json-text.ts'
+import { SOURCE_LENGTH_MAX, SchemaError } from '../limits.ts'
+import { outwards, resolveName } from './link.ts'
+import { entryName, joined, quoteText } from './literals.ts'
+import { FIELD_NUMBER_MAX, SCALARS } from './text.ts'
+import type { OptionValue, ProtoEnum, ProtoField, ProtoMessage, ProtoOption } from './types.ts'
+import type { ProtoSchema, Range, Reserving, Scope } from './types.ts'
+
+/** A type name that starts with one of these words would be read as something else. */
+const KEYWORDS = new Set([
+  ...SCALARS,
+  ...'message enum extend extensions reserved oneof option group stream'.split(' '),
+  ...['optional', 'required', 'repeated'],
+])
+
+const sorted = (options: readonly ProtoOption[]): ProtoOption[] =>
+  options.toSorted((a, b) => byText(a.name, b.name))
+
+function valueText(value: OptionValue): string {
+  if (typeof value === 'string') return value
+  const members = Map.groupBy(sorted(value), ({ name }) => name)
+  const texts = [...members].map(([name, all]) => {
+    const values = all.map((member) => valueText(member.value)).join(', ')
+    return `${name}: ${all.length === 1 ? values : `[${values}]`}`
+  })
+  return `{ ${texts.join(', ')} }`
+}
+
+const optionTexts = (options: readonly ProtoOption[]): string[] =>
+  sorted(options).map(({ name, value }) => `${name} = ${valueText(value)}`)
+
+const bracketed = (texts: readonly string[]): string =>
+  texts.length === 0 ? '' : ` [${texts.join(', ')}]`
+
+class Printer {
+  readonly #schema: ProtoSchema
+  readonly #isNormal: boolean
+  /** All packages and types. */
+  readonly #names: Set<string>
+  /** The messages that the declaration of a map or a group implies. */
+  readonly #implied = new Set<ProtoMessage>()
+  #text = ''
+  #indent = ''
+
+  constructor(schema: ProtoSchema, isNormal: boolean) {
+    this.#schema = schema
+    this.#isNormal = isNormal
+    this.#names = new Set(schema.types.keys())
+    for (const file of new Set([schema.file, ...schema.files.values()])) {
+      for (const name of outwards(file.package)) this.#names.add(name)
+    }
+  }
+
+  file(): string {
+    const { file } = this.#schema
+    this.#line(`${file.syntax.startsWith('proto') ? 'syntax' : 'edition'} = "${file.syntax}";`)
+    if (file.package !== '') this.#line(`package ${file.package};`)
+    this.#gap()
+    for (const { kind, path } of this.#order(file.imports, (a, b) => byText(a.path, b.path))) {
+      this.#line(`import ${kind}${kind && ' '}${quoteText(path)};`)
+    }
+    this.#gap()
+    this.#options(file.options)
+    this.#gap()
+    this.#scope(file, file.package)
+    for (const { name, options, methods } of file.services) {
+      this.#block(`service ${name}`, options, () => {
+        for (const method of methods) {
+          const argument = (type: string, streams: boolean): string =>
+            `(${streams ? 'stream ' : ''}${this.#name(type, file.package)})`
+          const input = argument(method.input, method.streamsInput)
+          const head = `rpc ${method.name} ${input} returns ${argument(method.output, method.streamsOutput)}`
+          if (method.options.length === 0) this.#line(`${head};`)
+          else this.#block(head, method.options, () => undefined)
+        }
+      })
+    }
+    return `${this.#text.trimEnd()}\n`
+  }
+
+  #order<T>(items: readonly T[], compare: (a: T, b: T) => number): readonly T[] {
+    return this.#isNormal ? items.toSorted(compare) : items
+  }
+
+  /** Whether the last line was empty or opened a block. */
+  #isSpaced = true
+
+  #line(text: string): void {
+    this.#text += `${this.#indent}${text}\n`
+    this.#isSpaced = text.endsWith('{')
+    if (this.#text.length > SOURCE_LENGTH_MAX) throw new SchemaError('its text is too long')
+  }
+
+  #gap(): void {
+    if (!this.#isSpaced) this.#text += '\n'
+    this.#isSpaced = true
+  }
+
+  #options(options: readonly ProtoOption[]): void {
+    for (const text of optionTexts(options)) this.#line(`option ${text};`)
+  }
+
+  #block(head: string, options: readonly ProtoOption[], body: () => void): void {
+    this.#line(`${head} {`)
+    this.#indent += '  '
+    this.#options(options)
+    body()
+    this.#indent = this.#indent.slice(2)
+    this.#line('}')
+  }
+
+  /** Returns the shortest name that `scope` resolves to the type. A package is never cut. */
+  #name(fullName: string, scope: string): string {
+    if (this.#isNormal) return `.${fullName}`
+    const owner = this.#schema.files.get(fullName)?.package ?? ''
+    for (const outer of outwards(scope)) {
+      const isOutside = outer !== '' && !fullName.startsWith(`${outer}.`)
+      if (isOutside || (outer !== '' && outer.length < owner.length)) continue
+      const name = fullName.slice(outer === '' ? 0 : outer.length + 1)
+      if (KEYWORDS.has(name.split('.', 1)[0] ?? '')) continue
+      if (resolveName(name, scope, (full) => this.#names.has(full)) === fullName) return name
+    }
+    return `.${fullName}`
+  }
+
+  #typeText({ type, typeName }: ProtoField, scope: string): string {
+    return typeName === '' ? type : this.#name(typeName, scope)
+  }
+
+  #scope({ messages, enums, extensions }: Scope, scope: string): void {
+    for (const field of extensions) {
+      this.#block(`extend ${this.#name(field.extendee, scope)}`, [], () => this.#field(field, scope))
+    }
+    for (const message of messages) {
+      if (!this.#implied.has(message)) this.#message(`message ${message.name}`, message)
+    }
+    for (const type of enums) this.#enum(type)
+  }
+
+  /**
+   * Marks the entries that can be written as maps. The parser puts those last, so any other entry
+   * stays a message and keeps the indexes of the messages after it.
+   */
+  #implyEntries({ fields, messages, fullName }: ProtoMessage): void {
+    let last = messages.length
+    for (const field of fields.toReversed()) {
+      const entry = this.#schema.types.get(field.typeName)
+      if (entry?.kind !== 'message' || !entry.isMapEntry || field.label !== 'repeated') continue
+      if (field.typeName !== joined(fullName, entryName(field.name))) continue
+      if (messages[--last] !== entry) return
+      this.#implied.add(entry)
+    }
+  }
+
+  #message(head: string, message: ProtoMessage): void {
+    const { fullName, options } = message
+    const entry = message.isMapEntry ? [{ name: 'map_entry', value: 'true' }] : []
+    this.#implyEntries(message)
+    this.#block(head, [...entry, ...options], () => {
+      this.#reserved(message, FIELD_NUMBER_MAX)
+      this.#ranges('extensions', message.extensionRanges, FIELD_NUMBER_MAX)
+      const fields = this.#order(message.fields, (a, b) => a.number - b.number)
+      for (const [key, members] of Map.groupBy(fields, (field) => field.oneof ?? field)) {
+        const oneof = typeof key === 'number' ? message.oneofs[key] : undefined
+        const body = (): void => members.forEach((field) => this.#field(field, fullName))
+        if (oneof === undefined) body()
+        else this.#block(`oneof ${oneof.name}`, oneof.options, body)
+      }
+      const nested = message.messages.some((type) => !this.#implied.has(type))
+      if (nested || message.enums.length > 0) this.#gap()
+      this.#scope(message, fullName)
+    })
+  }
+
+  #field(field: ProtoField, scope: string): void {
+    const { name, number, type, defaultValue, jsonName } = field
+    const options = optionTexts(field.options)
+    if (jsonName !== null) options.unshift(`json_name = ${quoteText(jsonName)}`)
+    if (defaultValue !== null) {
+      const bare = type === 'bytes' ? `"${defaultValue}"` : defaultValue
+      options.unshift(`default = ${type === 'string' ? quoteText(defaultValue) : bare}`)
+    }
+    const tail = `= ${number}${bracketed(options)}`
+    const isLabeled = this.#schema.file.syntax === 'proto2' || field.label !== 'optional'
+    const label = field.oneof === null && (isLabeled || field.isProto3Optional) ? `${field.label} ` : ''
+    const target = this.#schema.types.get(field.typeName)
+    const isNested = target?.kind === 'message' && target.fullName === joined(scope, target.name)
+    if (isNested && target.isMapEntry && this.#implied.has(target)) {
+      const pair = target.fields.map((member) => this.#typeText(member, scope))
+      this.#line(`map<${pair.join(', ')}> ${name} ${tail};`)
+    } else if (isNested && type === 'group' && !this.#implied.has(target)) {
+      this.#implied.add(target)
+      this.#message(`${label}group ${target.name} ${tail}`, target)
+    } else this.#line(`${label}${this.#typeText(field, scope)} ${name} ${tail};`)
+  }
+
+  #enum(type: ProtoEnum): void {
+    // The first value is the default, so it stays first.
+    const rest = this.#order(type.values.slice(1), (a, b) => a.number - b.number)
+    this.#block(`enum ${type.name}`, type.options, () => {
+      this.#reserved(type, 2 ** 31 - 1)
+      for (const { name, number, options } of [...type.values.slice(0, 1), ...rest]) {
+        this.#line(`${name} = ${number}${bracketed(optionTexts(options))};`)
+      }
+    })
+  }
+
+  #reserved({ reservedRanges, reservedNames }: Reserving, max: number): void {
+    this.#ranges('reserved', reservedRanges, max)
+    const isEdition = !this.#schema.file.syntax.startsWith('proto')
+    const names = this.#order(reservedNames, byText).map((name) => (isEdition ? name : quoteText(name)))
+    if (names.length > 0) this.#line(`reserved ${names.join(', ')};`)
+  }
+
+  #ranges(keyword: string, ranges: readonly Range[], max: number): void {
+    const texts = this.#order(ranges, (a, b) => a.start - b.start).map(({ start, end }) =>
+      start === end ? start : `${start} to ${end === max ? 'max' : end}`,
+    )
+    if (texts.length > 0) this.#line(`${keyword} ${texts.join(', ')};`)
+  }
+}
+
+/** Returns the text of a schema. Throws SchemaError if it is too long. */
+export const printProtobuf = (schema: ProtoSchema, isNormal = false): string =>
+  new Printer(schema, isNormal).file()
