@@ -16,12 +16,14 @@ export interface Field {
   /** Avro's former names of the field. */
   readonly aliases?: readonly string[]
   readonly doc?: string
+  /** Returns the value of a field that a JSON text omits. */
+  readonly fallback?: () => Value
 }
 
 /** Named fields. The value is an array with one value per field, in the order of `fields`. */
 export interface RecordShape {
   readonly kind: 'record'
-  /** The full name, or '' in JSON Schema. */
+  /** The full name, or '' in JSON Schema, whose objects may have further members. */
   readonly name: string
   readonly fields: readonly Field[]
 }

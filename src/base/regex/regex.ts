@@ -4,7 +4,7 @@
 //
 // The syntax is the common part of Java and RE2: classes, groups, alternatives, repetition, `^`,
 // `$`, a leading `(?i)`, and the flags `i` and `s` of a group. Backreferences, lookaround and word
-// boundaries are refused.
+// boundaries are refused. search.ts runs the same automata on ECMAScript's syntax.
 import { FormatError } from '../errors.ts'
 
 const SOURCE_LENGTH_MAX = 1024
@@ -18,9 +18,23 @@ const CHARACTER = new RegExp(`^(?:${CLASS.source}|${ESCAPE.source}|[^\\\\[()|*+?
 const GROUP = /^\((?:\?([is]*):|\?P?<\w+>|(?!\?))/
 const REPETITION = /^(?:([*+?])|\{(\d+)(,?)(\d*)\})\??/
 
-/** A state consumes a character, requires an end of the text, or only branches. */
-interface State {
-  readonly condition: RegExp | '^' | '$' | null
+const ECMA_CHARACTER = new RegExp(
+  /^(?:\[(?:\\.|[^\\\]])*\]|\\(?:u[\da-fA-F]{4}|u\{[\da-fA-F]+\}|c[a-zA-Z]|[0bBv]))/.source +
+    `|${CHARACTER.source}`,
+  'su',
+)
+const LOOKAROUND = /^\(\?(<?)([=!])/
+
+/** A lookaround. The automaton of a lookbehind reads backwards. */
+export interface Lookaround {
+  readonly start: State
+  readonly isBehind: boolean
+  readonly isNegated: boolean
+}
+
+/** A state consumes a character, tests its position, or only branches. The last has no `next`. */
+export interface State {
+  readonly condition: RegExp | '^' | '$' | '\\b' | '\\B' | Lookaround | null
   readonly next: State[]
 }
 
@@ -31,9 +45,12 @@ class Compiler {
   #rest: string
   #stateCount = 0
   #flags: string
+  readonly #isEcma: boolean
+  #isBackwards = false
 
-  constructor(source: string) {
+  constructor(source: string, isEcma: boolean) {
     this.#rest = source
+    this.#isEcma = isEcma
     this.#flags = this.#take(/^\(\?i\)/) === null ? 'u' : 'iu'
   }
 
@@ -61,13 +78,24 @@ class Compiler {
       for (let atom = this.#atom(); atom !== null; atom = this.#atom()) {
         parts.push(this.#repeated(atom))
       }
-      branches.push(parts)
+      branches.push(this.#isBackwards ? parts.reverse() : parts)
     } while (this.#take(/^\|/) !== null)
     return (next) =>
       this.#state(branches.map((parts) => parts.reduceRight((rest, part) => part(rest), next)))
   }
 
+  #lookaround(isBehind: boolean, isNegated: boolean): Fragment {
+    const outer = this.#isBackwards
+    this.#isBackwards = isBehind
+    const start = this.#alternatives()(this.#state([]))
+    this.#isBackwards = outer
+    if (this.#take(/^\)/) === null) throw new FormatError('a group is invalid or not closed')
+    return (next) => this.#state([next], { start, isBehind, isNegated })
+  }
+
   #atom(): Fragment | null {
+    const look = this.#isEcma ? this.#take(LOOKAROUND) : null
+    if (look !== null) return this.#lookaround(look[1] === '<', look[2] === '!')
     const group = this.#take(GROUP)
     if (group !== null) {
       const outer = this.#flags
@@ -77,9 +105,10 @@ class Compiler {
       if (this.#take(/^\)/) === null) throw new FormatError('a group is invalid or not closed')
       return inner
     }
-    const text = this.#take(CHARACTER)?.[0]
+    const text = this.#take(this.#isEcma ? ECMA_CHARACTER : CHARACTER)?.[0]
     if (text === undefined) return null
-    const condition = text === '^' || text === '$' ? text : this.#character(text)
+    const isPosition = text === '^' || text === '$' || text === '\\b' || text === '\\B'
+    const condition = isPosition ? text : this.#character(text)
     return (next) => this.#state([next], condition)
   }
 
@@ -98,6 +127,8 @@ class Compiler {
     try {
       return new RegExp(source, this.#flags)
     } catch {
+      // Without the flag `u`, ECMAScript allows more, such as `[\w-.]`.
+      if (this.#isEcma && isLegacyClass(text)) return new RegExp(text)
       throw new FormatError(`${text} is not a valid character class`)
     }
   }
@@ -117,6 +148,22 @@ class Compiler {
       return first
     }
   }
+}
+
+function isLegacyClass(text: string): boolean {
+  try {
+    return new RegExp(text).source.startsWith('[') && !/\\[pP]/.test(text)
+  } catch {
+    return false
+  }
+}
+
+/** Returns the first state of a pattern's automaton. Throws like `compileRegex`. */
+export function automatonOf(source: string, end: State, isEcma: boolean): State {
+  if (source.length > SOURCE_LENGTH_MAX * (isEcma ? 4 : 1)) {
+    throw new FormatError(`it is longer than ${SOURCE_LENGTH_MAX * (isEcma ? 4 : 1)} characters`)
+  }
+  return new Compiler(source, isEcma).compile(end)
 }
 
 /** Adds the states that `states` reach without consuming a character. */
@@ -142,11 +189,8 @@ export function compileRegex(source: string): (text: string) => boolean {
 
 /** Like `compileRegex`, but a match yields after each costly character, so that it can pause. */
 export function compileStepwise(source: string): (text: string) => Generator<void, boolean> {
-  if (source.length > SOURCE_LENGTH_MAX) {
-    throw new FormatError(`it is longer than ${SOURCE_LENGTH_MAX} characters`)
-  }
   const end: State = { condition: null, next: [] }
-  const start = new Compiler(source).compile(end)
+  const start = automatonOf(source, end, false)
   return function* (text) {
     let states = new Set([start])
     let isStart = true

@@ -1,13 +1,10 @@
-// The contract of the three codecs, and the limits that all of them enforce.
+// The contract of the three codecs, and their errors.
 // Payloads are hostile: a codec's work and memory are bounded by the payload's size, and it throws
 // only PayloadError.
 import type { Shape, Value } from '../shape.ts'
 
 /** The deepest nesting of records, lists and maps in a payload. Protobuf's parsers allow 100. */
 export const DEPTH_MAX = 100
-
-/** Returns how many values a payload may hold. Nulls and defaults take no bytes. */
-export const valuesMax = (payloadBytes: number): number => 4096 + 32 * payloadBytes
 
 /** A payload or a JSON text that does not fit its schema. */
 export class PayloadError extends Error {

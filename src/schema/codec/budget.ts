@@ -1,0 +1,34 @@
+// Limits the work of a codec on one payload. A few bytes can claim millions of nulls, and a schema
+// can make a small text cost exponential time, so sizes alone bound nothing.
+//
+// Work is counted in steps of some nanoseconds, which makes a verdict the same on every machine.
+// Codecs are synchronous, so one counter serves them all.
+import { PayloadError } from './codec.ts'
+
+const STEPS_MIN = 200_000
+const STEPS_PER_BYTE = 64
+const STEPS_MAX = 64_000_000
+
+/** The steps that a decoded value costs. This limits a payload to 8 million values. */
+export const VALUE_STEPS = 8
+
+let spent = 0
+let limit = 0
+
+/** Starts the budget of a payload or a JSON text. */
+export function startBudget(payloadBytes: number): void {
+  limit = spent + Math.min(STEPS_MIN + STEPS_PER_BYTE * payloadBytes, STEPS_MAX)
+}
+
+/** Counts work before it is done. Throws PayloadError once the budget is exhausted. */
+export function spend(steps: number): void {
+  if (spent + steps <= limit) {
+    spent += steps
+    return
+  }
+  limit = spent
+  throw new PayloadError('has too many items for its size, or takes too long to check')
+}
+
+/** The steps of all payloads so far. */
+export const stepsSpent = (): number => spent

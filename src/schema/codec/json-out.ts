@@ -1,0 +1,92 @@
+// Writes a value of a shape as JSON, which json-in.ts reads back without loss. Integers and
+// decimals keep all digits, bytes become base64, and times follow RFC 3339. A union's value stands
+// alone unless another branch looks the same in JSON; it is then wrapped as {"branch": value}.
+import { toBase64 } from '../../base/base64.ts'
+import type { Field, Shape, Value } from '../shape.ts'
+import { timeText } from './times.ts'
+
+/** Returns the JSON type of a shape's values: `list`, or a result of `typeof`. */
+export function jsonTypeOf({ kind }: Shape): string {
+  if (kind === 'boolean' || kind === 'list') return kind
+  if (kind === 'record' || kind === 'map') return 'object'
+  return ['int', 'long', 'decimal', 'float', 'double'].includes(kind) ? 'number' : 'string'
+}
+
+/** Returns the shortest text that rounds to the same 32-bit float. */
+function floatText(value: number): string {
+  for (let digits = 6; ; digits++) {
+    const short = Number(value.toPrecision(digits))
+    if (digits === 9 || Math.fround(short) === value) return String(short)
+  }
+}
+
+function decimalText(unscaled: bigint, scale: number): string {
+  if (scale === 0) return String(unscaled)
+  const digits = String(unscaled < 0n ? -unscaled : unscaled).padStart(scale + 1, '0')
+  return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
+}
+
+function unionJson(branches: readonly Field[], [index, value]: readonly Value[]): string {
+  const { name, shape } = branches[index as number] as Field
+  const text = valueToJson(shape, value as Value)
+  const type = jsonTypeOf(shape)
+  // A NaN is a string and a distant date a number. A map could pass for a wrapper.
+  const isPlain =
+    shape.kind !== 'map' &&
+    text.startsWith('"') === (type === 'string') &&
+    branches.every((other, at) => at === index || jsonTypeOf(other.shape) !== type)
+  return isPlain ? text : `{${JSON.stringify(name)}:${text}}`
+}
+
+/** Returns the JSON text of a value. */
+export function valueToJson(shape: Shape, value: Value): string {
+  if (value === null) return 'null'
+  switch (shape.kind) {
+    case 'optional':
+      return valueToJson(shape.of, value)
+    case 'record': {
+      let text = ''
+      for (const [at, field] of shape.fields.entries()) {
+        const member = valueToJson(field.shape, (value as Value[])[at] as Value)
+        text += `${at === 0 ? '' : ','}${JSON.stringify(field.name)}:${member}`
+      }
+      return `{${text}}`
+    }
+    case 'list':
+      return `[${(value as Value[]).map((item) => valueToJson(shape.of, item)).join(',')}]`
+    case 'map': {
+      const members = Array.from(value as Map<string | number | bigint | boolean, Value>, (entry) => {
+        return `${JSON.stringify(String(entry[0]))}:${valueToJson(shape.of, entry[1])}`
+      })
+      return `{${members.join(',')}}`
+    }
+    case 'union':
+      return unionJson(shape.branches, value as Value[])
+    case 'float':
+    case 'double':
+      if (!Number.isFinite(value)) return `"${value as number}"`
+      if (Object.is(value, -0)) return '-0'
+      return shape.kind === 'float' ? floatText(value as number) : `${value as number}`
+    case 'decimal':
+      return decimalText(value as bigint, shape.scale)
+    case 'bytes':
+    case 'fixed':
+      return `"${toBase64(value as Uint8Array)}"`
+    case 'date':
+    case 'time':
+    case 'timestamp': {
+      const text = timeText(shape, value as bigint)
+      return text === null ? `${value as bigint}` : `"${text}"`
+    }
+    case 'string':
+    case 'uuid':
+    case 'enum':
+      return JSON.stringify(value)
+    case 'null':
+    case 'boolean':
+    case 'int':
+    case 'long':
+    case 'json':
+      return `${value as string}`
+  }
+}

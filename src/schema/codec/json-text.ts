@@ -1,0 +1,65 @@
+// Parses JSON without rounding its numbers, and within a limit of depth.
+// The engine's parser does the work. Only a text with a long number takes its slower path, which
+// hands over the source of each number.
+import { DEPTH_MAX, PayloadError } from './codec.ts'
+import { tooDeep } from './cursor.ts'
+
+/** A number whose digits a double may not hold. */
+export class Digits {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
+}
+
+/** A double holds any 15 digits. */
+const LONG_NUMBER = /(?:^|[:,[\s])-?[\d.]{16}|\d[eE][+-]?\d{3}/
+
+function checkDepth(text: string): void {
+  for (let at = 0, depth = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    if (code === 0x22) {
+      for (at++; at < text.length && text.charCodeAt(at) !== 0x22; at++) {
+        if (text.charCodeAt(at) === 0x5c) at++
+      }
+    } else if ((code | 0x20) === 0x7d) depth--
+    else if ((code | 0x20) === 0x7b && ++depth > DEPTH_MAX) throw tooDeep()
+  }
+}
+
+const keepDigits = (_name: string, value: unknown, context?: { source?: string }): unknown =>
+  typeof value === 'number' && LONG_NUMBER.test(context?.source ?? '')
+    ? new Digits(context?.source ?? '')
+    : value
+
+/** Parses like `JSON.parse`. Throws PayloadError. */
+export function parseRounded(text: string, reviver?: typeof keepDigits): unknown {
+  if (text.length > 2 * DEPTH_MAX) checkDepth(text)
+  try {
+    return JSON.parse(text, reviver)
+  } catch {
+    throw new PayloadError('is not JSON')
+  }
+}
+
+/** Whether `parseRounded` may lose digits of the text. */
+export const hasLongNumber = (text: string): boolean => LONG_NUMBER.test(text)
+
+/** Parses JSON, with long numbers as Digits. Throws PayloadError. */
+export const parseExact = (text: string): unknown =>
+  parseRounded(text, hasLongNumber(text) ? keepDigits : undefined)
+
+/** Whether a parsed value is a JSON object. */
+export const isObject = (json: unknown): json is Readonly<Record<string, unknown>> =>
+  typeof json === 'object' && json !== null && !Array.isArray(json) && !(json instanceof Digits)
+
+/** Writes a parsed value as JSON. With `isSorted`, equal values give equal texts. */
+export function stringify(json: unknown, isSorted = false): string {
+  if (json instanceof Digits) return json.text
+  if (Array.isArray(json)) return `[${json.map((item) => stringify(item, isSorted)).join(',')}]`
+  if (!isObject(json)) return JSON.stringify(json)
+  const names = isSorted ? Object.keys(json).sort() : Object.keys(json)
+  const members = names.map((name) => `${JSON.stringify(name)}:${stringify(json[name], isSorted)}`)
+  return `{${members.join(',')}}`
+}

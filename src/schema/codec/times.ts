@@ -1,0 +1,69 @@
+// Converts dates, times and timestamps to and from the text of RFC 3339, to the nanosecond.
+// JavaScript's dates stop at milliseconds. The calendar is the proleptic Gregorian one.
+import type { Shape } from '../shape.ts'
+
+/** The shapes that count days or fractions of a second. */
+export type TimeShape = Extract<Shape, { kind: 'date' | 'time' | 'timestamp' }>
+
+const DIGITS = { ms: 3, us: 6, ns: 9 }
+const DAY_SECONDS = 86_400n
+const DATE = /^(\d{4})-(\d\d)-(\d\d)$/
+const TIME = /^([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?$/
+const TIMESTAMP = /^(.{10})[Tt ]([\d:.]{8,18})([Zz]|[+-](?:[01]\d|2[0-3]):[0-5]\d)?$/
+
+const pad = (value: number | bigint, length = 2): string => String(value).padStart(length, '0')
+
+/** Days since 1970. Years start in March here, which puts the leap day last. */
+function daysOf(year: number, month: number, day: number): number {
+  const y = month <= 2 ? year - 1 : year
+  const leapDays = Math.floor(y / 4) - Math.floor(y / 100) + Math.floor(y / 400)
+  return 365 * y + leapDays + Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 719_469
+}
+
+function dateText(days: number): string | null {
+  if (days < daysOf(0, 1, 1) || days > daysOf(9999, 12, 31)) return null
+  let year = Math.floor(days / 365.2425) + 1971
+  while (daysOf(year, 1, 1) > days) year--
+  let month = 12
+  while (daysOf(year, month, 1) > days) month--
+  return `${pad(year, 4)}-${pad(month)}-${pad(days - daysOf(year, month, 1) + 1)}`
+}
+
+/** Returns the text of a value, or null if it is outside a day or the years 0 to 9999. */
+export function timeText(shape: TimeShape, value: number | bigint): string | null {
+  if (shape.kind === 'date') return dateText(Number(value))
+  const second = 10n ** BigInt(DIGITS[shape.unit])
+  const day = DAY_SECONDS * second
+  const rest = ((BigInt(value) % day) + day) % day
+  const seconds = Number(rest / second)
+  const time =
+    `${pad(Math.floor(seconds / 3600))}:${pad(Math.floor(seconds / 60) % 60)}:` +
+    `${pad(seconds % 60)}.${pad(rest % second, DIGITS[shape.unit]).replace(/(?<=.)(000)+$/, '')}`
+  if (shape.kind === 'time') return rest === value ? time : null
+  const date = dateText(Number((BigInt(value) - rest) / day))
+  return date === null ? null : `${date}T${time}${shape.isUtc ? 'Z' : ''}`
+}
+
+/** Parses a text. Returns null if it is malformed, or finer than the shape's unit. */
+export function timeValue(shape: TimeShape, text: string): bigint | null {
+  if (shape.kind === 'date') {
+    const [, year, month, day] = DATE.exec(text) ?? []
+    const days = daysOf(Number(year), Number(month), Number(day))
+    return year !== undefined && dateText(days) === text ? BigInt(days) : null
+  }
+  const digits = DIGITS[shape.unit]
+  const second = 10n ** BigInt(digits)
+  if (shape.kind === 'time') {
+    const [, hours, minutes, seconds, fraction = ''] = TIME.exec(text) ?? []
+    if (hours === undefined || /[1-9]/.test(fraction.slice(digits))) return null
+    const whole = Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)
+    return BigInt(whole) * second + BigInt(fraction.padEnd(digits, '0').slice(0, digits))
+  }
+  const [, date = '', time = '', zone] = TIMESTAMP.exec(text) ?? []
+  const days = timeValue({ kind: 'date' }, date)
+  const units = timeValue({ kind: 'time', unit: shape.unit }, time)
+  if (days === null || units === null || shape.isUtc !== (zone !== undefined)) return null
+  const minutes = zone?.length === 6 ? Number(zone.slice(1, 3)) * 60 + Number(zone.slice(4)) : 0
+  const ahead = BigInt(zone?.startsWith('-') === true ? -minutes : minutes) * 60n
+  return (days * DAY_SECONDS - ahead) * second + units
+}
