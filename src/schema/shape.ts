@@ -13,6 +13,8 @@ export interface Field {
   readonly shape: Shape
   /** Protobuf's field number, which survives a rename. */
   readonly number?: number
+  /** Protobuf's declared `json_name`. */
+  readonly jsonName?: string
   /** Avro's former names of the field. */
   readonly aliases?: readonly string[]
   readonly doc?: string

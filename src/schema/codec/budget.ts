@@ -15,10 +15,18 @@ export const VALUE_STEPS = 8
 let spent = 0
 let limit = 0
 
-/** Starts the budget of a payload or a JSON text. */
-export function startBudget(payloadBytes: number): void {
-  limit = spent + Math.min(STEPS_MIN + STEPS_PER_BYTE * payloadBytes, STEPS_MAX)
-}
+/** Gives each call of `work` a budget for the size of its payload or JSON text. */
+export const budgeted =
+  <Input extends { readonly length: number }, Result>(work: (input: Input) => Result) =>
+  (input: Input): Result => {
+    limit = spent + Math.min(STEPS_MIN + STEPS_PER_BYTE * input.length, STEPS_MAX)
+    try {
+      return work(input)
+    } catch (error) {
+      // A schema can refer to itself without consuming any input, which overflows the stack.
+      throw error instanceof RangeError ? new PayloadError('has a schema without an end') : error
+    }
+  }
 
 /** Counts work before it is done. Throws PayloadError once the budget is exhausted. */
 export function spend(steps: number): void {

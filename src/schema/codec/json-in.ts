@@ -6,7 +6,7 @@ import type { Field, RecordShape, Shape, Value } from '../shape.ts'
 import { VALUE_STEPS, spend } from './budget.ts'
 import { PayloadError, within } from './codec.ts'
 import { jsonTypeOf } from './json-out.ts'
-import { Digits, isObject, stringify } from './json-text.ts'
+import { Digits, isObject, stringify } from './exact-json.ts'
 import { timeValue, type TimeShape } from './times.ts'
 
 /** The text of a UUID. */
@@ -65,8 +65,8 @@ const camelCase = (name: string): string =>
 function recordOf({ name: type, fields }: RecordShape, json: unknown): Value {
   if (!isObject(json)) fail('an object')
   const used: string[] = []
-  const values = fields.map(({ name, shape, fallback, number }) => {
-    const member = number === undefined || Object.hasOwn(json, name) ? name : camelCase(name)
+  const values = fields.map(({ name, shape, fallback, number, jsonName }) => {
+    const member = number === undefined || Object.hasOwn(json, name) ? name : (jsonName ?? camelCase(name))
     const isGiven = Object.hasOwn(json, member)
     if (isGiven) used.push(member)
     try {

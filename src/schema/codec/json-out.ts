@@ -5,6 +5,8 @@ import { toBase64 } from '../../base/base64.ts'
 import type { Field, Shape, Value } from '../shape.ts'
 import { timeText } from './times.ts'
 
+type Spend = (steps: number) => void
+
 /** Returns the JSON type of a shape's values: `list`, or a result of `typeof`. */
 export function jsonTypeOf({ kind }: Shape): string {
   if (kind === 'boolean' || kind === 'list') return kind
@@ -26,10 +28,11 @@ function decimalText(unscaled: bigint, scale: number): string {
   return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
 }
 
-function unionJson(branches: readonly Field[], [index, value]: readonly Value[]): string {
+function unionJson(branches: readonly Field[], [index, value]: readonly Value[], spend: Spend): string {
   const { name, shape } = branches[index as number] as Field
-  const text = valueToJson(shape, value as Value)
+  const text = valueToJson(shape, value as Value, spend)
   const type = jsonTypeOf(shape)
+  spend((name.length >> 2) + (branches.length >> 2))
   // A NaN is a string and a distant date a number. A map could pass for a wrapper.
   const isPlain =
     shape.kind !== 'map' &&
@@ -38,30 +41,32 @@ function unionJson(branches: readonly Field[], [index, value]: readonly Value[])
   return isPlain ? text : `{${JSON.stringify(name)}:${text}}`
 }
 
-/** Returns the JSON text of a value. */
-export function valueToJson(shape: Shape, value: Value): string {
+/** Returns the JSON text of a value. `spend` is told the cost of names, and may throw. */
+export function valueToJson(shape: Shape, value: Value, spend: Spend = () => undefined): string {
   if (value === null) return 'null'
   switch (shape.kind) {
     case 'optional':
-      return valueToJson(shape.of, value)
+      return valueToJson(shape.of, value, spend)
     case 'record': {
       let text = ''
+      // Names and symbols take no bytes in a payload, so they could make its JSON huge.
       for (const [at, field] of shape.fields.entries()) {
-        const member = valueToJson(field.shape, (value as Value[])[at] as Value)
+        spend(field.name.length >> 2)
+        const member = valueToJson(field.shape, (value as Value[])[at] as Value, spend)
         text += `${at === 0 ? '' : ','}${JSON.stringify(field.name)}:${member}`
       }
       return `{${text}}`
     }
     case 'list':
-      return `[${(value as Value[]).map((item) => valueToJson(shape.of, item)).join(',')}]`
+      return `[${(value as Value[]).map((item) => valueToJson(shape.of, item, spend)).join(',')}]`
     case 'map': {
       const members = Array.from(value as Map<string | number | bigint | boolean, Value>, (entry) => {
-        return `${JSON.stringify(String(entry[0]))}:${valueToJson(shape.of, entry[1])}`
+        return `${JSON.stringify(String(entry[0]))}:${valueToJson(shape.of, entry[1], spend)}`
       })
       return `{${members.join(',')}}`
     }
     case 'union':
-      return unionJson(shape.branches, value as Value[])
+      return unionJson(shape.branches, value as Value[], spend)
     case 'float':
     case 'double':
       if (!Number.isFinite(value)) return `"${value as number}"`
@@ -81,6 +86,7 @@ export function valueToJson(shape: Shape, value: Value): string {
     case 'string':
     case 'uuid':
     case 'enum':
+      if (shape.kind === 'enum') spend((value as string).length >> 2)
       return JSON.stringify(value)
     case 'null':
     case 'boolean':

@@ -1,0 +1,189 @@
+// Validates JSON against a schema with Ajv, within the codec's budget.
+//
+// Ajv never sees a user's schema. It gets a translation to draft 2020-12 that has only known
+// keywords and local references, and in which every subschema pays for its work. Patterns and
+// comparisons use linear algorithms in place of Ajv's. `format` is an annotation.
+import { Ajv2020, _, type ErrorObject, type KeywordDefinition } from 'ajv/dist/2020.js'
+import { FormatError } from '../../base/errors.ts'
+import { compileSearch } from '../../base/regex/search.ts'
+import { spend } from '../codec/budget.ts'
+import { PayloadError, within } from '../codec/codec.ts'
+import { isObject, stringify } from '../codec/exact-json.ts'
+import { SchemaError } from '../limits.ts'
+import type { JsonNode, JsonObject, JsonSchema } from './types.ts'
+
+const words = (text: string): ReadonlySet<string> => new Set(text.split(' '))
+const COPIED = words(
+  'type multipleOf minimum maximum exclusiveMinimum exclusiveMaximum minLength maxLength pattern ' +
+    'minItems maxItems minContains maxContains minProperties maxProperties required ' +
+    'dependentRequired',
+)
+const SUBSCHEMAS = words(
+  'not if then else contains propertyNames additionalProperties unevaluatedProperties ' +
+    'unevaluatedItems items prefixItems allOf anyOf oneOf',
+)
+const NAMED_SUBSCHEMAS = words('properties patternProperties dependencies dependentSchemas')
+/** The keywords that look at every character, item or member. */
+const SCANNING = /^(m..(Length|Properties)|(additional|pattern|unevaluated)Properties|propertyNames|.*[iI]tems|contains)$/
+const SUBSCHEMA_STEPS = 4
+
+function canonical(json: unknown): string {
+  const text = stringify(json, true)
+  spend(text.length * (typeof json === 'object' ? 4 : 1))
+  return text
+}
+
+function spendOnScan(json: unknown, times: number): void {
+  if (typeof json === 'string') spend(json.length >> 2)
+  else if (Array.isArray(json)) spend(json.length)
+  else if (isObject(json)) spend(Object.keys(json).length * 4 * times)
+}
+
+const KEYWORDS: KeywordDefinition[] = [
+  {
+    keyword: 'work',
+    before: '$ref',
+    code({ gen, data, schema }) {
+      const { steps, scans } = schema as { steps: number; scans: number }
+      // Ajv copies its list of errors after each failed reference.
+      gen.code(_`${gen.scopeValue('func', { ref: spend })}(${steps} + (errors >> 3))`)
+      if (scans > 0) gen.code(_`${gen.scopeValue('func', { ref: spendOnScan })}(${data}, ${scans})`)
+    },
+  },
+  ...['oneOfValues', 'onlyValue'].map(
+    (keyword): KeywordDefinition => ({
+      keyword,
+      errors: false,
+      error: { message: ({ schema }) => `must be one of ${stringify(schema).slice(0, 200)}` },
+      compile(values: unknown[]) {
+        const texts = new Set(values.map((value) => stringify(value, true)))
+        return (json) => texts.has(canonical(json))
+      },
+    }),
+  ),
+  {
+    keyword: 'distinct',
+    type: 'array',
+    schema: false,
+    errors: false,
+    error: { message: 'must not have duplicate items' },
+    validate: (items: unknown[]) => new Set(items.map(canonical)).size === items.length,
+  },
+]
+
+function search(source: string): { test(text: string): boolean; toString(): string } {
+  try {
+    return { test: compileSearch(source, spend), toString: () => source }
+  } catch (cause) {
+    if (!(cause instanceof FormatError)) throw cause
+    throw new SchemaError(`the pattern ${source.slice(0, 100)} is not supported: ${cause.message}`)
+  }
+}
+
+class Translator {
+  readonly #schema: JsonSchema
+  /** The targets of references, with their numbers. */
+  readonly #targets = new Map<JsonNode, number>()
+
+  constructor(schema: JsonSchema) {
+    this.#schema = schema
+  }
+
+  translate(): JsonObject {
+    const root = this.#reference(this.#schema.root)
+    const $defs: Record<number, unknown> = {}
+    for (const [node, number] of this.#targets) $defs[number] = this.#node(node)
+    return { $ref: root, $defs }
+  }
+
+  #reference(target: JsonNode): string {
+    const number = this.#targets.get(target) ?? this.#targets.size
+    this.#targets.set(target, number)
+    return `#/$defs/${number}`
+  }
+
+  /** Translates a subschema or a list of them. A list of names, as in `dependencies`, stays. */
+  #node(node: unknown): unknown {
+    if (Array.isArray(node)) return node.map((item) => this.#node(item))
+    if (!isObject(node)) return node
+    const target = node.$recursiveRef === '#' ? this.#schema.root : this.#schema.targets.get(node)
+    if ('$dynamicRef' in node) throw new SchemaError('$dynamicRef is not supported')
+    // Before 2019, a reference hides its siblings.
+    const out = target !== undefined && this.#schema.draft < 2019 ? {} : this.#keywords(node)
+    if (target !== undefined) out.$ref = this.#reference(target)
+    const size = (value: unknown): number =>
+      typeof value === 'object' && value !== null ? Object.keys(value).length + 1 : 1
+    let steps = SUBSCHEMA_STEPS
+    for (const [keyword, value] of Object.entries(out)) {
+      if (keyword.startsWith('depend')) steps += stringify(node[keyword]).length >> 2
+      else if (keyword !== 'oneOfValues') steps += size(value)
+    }
+    const scans = Object.keys(out).some((keyword) => SCANNING.test(keyword))
+    return { ...out, work: { steps, scans: scans ? size(out.patternProperties) : 0 } }
+  }
+
+  #keywords(node: JsonObject): Record<string, unknown> {
+    const out: Record<string, unknown> = {}
+    for (const [keyword, value] of Object.entries(node)) {
+      if (COPIED.has(keyword)) out[keyword] = value
+      else if (SUBSCHEMAS.has(keyword)) out[keyword] = this.#node(value)
+      else if (NAMED_SUBSCHEMAS.has(keyword) && isObject(value)) {
+        const entries = Object.entries(value).map(([name, item]) => [name, this.#node(item)])
+        out[keyword] = Object.fromEntries(entries)
+      }
+    }
+    if (this.#schema.draft < 2020) delete out.prefixItems
+    if (Array.isArray(out.items)) {
+      out.prefixItems = out.items
+      out.items = this.#node(node.additionalItems)
+    }
+    if (node.enum !== undefined) out.oneOfValues = node.enum
+    if (node.const !== undefined) out.onlyValue = [node.const]
+    if (node.uniqueItems === true) out.distinct = true
+    // In draft 4, a boolean makes the bound exclusive.
+    if (typeof out.exclusiveMinimum === 'boolean') {
+      out.exclusiveMinimum = out.exclusiveMinimum ? out.minimum : undefined
+    }
+    if (typeof out.exclusiveMaximum === 'boolean') {
+      out.exclusiveMaximum = out.exclusiveMaximum ? out.maximum : undefined
+    }
+    return out
+  }
+}
+
+/** Returns the error with the longest path. Among the branches of a union, it came closest. */
+function payloadError(errors: readonly ErrorObject[]): PayloadError {
+  const memberOf = ({ params }: ErrorObject): unknown =>
+    params.missingProperty ?? params.additionalProperty ?? params.unevaluatedProperty
+  const depth = (error: ErrorObject): number =>
+    error.instancePath.length + (memberOf(error) === undefined ? 0 : 1) - (error.params.type === 'null' ? 0.5 : 0)
+  const error = errors.reduce((best, next) => (depth(next) > depth(best) ? next : best))
+  const member = memberOf(error)
+  const absence = 'missingProperty' in error.params ? 'is missing' : 'is not in the schema'
+  const message = (error.message ?? '').slice(0, 300).replace('must NOT', 'must not')
+  const result = new PayloadError(typeof member === 'string' ? absence : message)
+  if (typeof member === 'string') within(result, member)
+  const steps = [...error.instancePath.slice(0, 1000).matchAll(/\[(\d+)\]|\['(.*?)'\]|\.([^.[]+)/gs)]
+  for (const [, index, quoted, name] of steps.reverse()) within(result, quoted ?? name ?? Number(index))
+  return result
+}
+
+/** Returns a function that throws PayloadError for invalid JSON. Throws SchemaError. */
+export function compileValidator(schema: JsonSchema): (json: unknown) => void {
+  const ajv = new Ajv2020({
+    ...{ strict: false, meta: false, validateSchema: false, logger: false, inlineRefs: false },
+    ...{ strictNumbers: true, ownProperties: true, multipleOfPrecision: 9, keywords: KEYWORDS },
+    // The default syntax of paths scans each member's name again for every item below it.
+    jsPropertySyntax: true,
+    code: { optimize: false, regExp: Object.assign(search, { code: 'search' }) },
+  })
+  try {
+    const validate = ajv.compile(new Translator(schema).translate())
+    return (json) => {
+      if (!validate(json)) throw payloadError(validate.errors ?? [])
+    }
+  } catch (cause) {
+    if (cause instanceof SchemaError || cause instanceof RangeError) throw cause
+    throw new SchemaError((cause as Error).message.slice(0, 200), { cause })
+  }
+}

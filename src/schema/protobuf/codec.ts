@@ -1,0 +1,364 @@
+// Protobuf's binary encoding, compiled to closures.
+//
+// A field with presence is optional, and so is each member of a oneof. A Timestamp is a timestamp,
+// and a wrapper such as StringValue is its value. Unknown fields and extensions are skipped, but a
+// declared field with another wire type is an error: it shows that the payload has another schema.
+import { must } from '../../base/assert.ts'
+import { Writer } from '../../base/writer.ts'
+import { binaryCodec } from '../codec/binary.ts'
+import { VALUE_STEPS, spend } from '../codec/budget.ts'
+import { PayloadError, within, type Codec, type Codecs } from '../codec/codec.ts'
+import type { Cursor } from '../codec/cursor.ts'
+import { optional, type Field, type RecordShape, type Shape, type Value } from '../shape.ts'
+import { SCALARS, WireType, enumWire, lengthOf, writeBytes, type ProtoWire } from './scalars.ts'
+import type { Declared, ProtoField, ProtoFile, ProtoMessage, ProtoSchema, Scope } from './types.ts'
+
+const NONE: readonly Value[] = []
+const NO_ENTRIES: ReadonlyMap<Value, Value> = new Map()
+const SECOND = 1_000_000_000n
+const WRAPPER = /^google\.protobuf\.(Double|Float|U?Int(32|64)|Bool|String|Bytes)Value$/
+
+/** A field of a message. */
+interface Slot {
+  readonly name: string
+  readonly number: number
+  readonly index: number
+  readonly form: 'single' | 'list' | 'map'
+  readonly wire: ProtoWire
+  /** Set if the values are records, which merge when a field occurs twice. */
+  readonly message: Message | null
+  readonly isPacked: boolean
+  readonly isRequired: boolean
+  /** The indexes of the members of its oneof, or null. */
+  readonly rivals: readonly number[] | null
+}
+
+function skipField(cursor: Cursor, tag: number): void {
+  const wireType = tag & 7
+  if (wireType === WireType.varint) cursor.varint()
+  else if (wireType === WireType.i64) cursor.skip(8)
+  else if (wireType === WireType.i32) cursor.skip(4)
+  else if (wireType === WireType.length) cursor.skip(lengthOf(cursor))
+  else if (wireType === WireType.group) UNKNOWN_GROUP.read(cursor, null, tag + 1)
+  else throw new PayloadError('has a malformed tag')
+}
+
+class Message {
+  readonly slots: Slot[] = []
+  readonly byNumber = new Map<number, Slot>()
+  readonly fields: Field[] = []
+  readonly absent: Value[] = []
+  readonly required: Slot[] = []
+  readonly shape: RecordShape
+
+  constructor(name: string) {
+    this.shape = { kind: 'record', name, fields: this.fields }
+  }
+
+  /** Reads fields up to the cursor's end, or up to the `endTag` of a group. */
+  read(cursor: Cursor, earlier: Value[] | null, endTag = -1): Value[] {
+    spend((this.absent.length + 1) * VALUE_STEPS)
+    cursor.enter()
+    const values = earlier ?? [...this.absent]
+    while (cursor.at < cursor.end || endTag >= 0) {
+      const tag = cursor.varint()
+      if (tag === endTag) break
+      if (tag < 8 || cursor.high > 0) throw new PayloadError('has a malformed tag')
+      const slot = this.byNumber.get(tag >>> 3)
+      if (slot === undefined) skipField(cursor, tag)
+      else {
+        try {
+          readField(cursor, slot, tag, values)
+        } catch (error) {
+          throw within(error, slot.name)
+        }
+      }
+    }
+    for (const { index, name } of this.required) {
+      if (values[index] === null) throw within(new PayloadError('is missing'), name)
+    }
+    cursor.depth--
+    return values
+  }
+
+  readDelimited(cursor: Cursor, earlier: Value[] | null): Value[] {
+    const { end } = cursor
+    cursor.end = lengthOf(cursor) + cursor.at
+    const values = this.read(cursor, earlier)
+    cursor.end = end
+    return values
+  }
+
+  write(out: Writer, values: readonly Value[]): void {
+    for (const slot of this.slots) {
+      const value = values[slot.index] as Value
+      const isEmpty = value instanceof Uint8Array && value.length === 0
+      if (Object.is(isEmpty ? slot.wire.zero : value, this.absent[slot.index])) continue
+      try {
+        const rival = slot.rivals?.find((index) => index < slot.index && values[index] !== null)
+        if (rival !== undefined) {
+          throw new PayloadError(`is in a oneof with ${this.slots[rival]?.name ?? ''}`)
+        }
+        writeField(out, slot, value)
+      } catch (error) {
+        throw within(error, slot.name)
+      }
+    }
+  }
+
+  writeDelimited(out: Writer, values: readonly Value[]): void {
+    const inner = new Writer(32)
+    this.write(inner, values)
+    writeBytes(out, inner.bytes())
+  }
+}
+
+const UNKNOWN_GROUP = new Message('')
+
+function readField(cursor: Cursor, slot: Slot, tag: number, values: Value[]): void {
+  const { wire, index, form, message, rivals } = slot
+  const isPacked = (tag & 7) !== wire.wireType
+  if (isPacked && (form !== 'list' || (tag & 7) !== WireType.length || message !== null)) {
+    throw new PayloadError('has the wrong wire type')
+  }
+  if (form === 'single') {
+    const earlier = values[index] as Value[] | null
+    if (rivals !== null) {
+      spend(rivals.length)
+      for (const rival of rivals) values[rival] = null
+    }
+    if (message === null) values[index] = wire.read(cursor)
+    else if (wire.wireType === WireType.group) values[index] = message.read(cursor, earlier, tag + 1)
+    else values[index] = message.readDelimited(cursor, earlier)
+  } else if (form === 'map') {
+    if (values[index] === NO_ENTRIES) values[index] = new Map()
+    const [key = null, value = null] = wire.read(cursor) as Value[]
+    ;(values[index] as Map<Value, Value>).set(key, value)
+  } else {
+    if (values[index] === NONE) values[index] = []
+    readItems(cursor, wire, isPacked, values[index] as Value[])
+  }
+}
+
+function readItems(cursor: Cursor, wire: ProtoWire, isPacked: boolean, list: Value[]): void {
+  const { end } = cursor
+  try {
+    if (isPacked) cursor.end = lengthOf(cursor) + cursor.at
+    for (let isDue = !isPacked; isDue || (isPacked && cursor.at < cursor.end); isDue = false) {
+      spend(VALUE_STEPS)
+      list.push(wire.read(cursor))
+    }
+  } catch (error) {
+    throw within(error, list.length)
+  }
+  cursor.end = end
+}
+
+function writeField(out: Writer, { number, wire, form, isPacked }: Slot, value: Value): void {
+  const items = form === 'single' ? [value] : [...(value as Iterable<Value>)]
+  const to = isPacked ? new Writer(32) : out
+  for (const [at, item] of items.entries()) {
+    if (!isPacked) out.uvarint(number * 8 + wire.wireType)
+    try {
+      wire.write(to, item as never)
+    } catch (error) {
+      throw form === 'list' ? within(error, at) : error
+    }
+  }
+  if (!isPacked || items.length === 0) return
+  out.uvarint(number * 8 + WireType.length)
+  writeBytes(out, to.bytes())
+}
+
+/** Returns an option's value. An edition's feature may be written in two ways. */
+function optionOf({ options }: Pick<Declared, 'options'>, name: string): string | undefined {
+  const [outer, inner] = name.split('.')
+  for (const option of options) {
+    if (typeof option.value === 'string' && option.name === name) return option.value
+    if (typeof option.value === 'string' || option.name !== outer) continue
+    const found = optionOf({ options: [...option.value] }, inner ?? '')
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+const featureOf = (name: string, of: Declared, file: ProtoFile): string | undefined =>
+  optionOf(of, `features.${name}`) ?? optionOf(file, `features.${name}`)
+
+/** The wire form of a message's value, which for some well-known types is not a record. */
+function messageWire(message: Message, declared: ProtoMessage): ProtoWire {
+  const base = { wireType: WireType.length, zero: null }
+  const { fullName, fields } = declared
+  const types = fields.map(({ type, label }) => (label === 'repeated' ? '' : type)).join()
+  if (fullName === 'google.protobuf.Timestamp' && types === 'int64,int32') {
+    return {
+      ...base,
+      shape: { kind: 'timestamp', unit: 'ns', isUtc: true },
+      read(cursor) {
+        const [seconds, nanos] = message.readDelimited(cursor, null) as [bigint?, number?]
+        return (seconds ?? 0n) * SECOND + BigInt(nanos ?? 0)
+      },
+      write(out, value: bigint) {
+        const nanos = ((value % SECOND) + SECOND) % SECOND
+        const seconds = (value - nanos) / SECOND
+        if (BigInt.asIntN(64, seconds) !== seconds) throw new PayloadError('is out of range')
+        message.writeDelimited(out, [seconds, Number(nanos)])
+      },
+    }
+  }
+  if (WRAPPER.test(fullName) && Object.hasOwn(SCALARS, types)) {
+    const { shape, zero } = SCALARS[types as keyof typeof SCALARS]
+    const read = (cursor: Cursor): Value => message.readDelimited(cursor, null)[0] ?? zero
+    return { ...base, shape, read, write: (out, value) => message.writeDelimited(out, [value]) }
+  }
+  return {
+    ...base,
+    shape: message.shape,
+    read: (cursor) => message.readDelimited(cursor, null),
+    write: (out, values) => message.writeDelimited(out, values),
+  }
+}
+
+const groupWire = (message: Message, endTag: number): ProtoWire => ({
+  shape: message.shape,
+  wireType: WireType.group,
+  zero: null,
+  read: (cursor) => message.read(cursor, null, endTag),
+  write(out, values) {
+    message.write(out, values)
+    out.uvarint(endTag)
+  },
+})
+
+class Compiler {
+  readonly #schema: ProtoSchema
+  readonly #messages = new Map<ProtoMessage, Message>()
+  readonly #enums = new Map<string, ProtoWire>()
+  /** The messages whose fields are missing. A long chain of messages must not recurse. */
+  readonly #pending: ProtoMessage[] = []
+
+  constructor(schema: ProtoSchema) {
+    this.#schema = schema
+  }
+
+  codec(declared: ProtoMessage): Codec {
+    const message = this.#message(declared)
+    for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#fill(next)
+    return binaryCodec({
+      shape: message.shape,
+      read: (cursor) => message.read(cursor, null),
+      write: (out, values) => message.write(out, values),
+    })
+  }
+
+  #message(declared: ProtoMessage): Message {
+    let message = this.#messages.get(declared)
+    if (message === undefined) {
+      this.#messages.set(declared, (message = new Message(declared.fullName)))
+      this.#pending.push(declared)
+    }
+    return message
+  }
+
+  #wire(field: ProtoField, isGroup: boolean): ProtoWire {
+    const { type, typeName } = field
+    if (type !== 'message' && type !== 'group' && type !== 'enum') return SCALARS[type]
+    const declared = this.#schema.types.get(typeName)
+    if (declared?.kind === 'message') {
+      const message = this.#message(declared)
+      if (isGroup) return groupWire(message, field.number * 8 + WireType.groupEnd)
+      return messageWire(message, declared)
+    }
+    const file = this.#schema.files.get(typeName) as ProtoFile
+    const known = must(declared, 'The parser resolves each type')
+    const isClosed = file.syntax === 'proto2' || featureOf('enum_type', known, file) === 'CLOSED'
+    const wire = this.#enums.get(typeName) ?? enumWire(known, isClosed)
+    this.#enums.set(typeName, wire)
+    return wire
+  }
+
+  #fill(declared: ProtoMessage): void {
+    const message = this.#message(declared)
+    const file = this.#schema.files.get(declared.fullName) as ProtoFile
+    const oneofs = declared.oneofs.map((): number[] => [])
+    for (const [index, field] of declared.fields.entries()) {
+      const { name, number, label } = field
+      const target = this.#schema.types.get(field.typeName)
+      const entry = target?.kind === 'message' && target.isMapEntry && label === 'repeated' ? target : null
+      const isDelimited = featureOf('message_encoding', field, file) === 'DELIMITED'
+      const isGroup = field.type === 'group' || (isDelimited && !entry && !declared.isMapEntry)
+      const wire = this.#wire(field, isGroup)
+      const form = entry ? 'map' : label === 'repeated' ? 'list' : 'single'
+      const presence = featureOf('field_presence', field, file)
+      const isRequired = label === 'required' || presence === 'LEGACY_REQUIRED'
+      const isImplicit = declared.isMapEntry || presence === 'IMPLICIT' || file.syntax === 'proto3'
+      const rivals = oneofs[field.oneof ?? -1] ?? null
+      rivals?.push(index)
+      const zero = isImplicit && rivals === null && !field.isProto3Optional ? wire.zero : null
+      const absent = { single: zero, list: NONE, map: NO_ENTRIES }[form]
+      let shape: Shape = absent === null && !isRequired ? optional(wire.shape) : wire.shape
+      if (form === 'list') shape = { kind: 'list', of: wire.shape }
+      if (entry) shape = this.#mapShape(entry)
+      const isRecord = target?.kind === 'message' && wire.shape.kind === 'record'
+      const slot: Slot = {
+        ...{ name, number, index, wire, isRequired, rivals },
+        form,
+        message: isRecord ? this.#message(target) : null,
+        isPacked: form === 'list' && packs(field, wire, file),
+      }
+      message.slots.push(slot)
+      message.byNumber.set(number, slot)
+      message.absent.push(absent)
+      if (isRequired) message.required.push(slot)
+      message.fields.push({
+        ...{ name, number, shape },
+        ...(field.jsonName !== null && { jsonName: field.jsonName }),
+        ...(!isRequired && { fallback: () => absent }),
+      })
+    }
+  }
+
+  #mapShape({ fields }: ProtoMessage): Shape {
+    const [key, value] = fields.map((field) => this.#wire(field, false)) as [ProtoWire, ProtoWire]
+    return { kind: 'map', key: key.shape, of: value.zero === null ? optional(value.shape) : value.shape }
+  }
+}
+
+function packs(field: ProtoField, { wireType }: ProtoWire, file: ProtoFile): boolean {
+  if (wireType === WireType.length || wireType === WireType.group) return false
+  if (featureOf('repeated_field_encoding', field, file) === 'EXPANDED') return false
+  return (optionOf(field, 'packed') ?? String(file.syntax !== 'proto2')) === 'true'
+}
+
+/** Confluent's message indexes do not count the entries of maps. */
+const declaredIn = ({ messages }: Scope): ProtoMessage[] =>
+  messages.filter(({ isMapEntry }) => !isMapEntry)
+
+function find(scope: Scope, name: string): number[] | null {
+  for (const [index, message] of declaredIn(scope).entries()) {
+    const rest = message.fullName === name || message.name === name ? [] : find(message, name)
+    if (rest !== null) return [index, ...rest]
+  }
+  return null
+}
+
+/** Returns the codecs of a parsed schema's messages. */
+export function protobufCodecs(schema: ProtoSchema): Codecs {
+  const compiler = new Compiler(schema)
+  const codecs = new Map<string, Codec>()
+  const compile = (indexes: readonly number[]): Codec => {
+    let scope: Scope | undefined = schema.file
+    for (const index of indexes) scope &&= declaredIn(scope)[index]
+    if (scope === undefined || scope === schema.file) {
+      throw new PayloadError(`names the message [${indexes.join()}], which its schema lacks`)
+    }
+    const codec = compiler.codec(scope as ProtoMessage)
+    codecs.set(indexes.join(), codec)
+    return codec
+  }
+  return {
+    hasIndexes: true,
+    codec: (indexes) => codecs.get(indexes?.join() ?? '0') ?? compile(indexes ?? [0]),
+    indexesOf: (name) => find(schema.file, name),
+  }
+}
