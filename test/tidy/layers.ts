@@ -90,6 +90,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@node-rs/crc32': ['src/platform', 'adapters'],
   '@platformatic/wasm-utils': ['src/platform'],
   '@sqlite.org/sqlite-wasm': ['src/platform'],
+  ajv: ['src/schema'],
   asn1js: ['src/cli'],
   aws4fetch: ['adapters'],
   // Built into the Workers runtime.

@@ -71,7 +71,12 @@ const PRIMITIVES = {
 } satisfies Record<string, Wire>
 
 /** Wraps a wire whose values are converted. */
-const converted = (base: Wire, shape: Shape, from: (value: never) => Value, to: (value: never) => Value): Wire => ({
+const converted = (
+  base: Wire,
+  shape: Shape,
+  from: (value: never) => Value,
+  to: (value: never) => Value,
+): Wire => ({
   shape,
   read: (cursor) => from(base.read(cursor) as never),
   write: (out, value) => base.write(out, to(value) as never),
@@ -80,7 +85,8 @@ const converted = (base: Wire, shape: Shape, from: (value: never) => Value, to: 
 /** A decimal is a big-endian integer in two's complement. */
 function decimalWire(base: Wire, { precision = 0, scale = 0 }: Logical): Wire {
   const size = base.shape.kind === 'fixed' ? base.shape.size : null
-  const fits = size === null ? PRECISION_MAX : Math.min((8 * size - 1) * Math.log10(2), PRECISION_MAX)
+  const fits =
+    size === null ? PRECISION_MAX : Math.min((8 * size - 1) * Math.log10(2), PRECISION_MAX)
   const isValid = Number.isInteger(precision) && precision >= 1 && precision <= fits
   if (!isValid || !Number.isInteger(scale) || scale < 0 || scale > precision) return base
   const from = (bytes: Uint8Array): bigint => {
@@ -92,7 +98,9 @@ function decimalWire(base: Wire, { precision = 0, scale = 0 }: Logical): Wire {
   const to = (value: bigint): Uint8Array => {
     const length = size ?? ((value < 0n ? ~value : value).toString(2).length >> 3) + 1
     spend(length)
-    return Uint8Array.from({ length }, (_, at) => Number((value >> BigInt(8 * (length - 1 - at))) & 255n))
+    return Uint8Array.from({ length }, (_, at) =>
+      Number((value >> BigInt(8 * (length - 1 - at))) & 255n),
+    )
   }
   return converted(base, { kind: 'decimal', precision, scale }, from, to)
 }
@@ -207,7 +215,9 @@ function unionWire(types: readonly AvroType[], wires: readonly Wire[]): Wire {
     .map((type, at) => ({ name: branchName(type), shape: (wires[at] as Wire).shape }))
     .filter((_, at) => at !== nullAt)
   const isTagged = branches.length > 1
-  const shape: Shape = isTagged ? { kind: 'union', branches } : (branches[0]?.shape ?? { kind: 'null' })
+  const shape: Shape = isTagged
+    ? { kind: 'union', branches }
+    : (branches[0]?.shape ?? { kind: 'null' })
   return {
     shape: nullAt < 0 ? shape : optional(shape),
     read(cursor) {
@@ -285,11 +295,18 @@ class Compiler {
     if (type.kind === 'enum') return enumWire(type.name, type.symbols)
     if (type.kind === 'array') return listWire(this.wire(type.items))
     if (type.kind === 'map') return mapWire(this.wire(type.values))
-    if (type.kind === 'union') return unionWire(type.branches, type.branches.map((branch) => this.wire(branch)))
+    if (type.kind === 'union')
+      return unionWire(
+        type.branches,
+        type.branches.map((branch) => this.wire(branch)),
+      )
     if (type.kind !== 'fixed') return logicalWire(PRIMITIVES[type.kind], type)
     const { kind, name, size } = type
     const write = (out: Writer, bytes: Uint8Array): void => out.raw(bytes)
-    return logicalWire({ shape: { kind, name, size }, read: (cursor) => cursor.view(size), write }, type)
+    return logicalWire(
+      { shape: { kind, name, size }, read: (cursor) => cursor.view(size), write },
+      type,
+    )
   }
 
   #record(type: AvroRecord): Wire {

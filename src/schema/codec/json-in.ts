@@ -66,7 +66,8 @@ function recordOf({ name: type, fields }: RecordShape, json: unknown): Value {
   if (!isObject(json)) fail('an object')
   const used: string[] = []
   const values = fields.map(({ name, shape, fallback, number, jsonName }) => {
-    const member = number === undefined || Object.hasOwn(json, name) ? name : (jsonName ?? camelCase(name))
+    const member =
+      number === undefined || Object.hasOwn(json, name) ? name : (jsonName ?? camelCase(name))
     const isGiven = Object.hasOwn(json, member)
     if (isGiven) used.push(member)
     try {
@@ -129,14 +130,19 @@ function optionalOf(of: Shape, json: unknown): Value {
   const isWrapped =
     of.kind === 'record'
       ? name === of.name && name !== '' && of.fields.every((field) => field.name !== name)
-      : name === ('name' in of ? of.name : '') || /^(array|boolean|bytes|double|float|int|long|string)$/.test(name ?? '')
+      : name === ('name' in of ? of.name : '') ||
+        /^(array|boolean|bytes|double|float|int|long|string)$/.test(name ?? '')
   return valueFromJson(of, isWrapped ? wrapped : json)
 }
 
 const some = (names: readonly string[]): string =>
   names.slice(0, 10).join(', ') + (names.length > 10 ? ', …' : '')
 
-function each<Item>(items: readonly Item[], convert: (item: Item) => void, step?: (item: Item) => string) {
+function each<Item>(
+  items: readonly Item[],
+  convert: (item: Item) => void,
+  step?: (item: Item) => string,
+) {
   let at = 0
   try {
     for (; at < items.length; at++) convert(items[at] as Item)
@@ -168,11 +174,15 @@ export function valueFromJson(shape: Shape, json: unknown): Value {
       return stringify(json)
     case 'enum':
       // The codec knows the symbols, and whether a number may stand for one.
-      return typeof json === 'string' || Number.isInteger(json) ? String(json) : notOneOf(shape.symbols)
+      return typeof json === 'string' || Number.isInteger(json)
+        ? String(json)
+        : notOneOf(shape.symbols)
     case 'bytes':
     case 'fixed': {
       const bytes = (typeof json === 'string' ? fromBase64(json) : null) ?? fail('base64')
-      return shape.kind === 'bytes' || bytes.length === shape.size ? bytes : fail(`${shape.size} bytes`)
+      return shape.kind === 'bytes' || bytes.length === shape.size
+        ? bytes
+        : fail(`${shape.size} bytes`)
     }
     case 'decimal': {
       const { precision, scale } = shape
@@ -192,13 +202,16 @@ export function valueFromJson(shape: Shape, json: unknown): Value {
       return recordOf(shape, json)
     case 'list': {
       const list: Value[] = []
-      each(Array.isArray(json) ? json : fail('an array'), (item) => list.push(valueFromJson(shape.of, item)))
+      each(Array.isArray(json) ? json : fail('an array'), (item) =>
+        list.push(valueFromJson(shape.of, item)),
+      )
       return list
     }
     case 'map': {
       const map = new Map<Value, Value>()
       const put = ([name, item]: [string, unknown]): unknown => {
-        const key = shape.key.kind === 'boolean' && /^(true|false)$/.test(name) ? name === 'true' : name
+        const key =
+          shape.key.kind === 'boolean' && /^(true|false)$/.test(name) ? name === 'true' : name
         return map.set(valueFromJson(shape.key, key), valueFromJson(shape.of, item))
       }
       each(Object.entries(isObject(json) ? json : fail('an object')), put, ([name]) => name)

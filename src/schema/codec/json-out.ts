@@ -28,7 +28,11 @@ function decimalText(unscaled: bigint, scale: number): string {
   return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
 }
 
-function unionJson(branches: readonly Field[], [index, value]: readonly Value[], spend: Spend): string {
+function unionJson(
+  branches: readonly Field[],
+  [index, value]: readonly Value[],
+  spend: Spend,
+): string {
   const { name, shape } = branches[index as number] as Field
   const text = valueToJson(shape, value as Value, spend)
   const type = jsonTypeOf(shape)
@@ -60,9 +64,12 @@ export function valueToJson(shape: Shape, value: Value, spend: Spend = () => und
     case 'list':
       return `[${(value as Value[]).map((item) => valueToJson(shape.of, item, spend)).join(',')}]`
     case 'map': {
-      const members = Array.from(value as Map<string | number | bigint | boolean, Value>, (entry) => {
-        return `${JSON.stringify(String(entry[0]))}:${valueToJson(shape.of, entry[1], spend)}`
-      })
+      const members = Array.from(
+        value as Map<string | number | bigint | boolean, Value>,
+        (entry) => {
+          return `${JSON.stringify(String(entry[0]))}:${valueToJson(shape.of, entry[1], spend)}`
+        },
+      )
       return `{${members.join(',')}}`
     }
     case 'union':

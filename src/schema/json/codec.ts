@@ -51,7 +51,7 @@ class Shapes {
     for (const part of parts) {
       if (!isObject(part) || parts.size > PARTS_MAX) continue
       parts.add(this.#schema.targets.get(part))
-      for (const other of listOf(part.allOf)) parts.add(other as JsonNode)
+      for (const other of listOf(part['allOf'])) parts.add(other as JsonNode)
     }
     return [...parts].filter(isObject)
   }
@@ -73,19 +73,22 @@ class Shapes {
     if (other !== undefined || (type === 'object' && !isTyped)) return ANY
     let shape = SCALARS.get(type) ?? this.#object(parts, first('additionalProperties'))
     if (type === 'array') {
-      shape = { kind: 'list', of: first('prefixItems') === undefined ? this.of(first('items')) : ANY }
+      shape = {
+        kind: 'list',
+        of: first('prefixItems') === undefined ? this.of(first('items')) : ANY,
+      }
     }
     return types.includes('null') ? optional(shape) : shape
   }
 
   #object(parts: readonly JsonObject[], additional: unknown): Shape {
-    const required = new Set(parts.flatMap((part) => listOf(part.required)))
+    const required = new Set(parts.flatMap((part) => listOf(part['required'])))
     const fields = new Map<string, Field>()
     for (const { properties } of parts) {
       for (const [name, node] of Object.entries(isObject(properties) ? properties : {})) {
         if (fields.has(name)) continue
         const shape = required.has(name) ? this.of(node) : optional(this.of(node))
-        const doc = isObject(node) && node.description
+        const doc = isObject(node) && node['description']
         fields.set(name, { name, shape, ...(typeof doc === 'string' && { doc }) })
       }
     }

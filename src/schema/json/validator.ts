@@ -24,7 +24,8 @@ const SUBSCHEMAS = words(
 )
 const NAMED_SUBSCHEMAS = words('properties patternProperties dependencies dependentSchemas')
 /** The keywords that look at every character, item or member. */
-const SCANNING = /^(m..(Length|Properties)|(additional|pattern|unevaluated)Properties|propertyNames|.*[iI]tems|contains)$/
+const SCANNING =
+  /^(m..(Length|Properties)|(additional|pattern|unevaluated)Properties|propertyNames|.*[iI]tems|contains)$/
 const SUBSCHEMA_STEPS = 4
 
 function canonical(json: unknown): string {
@@ -50,17 +51,15 @@ const KEYWORDS: KeywordDefinition[] = [
       if (scans > 0) gen.code(_`${gen.scopeValue('func', { ref: spendOnScan })}(${data}, ${scans})`)
     },
   },
-  ...['oneOfValues', 'onlyValue'].map(
-    (keyword): KeywordDefinition => ({
-      keyword,
-      errors: false,
-      error: { message: ({ schema }) => `must be one of ${stringify(schema).slice(0, 200)}` },
-      compile(values: unknown[]) {
-        const texts = new Set(values.map((value) => stringify(value, true)))
-        return (json) => texts.has(canonical(json))
-      },
-    }),
-  ),
+  ...['oneOfValues', 'onlyValue'].map((keyword): KeywordDefinition => ({
+    keyword,
+    errors: false,
+    error: { message: ({ schema }) => `must be one of ${stringify(schema).slice(0, 200)}` },
+    compile(values: unknown[]) {
+      const texts = new Set(values.map((value) => stringify(value, true)))
+      return (json) => texts.has(canonical(json))
+    },
+  })),
   {
     keyword: 'distinct',
     type: 'array',
@@ -106,11 +105,11 @@ class Translator {
   #node(node: unknown): unknown {
     if (Array.isArray(node)) return node.map((item) => this.#node(item))
     if (!isObject(node)) return node
-    const target = node.$recursiveRef === '#' ? this.#schema.root : this.#schema.targets.get(node)
+    const target = node['$recursiveRef'] === '#' ? this.#schema.root : this.#schema.targets.get(node)
     if ('$dynamicRef' in node) throw new SchemaError('$dynamicRef is not supported')
     // Before 2019, a reference hides its siblings.
     const out = target !== undefined && this.#schema.draft < 2019 ? {} : this.#keywords(node)
-    if (target !== undefined) out.$ref = this.#reference(target)
+    if (target !== undefined) out['$ref'] = this.#reference(target)
     const size = (value: unknown): number =>
       typeof value === 'object' && value !== null ? Object.keys(value).length + 1 : 1
     let steps = SUBSCHEMA_STEPS
@@ -119,7 +118,7 @@ class Translator {
       else if (keyword !== 'oneOfValues') steps += size(value)
     }
     const scans = Object.keys(out).some((keyword) => SCANNING.test(keyword))
-    return { ...out, work: { steps, scans: scans ? size(out.patternProperties) : 0 } }
+    return { ...out, work: { steps, scans: scans ? size(out['patternProperties']) : 0 } }
   }
 
   #keywords(node: JsonObject): Record<string, unknown> {
@@ -132,20 +131,20 @@ class Translator {
         out[keyword] = Object.fromEntries(entries)
       }
     }
-    if (this.#schema.draft < 2020) delete out.prefixItems
-    if (Array.isArray(out.items)) {
-      out.prefixItems = out.items
-      out.items = this.#node(node.additionalItems)
+    if (this.#schema.draft < 2020) delete out['prefixItems']
+    if (Array.isArray(out['items'])) {
+      out['prefixItems'] = out['items']
+      out['items'] = this.#node(node['additionalItems'])
     }
-    if (node.enum !== undefined) out.oneOfValues = node.enum
-    if (node.const !== undefined) out.onlyValue = [node.const]
-    if (node.uniqueItems === true) out.distinct = true
+    if (node['enum'] !== undefined) out['oneOfValues'] = node['enum']
+    if (node['const'] !== undefined) out['onlyValue'] = [node['const']]
+    if (node['uniqueItems'] === true) out['distinct'] = true
     // In draft 4, a boolean makes the bound exclusive.
-    if (typeof out.exclusiveMinimum === 'boolean') {
-      out.exclusiveMinimum = out.exclusiveMinimum ? out.minimum : undefined
+    if (typeof out['exclusiveMinimum'] === 'boolean') {
+      out['exclusiveMinimum'] = out['exclusiveMinimum'] ? out['minimum'] : undefined
     }
-    if (typeof out.exclusiveMaximum === 'boolean') {
-      out.exclusiveMaximum = out.exclusiveMaximum ? out.maximum : undefined
+    if (typeof out['exclusiveMaximum'] === 'boolean') {
+      out['exclusiveMaximum'] = out['exclusiveMaximum'] ? out['maximum'] : undefined
     }
     return out
   }
@@ -154,17 +153,22 @@ class Translator {
 /** Returns the error with the longest path. Among the branches of a union, it came closest. */
 function payloadError(errors: readonly ErrorObject[]): PayloadError {
   const memberOf = ({ params }: ErrorObject): unknown =>
-    params.missingProperty ?? params.additionalProperty ?? params.unevaluatedProperty
+    params['missingProperty'] ?? params['additionalProperty'] ?? params['unevaluatedProperty']
   const depth = (error: ErrorObject): number =>
-    error.instancePath.length + (memberOf(error) === undefined ? 0 : 1) - (error.params.type === 'null' ? 0.5 : 0)
+    error.instancePath.length +
+    (memberOf(error) === undefined ? 0 : 1) -
+    (error.params['type'] === 'null' ? 0.5 : 0)
   const error = errors.reduce((best, next) => (depth(next) > depth(best) ? next : best))
   const member = memberOf(error)
   const absence = 'missingProperty' in error.params ? 'is missing' : 'is not in the schema'
   const message = (error.message ?? '').slice(0, 300).replace('must NOT', 'must not')
   const result = new PayloadError(typeof member === 'string' ? absence : message)
   if (typeof member === 'string') within(result, member)
-  const steps = [...error.instancePath.slice(0, 1000).matchAll(/\[(\d+)\]|\['(.*?)'\]|\.([^.[]+)/gs)]
-  for (const [, index, quoted, name] of steps.reverse()) within(result, quoted ?? name ?? Number(index))
+  const steps = [
+    ...error.instancePath.slice(0, 1000).matchAll(/\[(\d+)\]|\['(.*?)'\]|\.([^.[]+)/gs),
+  ]
+  for (const [, index, quoted, name] of steps.reverse())
+    within(result, quoted ?? name ?? Number(index))
   return result
 }
 

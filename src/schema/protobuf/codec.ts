@@ -128,7 +128,8 @@ function readField(cursor: Cursor, slot: Slot, tag: number, values: Value[]): vo
       for (const rival of rivals) values[rival] = null
     }
     if (message === null) values[index] = wire.read(cursor)
-    else if (wire.wireType === WireType.group) values[index] = message.read(cursor, earlier, tag + 1)
+    else if (wire.wireType === WireType.group)
+      values[index] = message.read(cursor, earlier, tag + 1)
     else values[index] = message.readDelimited(cursor, earlier)
   } else if (form === 'map') {
     if (values[index] === NO_ENTRIES) values[index] = new Map()
@@ -284,7 +285,8 @@ class Compiler {
     for (const [index, field] of declared.fields.entries()) {
       const { name, number, label } = field
       const target = this.#schema.types.get(field.typeName)
-      const entry = target?.kind === 'message' && target.isMapEntry && label === 'repeated' ? target : null
+      const entry =
+        target?.kind === 'message' && target.isMapEntry && label === 'repeated' ? target : null
       const isDelimited = featureOf('message_encoding', field, file) === 'DELIMITED'
       const isGroup = field.type === 'group' || (isDelimited && !entry && !declared.isMapEntry)
       const wire = this.#wire(field, isGroup)
@@ -320,7 +322,11 @@ class Compiler {
 
   #mapShape({ fields }: ProtoMessage): Shape {
     const [key, value] = fields.map((field) => this.#wire(field, false)) as [ProtoWire, ProtoWire]
-    return { kind: 'map', key: key.shape, of: value.zero === null ? optional(value.shape) : value.shape }
+    return {
+      kind: 'map',
+      key: key.shape,
+      of: value.zero === null ? optional(value.shape) : value.shape,
+    }
   }
 }
 

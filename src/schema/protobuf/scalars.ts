@@ -45,7 +45,12 @@ const varint = (shape: Shape, read: Wire['read'], write: Wire['write']): ProtoWi
   return { shape, read, write, wireType: WireType.varint, zero: shape === INT ? 0 : 0n }
 }
 
-const fixed = (shape: Shape, size: number, get: (view: DataView) => Value, set: (value: never) => void): ProtoWire => ({
+const fixed = (
+  shape: Shape,
+  size: number,
+  get: (view: DataView) => Value,
+  set: (value: never) => void,
+): ProtoWire => ({
   shape,
   wireType: size === 4 ? WireType.i32 : WireType.i64,
   zero: shape === LONG || shape === UINT64 ? 0n : 0,
@@ -57,26 +62,78 @@ const fixed = (shape: Shape, size: number, get: (view: DataView) => Value, set: 
 })
 
 /** The types that name no declaration. */
-export const SCALARS: Readonly<Record<Exclude<FieldType, 'message' | 'group' | 'enum'>, ProtoWire>> = {
-  int32: varint(INT, (cursor) => cursor.varint() | 0, (out, value: number) => writeVarint(out, BigInt(value))),
+export const SCALARS: Readonly<
+  Record<Exclude<FieldType, 'message' | 'group' | 'enum'>, ProtoWire>
+> = {
+  int32: varint(
+    INT,
+    (cursor) => cursor.varint() | 0,
+    (out, value: number) => writeVarint(out, BigInt(value)),
+  ),
   int64: varint(LONG, (cursor) => BigInt.asIntN(64, cursor.uint64()), writeVarint),
-  uint32: varint(LONG, (cursor) => BigInt(cursor.varint()), (out, value) => writeVarint(out, unsigned(value, 32))),
-  uint64: varint(UINT64, (cursor) => cursor.uint64(), (out, value) => writeVarint(out, unsigned(value, 64))),
-  sint32: varint(INT, (cursor) => {
-    const low = cursor.varint()
-    return (low >>> 1) ^ -(low & 1)
-  }, (out, value) => out.varint(value)),
+  uint32: varint(
+    LONG,
+    (cursor) => BigInt(cursor.varint()),
+    (out, value) => writeVarint(out, unsigned(value, 32)),
+  ),
+  uint64: varint(
+    UINT64,
+    (cursor) => cursor.uint64(),
+    (out, value) => writeVarint(out, unsigned(value, 64)),
+  ),
+  sint32: varint(
+    INT,
+    (cursor) => {
+      const low = cursor.varint()
+      return (low >>> 1) ^ -(low & 1)
+    },
+    (out, value) => out.varint(value),
+  ),
   sint64: varint(LONG, (cursor) => cursor.sint64(), writeZigzag),
   bool: {
-    ...varint({ kind: 'boolean' }, (cursor) => cursor.varint() + cursor.high > 0, (out, value) => out.bool(value)),
+    ...varint(
+      { kind: 'boolean' },
+      (cursor) => cursor.varint() + cursor.high > 0,
+      (out, value) => out.bool(value),
+    ),
     zero: false,
   },
-  float: fixed({ kind: 'float' }, 4, (view) => view.getFloat32(0, true), (value) => SCRATCH.setFloat32(0, value, true)),
-  double: fixed({ kind: 'double' }, 8, (view) => view.getFloat64(0, true), (value) => SCRATCH.setFloat64(0, value, true)),
-  sfixed32: fixed(INT, 4, (view) => view.getInt32(0, true), (value) => SCRATCH.setInt32(0, value, true)),
-  sfixed64: fixed(LONG, 8, (view) => view.getBigInt64(0, true), (value) => SCRATCH.setBigInt64(0, value, true)),
-  fixed32: fixed(LONG, 4, (view) => BigInt(view.getUint32(0, true)), (value) => SCRATCH.setUint32(0, Number(unsigned(value, 32)), true)),
-  fixed64: fixed(UINT64, 8, (view) => view.getBigUint64(0, true), (value) => SCRATCH.setBigUint64(0, unsigned(value, 64), true)),
+  float: fixed(
+    { kind: 'float' },
+    4,
+    (view) => view.getFloat32(0, true),
+    (value) => SCRATCH.setFloat32(0, value, true),
+  ),
+  double: fixed(
+    { kind: 'double' },
+    8,
+    (view) => view.getFloat64(0, true),
+    (value) => SCRATCH.setFloat64(0, value, true),
+  ),
+  sfixed32: fixed(
+    INT,
+    4,
+    (view) => view.getInt32(0, true),
+    (value) => SCRATCH.setInt32(0, value, true),
+  ),
+  sfixed64: fixed(
+    LONG,
+    8,
+    (view) => view.getBigInt64(0, true),
+    (value) => SCRATCH.setBigInt64(0, value, true),
+  ),
+  fixed32: fixed(
+    LONG,
+    4,
+    (view) => BigInt(view.getUint32(0, true)),
+    (value) => SCRATCH.setUint32(0, Number(unsigned(value, 32)), true),
+  ),
+  fixed64: fixed(
+    UINT64,
+    8,
+    (view) => view.getBigUint64(0, true),
+    (value) => SCRATCH.setBigUint64(0, unsigned(value, 64), true),
+  ),
   string: {
     shape: { kind: 'string' },
     wireType: WireType.length,
