@@ -3,7 +3,11 @@
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import { avroCodec } from '../avro/codec.ts'
 import { parseAvro } from '../avro/parse.ts'
+import { jsonCodec } from '../json/codec.ts'
+import { parseJsonSchema } from '../json/parse.ts'
 import { SchemaError } from '../limits.ts'
+import { protobufCodecs } from '../protobuf/codec.ts'
+import { parseProtobuf } from '../protobuf/parse.ts'
 import type { Codec, Codecs } from './codec.ts'
 
 const single = (codec: Codec): Codecs => ({
@@ -16,7 +20,8 @@ const single = (codec: Codec): Codecs => ({
 export function compileCodecs(source: SchemaSource): Codecs {
   try {
     if (source.type === 'AVRO') return single(avroCodec(parseAvro(source)))
-    throw new SchemaError(`${source.type} has no parser`)
+    if (source.type === 'JSON') return single(jsonCodec(parseJsonSchema(source)))
+    return protobufCodecs(parseProtobuf(source))
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause
     throw new SchemaError('it is too deep or too wide to compile', { cause })
