@@ -114,6 +114,9 @@ const UUID = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}'
 const KEY = new RegExp(`^[0-9a-f]{2}/(${UUID})/(\\d{1,10})/(head|page/.+|seg/.+)$`)
 const SEGMENT = /^seg\/(\d{20})-(\d{1,10})-([0-9a-f]{16})\.(?:seg|enc)$/
 
+/** Whether `key` names an object of an Iceberg table. */
+export const isIcebergKey = (key: string): boolean => /^\w{2}\/[\w-]{36}\/iceberg\//.test(key)
+
 /** Parses the key of a head, page or segment. Returns null for any other key. */
 export function parseKey(key: string): ParsedKey | null {
   const match = KEY.exec(key)

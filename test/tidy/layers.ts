@@ -32,6 +32,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/main.ts': 9,
   'src/validator-thread.ts': 9,
   'src/table-thread.ts': 9,
+  'src/iceberg-thread.ts': 9,
   'src/cli': 10,
 }
 
@@ -49,6 +50,7 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
     'src/tier',
     'src/cluster',
     'src/table',
+    'src/iceberg',
   ],
   'edge/entry': [
     'edge',
@@ -69,6 +71,7 @@ const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
     'src/main.ts',
     'src/validator-thread.ts',
     'src/table-thread.ts',
+    'src/iceberg-thread.ts',
     'src/cli',
     'edge/entry',
   ],
@@ -96,6 +99,8 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   // Built into the Workers runtime.
   'cloudflare:workers': ['edge/entry'],
   commander: ['src/cli'],
+  hyparquet: ['src/iceberg'],
+  'hyparquet-writer': ['src/iceberg'],
   ioredis: ['adapters'],
   jose: ['edge', 'src/security'],
   hono: ['src/broker', 'edge', 'edge/entry', 'src/main.ts'],
@@ -140,7 +145,7 @@ const GLOBALS: ReadonlySet<string> = new Set([
 
 /** Returns the layer table key for a path, or null if it has none. */
 export function partOf(path: string): string | null {
-  if (/^src\/(main|validator-thread|table-thread)\.ts$/.test(path)) return path
+  if (/^src\/(main|validator-thread|table-thread|iceberg-thread)\.ts$/.test(path)) return path
   const [first, second] = path.split('/')
   if (first === 'src' && second !== undefined && path.split('/').length > 2) return `src/${second}`
   if (first === 'edge' && (second === 'entry' || second === 'client')) return `edge/${second}`

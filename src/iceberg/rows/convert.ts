@@ -1,0 +1,234 @@
+// Converts committed batches to Parquet files. Every record becomes exactly one row: in the topic's
+// table, or else in its dead-letter table, with the reason. The conversion stops early at a schema
+// that the job lacks, and when its output reaches a limit.
+import { equalBytes } from '../../base/bytes.ts'
+import { FormatError } from '../../base/errors.ts'
+import { findInvalidUtf8 } from '../../base/text.ts'
+import { MiB, offset as offsetOf } from '../../base/units.ts'
+import type { SchemaSource } from '../../ports/gateway/schemas.ts'
+import * as header from '../../record/header.ts'
+import { readBatch, type BatchRecord } from '../../record/reader.ts'
+import type { RecordTools } from '../../record/section.ts'
+import { PayloadError, type Codecs } from '../../schema/codec/codec.ts'
+import { SCHEMA_HEADERS, schemaKeyOf, unframe, type SchemaKey } from '../../schema/codec/framing.ts'
+import { SchemaError } from '../../schema/limits.ts'
+import type { Shape, Value } from '../../schema/shape.ts'
+import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, type Columns } from '../format/columns.ts'
+import type { BuiltFile } from '../parquet/file.ts'
+import { DayFiles } from './day-files.ts'
+import { evolve, type Binding } from './evolve.ts'
+import { shredderOf, type Shredder } from './shred.ts'
+import { membersOf, type Member } from './source.ts'
+
+/** The output of one job before compression. Small batches can expand to far more. */
+const RAW_BYTES_MAX = 64 * MiB
+/** Bounds the files of one job, if its timestamps spread over many days. */
+const LEAVES_MAX = 20_000
+/** The most unknown schemas that one job reports. */
+export const WANTED_MAX = 1_000
+/** Above the limit for produced batches of any usual `max.message.bytes`. */
+const DECOMPRESSED_MAX = 512 * MiB
+
+const SCHEMA_HEADER = new TextEncoder().encode(SCHEMA_HEADERS.value)
+const TEXT: Shape = { kind: 'string' }
+/** The entry in a table's aliases which shows that it has taken values without a schema. */
+const HAS_TEXT = 'text'
+const NOTHING: Shape = { kind: 'null' }
+const DEAD_LETTER: Shape = {
+  kind: 'record',
+  name: '',
+  fields: [
+    { name: 'value', shape: { kind: 'bytes' } },
+    { name: 'reason', shape: TEXT },
+  ],
+}
+
+/** The batches of one partition. Records below `from` are in the table already. */
+export interface Slice {
+  readonly partition: number
+  readonly from: number
+}
+
+/** A conversion. Its input has one view of whole batches for each slice. */
+export interface ConvertJob {
+  readonly kind: 'convert'
+  readonly slices: readonly Slice[]
+  readonly columns: Columns
+  /** Null stands for a schema that the registry does not have. */
+  readonly schemas: ReadonlyMap<SchemaKey, SchemaSource | null>
+  /** Whether the registry has a schema for the topic's values. */
+  readonly hasSubject: boolean
+}
+
+/** The result of a conversion. */
+export interface Converted {
+  readonly columns: Columns
+  readonly files: readonly BuiltFile[]
+  readonly deadLetters: readonly BuiltFile[]
+  /** The slice and the offset of the first record that was not converted, or null. */
+  readonly stop: { readonly slice: number; readonly offset: number } | null
+  /** The schemas that the remaining records need and the job lacks. */
+  readonly wanted: readonly SchemaKey[]
+}
+
+/** The ports of a conversion. `compile` throws SchemaError. */
+export interface ConvertTools extends RecordTools {
+  compile(source: SchemaSource): Codecs
+}
+
+/** A table's files, and the shapes that were fitted into its columns. */
+class Rows {
+  columns: Columns
+  readonly files: DayFiles
+  readonly #fits = new Map<Shape, { members: readonly Member[]; binding: Binding } | PayloadError>()
+  readonly #shredders = new Map<Shape, Shredder>()
+
+  constructor(columns: Columns, tools: RecordTools) {
+    this.columns = columns
+    this.files = new DayFiles(columns.schema, tools)
+  }
+
+  /** Adds a row, or throws PayloadError. */
+  add(partition: number, record: BatchRecord, shape: Shape, value: Value): void {
+    this.files.add(partition, record, this.#shredders.get(shape) ?? this.#compile(shape), value)
+  }
+
+  #compile(shape: Shape): Shredder {
+    const fit = this.#fits.get(shape) ?? orRefusal(() => this.#fit(shape))
+    this.#fits.set(shape, fit)
+    if (fit instanceof PayloadError) throw fit
+    const shredder = shredderOf(this.files, fit.members, fit.binding)
+    this.#shredders.set(shape, shredder)
+    return shredder
+  }
+
+  #fit(shape: Shape): { members: readonly Member[]; binding: Binding } {
+    const members = membersOf(shape)
+    const { columns, binding } = evolve(this.columns, members)
+    if (columns.schema !== this.columns.schema) {
+      this.files.change(columns.schema)
+      this.#shredders.clear()
+    }
+    const aliases = { ...columns.aliases, ...(shape === TEXT && { [HAS_TEXT]: 1 }) }
+    this.columns = { ...columns, aliases }
+    return { members, binding }
+  }
+}
+
+function orRefusal<T>(attempt: () => T): T | PayloadError {
+  try {
+    return attempt()
+  } catch (error) {
+    if (error instanceof SchemaError) return new PayloadError(`has a bad schema: ${error.message}`)
+    if (error instanceof PayloadError) return error
+    throw error
+  }
+}
+
+class Conversion {
+  readonly rows: Rows
+  readonly deadLetters: Rows
+  readonly wanted = new Set<SchemaKey>()
+  readonly #job: ConvertJob
+  readonly #tools: ConvertTools
+  readonly #codecs = new Map<SchemaKey, Codecs | PayloadError>()
+
+  constructor(job: ConvertJob, tools: ConvertTools) {
+    this.#job = job
+    this.#tools = tools
+    this.rows = new Rows(job.columns, tools)
+    this.deadLetters = new Rows(DEAD_LETTER_COLUMNS, tools)
+  }
+
+  get isFull(): boolean {
+    const [a, b] = [this.rows.files, this.deadLetters.files]
+    return a.rawBytes + b.rawBytes > RAW_BYTES_MAX || a.leafCount + b.leafCount > LEAVES_MAX
+  }
+
+  /** Adds the record's row, unless a schema is wanted. It then only looks for further ones. */
+  add(partition: number, record: BatchRecord): void {
+    try {
+      this.#convert(partition, record)
+    } catch (error) {
+      if (!(error instanceof PayloadError)) throw error
+      this.refuse(partition, record, error.field === '' ? `value ${error.reason}` : error.message)
+    }
+  }
+
+  refuse(partition: number, record: BatchRecord, reason: string): void {
+    if (this.wanted.size > 0) return
+    this.deadLetters.add(partition, record, DEAD_LETTER, [record.value, `The ${reason}`])
+  }
+
+  #convert(partition: number, record: BatchRecord): void {
+    const { value, headers } = record
+    const framing = headers.findLast(({ key }) => equalBytes(key, SCHEMA_HEADER))?.value ?? null
+    const isFramed = framing !== null || (value?.[0] ?? 2) <= 1 || !this.#takesText
+    const key = value !== null && isFramed ? schemaKeyOf(value, framing) : null
+    if (key !== null && !this.#job.schemas.has(key)) this.wanted.add(key)
+    if (this.wanted.size > 0) return
+    if (value === null) return this.rows.add(partition, record, NOTHING, null)
+    if (key === null) {
+      if (findInvalidUtf8(value) >= 0) throw new PayloadError('has no schema and is not UTF-8')
+      return this.rows.add(partition, record, TEXT, value)
+    }
+    const { codec, payloadView } = unframe(this.#codecsOf(key), value, framing)
+    this.rows.add(partition, record, codec.shape, codec.decode(payloadView))
+  }
+
+  /** In a topic with schemas, a value without one is a mistake, unless the table began as text. */
+  get #takesText(): boolean {
+    const { aliases, lastId } = this.rows.columns
+    return HAS_TEXT in aliases || (lastId === FIRST_COLUMNS.lastId && !this.#job.hasSubject)
+  }
+
+  #codecsOf(key: SchemaKey): Codecs {
+    let codecs = this.#codecs.get(key)
+    if (codecs === undefined) {
+      const source = this.#job.schemas.get(key) ?? null
+      codecs =
+        source === null
+          ? new PayloadError(`names the schema ${key}, which the registry does not have`)
+          : orRefusal(() => this.#tools.compile(source))
+      this.#codecs.set(key, codecs)
+    }
+    if (codecs instanceof PayloadError) throw codecs
+    return codecs
+  }
+}
+
+/** Runs a conversion. It converts at least one record, unless it wants that record's schema. */
+export function convert(
+  job: ConvertJob,
+  views: readonly Uint8Array[],
+  tools: ConvertTools,
+): Converted {
+  const conversion = new Conversion(job, tools)
+  const { rows, deadLetters, wanted } = conversion
+  const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_MAX }
+  let stop: Converted['stop'] = null
+  slices: for (const [slice, { partition, from }] of job.slices.entries()) {
+    const bytes = views[slice] as Uint8Array
+    for (let at = 0; at < bytes.length; at += header.batchLength(bytes, at)) {
+      let next = Math.max(from, header.baseOffset(bytes, at))
+      try {
+        for (const record of readBatch(bytes, at, source)) {
+          if (record.offset < from) continue
+          const { isFull } = conversion
+          if (!isFull) conversion.add(partition, record)
+          if (isFull || wanted.size > 0) stop ??= { slice, offset: record.offset }
+          if (isFull || wanted.size >= WANTED_MAX) break slices
+          next = record.offset + 1
+        }
+      } catch (error) {
+        if (!(error instanceof FormatError)) throw error
+        const value = bytes.subarray(at, at + header.batchLength(bytes, at))
+        const times = { offset: offsetOf(next), timestampMs: header.maxTimestamp(bytes, at) }
+        const batch = { ...times, key: null, value, headers: [], attributes: 0 }
+        conversion.refuse(partition, batch, `value is an unreadable batch: ${error.message}`)
+      }
+    }
+  }
+  const files = { files: rows.files.finish(), deadLetters: deadLetters.files.finish() }
+  return { columns: rows.columns, ...files, stop, wanted: [...wanted] }
+}
