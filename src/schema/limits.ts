@@ -4,7 +4,7 @@
 /** Maximum length of one schema's text. Its record must fit in a batch of 1 MB. */
 export const SCHEMA_LENGTH_MAX = 900_000
 /** Maximum length of a schema together with all its direct and indirect references. */
-export const SOURCE_LENGTH_MAX = 4_000_000
+export const SOURCE_LENGTH_MAX = 2_000_000
 /** Maximum number of direct and indirect references. */
 export const REFERENCES_MAX = 1000
 /** Maximum nesting of brackets and braces in a schema's text. */

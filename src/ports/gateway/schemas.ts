@@ -1,8 +1,8 @@
 // The ports of the schema registry. `Schemas` gives codecs and tables the schemas that they need.
-// `Registry` carries the requests of Confluent's REST API to the broker that leads the registry.
+// `SchemaRegistry` carries the requests of Confluent's REST API to the leader of the registry.
 //
 // Implemented by broker/schemas/entrance.ts. Both ports throw an OperatingError of kind `retry`
-// while no broker can serve the registry. They check no rights.
+// while no broker can serve the registry. `Schemas` checks no rights.
 
 /** The schema languages, by Confluent's names. */
 export const SCHEMA_TYPES = ['AVRO', 'JSON', 'PROTOBUF'] as const
@@ -45,4 +45,34 @@ export interface Schemas {
   bySubject(subject: string, version?: number): Promise<SubjectVersion | null>
   /** Returns the subjects that have this schema in a version that is not deleted. */
   subjectsOf(id: number): Promise<readonly string[]>
+}
+
+/** A request of Confluent's REST API. */
+export interface RegistryRequest {
+  /** The method and the path pattern, as in `GET /schemas/ids/{id}`. */
+  readonly route: string
+  /** The subject in the path, or ''. */
+  readonly subject: string
+  /** The version, id or GUID in the path, or ''. */
+  readonly item: string
+  readonly query: Readonly<Record<string, readonly string[]>>
+  readonly body: string
+}
+
+/** A right on a subject. The global settings are those of the subject ''. */
+export type SubjectNeed = 'readSubject' | 'writeSubject' | 'deleteSubject' | 'alterSubject'
+
+/** The client of a request. */
+export interface RegistryClient {
+  may(need: SubjectNeed, subject: string): boolean
+  /** Throws and audits the refusal unless the client has the right. */
+  check(need: SubjectNeed, subject: string): void
+  /** Audits a change. */
+  changed(subject: string, detail: string): Promise<void>
+}
+
+/** Serves Confluent's REST API on any broker. */
+export interface SchemaRegistry {
+  /** Resolves with the code 0 and the body, or with Confluent's error code and its message. */
+  serve(request: RegistryRequest, client: RegistryClient): Promise<{ readonly code: number; readonly text: string }>
 }

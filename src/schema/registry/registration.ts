@@ -1,0 +1,222 @@
+// The routes that take a schema: register, import, look up and test. They may parse every version
+// of a subject, so they pause between versions.
+import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
+import { byText, shown } from '../json-text.ts'
+import { REFERENCES_MAX, SCHEMA_LENGTH_MAX, SchemaError } from '../limits.ts'
+import { isDescriptor } from '../protobuf/parse.ts'
+import { checkRoom, checkWritable, writeVersion, type Change, type Editor } from './changes.ts'
+import { refuse } from './errors.ts'
+import { compareSchemas, parseSchema, printSchema, type Parsed } from './formats.ts'
+import { versionJson } from './reads.ts'
+import { contentOf, isPositive, type Content } from './records.ts'
+import { bodyOf, configOf, flag, modeOf, subjectOf, versionOf, versionsOf } from './request.ts'
+import type { State, Stored, Version } from './state.ts'
+
+/** Maximum size of a schema's JSON. Its record must fit in a batch. */
+const CONTENT_BYTES_MAX = 1_000_000
+const GUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/
+
+/** The schema of a request, in the form that the registry would store. */
+interface Candidate {
+  readonly content: Content
+  readonly parsed: Parsed
+  readonly isNormal: boolean
+  readonly body: Readonly<Record<string, unknown>>
+}
+
+/** The digests of stored schemas without their metadata: as printed, and normalized. */
+const DIGESTS = new WeakMap<Stored, readonly string[]>()
+
+function printed(content: Content, parsed: Parsed, isNormal: boolean): Content {
+  const { references } = content
+  const order = isNormal ? references.toSorted((a, b) => byText(a.name, b.name)) : references
+  return { ...content, references: order, schema: printSchema(parsed, isNormal) }
+}
+
+function bareDigest(state: State, content: Content, parsed: Parsed, isNormal: boolean): string {
+  const { schemaType, references, schema } = printed(content, parsed, isNormal)
+  return state.digestOf({ schemaType, references, schema })
+}
+
+const tooLarge = (): never =>
+  refuse('TOO_LARGE', `The schema is too large: the limit is ${SCHEMA_LENGTH_MAX} characters.`)
+
+function candidateOf(state: State, request: RegistryRequest): Candidate {
+  const body = bodyOf(request)
+  const given = contentOf(body)
+  if (typeof given === 'string') throw new SchemaError(`the member "${given}" is missing or invalid`)
+  if (given.schema.length > SCHEMA_LENGTH_MAX) tooLarge()
+  if (given.references.length > REFERENCES_MAX) throw new SchemaError('it has too many references')
+  const isImport = modeOf(state, request.subject) === 'IMPORT'
+  const references = given.references.map(({ name, ...wanted }) => {
+    const subject = subjectOf(wanted.subject)
+    const found =
+      wanted.version === -1 ? state.versions(subject).at(-1) : state.subjects.get(subject)?.get(wanted.version)
+    if (found !== undefined && (isImport || !found.isDeleted)) return { name, subject, version: found.version }
+    throw new SchemaError(`it refers to version ${wanted.version} of ${shown(subject)}, which does not exist`)
+  })
+  const parsed = parseSchema(state.sourceOf({ ...given, references }))
+  const isNormal = !isImport && (flag(request, 'normalize') || configOf(state, request.subject).normalize === true)
+  // An import keeps its text. Printing could change what the other registry's clients compare.
+  const isVerbatim = isImport && !(parsed.type === 'PROTOBUF' && isDescriptor(given.schema))
+  const content = isVerbatim ? { ...given, references } : printed({ ...given, references }, parsed, isNormal)
+  return { content, parsed, isNormal, body }
+}
+
+/** Returns the newest of `versions` that has the candidate's schema, in whatever spelling. */
+async function find(editor: Editor, versions: readonly Version[], candidate: Candidate): Promise<Version | undefined> {
+  const { state } = editor
+  const { content, parsed, isNormal } = candidate
+  const extras = (from: Content): string => state.digestOf({ ...from, references: [], schema: '' })
+  // A request without metadata or rules matches a version with any.
+  const similar = versions.filter(({ stored: { content: own } }) => {
+    if (own.schemaType !== content.schemaType) return false
+    return !(content.metadata ?? content.ruleSet) || extras({ ...own, ...content }) === extras(own)
+  })
+  const digest = state.digestOf(content)
+  const exact = similar.findLast(({ stored }) => stored.digest === digest)
+  if (exact !== undefined || similar.length === 0) return exact
+  const wanted = bareDigest(state, content, parsed, isNormal)
+  for (const at of similar.toReversed()) {
+    const { stored } = at
+    if (!DIGESTS.has(stored)) {
+      await editor.pause()
+      const digests = orReason(() => {
+        const own = parseSchema(state.sourceOf(stored.content))
+        return [false, true].map((normal) => bareDigest(state, stored.content, own, normal))
+      })
+      DIGESTS.set(stored, digests)
+    }
+    if (DIGESTS.get(stored)?.[Number(isNormal)] === wanted) return at
+  }
+  return undefined
+}
+
+/** Another registry may have stored a schema that does not parse here. */
+function orReason(work: () => string[], about = ''): string[] {
+  try {
+    return work()
+  } catch (error) {
+    if (!(error instanceof SchemaError)) throw error
+    return [`the comparison with ${about} failed: ${error.message}`]
+  }
+}
+
+/** Returns the reasons against the newest of `versions` that the level rejects. */
+async function conflicts(editor: Editor, subject: string, versions: readonly Version[], { content, parsed }: Candidate): Promise<string[]> {
+  const { state } = editor
+  const { compatibilityLevel: level, compatibilityPolicy, compatibilityGroup } = configOf(state, subject)
+  if (level === 'NONE') return []
+  const groupOf = ({ metadata }: Content): unknown =>
+    compatibilityGroup === undefined ? null : metadata?.properties?.[compatibilityGroup]
+  const peers = versions.filter(({ stored }) => groupOf(stored.content) === groupOf(content))
+  for (const { version, stored } of peers.slice(level.endsWith('TRANSITIVE') ? 0 : -1).reverse()) {
+    await editor.pause()
+    const [own, other, isStrict] = ['the new schema', `version ${version}`, compatibilityPolicy === 'STRICT']
+    const reasons = orReason(() => {
+      const old = parseSchema(state.sourceOf(stored.content))
+      return [
+        ...(level.startsWith('FORWARD') ? [] : compareSchemas(parsed, old, { reader: own, writer: other }, isStrict)),
+        ...(level.startsWith('BACKWARD') ? [] : compareSchemas(old, parsed, { reader: other, writer: own }, isStrict)),
+      ]
+    }, other)
+    if (reasons.length > 0) return reasons
+  }
+  return []
+}
+
+/** Writes a new version. `id` must be free, or have this content. */
+function add(editor: Editor, { subject, version, id, guid }: Pick<Version, 'subject' | 'version'> & { id: number; guid?: string }, content: Content): Version {
+  const { state } = editor
+  checkRoom(state)
+  if (new TextEncoder().encode(JSON.stringify(content)).length > CONTENT_BYTES_MAX) tooLarge()
+  if (!isPositive(id) || !isPositive(version)) refuse('NOT_PERMITTED', 'No ids or versions are left.')
+  const digest = state.digestOf(content)
+  const stored = state.ids.get(id) ?? { id, guid: guid ?? digest, digest, content, bytes: 0, versions: new Set() }
+  const added = { subject, version, stored, isDeleted: false }
+  writeVersion(editor, added, false)
+  return added
+}
+
+const nextVersion = (state: State, subject: string): number =>
+  (state.versions(subject, true).at(-1)?.version ?? 0) + 1
+
+/** Stores a schema under the id and version that it has elsewhere. A repetition changes nothing. */
+function importVersion(editor: Editor, subject: string, { content, parsed, body }: Candidate): Version {
+  const { state } = editor
+  const { id, guid } = body
+  if (!isPositive(id)) refuse('NOT_PERMITTED', `Subject ${subject} is in import mode, so a schema needs its id`)
+  const same = state.versions(subject).findLast(({ stored }) => stored.id === id)
+  const version = isPositive(body['version']) ? body['version'] : (same?.version ?? nextVersion(state, subject))
+  const holder = state.ids.get(id)?.digest ?? state.retired.get(id)
+  const spellings = [content, printed(content, parsed, false)]
+  const own = holder === undefined ? content : spellings.find((form) => state.digestOf(form) === holder)
+  if (own === undefined) refuse('NOT_PERMITTED', `Overwrite new schema with id ${id} is not permitted: the id was issued for another schema.`)
+  const before = state.subjects.get(subject)?.get(version)
+  if (before !== undefined && before.stored.id !== id) {
+    refuse('NOT_PERMITTED', `Version ${version} of '${subject}' already has the id ${before.stored.id}.`)
+  }
+  if (before?.isDeleted === false) return before
+  const isGuid = typeof guid === 'string' && GUID.test(guid)
+  if (isGuid && (state.named(guid)?.content.schema ?? own.schema) !== own.schema) {
+    refuse('NOT_PERMITTED', `The GUID ${guid} belongs to another schema.`)
+  }
+  return add(editor, { subject, version, id, ...(isGuid && { guid }) }, own)
+}
+
+async function register(editor: Editor, request: RegistryRequest): Promise<Version> {
+  const { state } = editor
+  const { subject } = request
+  const given = candidateOf(state, request)
+  if (modeOf(state, subject) === 'IMPORT') return importVersion(editor, subject, given)
+  const { id, version: wanted } = given.body
+  const versions = state.versions(subject)
+  const version = nextVersion(state, subject)
+  const eligible = versions.filter((at) => !isPositive(wanted) || at.version === wanted)
+  const existing = await find(editor, eligible, given)
+  if (existing !== undefined && (!isPositive(id) || id === existing.stored.id)) return existing
+  checkWritable(state, subject)
+  if (isPositive(id)) refuse('NOT_PERMITTED', `Subject ${subject} is not in import mode`)
+  if (isPositive(wanted) && wanted !== version) throw new SchemaError(`its version must be ${version}`)
+  // A new version inherits the metadata and the rules that the request omits.
+  const content = { ...versions.at(-1)?.stored.content, ...given.content }
+  const reasons = await conflicts(editor, subject, versions, { ...given, content })
+  if (reasons.length > 0) {
+    const level = configOf(state, subject).compatibilityLevel
+    const head = `Schema being registered is incompatible with an earlier schema for subject "${subject}"`
+    refuse('INCOMPATIBLE', `${head} at level ${level}: ${reasons.join('; ')}.`)
+  }
+  const digest = state.digestOf(content)
+  const equal = state.named(digest)
+  return add(editor, { subject, version, id: equal?.digest === digest ? equal.id : state.lastId + 1 }, content)
+}
+
+const lookUp: Change = async (editor, request) => {
+  const { state } = editor
+  const versions = versionsOf(state, request.subject, flag(request, 'deleted'))
+  const candidate = candidateOf(state, request)
+  // Code generators reorder the declarations of a .proto file.
+  const found =
+    (await find(editor, versions, candidate)) ??
+    (candidate.parsed.type === 'PROTOBUF' ? await find(editor, versions, { ...candidate, isNormal: true }) : undefined)
+  return versionJson(state, found ?? refuse('NO_SCHEMA', 'Schema not found'), request)
+}
+
+const test: Change = async (editor, request) => {
+  const { state } = editor
+  const { subject, item } = request
+  const all = state.versions(subject)
+  const isAll = item === '' || (item === 'latest' && all.length === 0)
+  const versions = isAll ? all : [versionOf(state, request, false)]
+  const messages = await conflicts(editor, subject, versions, candidateOf(state, request))
+  return { is_compatible: messages.length === 0, ...(flag(request, 'verbose') && { messages }) }
+}
+
+/** The routes that take a schema. */
+export const REGISTRATIONS: Readonly<Record<string, Change>> = {
+  'POST /subjects/{subject}/versions': async (editor, request) =>
+    versionJson(editor.state, await register(editor, request), request),
+  'POST /subjects/{subject}': lookUp,
+  'POST /compatibility/subjects/{subject}/versions': test,
+  'POST /compatibility/subjects/{subject}/versions/{version}': test,
+}
