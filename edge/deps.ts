@@ -5,6 +5,7 @@ import type { Clock } from '../src/ports/clock.ts'
 import type { Compression } from '../src/ports/compression.ts'
 import type { Crypto } from '../src/ports/crypto.ts'
 import type { Queues } from '../src/ports/gateway/queues.ts'
+import type { SchemaRegistry } from '../src/ports/gateway/schemas.ts'
 import type { Tables } from '../src/ports/gateway/tables.ts'
 import type { Transactor } from '../src/ports/gateway/transactor.ts'
 import type { Upstream } from '../src/ports/upstream.ts'
@@ -71,7 +72,9 @@ export interface GatewayDeps {
   readonly queues?: Queues
   /** Serves tables. Only a gateway inside a broker has them. */
   readonly tables?: Tables
-  /** The brokers to which a standalone gateway forwards transactions, queues and tables. */
+  /** Serves the schema registry. Only a gateway inside a broker has one. */
+  readonly registry?: SchemaRegistry
+  /** The brokers to which a standalone gateway forwards the requests for these services. */
   readonly forwarder?: Pick<Brokers, 'send'>
   /** Forwards requests to a broker if they would need many subrequests here. */
   readonly relay?: Relay

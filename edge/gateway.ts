@@ -24,6 +24,8 @@ import { tableRoutes } from './routes/tables.ts'
 import { tailRoutes } from './routes/tail.ts'
 import { topicRoutes } from './routes/topics.ts'
 import { transactionRoutes } from './routes/transactions.ts'
+import { forRegistry } from './schemas/handler.ts'
+import { schemaRoutes } from './schemas/routes.ts'
 import { STREAM_OPERATIONS } from './streams/description.ts'
 import { streamRoutes } from './streams/routes.ts'
 import { isSocketUpgrade } from './tail/socket.ts'
@@ -58,7 +60,7 @@ export function createGateway(deps: GatewayDeps): Hono {
   const app = new Hono()
   app.onError((error, context) => {
     const problem = problemOf(error)
-    if (problem !== null) return problemResponse(context, problem)
+    if (problem !== null) return problemResponse(context, forRegistry(context, problem))
     deps.failed(error, context.req.method, context.req.path)
     return problemResponse(context, {
       status: 500,
@@ -68,12 +70,12 @@ export function createGateway(deps: GatewayDeps): Hono {
     })
   })
   app.notFound((context) =>
-    problemResponse(context, {
+    problemResponse(context, forRegistry(context, {
       status: 404,
       type: 'not-found',
       title: 'Not found',
       detail: 'No route matches this method and path.',
-    }),
+    })),
   )
   // A gateway stays useful without brokers, so its probes depend on nothing.
   for (const [path, status] of deps.servesProbes === true ? PROBES : []) {
@@ -105,6 +107,7 @@ export function createGateway(deps: GatewayDeps): Hono {
     ...transactionRoutes(deps, topics),
     ...queueRoutes(deps),
     ...tableRoutes(deps, topics, tail),
+    ...schemaRoutes(deps),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
     ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),

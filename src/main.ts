@@ -345,9 +345,10 @@ function servingApp(
   const limits = GATEWAY_LIMITS
   const [main, ...mirrors] = stores
   const archive = main && new Archive({ ...ports, store: main.store, mirrors, cache: null })
-  const { upstream, transactor, queues, tables } = broker
+  const { upstream, transactor, queues, tables, schemas: registry } = broker
   const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
-  const gateway = createGateway({ ...gatewayDeps, transactor, queues, tables, ...guard?.gateway })
+  const services = { transactor, queues, tables, registry }
+  const gateway = createGateway({ ...gatewayDeps, ...services, ...guard?.gateway })
   const sweeps = {
     name: 'sweep streams',
     everyMs: SWEEP_MS,

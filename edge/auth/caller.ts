@@ -83,7 +83,7 @@ export class Caller {
     if (this.may(need, name)) {
       this.#used.set(`${need} ${name}`, [need, name])
       // Kafka's listeners do not audit these either, because clients poll with them.
-      const isPoll = need === 'describe' || need === 'list' || need === 'fetchOffsets'
+      const isPoll = ['describe', 'list', 'fetchOffsets', 'readSubject'].includes(need)
       if (!isPoll) this.policy?.guard.record(identity, action, attempt, true)
       return
     }

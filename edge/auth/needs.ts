@@ -1,7 +1,9 @@
 // Decides whether a principal has the right that a route needs. Each right is an operation of
 // Kafka's, so the cluster's ACLs give the same result over HTTP. Grants add to the ACLs that allow.
 // They never override one that denies.
-import { CLUSTER_NAME, Operation, ResourceType } from '../../src/security/acl/acl.ts'
+import { SCHEMAS_TOPIC } from '../../src/cluster/topic-name.ts'
+import type { SubjectNeed } from '../../src/ports/gateway/schemas.ts'
+import { CLUSTER_NAME, Operation, ResourceType, SUBJECT_PREFIX } from '../../src/security/acl/acl.ts'
 import type { Authorizer, Subject } from '../../src/security/acl/authorizer.ts'
 import type { Attempt } from '../../src/security/acl/denial-log.ts'
 import { ACTIONS, isGranted, type Action, type Grant, type Principal } from './permissions.ts'
@@ -21,6 +23,7 @@ export type Need =
   | 'commitOffsets'
   | 'consume'
   | 'monitor'
+  | SubjectNeed
 
 type Rule = readonly [type: number, operation: number, grants: readonly Action[], phrase: string]
 
@@ -42,19 +45,29 @@ const RULES: Readonly<Record<Need, Rule>> = {
   commitOffsets: [GROUP, Operation.READ, [], 'commit offsets for this group'],
   consume: [GROUP, Operation.READ, [], 'consume in this group'],
   monitor: [CLUSTER, Operation.DESCRIBE, [], 'describe the cluster'],
+  readSubject: [TOPIC, Operation.DESCRIBE, ACTIONS, 'read this subject'],
+  writeSubject: [TOPIC, Operation.WRITE, ['write'], 'register schemas in this subject'],
+  deleteSubject: [TOPIC, Operation.DELETE, ['admin'], 'delete schemas of this subject'],
+  alterSubject: [TOPIC, Operation.ALTER_CONFIGS, ['admin'], "change the registry's settings"],
 }
+
+const isSubject = (need: Need): boolean => need.endsWith('Subject')
+
+/** Returns the topic whose rights also apply to the resource. */
+const topicOf = (need: Need, name: string): string =>
+  isSubject(need) ? name.replace(/-(key|value)$/, '') || SCHEMAS_TOPIC : name
 
 /** Returns the operation and the resource of a right. */
 export function attemptOf(need: Need, name: string): Attempt {
   const [resourceType, operation] = RULES[need]
-  return { operation, resourceType, name }
+  return { operation, resourceType, name: isSubject(need) ? SUBJECT_PREFIX + name : name }
 }
 
 /** Returns a verb phrase such as "read this topic". */
 export const phraseOf = (need: Need): string => RULES[need][3]
 
 const gives = (grants: readonly Grant[], need: Need, topic: string): boolean =>
-  RULES[need][2].some((action) => isGranted(grants, action, topic))
+  RULES[need][2].some((action) => isGranted(grants, action, topicOf(need, topic)))
 
 /** Whether a delegated credential covers the right. Groups follow its issuer. */
 export const isInScope = ({ scope }: Principal, need: Need, name: string): boolean =>
@@ -73,9 +86,17 @@ export function hasRight(
   if (isGateway) return true
   const hasGrant = grants !== null && gives(grants, need, name)
   if (authorizer === null) return hasGrant || grants === null || type !== TOPIC
+  const resource = topicOf(need, name)
   const permits = (wanted: number): boolean =>
-    authorizer.allows(identity, wanted, type, name) ||
-    (hasGrant && authorizer.denyingAcl(identity, wanted, type, name) === null)
+    authorizer.allows(identity, wanted, type, resource) ||
+    (hasGrant && authorizer.denyingAcl(identity, wanted, type, resource) === null)
+  const own = SUBJECT_PREFIX + name
+  if (isSubject(need) && authorizer.covers(type, own)) {
+    if (authorizer.allows(identity, operation, type, own)) return true
+    if (authorizer.denyingAcl(identity, operation, type, own) !== null) return false
+    // A topic without ACLs may be open to everyone, but that must not open a subject with ACLs.
+    if (!hasGrant && !authorizer.covers(type, resource)) return false
+  }
   if (need !== 'create' && need !== 'delete') return permits(operation)
   // As in Kafka, the same operation on the cluster covers all topics.
   if (authorizer.allows(identity, operation, CLUSTER, CLUSTER_NAME)) return true

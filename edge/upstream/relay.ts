@@ -98,11 +98,11 @@ function copyRequest(
 }
 
 /** Names the user, with only the grants that can matter. Headers have a size limit. */
-function assertionOf(context: Context): Record<string, string> {
+export function assertionOf(context: Context, pattern?: string): Record<string, string> {
   const caller = callerOf(context)
   if (!caller?.policy) return {}
   const { principal, identity, clientId } = caller
-  const topics = context.req.param('topic') ?? context.req.param('table') ?? 'stream*'
+  const topics = pattern ?? context.req.param('topic') ?? context.req.param('table') ?? 'stream*'
   const matters = (grant: Grant): boolean =>
     covers(grant, { ...grant, topics }) || covers({ ...grant, topics }, grant)
   const narrowed = {

@@ -49,6 +49,7 @@ export class Broker {
   readonly transactor: Wired['transactor']
   readonly queues: Wired['queues']
   readonly tables: Wired['tables']
+  readonly schemas: Wired['schemas']
   /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: Wired['admin']
   readonly #services: Services
@@ -70,6 +71,7 @@ export class Broker {
     this.transactor = parts.transactor
     this.queues = parts.queues
     this.tables = parts.tables
+    this.schemas = parts.schemas
     this.admin = parts.admin
     this.#services = parts.services
   }

@@ -19,6 +19,20 @@ export const SHARE_STATE_TOPIC = '__share_group_state'
 /** The topic that holds the idempotency keys of HTTP transactions. */
 export const HTTP_TRANSACTIONS_TOPIC = '__http_transactions'
 
+/** The topic of a schema registry, and the setting that gives it to the built-in one. */
+export const SCHEMAS_TOPIC = '_schemas'
+/** See `SCHEMAS_TOPIC`. */
+export const REGISTRY_SETTING = 'schema.registry.enable'
+
+interface Configured {
+  readonly name: string
+  readonly configs: ReadonlyMap<string, string>
+}
+
+/** Whether a topic holds the built-in schema registry. */
+export const isRegistryTopic = (topic: Configured | undefined): boolean =>
+  topic?.name === SCHEMAS_TOPIC && topic.configs.get(REGISTRY_SETTING)?.trim().toLowerCase() === 'true'
+
 type TopicRole = 'coordinator' | 'receipts' | 'audit'
 
 /**
@@ -47,12 +61,13 @@ export const isHiddenTopic = (name: string): boolean =>
 
 /** The replication factor that the controller gives a topic as brokers join, or 0. */
 export function replicasWanted(
-  name: string,
+  topic: Configured,
   factors: { readonly offsetsReplicas: number; readonly transactionsReplicas: number },
 ): number {
+  const { name } = topic
   if (name === TRANSACTIONS_TOPIC || name === HTTP_TRANSACTIONS_TOPIC)
     return factors.transactionsReplicas
-  return isInternalTopic(name) ? factors.offsetsReplicas : 0
+  return isInternalTopic(name) || isRegistryTopic(topic) ? factors.offsetsReplicas : 0
 }
 
 /** Kafka's own metadata topic: no client may create it. */

@@ -371,6 +371,12 @@ const tier: readonly Setting[] = [
   ),
 ]
 
+const registry = boolean(
+  'schema.registry.enable',
+  'false',
+  'Whether the topic _schemas holds the built-in schema registry. Clients can then only read it.',
+)
+
 const table: readonly Setting[] = [
   boolean('table.enable', 'false', 'Whether a compacted topic can be read and written by key.'),
   string(
@@ -400,6 +406,7 @@ export const TOPIC_SETTINGS: readonly Setting[] = [
   ...durability,
   ...tier,
   ...table,
+  registry,
 ].sort((a, b) => (a.name < b.name ? -1 : 1))
 
 const byName = new Map(TOPIC_SETTINGS.map((setting) => [setting.name, setting]))

@@ -66,6 +66,8 @@ export const PEER_METHODS = {
   RunTableBatch: [141, 'forward'],
   LockTableKeys: [142, 'forward'],
   CheckTableKeys: [143, 'forward'],
+  // src/broker/schemas/
+  CallRegistry: [170, 'forward'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

@@ -8,6 +8,8 @@ import { HTTP_QUEUES } from '../../src/broker/http-queues/entrance.ts'
 import * as httpQueues from '../../src/broker/http-queues/service.ts'
 import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.ts'
 import * as httpTransactions from '../../src/broker/http-transactions/service.ts'
+import { SCHEMAS } from '../../src/broker/schemas/entrance.ts'
+import * as schemas from '../../src/broker/schemas/service.ts'
 import * as shareState from '../../src/broker/share-state/service.ts'
 import * as consumerGroups from '../../src/broker/groups/consumer-groups.ts'
 import * as streamsGroups from '../../src/broker/groups/streams-groups.ts'
@@ -31,4 +33,5 @@ const LOADED: typeof OPTIONAL = {
 Object.assign(OPTIONAL, LOADED)
 HTTP_QUEUES.load = () => Promise.resolve(httpQueues)
 HTTP_TRANSACTIONS.load = () => Promise.resolve(httpTransactions)
+SCHEMAS.load = () => Promise.resolve(schemas)
 TABLES.load = () => Promise.resolve(tables)

@@ -30,6 +30,7 @@ import { ProducerIds } from '../metadata/producer-ids.ts'
 import { OFFSETS_TOPIC, TopicCreator } from '../metadata/topic-creator.ts'
 import { leaderLookup } from '../partitions/leader-lookup.ts'
 import { Maintenance } from '../partitions/maintenance.ts'
+import { schemaRegistry, type BrokerSchemas } from '../schemas/entrance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
 import { createSecurity, type Security } from '../security/security.ts'
 import { ShareStates } from '../share-state/share-states.ts'
@@ -52,6 +53,7 @@ export interface Wired extends Shared {
   readonly transactor: Transactor
   readonly queues: Queues
   readonly tables: BrokerTables
+  readonly schemas: BrokerSchemas
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
 }
@@ -80,6 +82,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const { authentication, guard, quotas } = security
   const mayBeBehind = (): boolean => tiering?.mayBeBehind ?? false
   const log = new ClusterLog({ member, partitions, settings, clock, telemetry, mayBeBehind })
+  const schemas = schemaRegistry({ ...core, log })
   const groups = new GroupCoordinator(groupLimits(settings), {
     clock,
     crypto,
@@ -178,6 +181,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(transactions)
   services.add(shareStates)
   services.add(deliveries)
+  services.add(schemas)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
     const sources = { coordinators, shareStates, security: security.http, log, tables }
@@ -232,6 +236,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     transactor,
     queues,
     tables,
+    schemas,
     probes,
     admin,
   }

@@ -25,6 +25,7 @@ import {
   OFFSETS_TOPIC,
   SHARE_STATE_TOPIC,
   TOPIC_ROLES,
+  isRegistryTopic,
   TRANSACTIONS_TOPIC,
 } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -278,10 +279,11 @@ async function restorePartitions(
     const restored = await restorePartition(ports, ownerOf(entry))
     if (restored !== null) found.set(keyOf(entry.topic.id, entry.partition.index), restored)
   })
-  // A topic that keeps its id also needs its unarchived partitions initialised.
+  // A topic that keeps its id also needs its unarchived partitions initialised. The schema
+  // registry needs its offset gap in any case, or it would issue the lost ids again.
   const kept = new Set(
     wanted
-      .filter(({ topic, partition }) => found.has(keyOf(topic.id, partition.index)))
+      .filter(({ topic, partition }) => isRegistryTopic(topic) || found.has(keyOf(topic.id, partition.index)))
       .map(({ topic }) => topic.id),
   )
   const missing = wanted.filter(

@@ -227,7 +227,7 @@ export const setReplicationFactor = (
   if (conflict !== null) throw invalid(conflict)
   const { scatterWidth } = policy.cluster()
   const eligible = image.brokers().filter(isEligible).length
-  if (factor < Math.min(replicasWanted(name, policy.cluster()), eligible)) {
+  if (factor < Math.min(replicasWanted(topic, policy.cluster()), eligible)) {
     const prefix = name === TRANSACTIONS_TOPIC ? 'transaction.state.log' : 'offsets.topic'
     throw invalid(`the controller would add them again; lower ${prefix}.replication.factor`)
   }

@@ -13,6 +13,7 @@ import { scopedId, scopedNames, type Scope } from '../scopes.ts'
 import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
 import { hasLevel } from './features.ts'
 import { withPinnedSettings } from './internal-topics.ts'
+import { registryRecords } from './registry-topic.ts'
 import { tableRecords } from './tables.ts'
 
 /** Kafka's codes for config resource types. */
@@ -308,6 +309,11 @@ export const alterConfigs = (
     const ofTable =
       target.owner === 'topic' ? tableRecords(current, policy, change.resourceName, next) : []
     if ('code' in ofTable) return ofTable
+    const name = change.resourceName
+    const partitions = image.topicByName(name)?.partitions.size ?? 0
+    const ofRegistry =
+      target.owner === 'topic' ? registryRecords(current, policy, { name, configs: next, partitions }) : []
+    if ('code' in ofRegistry) return ofRegistry
     const limit = SCOPES.get(change.resourceType)
     if (limit !== undefined && target.configs.size === 0 && next.size > 0) {
       const { scope, countMax } = limit
@@ -318,6 +324,7 @@ export const alterConfigs = (
     }
     const records = [
       ...ofTable,
+      ...ofRegistry,
       ...configRecords(target, next),
       ...epochsFor(current, policy, target, next),
     ]

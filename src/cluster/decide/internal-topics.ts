@@ -5,7 +5,7 @@
 // The values are stored as overrides, so brokers of every version and with any defaults agree.
 import type { ControllerPolicy } from '../decision.ts'
 import type { ClusterImage, ConfigMap } from '../image.ts'
-import { isInternalTopic, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../topic-name.ts'
+import { isInternalTopic, isRegistryTopic, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../topic-name.ts'
 
 /** Adds the overrides that topic `name` must have. Returns `configs` itself if none is missing. */
 export function withPinnedSettings(
@@ -14,7 +14,7 @@ export function withPinnedSettings(
   name: string,
   configs: ConfigMap,
 ): ConfigMap {
-  if (!isInternalTopic(name)) return configs
+  if (!isInternalTopic(name) && !isRegistryTopic({ name, configs })) return configs
   // A stronger default is kept, unless the topic's own write quorum contradicts it.
   const isStrong =
     !configs.has('write.quorum') && policy.replication(new Map()).replicationMode === 'strong'

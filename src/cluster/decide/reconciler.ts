@@ -63,7 +63,7 @@ const repairAssignments = (
     // A partition without a leader cannot be copied, so it waits for its absent replicas.
     const isLed = hasLiveLeader(image, partition)
     const isLeaving = isLed ? isGone : isDraining
-    const size = Math.min(replicasWanted(topic.name, cluster), image.state.brokers.size)
+    const size = Math.min(replicasWanted(topic, cluster), image.state.brokers.size)
     const isShort = isLed && partition.replicas.length < size
     const plan = { topic, partition, replicas: partition.replicas }
     if (isShort || plan.replicas.some(isLeaving)) {

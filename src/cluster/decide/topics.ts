@@ -12,6 +12,7 @@ import { settledOn } from '../records.ts'
 import {
   AUDIT_READ_ONLY,
   collisionKey,
+  isRegistryTopic,
   METADATA_TOPIC,
   OFFSETS_TOPIC,
   SHARE_STATE_TOPIC,
@@ -21,6 +22,7 @@ import {
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
 import { withPinnedSettings } from './internal-topics.ts'
 import { movableOf } from './movable.ts'
+import { REGISTRY_OWNED, registryRecords } from './registry-topic.ts'
 import { tableRecords, unmarkRecords } from './tables.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
@@ -343,12 +345,17 @@ export const createTopics = (
       fail(ofTable)
       continue
     }
+    const ofRegistry = registryRecords(image, policy, { name, configs, partitions: count })
+    if ('code' in ofRegistry) {
+      fail(ofRegistry)
+      continue
+    }
     request.partitionsLeft -= count
     request.pending.set(collisionKey(name) ?? name, name)
     const topicId = policy.newTopicId()
     const created = { ...OK, name, topicId, partitions: count, replicas, configs: [...configs] }
     results.set(name, created)
-    entries.push([...ofTable, ...topicEntry(image, policy, created, placed)])
+    entries.push([...ofTable, ...ofRegistry, ...topicEntry(image, policy, created, placed)])
   }
   return { entries: validateOnly ? [] : entries, result: [...results.values()] }
 }
@@ -430,6 +437,7 @@ export const deleteTopics = (
     // The result for the topic's name already reports the error.
     if (topicId !== null && names.has(topic.name)) return []
     if (topic.name === AUDIT_TOPIC) return [{ ...AUDIT_READ_ONLY, ...known }]
+    if (isRegistryTopic(topic)) return [{ ...REGISTRY_OWNED, ...known }]
     entries.push([
       { kind: 'removeTopic', topicId: topic.id },
       raiseFirstEpoch(image, topic, floors),
@@ -453,6 +461,7 @@ const validateNewPartitions = (
     )
   }
   if (topic.name === AUDIT_TOPIC) return AUDIT_READ_ONLY
+  if (isRegistryTopic(topic)) return REGISTRY_OWNED
   const currentCount = topic.partitions.size
   if (request.count <= currentCount) {
     const message =

@@ -120,3 +120,9 @@ function matchesPattern(acl: Acl, { patternType, resourceName }: AclFilter): boo
   if (acl.patternType === PatternType.PREFIXED) return resourceName.startsWith(acl.resourceName)
   return acl.resourceName === resourceName || acl.resourceName === WILDCARD
 }
+
+/**
+ * Kafka has no resource type for the subjects of a schema registry. Their ACLs are those of a topic
+ * with this prefix, which no real topic can have.
+ */
+export const SUBJECT_PREFIX = '/subjects/'

@@ -156,6 +156,12 @@ export class Authorizer {
     })
   }
 
+  /** Whether any ACL, of whatever principal, applies to the resource. */
+  covers(resourceType: number, name: string): boolean {
+    this.#refresh()
+    return this.#indexOf(resourceType).covering(name).length > 0
+  }
+
   /** Returns an ACL that denies the operation, or null. */
   denyingAcl(subject: Subject, operation: number, resourceType: number, name: string): Acl | null {
     this.#refresh()

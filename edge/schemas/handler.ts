@@ -1,0 +1,83 @@
+// Serves a request of the schema registry inside a broker, or forwards it to one. Errors are
+// problem documents that also have Confluent's members `error_code` and `message`.
+import type { Context } from 'hono'
+import { OperatingError } from '../../src/base/errors.ts'
+import type { RegistryClient } from '../../src/ports/gateway/schemas.ts'
+import { SUBJECT_PREFIX } from '../../src/security/acl/acl.ts'
+import { callerOf } from '../auth/guard.ts'
+import { hasRight, phraseOf } from '../auth/needs.ts'
+import { grantText, parseGrant } from '../auth/permissions.ts'
+import { readBody } from '../body.ts'
+import { callOf } from '../deadline.ts'
+import type { GatewayDeps } from '../deps.ts'
+import { ProblemError, forbidden, type Problem } from '../problems.ts'
+import type { BrokerRequest } from '../upstream/brokers.ts'
+import { assertionOf, toResponse } from '../upstream/relay.ts'
+import { invalidResponse, passedOn } from '../upstream/responses.ts'
+
+/** The media type of Confluent's API. */
+export const REGISTRY_TYPE = 'application/vnd.schemaregistry.v1+json'
+/** A gateway with keys of its own sends its user's grants to an open broker. They only restrict. */
+const GRANTS = 'stratalog-grants'
+const PATHS = /^\/(subjects|schemas|compatibility|config|mode|contexts|associations)\b/
+
+/** Adds Confluent's members to a problem of the registry's paths. */
+export function forRegistry({ req }: Context, problem: Problem): Problem {
+  if (!PATHS.test(req.path)) return problem
+  const { status, detail: message, extensions } = problem
+  const code = status === 404 ? status : status * 100 + 1
+  return { ...problem, extensions: { error_code: code, message, ...extensions } }
+}
+
+function clientOf(context: Context): RegistryClient {
+  const caller = callerOf(context)
+  const grants = context.req.header(GRANTS)?.split(',').flatMap((text) => parseGrant(text) ?? []) ?? null
+  const holder = { principal: { name: '', user: '', mechanism: '', grants }, identity: { principal: '', host: '' } }
+  return {
+    may: (need, subject) => hasRight(null, holder, need, subject) && caller?.may(need, subject) !== false,
+    check(need, subject) {
+      caller?.check(need, subject)
+      if (!hasRight(null, holder, need, subject)) throw forbidden(phraseOf(need))
+    },
+    changed: async (subject, detail) => caller?.changed(`Topic:${SUBJECT_PREFIX}${subject}`, detail),
+  }
+}
+
+/** Handles `route`, which is a method and a path pattern. */
+export async function handleRegistry(deps: GatewayDeps, context: Context, route: string): Promise<Response> {
+  const { req } = context
+  const body = route.startsWith('P') ? await readBody(context, { ...deps, ...deps.limits }) : null
+  if (deps.registry === undefined) return forward(deps, context, body)
+  const { subject = '', version, id, guid } = req.param() as Record<string, string | undefined>
+  const item = version ?? id ?? guid ?? ''
+  const request = { route, subject, item, query: req.queries(), body: body ? new TextDecoder().decode(body) : '' }
+  const { code, text } = await deps.registry.serve(request, clientOf(context))
+  if (code === 0) return context.body(text, 200, { 'content-type': REGISTRY_TYPE, 'cache-control': 'no-store' })
+  const status = Number(String(code).slice(0, 3)) as Problem['status']
+  const title = 'Refused by the schema registry'
+  throw new ProblemError({ status, type: 'registry', title, detail: text, extensions: { error_code: code } })
+}
+
+async function forward({ forwarder, clock }: GatewayDeps, context: Context, body: Uint8Array | null): Promise<Response> {
+  if (forwarder === undefined) {
+    throw new OperatingError('retry', 'The schema registry needs a broker: start the gateway with --brokers')
+  }
+  const method = context.req.method.replace('HEAD', 'GET') as BrokerRequest['method']
+  const caller = callerOf(context)
+  const grants = caller?.policy === null ? caller.principal.grants : null
+  const { pathname, searchParams } = new URL(context.req.url)
+  for (const credential of ['token', 'signature']) searchParams.delete(credential)
+  const response = await forwarder
+    .send({
+      method,
+      path: `${pathname}?${searchParams}`,
+      headers: { ...assertionOf(context, '*'), ...(grants && { [GRANTS]: grants.map(grantText).join() || 'none' }) },
+      ...(body && { type: REGISTRY_TYPE, body, isIdempotent: true }),
+      call: body ? {} : callOf(context, clock),
+    })
+    .catch((error: unknown) => {
+      throw passedOn(error, 'a schema registry')
+    })
+  if (response.headers.get('content-type') !== REGISTRY_TYPE) throw invalidResponse(method !== 'GET')
+  return toResponse(response)
+}

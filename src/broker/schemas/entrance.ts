@@ -1,0 +1,64 @@
+// The schema registry's ports on a broker. It loads the service with the first request, or once the
+// registry's topic exists, so a cluster without schemas pays nothing for them.
+import { REGISTRY_OWNED } from '../../cluster/decide/registry-topic.ts'
+import { SCHEMAS_TOPIC, isRegistryTopic } from '../../cluster/topic-name.ts'
+import type { SchemaRegistry, Schemas } from '../../ports/gateway/schemas.ts'
+import type { AppendCheck } from '../append/admission.ts'
+import type { Service } from '../services/services.ts'
+import { CALL_REGISTRY } from './methods.ts'
+import type * as loaded from './service.ts'
+
+/** Like `OPTIONAL`. The simulator replaces it. */
+export const SCHEMAS = {
+  load: (): Promise<typeof loaded> => import('./service.ts'),
+}
+
+/** The registry as the other parts of a broker see it. */
+export type BrokerSchemas = Service & Schemas & SchemaRegistry
+
+/** A client's record could reuse an id. */
+const READ_ONLY: AppendCheck = {
+  prepare: () => null,
+  refusal: ({ topic }) => (topic === SCHEMAS_TOPIC ? REGISTRY_OWNED : null),
+}
+
+/** Returns the registry of one broker. */
+export function schemaRegistry(deps: loaded.SchemaServiceDeps): BrokerSchemas {
+  const { member, partitions, supervisor } = deps
+  let loading: Promise<loaded.SchemaService> | null = null
+  let running: loaded.SchemaService | null = null
+  let isClosed = false
+  const service = (): Promise<loaded.SchemaService> =>
+    (loading ??= SCHEMAS.load().then(({ SchemaService }) => {
+      running = new SchemaService(deps)
+      if (isClosed) running.close()
+      else running.follow()
+      return running
+    }))
+  const follow = (): void => {
+    const isOwned = isRegistryTopic(member.image().topicByName(SCHEMAS_TOPIC))
+    const { checks } = partitions.admission
+    if (isOwned && !checks.includes(READ_ONLY)) checks.push(READ_ONLY)
+    if (!isOwned && checks.includes(READ_ONLY)) checks.splice(checks.indexOf(READ_ONLY), 1)
+    if (isOwned && loading === null) supervisor.watch('load the schema registry', service())
+    running?.follow()
+  }
+  return {
+    start() {
+      member.peers.handle(CALL_REGISTRY, async ({ json }) => (await service()).forwarded(json))
+      follow()
+    },
+    onMetadata: follow,
+    close() {
+      isClosed = true
+      running?.close()
+    },
+    serve: async (...request) => (await service()).serve(...request),
+    byId: async (id) => (await service()).find('SOURCE {id}', { item: String(id) }),
+    byGuid: async (guid) => (await service()).find('SOURCE {guid}', { item: guid }),
+    bySubject: async (subject, version) =>
+      (await service()).find('SOURCE {subject}', { subject, item: String(version ?? 'latest') }),
+    subjectsOf: async (id) =>
+      (await (await service()).find<string[]>('GET /schemas/ids/{id}/subjects', { item: String(id) })) ?? [],
+  }
+}
