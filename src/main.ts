@@ -17,7 +17,7 @@ import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
 import { problemResponse, type Problem } from '../edge/problems.ts'
 import { sweepStreams } from '../edge/streams/routes.ts'
 import { must } from './base/assert.ts'
-import { UsageError } from './base/errors.ts'
+import { OperatingError, UsageError } from './base/errors.ts'
 import { GiB } from './base/units.ts'
 import type { ValidationPorts } from './broker/append/prevalidator.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
@@ -27,6 +27,7 @@ import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
 import { haltingClock } from './flow/halting.ts'
 import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
+import type { JobRunner } from './iceberg/jobs.ts'
 import { Rounds } from './log/retention/rounds.ts'
 import { authenticatesHttp, httpAccess } from './config/security/http.ts'
 import { tlsPlan } from './config/security/tls.ts'
@@ -60,7 +61,7 @@ import { createNetwork } from './platform/network.ts'
 import { readBootId } from './platform/process/boot-id.ts'
 import { readClusterKey, readSecretFile } from './platform/process/secret-files.ts'
 import { createTelemetry } from './platform/telemetry.ts'
-import { ThreadPool } from './platform/process/threads.ts'
+import { THREAD_LIMITS, ThreadPool } from './platform/process/threads.ts'
 import type { Clock } from './ports/clock.ts'
 import type { BatchRules, BatchVerdict } from './record/validate.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
@@ -190,6 +191,7 @@ async function assemble(
       diskEncryption: diskEncryption(keyring, settings, telemetry, options.signal),
       hashing: createHashing(),
       validation: validationPorts(ports.clock, telemetry, cleanups),
+      icebergJobs: icebergJobs(ports.clock, telemetry, cleanups),
       readUrl,
       inspectMachine: () =>
         inspectMachine(values, options.memory === true ? null : dataDirectory, tls),
@@ -265,6 +267,23 @@ function validationPorts(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]
   })
   cleanups.push(() => threads.close())
   return { threads, decompressFast }
+}
+
+/** Creates the threads that write Parquet files. None starts before a topic has a table. */
+function icebergJobs(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): JobRunner {
+  const threads = new ThreadPool<unknown, never>(
+    { name: 'iceberg', entry: threadEntry('iceberg-thread'), clock, telemetry, isOnlyWay: true },
+    // The service limits the jobs and their size.
+    { ...THREAD_LIMITS, queuedBytesMax: Infinity },
+  )
+  cleanups.push(() => threads.close())
+  return {
+    async run(job: unknown, views: readonly Uint8Array[]) {
+      const finished = await threads.run(job, views)
+      if (finished === null) throw new OperatingError('retry', 'The worker thread has ended')
+      return finished.result
+    },
+  }
 }
 
 /** The dependencies of the HTTP app that exist before the broker does. */

@@ -8,7 +8,7 @@ import type { Crypto } from '../../src/ports/crypto.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
 import { listAll } from '../../src/tier/bucket/bulk-operations.ts'
-import { topicPrefix } from '../../src/tier/keys.ts'
+import { icebergPrefix, topicPrefix } from '../../src/tier/keys.ts'
 import { decodeHint, hintKey, hintPrefix, type ReadHint } from '../../src/tier/read-hint.ts'
 
 /** How long a partition stays known as empty, and a listing of hints stays in use. */
@@ -122,5 +122,5 @@ async function listed({ store, names }: OwnStores, topic: TopicInfo): Promise<st
   if (primary === '' || names.includes(primary)) return null
   // The gateway's main store may have another name on the brokers.
   const { objects } = await store.list({ prefix: topicPrefix(topic.id), limit: 1 })
-  return objects.length > 0 ? null : primary
+  return objects.some(({ key }) => !key.startsWith(icebergPrefix(topic.id))) ? null : primary
 }

@@ -1,5 +1,6 @@
 // The ports and options that the composition root passes to a broker.
 import type { Settings } from '../config/settings.ts'
+import type { JobRunner } from '../iceberg/jobs.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Compression } from '../ports/compression.ts'
 import type { Crypto } from '../ports/crypto.ts'
@@ -50,6 +51,8 @@ export interface BrokerPorts {
    * is locked, with its `tableKey`.
    */
   readonly openTableEngine: (key: Uint8Array | null) => Promise<TableEngine>
+  /** Writes the Parquet files of Iceberg tables, off the main thread. */
+  readonly icebergJobs: JobRunner
   /** Whether the engine has files from an earlier run. It does not load the engine. */
   readonly hasTableIndexes?: () => Promise<boolean>
 }

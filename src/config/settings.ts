@@ -14,6 +14,7 @@ import { storedBrokerSetting } from './no-effect.ts'
 import { GROUP_SETTINGS, groupSetting, type GroupSetting } from './resources/group-settings.ts'
 import { groupValues, type GroupSettings } from './resources/group-values.ts'
 import { SUBSCRIPTION_SETTINGS, subscriptionSetting } from './resources/subscriptions.ts'
+import { configuredKeys, encryptsBucket } from './security/encryption-settings.ts'
 import type { SettingReader } from './security/table.ts'
 import { settingReader } from './security/table.ts'
 import { topicConflicts } from './topic-conflicts.ts'
@@ -286,7 +287,8 @@ export class Settings {
       const setting = must(topicSetting(name), 'A compared topic setting is defined in the table')
       return must(this.resolveTopic(setting, configs).value, 'Every topic setting has a default')
     }
-    return [...faults, ...topicConflicts({ configs, text, stores, usesStore })]
+    const encrypts = configuredKeys(this.read) !== null && encryptsBucket(this.read)
+    return [...faults, ...topicConflicts({ configs, text, stores, usesStore, encrypts })]
   }
 
   /** Resolves every setting of a topic, sorted by name. */

@@ -12,6 +12,8 @@ export interface ConflictContext {
   readonly stores: readonly string[]
   /** Whether the broker uses an object store at all. */
   readonly usesStore: boolean
+  /** Whether the broker encrypts the objects that it writes. */
+  readonly encrypts: boolean
 }
 
 /** Yields a message for each conflict. */
@@ -34,6 +36,7 @@ export function* topicConflicts(context: ConflictContext): Generator<string> {
   }
   if (booleanOf(configs.get('remote.storage.enable') ?? 'false')) yield* tierConflicts(context)
   if (booleanOf(configs.get('table.enable') ?? 'false')) yield* tableConflicts(context)
+  if (booleanOf(configs.get('iceberg.enable') ?? 'false')) yield* icebergConflicts(context)
   const unknown = listItems(configs.get('tier.stores') ?? '').find(
     (name) => !context.stores.includes(name),
   )
@@ -52,6 +55,23 @@ function* tableConflicts({ configs, text }: ConflictContext): Generator<string> 
   }
   if (text('replication.mode') === 'available') {
     yield 'table.enable=true contradicts replication.mode=available, which can lose records'
+  }
+}
+
+/** Yields the conflicts of a topic with an Iceberg table. */
+function* icebergConflicts({ text, usesStore, encrypts }: ConflictContext): Generator<string> {
+  if (!usesStore) yield 'iceberg.enable=true needs an object store: start the brokers with --store'
+  if (encrypts) {
+    yield (
+      'iceberg.enable=true would write plaintext to an encrypted bucket, because engines read ' +
+      "the files directly: use the provider's encryption and encryption.bucket.enable=false"
+    )
+  }
+  if (!listItems(text('cleanup.policy')).includes('delete')) {
+    yield (
+      'iceberg.enable=true needs delete in cleanup.policy: compaction removes no rows, so ' +
+      'deleted values would stay in the table for ever'
+    )
   }
 }
 

@@ -398,6 +398,20 @@ const table: readonly Setting[] = [
   }),
 ]
 
+const iceberg: readonly Setting[] = [
+  boolean('iceberg.enable', 'false', 'Whether the topic is also an Iceberg table in its bucket.'),
+  long('iceberg.commit.interval.ms', 60_000, 'Time between two commits to the Iceberg table.', {
+    min: 1_000,
+    max: 24 * HOUR_MS,
+  }),
+  long(
+    'iceberg.snapshot.retention.ms',
+    HOUR_MS,
+    'How long a replaced snapshot of the Iceberg table stays readable.',
+    { min: 1_000 },
+  ),
+]
+
 /** All topic settings, sorted by name. */
 export const TOPIC_SETTINGS: readonly Setting[] = [
   ...retention,
@@ -407,6 +421,7 @@ export const TOPIC_SETTINGS: readonly Setting[] = [
   ...tier,
   ...table,
   registry,
+  ...iceberg,
 ].sort((a, b) => (a.name < b.name ? -1 : 1))
 
 const byName = new Map(TOPIC_SETTINGS.map((setting) => [setting.name, setting]))

@@ -49,6 +49,14 @@ export interface TopicSettings {
   readonly replicationMode: (typeof REPLICATION_MODES)[number]
   /** Null unless the topic is a table. */
   readonly table: TableSpec | null
+  /** Absent unless the topic has an Iceberg table. */
+  readonly iceberg?: IcebergSettings
+}
+
+/** The settings of a topic's Iceberg table. */
+export interface IcebergSettings {
+  readonly commitMs: number
+  readonly snapshotRetentionMs: number
 }
 
 /**
@@ -113,6 +121,12 @@ export const topicValues = (
     // A table cannot set this mode, but the default may have changed since.
     replicationMode: table !== null && mode === 'available' ? 'majority' : mode,
     table,
+    ...(booleanOf(text('iceberg.enable')) && {
+      iceberg: {
+        commitMs: number('iceberg.commit.interval.ms'),
+        snapshotRetentionMs: number('iceberg.snapshot.retention.ms'),
+      },
+    }),
   }
 }
 

@@ -30,6 +30,7 @@ import { readResponseHeader } from '../../src/wire/headers.ts'
 import { apiOf } from '../../src/wire/registry.ts'
 import type { Input, Schema } from '../../src/wire/schema.ts'
 import { build, readAll, utf8 } from '../record/support.ts'
+import { inProcessJobs } from '../sim/iceberg-jobs.ts'
 import { inProcessEngine } from '../sim/table-engine.ts'
 
 /** Opens an in-process broker. Ports that the caller omits come from the platform. */
@@ -55,6 +56,7 @@ export const openBroker = (
       compression: createCompression(),
       telemetry: createTelemetry({ level: 'error', processMetrics: false }),
       openStores: store === undefined ? null : () => Promise.resolve(namedStores(store, mirrors)),
+      icebergJobs: inProcessJobs,
       openTableEngine: () => {
         const tools = { crypto: createCrypto(), compression: createCompression() }
         return Promise.resolve(inProcessEngine({ ...tools, clock: ports.clock ?? createClock() }))

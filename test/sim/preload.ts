@@ -10,6 +10,8 @@ import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.t
 import * as httpTransactions from '../../src/broker/http-transactions/service.ts'
 import { SCHEMAS } from '../../src/broker/schemas/entrance.ts'
 import * as schemas from '../../src/broker/schemas/service.ts'
+import { ICEBERG } from '../../src/broker/iceberg/entrance.ts'
+import * as iceberg from '../../src/broker/iceberg/service.ts'
 import * as shareState from '../../src/broker/share-state/service.ts'
 import * as consumerGroups from '../../src/broker/groups/consumer-groups.ts'
 import * as streamsGroups from '../../src/broker/groups/streams-groups.ts'
@@ -34,4 +36,5 @@ Object.assign(OPTIONAL, LOADED)
 HTTP_QUEUES.load = () => Promise.resolve(httpQueues)
 HTTP_TRANSACTIONS.load = () => Promise.resolve(httpTransactions)
 SCHEMAS.load = () => Promise.resolve(schemas)
+ICEBERG.load = () => Promise.resolve(iceberg)
 TABLES.load = () => Promise.resolve(tables)

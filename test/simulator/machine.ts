@@ -19,6 +19,7 @@ import type { Scheduler, SimClockOptions } from '../sim/clock.ts'
 import { SIM_HASHING, simCrypto } from '../sim/crypto.ts'
 import { SimDisk } from '../sim/disk.ts'
 import type { SimDiskOptions } from '../sim/disk.ts'
+import { inProcessJobs } from '../sim/iceberg-jobs.ts'
 import type { SimNetwork } from '../sim/network.ts'
 import type { SimBucket, SimObjectStore } from '../sim/object-store.ts'
 import { inProcessEngine } from '../sim/table-engine.ts'
@@ -235,6 +236,7 @@ export class Machine {
       telemetry,
       watchAssertions: (watcher) => this.#world.watchAssertions(this.id, watcher),
       openStores: stores.length === 0 ? null : () => Promise.resolve(stores),
+      icebergJobs: this.#guard(process, inProcessJobs),
       hasTableIndexes: () => Promise.resolve(this.indexes.list().length > 0),
       openTableEngine: () => Promise.resolve(inProcessEngine({ ...TOOLS, clock }, this.indexes)),
     }

@@ -2,6 +2,7 @@
 // registered yet, so no client or follower sees it.
 //
 //   lock the directory ▶ catch up with the metadata ▶ recover the log ▶ partitions
+import { icebergMark } from '../../cluster/decide/iceberg.ts'
 import { imageDelta, type ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { ClusterMember } from '../../cluster/member/cluster-member.ts'
@@ -116,7 +117,8 @@ export async function openCore(boot: Boot): Promise<Core> {
 
   const follow = (delta: ImageDelta): void => {
     for (const { id } of delta.removedTopics) {
-      if (partitions.wasTiered(delta.before, id)) tiering?.topicRemoved(id)
+      const hadTables = delta.before.property(icebergMark(id)) !== undefined
+      if (hadTables || partitions.wasTiered(delta.before, id)) tiering?.topicRemoved(id)
     }
     if (delta.brokerConfigs) applyBrokerSettings(settings, delta.image)
     partitions.apply(delta)

@@ -23,6 +23,7 @@ import type { ApiDeps } from '../handlers/shared/api.ts'
 import { HealthProbes } from '../health/probes.ts'
 import { httpQueues } from '../http-queues/entrance.ts'
 import { httpTransactions } from '../http-transactions/entrance.ts'
+import { iceberg } from '../iceberg/entrance.ts'
 import { Dispatch } from '../kafka/dispatch.ts'
 import { watchAddresses } from '../metadata/address-conflicts.ts'
 import { watchFailovers } from '../metadata/failovers.ts'
@@ -167,7 +168,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
       unarchivableTopics: () => tiering?.failingTopics(partitions) ?? [],
     }),
     volume: async () => ({ totalBytes: -1, usableBytes: await ports.disk.freeBytes() }),
-    archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? null,
+    archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? lake.errorOf(topic),
   }
   const dispatch = new Dispatch(servedApis(deps), clock, telemetry)
   const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })
@@ -192,6 +193,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(log)
   services.add(upstream)
   services.add(transactor)
+  const lake = services.add(iceberg({ ...core, log, schemas }))
   const queues = services.add(httpQueues({ ...core, log, deliveries, shareStates }))
   services.add({
     start: () => authentication.start(options.initialCredentials ?? []),

@@ -22,6 +22,8 @@ export interface CostSources {
   image(): ClusterImage
   /** Returns the loaded manifests of this broker's partitions, with their stores. */
   manifests(): Iterable<{ readonly store: string; readonly manifest: Manifest }>
+  /** Returns the sizes of the Iceberg tables that this broker writes. */
+  readonly tables: () => Iterable<{ topic: string; store: string | null; bytes: number }>
 }
 
 /** Registers cost metrics for the stores that have a price list. */
@@ -70,6 +72,9 @@ function bytesIn(store: string, sources: CostSources): Map<string, number> {
     const { objectBytes } = archiveSize(manifest)
     const { topicName } = manifest
     bytes.set(topicName, (bytes.get(topicName) ?? 0) + objectBytes)
+  }
+  for (const { topic, store: name, bytes: size } of sources.tables()) {
+    if (name === store) bytes.set(topic, (bytes.get(topic) ?? 0) + size)
   }
   return bytes
 }

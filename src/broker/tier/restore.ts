@@ -13,6 +13,8 @@ import {
   SHARE_FEATURE,
   TRANSACTION_FEATURE,
 } from '../../cluster/decide/features.ts'
+import { icebergMark } from '../../cluster/decide/iceberg.ts'
+import { icebergPrefix } from '../../tier/keys.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
@@ -318,6 +320,12 @@ async function writeMetadata(
     )
     if (isKept) continue
     ids.set(topic.id, crypto.uuid())
+    if (image.property(icebergMark(topic.id)) !== undefined) {
+      warn(
+        `The Iceberg table of ${topic.name} starts empty, like its topic. The former one stays ` +
+          `under ${icebergPrefix(topic.id)} until you delete it`,
+      )
+    }
     if (TOPIC_ROLES.get(topic.name) !== 'coordinator') empty.push(topic.name)
   }
   const records: MetadataRecord[] = []
@@ -370,7 +378,11 @@ function restoredRecord(
       return { ...record, topicId: idOf(record.topicId) }
     case 'config':
       // Properties, such as the bucket's life, belong to the old cluster.
-      if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) return null
+      if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) {
+        // A topic that keeps its id keeps its Iceberg table.
+        const isKept = found.has(keyOf(record.name.slice(-36), 0))
+        return isKept && record.name.startsWith(icebergMark('')) ? record : null
+      }
       return record.owner === 'topic' ? { ...record, ownerId: idOf(record.ownerId) } : record
     case 'partition':
       return {

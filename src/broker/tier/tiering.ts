@@ -15,7 +15,7 @@ import { Tier, type TierDeps, type TieredPartition } from '../../tier/tier.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { BucketClaims } from './bucket-claims.ts'
-import { registerCosts } from './costs.ts'
+import { registerCosts, type CostSources } from './costs.ts'
 import { IntakeDrains, type IntakeDrainsDeps } from './intake-drains.ts'
 import { hasPeers, type TierMember } from './membership.ts'
 import { ReadHints } from './read-hints.ts'
@@ -42,6 +42,8 @@ export interface TieringSources extends SnapshotSources {
 /** Owns all of a broker's object store activity. */
 export class Tiering {
   readonly tier: Tier
+  /** The Iceberg service sets it, so that the cost metrics include its files. */
+  tableSizes: CostSources['tables'] = () => []
   readonly #ports: TieringPorts
   readonly #settings: Settings
   readonly #claims: BucketClaims
@@ -150,6 +152,7 @@ export class Tiering {
       stores: this.tier.stores,
       image: () => member.image(),
       manifests: () => knownManifests(partitions),
+      tables: () => this.tableSizes(),
     })
     this.tier.start(() => tieredPartitions(partitions))
     const values = this.#settings.broker

@@ -14,6 +14,7 @@ import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.t
 import { hasLevel } from './features.ts'
 import { withPinnedSettings } from './internal-topics.ts'
 import { registryRecords } from './registry-topic.ts'
+import { icebergRecords } from './iceberg.ts'
 import { tableRecords } from './tables.ts'
 
 /** Kafka's codes for config resource types. */
@@ -314,6 +315,9 @@ export const alterConfigs = (
     const ofRegistry =
       target.owner === 'topic' ? registryRecords(current, policy, { name, configs: next, partitions }) : []
     if ('code' in ofRegistry) return ofRegistry
+    const ofIceberg =
+      target.owner === 'topic' ? icebergRecords(current, policy, change.resourceName, next) : []
+    if ('code' in ofIceberg) return ofIceberg
     const limit = SCOPES.get(change.resourceType)
     if (limit !== undefined && target.configs.size === 0 && next.size > 0) {
       const { scope, countMax } = limit
@@ -325,6 +329,7 @@ export const alterConfigs = (
     const records = [
       ...ofTable,
       ...ofRegistry,
+      ...ofIceberg,
       ...configRecords(target, next),
       ...epochsFor(current, policy, target, next),
     ]

@@ -23,6 +23,7 @@ import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
 import { withPinnedSettings } from './internal-topics.ts'
 import { movableOf } from './movable.ts'
 import { REGISTRY_OWNED, registryRecords } from './registry-topic.ts'
+import { icebergRecords, icebergRemovalRecords } from './iceberg.ts'
 import { tableRecords, unmarkRecords } from './tables.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
@@ -350,12 +351,18 @@ export const createTopics = (
       fail(ofRegistry)
       continue
     }
+    const ofIceberg = icebergRecords(image, policy, name, configs)
+    if ('code' in ofIceberg) {
+      fail(ofIceberg)
+      continue
+    }
     request.partitionsLeft -= count
     request.pending.set(collisionKey(name) ?? name, name)
     const topicId = policy.newTopicId()
     const created = { ...OK, name, topicId, partitions: count, replicas, configs: [...configs] }
     results.set(name, created)
-    entries.push([...ofTable, ...ofRegistry, ...topicEntry(image, policy, created, placed)])
+    const levels = [...ofTable, ...ofRegistry, ...ofIceberg]
+    entries.push([...levels, ...topicEntry(image, policy, created, placed)])
   }
   return { entries: validateOnly ? [] : entries, result: [...results.values()] }
 }
@@ -442,6 +449,7 @@ export const deleteTopics = (
       { kind: 'removeTopic', topicId: topic.id },
       raiseFirstEpoch(image, topic, floors),
       ...unmarkRecords(image, topic.id),
+      ...icebergRemovalRecords(image, topic.id),
     ])
     return [{ ...OK, ...known }]
   })

@@ -25,8 +25,12 @@ export function joined(a: Bounds, b: Bounds): Bounds {
 
 function bytesBounds({ values, view, end }: Leaf): Bounds {
   const isBelowAt = (a: number, b: number): boolean => {
-    const [lengthA, lengthB] = [view.getUint32(a, true), view.getUint32(b, true)]
-    for (let i = 4, stop = 4 + Math.min(lengthA, lengthB); i < stop; i++) {
+    const lengthA = view.getUint32(a, true)
+    const lengthB = view.getUint32(b, true)
+    const stop = 4 + Math.min(lengthA, lengthB)
+    let i = 4
+    while (i + 4 <= stop && view.getInt32(a + i) === view.getInt32(b + i)) i += 4
+    for (; i < stop; i++) {
       const difference = (values[a + i] as number) - (values[b + i] as number)
       if (difference !== 0) return difference < 0
     }
@@ -43,14 +47,16 @@ function bytesBounds({ values, view, end }: Leaf): Bounds {
 }
 
 function longBounds({ view, end }: Leaf): Bounds {
-  let low = view.getBigInt64(0, true)
-  let high = low
+  // Comparing halves allocates no bigint.
+  const compare = (a: number, b: number): number =>
+    view.getInt32(a + 4, true) - view.getInt32(b + 4, true) ||
+    view.getUint32(a, true) - view.getUint32(b, true)
+  let [lowAt, highAt] = [0, 0]
   for (let at = 8; at < end; at += 8) {
-    const value = view.getBigInt64(at, true)
-    if (value < low) low = value
-    else if (value > high) high = value
+    if (compare(at, lowAt) < 0) lowAt = at
+    else if (compare(at, highAt) > 0) highAt = at
   }
-  return [low, high]
+  return [view.getBigInt64(lowAt, true), view.getBigInt64(highAt, true)]
 }
 
 /** Returns the bounds of a leaf's values. */

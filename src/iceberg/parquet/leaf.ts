@@ -2,6 +2,7 @@
 // encoding, so a row costs no allocation. Each entry has a repetition and a definition level
 // (Melnik et al., "Dremel", 2010), and only an entry at the highest definition level has a value.
 import type { writeMetadata } from 'hyparquet-writer/src/metadata.js'
+import { MiB } from '../../base/units.ts'
 
 /** A file's metadata. The writer has its own version of these types. */
 export type Footer = Parameters<typeof writeMetadata>[1]
@@ -12,7 +13,7 @@ const encoder = new TextEncoder()
 /** A file has a leaf for each column, and a conversion may have a file for each of many days. */
 const FIRST_CAPACITY = 32
 /** Below this length, a loop is faster than a call into the runtime. */
-const SHORT = 48
+const SHORT = 64
 
 /** The place of a primitive column in a file. */
 export interface LeafType {
@@ -25,7 +26,7 @@ export interface LeafType {
 }
 
 function grown(bytes: Uint8Array, lengthMin: number): Uint8Array {
-  const larger = new Uint8Array(Math.max(lengthMin, 2 * bytes.length))
+  const larger = new Uint8Array(Math.max(lengthMin, (bytes.length < MiB ? 4 : 2) * bytes.length))
   larger.set(bytes)
   return larger
 }
@@ -127,7 +128,9 @@ export class Leaf {
   /** Copies bytes that are already encoded. */
   raw(bytes: Uint8Array): void {
     const at = this.reserve(bytes.length)
-    this.values.set(bytes, at)
+    const { values } = this
+    if (bytes.length >= SHORT / 4) values.set(bytes, at)
+    else for (let i = 0; i < bytes.length; i++) values[at + i] = bytes[i] as number
   }
 
   bytes(bytes: Uint8Array): void {
@@ -139,7 +142,9 @@ export class Leaf {
     const at = this.reserve(4 + 3 * text.length) + 4
     const { values } = this
     let length = 0
-    for (let code; text.length < SHORT && (code = text.charCodeAt(length)) < 0x80; length++) {
+    for (const stop = text.length < SHORT ? text.length : 0; length < stop; length++) {
+      const code = text.charCodeAt(length)
+      if (code >= 0x80) break
       values[at + length] = code
     }
     if (length < text.length) length = encoder.encodeInto(text, values.subarray(at)).written

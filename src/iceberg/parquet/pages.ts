@@ -12,11 +12,14 @@ import type { Leaf } from './leaf.ts'
 /** A page ends at the first row after this many bytes of values and levels. */
 const PAGE_BYTES = MiB
 
+/** Holds one page until it is compressed. */
+const page = new ByteWriter()
+
 const bitsOf = (level: number): number => 32 - Math.clz32(level)
 const viewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 
-function writeLevels(page: ByteWriter, levels: Uint8Array, levelMax: number): void {
+function writeLevels(levels: Uint8Array, levelMax: number): void {
   if (levelMax === 0) return
   const at = page.offset
   page.appendUint32(0)
@@ -45,9 +48,9 @@ export function writePages(
       if (definitions[entry++] === definitionMax) at += leaf.sizeAt(at)
       else nulls++
     } while (entry < count && (at - from + entry - first < PAGE_BYTES || repetitions[entry] !== 0))
-    const page = new ByteWriter(at - from + 1024)
-    writeLevels(page, repetitions.subarray(first, entry), repetitionMax)
-    writeLevels(page, definitions.subarray(first, entry), definitionMax)
+    page.offset = page.index = 0
+    writeLevels(repetitions.subarray(first, entry), repetitionMax)
+    writeLevels(definitions.subarray(first, entry), definitionMax)
     const values = leaf.values.subarray(from, at)
     page.appendBytes(element.type === 'BOOLEAN' ? packed(values) : values)
     const compressed = compression.compress('zstd', page.getBytes())
@@ -78,14 +81,14 @@ export function readPages(chunk: Uint8Array, leaf: Leaf, compression: Compressio
   for (const from = { view: viewOf(chunk), offset: 0 }; from.offset < chunk.length;) {
     const header = deserializeTCompactProtocol(from) as PageHeader
     const compressed = chunk.subarray(from.offset, (from.offset += header.field_3))
-    const page = compression.decompress('zstd', compressed, header.field_2)
-    const reader = { view: viewOf(page), offset: 0 }
+    const plain = compression.decompress('zstd', compressed, header.field_2)
+    const reader = { view: viewOf(plain), offset: 0 }
     const [repetitions, definitions] = [repetitionMax, definitionMax].map((levelMax) => {
       const levels = new Uint8Array(header.field_5.field_1)
       if (levelMax > 0) readRleBitPackedHybrid(reader, bitsOf(levelMax), levels)
       return levels
     }) as [Uint8Array, Uint8Array]
-    const values = page.subarray(reader.offset)
+    const values = plain.subarray(reader.offset)
     const isPacked = element.type === 'BOOLEAN'
     for (let entry = 0, bit = 0; entry < definitions.length; entry++) {
       leaf.level(repetitions[entry] as number, definitions[entry] as number)

@@ -3,7 +3,6 @@
 // that the job lacks, and when its output reaches a limit.
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
-import { findInvalidUtf8 } from '../../base/text.ts'
 import { MiB, offset as offsetOf } from '../../base/units.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import * as header from '../../record/header.ts'
@@ -15,7 +14,7 @@ import { SchemaError } from '../../schema/limits.ts'
 import type { Shape, Value } from '../../schema/shape.ts'
 import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, type Columns } from '../format/columns.ts'
 import type { BuiltFile } from '../parquet/file.ts'
-import { DayFiles } from './day-files.ts'
+import { DayFiles, isUtf8 } from './day-files.ts'
 import { evolve, type Binding } from './evolve.ts'
 import { shredderOf, type Shredder } from './shred.ts'
 import { membersOf, type Member } from './source.ts'
@@ -141,7 +140,8 @@ class Conversion {
   }
 
   get isFull(): boolean {
-    const [a, b] = [this.rows.files, this.deadLetters.files]
+    const a = this.rows.files
+    const b = this.deadLetters.files
     return a.rawBytes + b.rawBytes > RAW_BYTES_MAX || a.leafCount + b.leafCount > LEAVES_MAX
   }
 
@@ -169,7 +169,7 @@ class Conversion {
     if (this.wanted.size > 0) return
     if (value === null) return this.rows.add(partition, record, NOTHING, null)
     if (key === null) {
-      if (findInvalidUtf8(value) >= 0) throw new PayloadError('has no schema and is not UTF-8')
+      if (!isUtf8(value)) throw new PayloadError('has no schema and is not UTF-8')
       return this.rows.add(partition, record, TEXT, value)
     }
     const { codec, payloadView } = unframe(this.#codecsOf(key), value, framing)

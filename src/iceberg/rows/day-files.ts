@@ -16,10 +16,19 @@ const TIMESTAMP_END_MS = 253_402_300_800_000
 
 const decoder = new TextDecoder()
 
+/** Whether bytes are valid UTF-8. Most are ASCII, which needs no decoder. */
+export function isUtf8(bytes: Uint8Array): boolean {
+  let all = 0
+  for (let at = 0; at < bytes.length; at++) all |= bytes[at] as number
+  return all < 0x80 || findInvalidUtf8(bytes) < 0
+}
+
 /** Writes the RECORD_COLUMNS after partition and offset. */
 function shredRecord(leaves: readonly Leaf[], record: BatchRecord, hasTime: boolean): void {
-  const [times, keys] = [leaves[2] as Leaf, leaves[3] as Leaf]
-  const [names, values] = [leaves[4] as Leaf, leaves[5] as Leaf]
+  const times = leaves[2] as Leaf
+  const keys = leaves[3] as Leaf
+  const names = leaves[4] as Leaf
+  const values = leaves[5] as Leaf
   times.level(0, hasTime ? 1 : 0)
   if (hasTime) times.int64(BigInt(record.timestampMs) * 1000n)
   keys.level(0, record.key === null ? 0 : 1)
@@ -28,7 +37,7 @@ function shredRecord(leaves: readonly Leaf[], record: BatchRecord, hasTime: bool
   let repetition = 0
   for (const { key, value } of record.headers) {
     names.level(repetition, 4)
-    if (findInvalidUtf8(key) < 0) names.bytes(key)
+    if (isUtf8(key)) names.bytes(key)
     else names.text(decoder.decode(key))
     values.level(repetition, value === null ? 3 : 4)
     if (value !== null) values.bytes(value)
@@ -69,7 +78,8 @@ export class DayFiles {
       file.undo()
       throw error
     }
-    const [partitions, offsets] = [leaves[0] as Leaf, leaves[1] as Leaf]
+    const partitions = leaves[0] as Leaf
+    const offsets = leaves[1] as Leaf
     partitions.level(0, 0)
     partitions.int32(partition)
     offsets.level(0, 0)

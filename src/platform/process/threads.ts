@@ -4,7 +4,7 @@
 // The pool only saves the caller's time: whenever it has no result, the caller computes its own. A
 // thread that dies or cannot start returns its jobs, and no other one starts during a backoff.
 import { Buffer } from 'node:buffer'
-import { availableParallelism } from 'node:os'
+import { availableParallelism, getPriority, setPriority } from 'node:os'
 import { Worker, parentPort } from 'node:worker_threads'
 import { must } from '../../base/assert.ts'
 import { MiB } from '../../base/units.ts'
@@ -24,6 +24,8 @@ export const THREAD_LIMITS = {
 const JOB_BYTES_MIN = 16 * 1024
 /** A small young generation frees the copies early. */
 const NURSERY_MIB = 2
+/** A background thread gets about a tenth of a contended core. */
+const BACKGROUND_NICE = 10
 
 /** The result of a job, and the time for which it occupied its thread. */
 export interface Finished<Result> {
@@ -53,6 +55,8 @@ export interface ThreadPoolDeps {
   readonly entry: URL
   readonly clock: Clock
   readonly telemetry: Pick<Telemetry, 'log'>
+  /** Set if the jobs are too long for the main thread. They also get a usual young generation. */
+  readonly isOnlyWay?: boolean
 }
 
 /** The main thread's side. */
@@ -111,8 +115,8 @@ export class ThreadPool<Job, Result> {
   }
 
   #start(): Thread<Result> {
-    const { name, entry, clock } = this.#deps
-    const resourceLimits = { maxYoungGenerationSizeMb: NURSERY_MIB }
+    const { name, entry, clock, isOnlyWay = false } = this.#deps
+    const resourceLimits = isOnlyWay ? {} : { maxYoungGenerationSizeMb: NURSERY_MIB }
     const worker = new Worker(entry, { name, resourceLimits })
     const thread: Thread<Result> = { worker, jobs: [], queuedBytes: 0, cancelIdle: null }
     const died = (cause: unknown): void => {
@@ -142,7 +146,8 @@ export class ThreadPool<Job, Result> {
     const { name, clock, telemetry } = this.#deps
     this.#startMs = Math.max(this.#startMs, clock.monotonicMs() + this.#limits.backoffMs)
     const fields = { thread: name, error: String(cause) }
-    telemetry.log('error', 'worker thread failed; the main thread does its work', fields)
+    if (this.#deps.isOnlyWay === true) telemetry.log('error', 'worker thread failed', fields)
+    else telemetry.log('error', 'worker thread failed; the main thread does its work', fields)
   }
 
   #stop(thread: Thread<Result>): Promise<unknown> {
@@ -156,6 +161,16 @@ export class ThreadPool<Job, Result> {
   async close(): Promise<void> {
     this.#startMs = Infinity
     await Promise.all([...this.#threads].map((thread) => this.#stop(thread)))
+  }
+}
+
+/** Lets the calling worker yield the CPU to other threads. Only Linux has a priority per thread. */
+export function lowerThreadPriority(): void {
+  if (parentPort === null || process.platform !== 'linux') return
+  try {
+    setPriority(Math.min(getPriority() + BACKGROUND_NICE, 19))
+  } catch {
+    // A sandbox may forbid it.
   }
 }
 

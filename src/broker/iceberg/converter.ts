@@ -1,0 +1,72 @@
+// Has a worker thread convert reads, and fetches the schemas that it asks for. While the registry
+// is unreachable the conversion fails and is repeated, so an outage causes no dead letters.
+import { SCHEMAS_TOPIC, isRegistryTopic } from '../../cluster/topic-name.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
+import { FIRST_COLUMNS, type Columns } from '../../iceberg/format/columns.ts'
+import { sumOf } from '../../iceberg/format/manifest.ts'
+import { REQUESTS_MAX } from '../../iceberg/reader.ts'
+import type { Converted } from '../../iceberg/rows/convert.ts'
+import type { SchemaSource } from '../../ports/gateway/schemas.ts'
+import type { SchemaKey } from '../../schema/codec/framing.ts'
+import type { IcebergDeps } from './context.ts'
+import type { Read } from './records.ts'
+
+/** The characters of the schemas that one table caches. Every job carries a copy. */
+const CACHE_LENGTH_MAX = 8_000_000
+
+const lengthOf = (source: SchemaSource | null): number =>
+  source === null ? 0 : sumOf([source, ...source.references], ({ text }) => text.length)
+
+/** Converts the records of one topic. */
+export class Converter {
+  readonly #deps: IcebergDeps
+  readonly #subject: string
+  readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
+  #length = 0
+
+  constructor(deps: IcebergDeps, topicName: string) {
+    this.#deps = deps
+    this.#subject = `${topicName}-value`
+  }
+
+  /** Converts all reads, or those before the result's `stop`. */
+  async convert(reads: readonly Read[], columns: Columns): Promise<Converted> {
+    const { schemas, ports } = this.#deps
+    const isUndecided = columns.lastId === FIRST_COLUMNS.lastId && this.#registry === 'own'
+    const hasSubject = isUndecided && (await schemas.bySubject(this.#subject)) !== null
+    const slices = reads.map(({ partition, from }) => ({ partition, from }))
+    const job = { kind: 'convert', slices, columns, schemas: this.#schemas, hasSubject } as const
+    const views = reads.map(({ batches }) => batches)
+    try {
+      const first = await ports.icebergJobs.run(job, views)
+      if (first.wanted.length === 0) return first
+      await this.#fetch(first.wanted)
+      return await ports.icebergJobs.run(job, views)
+    } finally {
+      // An unknown id may be imported later.
+      for (const [key, source] of this.#schemas) if (source === null) this.#schemas.delete(key)
+    }
+  }
+
+  /** Another registry may own the topic of schemas. Waiting for it would stall the table. */
+  get #registry(): 'none' | 'own' | 'foreign' {
+    const topic = this.#deps.member.image().topicByName(SCHEMAS_TOPIC)
+    if (topic === undefined) return 'none'
+    return isRegistryTopic(topic) ? 'own' : 'foreign'
+  }
+
+  async #fetch(keys: readonly SchemaKey[]): Promise<void> {
+    if (this.#length > CACHE_LENGTH_MAX) {
+      this.#schemas.clear()
+      this.#length = 0
+    }
+    await forEachConcurrent(keys, REQUESTS_MAX, async (key) => {
+      if (this.#length > CACHE_LENGTH_MAX) return
+      const { schemas } = this.#deps
+      const find = () => (typeof key === 'number' ? schemas.byId(key) : schemas.byGuid(key))
+      const source = this.#registry === 'foreign' ? null : await find()
+      this.#schemas.set(key, source)
+      this.#length += lengthOf(source)
+    })
+  }
+}

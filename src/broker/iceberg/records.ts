@@ -1,0 +1,135 @@
+// Reads the committed records that a table lacks, from the leaders of all partitions. They serve
+// old offsets from the archive, so a backfill is only a read that starts early. A partition that
+// cannot be read does not hold up the others.
+import { concatBytes } from '../../base/bytes.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
+import type { TopicImage } from '../../cluster/image.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
+import { REQUESTS_MAX } from '../../iceberg/reader.ts'
+import type { Slice } from '../../iceberg/rows/convert.ts'
+import { UNCOMMITTED, type Bounds } from '../../ports/upstream.ts'
+import { hasCode } from '../cluster-log/partition-lookup.ts'
+import type { IcebergDeps } from './context.ts'
+
+/** The batches of one commit. The reads in flight may exceed it. */
+export const PASS_BYTES: number = 16 * MiB
+const READ_BYTES = MiB
+
+/** One read. It covers the offsets `[from, to)`. */
+export interface Read extends Slice {
+  readonly to: number
+  readonly batches: Uint8Array
+}
+
+/** The records of one topic. */
+export class TopicRecords {
+  /** The last known range of each partition. */
+  readonly bounds: (Bounds | undefined)[] = []
+  /** The first failure of a partition since `survey` began. */
+  failure: Error | null = null
+  readonly #deps: IcebergDeps
+  readonly #topicId: string
+  readonly #signal: AbortSignal
+  #reachable: number[] = []
+  /** The partition that the next pass reads first, so that none starves. */
+  #first = 0
+
+  constructor(deps: IcebergDeps, topicId: string, signal: AbortSignal) {
+    this.#deps = deps
+    this.#topicId = topicId
+    this.#signal = signal
+  }
+
+  /** Updates `bounds`. */
+  async survey(topic: TopicImage): Promise<void> {
+    this.failure = null
+    this.#reachable = []
+    await forEachConcurrent(topic.partitions.values(), REQUESTS_MAX, ({ index, leader }) =>
+      this.#attempt(async () => {
+        if (leader < 0) throw new OperatingError('retry', `Partition ${index} has no leader`)
+        const call = { signal: this.#signal }
+        this.bounds[index] = await this.#deps.log.bounds(this.#target(index), call)
+        this.#reachable.push(index)
+      }),
+    )
+  }
+
+  /** Moves a table's next offsets into the ranges of the partitions. */
+  async positions(nextOffsets: readonly number[]): Promise<number[]> {
+    const length = Math.max(this.bounds.length, nextOffsets.length)
+    const positions = Array.from({ length }, (_, at) => nextOffsets[at] ?? 0)
+    for (const partition of this.#reachable) {
+      const { start, end } = this.bounds[partition] as Bounds
+      const from = Math.max(positions[partition] as number, start)
+      positions[partition] = from
+      if (from <= end) continue
+      await this.#attempt(async () => {
+        positions[partition] = await this.#afterLoss(partition, from)
+      })
+    }
+    return positions
+  }
+
+  /** Reads from `positions` to the surveyed ends, or about PASS_BYTES. Each partition is in order. */
+  async read(positions: readonly number[]): Promise<{ reads: Read[]; isComplete: boolean }> {
+    const next = [...positions]
+    const hasMore = (at: number): boolean => (next[at] ?? 0) < (this.bounds[at]?.end ?? 0)
+    const turnOf = (at: number): number => (at - this.#first + next.length) % next.length
+    const waiting = new Set(this.#reachable.filter(hasMore).sort((a, b) => turnOf(a) - turnOf(b)))
+    const reads: Read[] = []
+    let bytes = 0
+    const readOne = async (partition: number): Promise<void> => {
+      if (bytes >= PASS_BYTES) return
+      waiting.delete(partition)
+      this.#first = partition + 1
+      const request = { from: next[partition] as number, bytesMax: READ_BYTES, waitMs: 0 }
+      const call = { signal: this.#signal }
+      const read = await this.#deps.log.read(this.#target(partition), request, call)
+      const batches = concatBytes(read.parts)
+      read.release()
+      if (read.nextOffset <= request.from) return
+      reads.push({ partition, from: request.from, to: read.nextOffset, batches })
+      bytes += batches.length
+      next[partition] = read.nextOffset
+      if (hasMore(partition)) waiting.add(partition)
+    }
+    while (waiting.size > 0 && bytes < PASS_BYTES) {
+      await forEachConcurrent([...waiting], REQUESTS_MAX, (at) => this.#attempt(() => readOne(at)))
+    }
+    return { reads, isComplete: waiting.size === 0 }
+  }
+
+  /** A log that has lost records ends before the table. Like a consumer, the table moves back. */
+  async #afterLoss(partition: number, from: number): Promise<number> {
+    const { log, ports } = this.#deps
+    const [target, call] = [this.#target(partition), { ...UNCOMMITTED, signal: this.#signal }]
+    try {
+      const read = await log.read(target, { from, bytesMax: 1, waitMs: 0 }, call)
+      read.release()
+      return from
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) throw error
+    }
+    const { end } = await log.bounds(target, call)
+    if (end >= from) return from
+    const fields = { ...target, tableEnd: from, logEnd: end }
+    ports.telemetry.log('warn', 'an Iceberg table has records that the log has lost', fields)
+    return end
+  }
+
+  #target(partition: number): { topicId: string; partition: number } {
+    return { topicId: this.#topicId, partition }
+  }
+
+  async #attempt(work: () => Promise<void>): Promise<void> {
+    try {
+      await work()
+    } catch (error) {
+      this.#signal.throwIfAborted()
+      if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+      this.failure ??= error
+    }
+  }
+}

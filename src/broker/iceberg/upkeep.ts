@@ -1,0 +1,115 @@
+// Carries out the plans of iceberg/upkeep.ts, expires snapshots and sweeps. Merges follow every
+// commit. Retention and sweeps cost more requests, so they run once in ten commit intervals.
+import { OperatingError } from '../../base/errors.ts'
+import type { IcebergSettings } from '../../config/topic-values.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
+import type { Semaphore } from '../../flow/semaphore.ts'
+import { sumOf } from '../../iceberg/format/manifest.ts'
+import { TABLES, damaged, type TableName } from '../../iceberg/head.ts'
+import type { BuiltFile } from '../../iceberg/parquet/file.ts'
+import { REQUESTS_MAX, keyOfPath } from '../../iceberg/reader.ts'
+import { DAY_MS } from '../../iceberg/rows/day-files.ts'
+import type { Place } from '../../iceberg/table.ts'
+import { planUpkeep, type KnownFile, type UpkeepPlan } from '../../iceberg/upkeep.ts'
+import type { TableWriter } from '../../iceberg/writer.ts'
+import type { IcebergDeps } from './context.ts'
+
+const INTERVALS_PER_PERIOD = 10
+const PERIOD_MS_MAX = 600_000
+
+type UpkeepDeps = IcebergDeps & { readonly jobs: Semaphore }
+
+/** The upkeep of one topic's tables. */
+export class Upkeep {
+  /** A damaged object that this period has met. Appends go on, and so does all other upkeep. */
+  failure: Error | null = null
+  readonly #deps: UpkeepDeps
+  readonly #signal: AbortSignal
+  /** The URLs of the data files that could not be read in this period. */
+  readonly #damaged = new Set<string>()
+  #period = { startMs: -Infinity, version: 0, quietSequence: 0, starts: [] as readonly number[] }
+  #isSwept = true
+
+  constructor(deps: UpkeepDeps, signal: AbortSignal) {
+    this.#deps = deps
+    this.#signal = signal
+  }
+
+  /** Does a bounded amount of work, and returns whether there may be more. */
+  async step(
+    writer: TableWriter,
+    place: Place,
+    values: IcebergSettings & { readonly starts: readonly number[] },
+  ): Promise<boolean> {
+    const { clock } = this.#deps.ports
+    const periodMs = Math.min(INTERVALS_PER_PERIOD * values.commitMs, PERIOD_MS_MAX)
+    const startMs = clock.monotonicMs()
+    if (startMs - this.#period.startMs >= periodMs) {
+      const { version } = writer
+      this.#period = {
+        startMs,
+        version,
+        quietSequence: this.#period.version,
+        starts: values.starts,
+      }
+      this.#isSwept = false
+      this.#damaged.clear()
+      this.failure = null
+    }
+    if (!this.#isSwept) {
+      await writer.expire(clock.wallMs() - values.snapshotRetentionMs)
+      await writer.hint()
+      await writer.sweep().catch((error: unknown) => this.#tolerate(error))
+      this.#isSwept = true
+    }
+    const state = { ...this.#period, today: Math.floor(clock.wallMs() / DAY_MS) }
+    for (const name of TABLES) {
+      const plan = planUpkeep(writer.tables[name].files, { ...state, unreadable: this.#damaged })
+      if (plan.drops.length + plan.rewrites.length === 0) continue
+      await this.#deps.jobs.with(1, () => this.#apply(writer, name, plan, place), this.#signal)
+      return true
+    }
+    return false
+  }
+
+  async #apply(
+    writer: TableWriter,
+    name: TableName,
+    { drops, rewrites }: UpkeepPlan,
+    place: Place,
+  ): Promise<void> {
+    const [removed, added]: [KnownFile[], BuiltFile[]] = [[...drops], []]
+    for (const files of rewrites) {
+      const result = await this.#rewrite(files, place)
+      if (result === null) continue
+      removed.push(...files)
+      added.push(...result)
+    }
+    if (removed.length === 0) return
+    const keepsRows = sumOf(added, ({ rows }) => rows) === sumOf(removed, ({ rows }) => rows)
+    const operation = keepsRows ? 'replace' : added.length > 0 ? 'overwrite' : 'delete'
+    await writer.commit({ [name]: { operation, added, removed } })
+  }
+
+  /** Returns the files that replace `files`, or null if one of them is damaged. */
+  async #rewrite(files: readonly KnownFile[], place: Place): Promise<BuiltFile[] | null> {
+    const keys = files.map(({ path }) => keyOfPath(place.topicId, path))
+    const views: Uint8Array[] = []
+    await forEachConcurrent(keys.entries(), REQUESTS_MAX, async ([at, key]) => {
+      views[at] = (await place.store.get(key))?.bytes ?? new Uint8Array(0)
+    })
+    const checksums = files.map(({ origin }) => origin.crc32c)
+    const { starts } = this.#period
+    const job = { kind: 'rewrite', day: files[0]?.day ?? null, checksums, starts } as const
+    const result = await this.#deps.ports.icebergJobs.run(job, views)
+    if ('file' in result) return result.file === null ? [] : [result.file]
+    this.#damaged.add(files[result.damagedAt]?.path ?? '')
+    this.#tolerate(damaged(keys[result.damagedAt] ?? ''))
+    return null
+  }
+
+  #tolerate(error: unknown): void {
+    if (!(error instanceof OperatingError) || error.kind !== 'corrupt') throw error
+    this.failure = error
+  }
+}

@@ -1,0 +1,40 @@
+// The controller's rules for Iceberg tables. An older broker that led a topic's first partition
+// would let its table fall behind, so the setting needs a feature level.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
+import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from '../image.ts'
+import type { MetadataRecord } from '../records.ts'
+import { TOPIC_ROLES } from '../topic-name.ts'
+import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
+
+/**
+ * The name of the property that says which store holds a topic's tables. It is set before their
+ * first object is written, and removed after their last one is deleted.
+ */
+export const icebergMark = (topicId: string): string => `iceberg.store.${topicId}`
+
+/** Removes the mark of a deleted topic. */
+export function icebergRemovalRecords(image: ClusterImage, topicId: string): MetadataRecord[] {
+  const name = icebergMark(topicId)
+  if (image.property(name) === undefined) return []
+  return [{ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value: null }]
+}
+
+/** Returns the records that must precede a topic's new settings, or the reason to refuse them. */
+export function icebergRecords(
+  image: ClusterImage,
+  policy: ControllerPolicy,
+  name: string,
+  next: ConfigMap,
+): MetadataRecord[] | Outcome {
+  if (![...next.keys()].some((setting) => setting.startsWith('iceberg.'))) return []
+  if (TOPIC_ROLES.has(name)) {
+    const text = `The internal topic ${name} cannot have an Iceberg table.`
+    return errorOutcome(ErrorCode.INVALID_CONFIG, text)
+  }
+  if (hasLevel(image, TABLE_FEATURE.level)) return []
+  const fault = firstUseFault(image, TABLE_FEATURE, policy.cluster().finalizesFeatures)
+  if (fault === null) return [TABLE_FEATURE]
+  const text = `Cannot give ${name} an Iceberg table: ${fault}.`
+  return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, text)
+}
