@@ -6,6 +6,7 @@ import { cors } from 'hono/cors'
 import { keepPrivate } from './auth/guard.ts'
 import { checkOrigin, onlyOwnHosts, ownOrigins } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
+import { icebergRoutes } from './iceberg/routes.ts'
 import { ProduceHandler } from './produce/produce.ts'
 import { problemResponse, problemOf } from './problems.ts'
 import { ReadHandler } from './read/read.ts'
@@ -108,6 +109,7 @@ export function createGateway(deps: GatewayDeps): Hono {
     ...queueRoutes(deps),
     ...tableRoutes(deps, topics, tail),
     ...schemaRoutes(deps),
+    ...icebergRoutes(deps),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
     ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),

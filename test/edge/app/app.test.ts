@@ -8,6 +8,7 @@ import { bundle } from '../../../infra/release/bundle.ts'
 import { WORKER } from '../worker.ts'
 import { AUTH, GUARDED, authHeaders } from './auth.ts'
 import { Fleet, RUNTIMES } from './gateways.ts'
+import { CATALOG, fillTable } from './iceberg.ts'
 import { EAGER, OUTAGE, PLANS, fillArchive } from './outage.ts'
 import { PRODUCE } from './produce.ts'
 import { QUEUES, QUEUE_OUTAGE } from './queues.ts'
@@ -40,7 +41,8 @@ beforeAll(async () => {
     })
   })
   const direct = new GatewayClient(address)
-  await Promise.all([...starting, fillArchive(direct, store), fillLedger(direct, store)])
+  const fixtures = [fillArchive(direct, store), fillLedger(direct, store), fillTable(direct)]
+  await Promise.all([...starting, ...fixtures])
 }, 90_000)
 
 afterAll(async () => {
@@ -60,12 +62,12 @@ const run = (cases: Cases): void => {
 
 describe('a gateway', () => {
   run({ ...PRODUCE, ...READ, ...STREAMS, ...TRANSACTIONS, ...QUEUES, ...REFUSALS, ...GUARDED })
-  run(TABLES)
+  run({ ...TABLES, ...CATALOG })
 })
 
 describe('a gateway whose brokers are gone', () => {
   beforeAll(() => broker.close())
-  run({ ...OUTAGE, ...PLANS, ...LEDGER_OUTAGE, ...QUEUE_OUTAGE, ...TABLE_OUTAGE })
+  run({ ...OUTAGE, ...PLANS, ...LEDGER_OUTAGE, ...QUEUE_OUTAGE, ...TABLE_OUTAGE, ...CATALOG })
 })
 
 test('the Worker is small', async () => {

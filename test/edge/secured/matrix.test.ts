@@ -88,6 +88,11 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   'POST /v1/topics/:topic/queues/:group/receive': ['consumer token'],
   'POST /v1/topics/:topic/queues/:group/settle': ['consumer token', { acknowledge: ['r'] }],
   'DELETE /v1/topics/:topic': ['deleter adminKey'],
+  'GET /iceberg/v1/config': ['login'],
+  'GET /iceberg/v1/namespaces': ['login'],
+  'GET /iceberg/v1/namespaces/:namespace': ['login'],
+  'GET /iceberg/v1/namespaces/:namespace/tables': ['login'],
+  'GET /iceberg/v1/namespaces/:namespace/tables/:topic': [READERS],
   'GET /v1/tables': ['login'],
   // The table exists, and a principal that can only create must not learn its definition.
   [`PUT ${TABLE}`]: ['owner tuner adminKey'],
@@ -190,6 +195,7 @@ async function checkAll(door: Door, table: typeof SHARED): Promise<void> {
       .replace('ALL', 'PATCH')
       .replace(':partition', '0')
       .replace(':table', 'kv')
+      .replace(':namespace', 'topics')
       .replace(KEY, 'k')
       .replace('queues/:group', 'queues/q')
       .replace(/:\w+|\*/, 't')

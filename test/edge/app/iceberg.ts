@@ -1,0 +1,36 @@
+// Cases for the Iceberg catalog. They hold with a broker and without one.
+import { expect, vi } from 'vitest'
+import { jsonOf } from '../support.ts'
+import { JSONS, type Cases, type GatewayClient } from './gateway-client.ts'
+
+const NAMESPACES = '/iceberg/v1/namespaces'
+const TABLE = `${NAMESPACES}/topics/tables/visits`
+const ONE_ROW = { metadata: { snapshots: [{ summary: { 'total-records': '1' } }] } }
+
+/** Creates a topic with a table of one row. */
+export async function fillTable(broker: GatewayClient): Promise<void> {
+  const settings = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+  const topic = JSON.stringify({ partitions: 1, settings })
+  await jsonOf(await broker.send('PUT', '/v1/topics/visits', {}, topic), 201)
+  await jsonOf(await broker.post('/v1/topics/visits/records', '{"value":"v"}', JSONS))
+  const hasRow = async (): Promise<void> =>
+    expect(await broker.getJson(TABLE)).toMatchObject(ONE_ROW)
+  await vi.waitFor(hasRow, { timeout: 80_000, interval: 250 })
+}
+
+/** Cases that need only the bucket. */
+export const CATALOG: Cases = {
+  'the Iceberg catalog lists and loads tables': async ({ open, locked }) => {
+    expect(await open.getJson(NAMESPACES)).toEqual({ namespaces: [['topics'], ['dead_letters']] })
+    expect(await locked.getJson(`${NAMESPACES}/dead_letters/tables`)).toEqual({
+      identifiers: [{ namespace: ['dead_letters'], name: 'visits' }],
+    })
+    expect(await locked.getJson(TABLE)).toMatchObject({
+      ...ONE_ROW,
+      'metadata-location': expect.stringMatching(/^s3:.+\/topics\/metadata\/.+\.json$/) as string,
+    })
+    expect(await jsonOf(await open.get(`${NAMESPACES}/topics/tables/history`), 404)).toMatchObject({
+      error: { type: 'NoSuchTableException' },
+    })
+  },
+}
