@@ -1,9 +1,11 @@
 // The dependencies of a gateway and the limits that it enforces on clients.
+import type { RowFile } from './archive/rows.ts'
 import type { Archive } from './bucket/archive.ts'
 import type { Guard } from './auth/guard.ts'
 import type { Clock } from '../src/ports/clock.ts'
 import type { Compression } from '../src/ports/compression.ts'
 import type { Crypto } from '../src/ports/crypto.ts'
+import type { Payloads } from '../src/ports/gateway/payloads.ts'
 import type { Queues } from '../src/ports/gateway/queues.ts'
 import type { SchemaRegistry } from '../src/ports/gateway/schemas.ts'
 import type { Tables } from '../src/ports/gateway/tables.ts'
@@ -74,6 +76,12 @@ export interface GatewayDeps {
   readonly tables?: Tables
   /** Serves the schema registry. Only a gateway inside a broker has one. */
   readonly registry?: SchemaRegistry
+  /** Encodes and validates records. Only a gateway inside a broker has it. */
+  readonly payloads?: Pick<Payloads, 'validates' | 'encode'>
+  /** Reads records as JSON, for which a broker needs their schemas. */
+  readonly readDecoded?: Upstream['read']
+  /** Starts a Parquet export. A Worker has none. */
+  readonly openParquet?: (tools: GatewayDeps) => Promise<RowFile>
   /** The brokers to which a standalone gateway forwards the requests for these services. */
   readonly forwarder?: Pick<Brokers, 'send'>
   /** Forwards requests to a broker if they would need many subrequests here. */
@@ -83,3 +91,12 @@ export interface GatewayDeps {
   /** Called with an unexpected exception. The client receives a 500 without details. */
   failed(error: unknown, method: string, path: string): void
 }
+
+/** Returns a port with some other methods. The rest are called on `port` itself. */
+export const replacing = <Port extends object>(port: Port, methods: Partial<Port>): Port =>
+  new Proxy(port, {
+    get(_, name): unknown {
+      const member: unknown = Reflect.get(methods, name) ?? Reflect.get(port, name)
+      return typeof member === 'function' ? member.bind(port) : member
+    },
+  })

@@ -7,11 +7,13 @@ import { keepPrivate } from './auth/guard.ts'
 import { checkOrigin, onlyOwnHosts, ownOrigins } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
 import { icebergRoutes } from './iceberg/routes.ts'
+import { withCheckedIntake } from './produce/encoding.ts'
 import { ProduceHandler } from './produce/produce.ts'
 import { problemResponse, problemOf } from './problems.ts'
+import { withDecoding } from './read/decoding.ts'
 import { ReadHandler } from './read/read.ts'
 import { checkEscapes } from './query.ts'
-import { mount } from './route.ts'
+import { mount, type Route } from './route.ts'
 import { archiveRoutes } from './routes/archive.ts'
 import { accessRoutes } from './routes/access.ts'
 import { groupRoutes } from './routes/groups.ts'
@@ -71,12 +73,15 @@ export function createGateway(deps: GatewayDeps): Hono {
     })
   })
   app.notFound((context) =>
-    problemResponse(context, forRegistry(context, {
-      status: 404,
-      type: 'not-found',
-      title: 'Not found',
-      detail: 'No route matches this method and path.',
-    })),
+    problemResponse(
+      context,
+      forRegistry(context, {
+        status: 404,
+        type: 'not-found',
+        title: 'Not found',
+        detail: 'No route matches this method and path.',
+      }),
+    ),
   )
   // A gateway stays useful without brokers, so its probes depend on nothing.
   for (const [path, status] of deps.servesProbes === true ? PROBES : []) {
@@ -99,20 +104,24 @@ export function createGateway(deps: GatewayDeps): Hono {
   const { relay } = deps
   // If a relayed request finds no broker, read only the archive instead of retrying the brokers.
   const fallbackDeps = relay?.archived ? { ...deps, upstream: relay.archived } : deps
+  const tailsOf = (source: GatewayDeps): Route[] => {
+    const shared = source === deps ? tail : new Tail(source, topics)
+    return tailRoutes(relay, () => (deps.isolated === true ? new Tail(source, topics) : shared))
+  }
   const routes = [
     ...topicRoutes(deps, topics),
     ...produceRoutes(new ProduceHandler(deps, topics)),
-    ...readRoutes(new ReadHandler(deps, topics)),
-    ...archiveRoutes(fallbackDeps, topics),
+    ...withDecoding(deps, (source) => readRoutes(new ReadHandler(source, topics))),
+    ...withDecoding(fallbackDeps, (source) => archiveRoutes(source, topics)),
     ...groupRoutes(deps),
     ...transactionRoutes(deps, topics),
     ...queueRoutes(deps),
-    ...tableRoutes(deps, topics, tail),
+    ...tableRoutes(withCheckedIntake(deps, topics), topics, tail),
     ...schemaRoutes(deps),
     ...icebergRoutes(deps),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
-    ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),
+    ...withDecoding(fallbackDeps, tailsOf),
   ]
   const { guard = null, crypto } = deps
   if (guard !== null) app.use(keepPrivate)

@@ -5,6 +5,7 @@ import type { Context } from 'hono'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import { ErrorCode } from '../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../src/base/errors.ts'
+import { faultOf } from '../src/ports/gateway/payloads.ts'
 
 /** The content of an error response. */
 export interface Problem {
@@ -123,6 +124,14 @@ export function problemOf(error: unknown): Problem | null {
   if (error instanceof ProblemError) return error.problem
   if (error instanceof KafkaError) {
     const name = nameOf(error.code)
+    const fault = faultOf(error.message)
+    if (fault !== null) {
+      const [title, extensions] = [
+        'A record does not fit its schema',
+        { kafkaError: name, ...fault },
+      ]
+      return { status: 422, type: 'schema-violation', title, detail: error.message, extensions }
+    }
     const [status, type, title] = KAFKA_PROBLEMS[error.code] ?? [
       500,
       'refused',

@@ -101,6 +101,9 @@ export function standaloneDeps(options: StandaloneOptions): StandaloneDeps {
     ...(bucket && { archive: bucket.archived.archive, inbox: bucket.inbox }),
     ...((auth ?? cluster) && { guard: guardOf(auth, { ...options, cluster }), origins }),
     ...(client && { forwarder: client }),
+    ...(brokers && {
+      readDecoded: (place, request, call) => brokers.read(place, request, call, true),
+    }),
     ...(isolated && client && { relay: new Relay(client, archived) }),
     upstream: upstream ?? throwNoUpstream(),
     servesProbes: true,

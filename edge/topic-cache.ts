@@ -5,6 +5,7 @@ import { ErrorCode } from '../src/base/error-codes.ts'
 import { KafkaError } from '../src/base/errors.ts'
 import { isHiddenTopic, validateTopicName } from '../src/cluster/topic-name.ts'
 import type { Clock } from '../src/ports/clock.ts'
+import { validates } from '../src/ports/gateway/payloads.ts'
 import type { Call, TopicInfo, Upstream } from '../src/ports/upstream.ts'
 import { ProblemError, badRequest } from './problems.ts'
 import { parseUnsigned } from './query.ts'
@@ -39,6 +40,11 @@ export class CachedTopic {
     const limit = Number(info.settings['max.message.bytes'] ?? BATCH_BYTES_MAX)
     this.batchBytesMax = limit > 0 ? limit : BATCH_BYTES_MAX
     this.#sticky = firstPartition % info.partitions
+  }
+
+  /** Whether brokers validate the records against their schemas. */
+  get isValidated(): boolean {
+    return validates((name) => this.info.settings[name])
   }
 
   /** Whether compaction may remove records from the middle of a partition. */
@@ -148,6 +154,11 @@ export class TopicCache {
     const entry = new CachedTopic(info, this.#clock.monotonicMs() + TTL_MS, this.#loadCount++)
     this.#entries.set(name, entry)
     return entry
+  }
+
+  /** Whether the topic with this id was validated at its last lookup. */
+  isValidated(id: string): boolean {
+    return [...this.#entries.values()].some((topic) => topic.info.id === id && topic.isValidated)
   }
 
   /** Invalidates the entry of a topic that was created or deleted. */

@@ -65,6 +65,8 @@ import { THREAD_LIMITS, ThreadPool } from './platform/process/threads.ts'
 import type { Clock } from './ports/clock.ts'
 import type { BatchRules, BatchVerdict } from './record/validate.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
+import { WORKERS_MAX, type Outcome, type RunTasks, type Task } from './broker/payloads/tasks.ts'
+import { openParquet } from '../edge/archive/parquet.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
 import { serve, type HttpServer } from './platform/http-server.ts'
 import { openKms } from '../adapters/kms/open.ts'
@@ -193,6 +195,7 @@ async function assemble(
       validation: validationPorts(ports.clock, telemetry, cleanups),
       icebergJobs: icebergJobs(ports.clock, telemetry, cleanups),
       readUrl,
+      payloadTasks: payloadTasks(ports.clock, telemetry, cleanups),
       inspectMachine: () =>
         inspectMachine(values, options.memory === true ? null : dataDirectory, tls),
       network: createNetwork(),
@@ -255,6 +258,17 @@ function tableEngine(
     const plan = { entry: threadEntry('table-thread'), options, telemetry }
     return new IndexEngine(clock, (...listeners) => startThread(plan, ...listeners))
   }
+}
+
+/** Creates the threads that apply schemas. None starts before a record needs one. */
+function payloadTasks(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): { run: RunTasks } {
+  const threads = new ThreadPool<readonly Task[], Outcome[]>(
+    { name: 'payloads', entry: threadEntry('payload-thread'), clock, telemetry, isOnlyWay: true },
+    // Even one core gets several threads, so that a costly topic shares it with the others.
+    { ...THREAD_LIMITS, threadsMax: WORKERS_MAX },
+  )
+  cleanups.push(() => threads.close())
+  return { run: (tasks, views) => threads.run(tasks, views) }
 }
 
 /** Creates the threads that validate large batches. None starts before such a batch arrives. */
@@ -364,9 +378,17 @@ function servingApp(
   const limits = GATEWAY_LIMITS
   const [main, ...mirrors] = stores
   const archive = main && new Archive({ ...ports, store: main.store, mirrors, cache: null })
-  const { upstream, transactor, queues, tables, schemas: registry } = broker
+  const { upstream, transactor, queues, tables, schemas: registry, payloads } = broker
   const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
-  const services = { transactor, queues, tables, registry }
+  const services = {
+    transactor,
+    queues,
+    tables,
+    registry,
+    payloads,
+    readDecoded: payloads.read,
+    openParquet,
+  }
   const gateway = createGateway({ ...gatewayDeps, ...services, ...guard?.gateway })
   const sweeps = {
     name: 'sweep streams',

@@ -11,5 +11,6 @@ it('npm run demo completes every step', { timeout: 180_000 }, () => {
   })
   expect(stdout).not.toContain('FAILED')
   expect(stdout).toContain('550 records, each once and in order')
+  expect(stdout).toContain('answers late,50 and record,500')
   expect(status).toBe(0)
 })

@@ -125,6 +125,7 @@ async function* scan(
       }
     }
   }
+  if (format.file !== undefined) yield format.file.finish()
 }
 
 /** Reads whole batches at `from`, with retries. Returns copies and the next offset. */
@@ -167,7 +168,7 @@ function* chunksOf(
   source: ReaderDeps,
   part: Uint8Array,
   { partition, from, to, times }: Range & Pick<Selection, 'times'>,
-  { row }: ExportFormat,
+  { row, file }: ExportFormat,
 ): Generator<string | Uint8Array, void, undefined> {
   const isSelected = ({ offset, timestampMs }: BatchRecord): boolean =>
     offset >= from &&
@@ -188,6 +189,8 @@ function* chunksOf(
       if (row !== null && !isControl(part, at)) {
         for (const record of readBatch(batch, 0, source)) {
           if (!isSelected(record)) continue
+          const group = file?.add(partition, record)
+          if (group) yield group
           text += row(partition, record)
           if (text.length < CHUNK_CHARS) continue
           yield text
@@ -206,5 +209,5 @@ function* chunksOf(
     at = end
   }
   if (row === null && at > runFrom) yield part.subarray(runFrom, at)
-  else if (text !== '' || times !== null) yield text
+  else if (text !== '' || times !== null || file) yield text
 }

@@ -25,7 +25,7 @@ const PARTITIONS_MAX = 64
 const LOOKUPS_MAX = 4
 
 /** The export formats. The first is the default. */
-export const FORMAT_NAMES = ['ndjson', 'csv', 'kafka'] as const
+export const FORMAT_NAMES = ['ndjson', 'csv', 'parquet', 'kafka'] as const
 
 interface MeteredCall extends ExportCall {
   readonly caller: Caller | undefined
@@ -46,6 +46,10 @@ export class Exports {
   async handle(context: Context): Promise<Response> {
     const { req } = context
     const format = enumParameter(context, 'format', FORMAT_NAMES, 'ndjson')
+    const { openParquet } = this.#deps
+    if (format === 'parquet' && openParquet === undefined) {
+      throw new OperatingError('retry', 'This gateway needs a broker to write Parquet')
+    }
     const requested = parseRange((parameter) => req.query(parameter))
     const isolation = isolationOf(context)
     const call = { ...callOf(context, this.#deps.clock), ...isolation }
@@ -73,10 +77,15 @@ export class Exports {
     const times = (from ?? to) === null ? null : { from: from ?? -Infinity, to: to ?? Infinity }
     const searched = ranges.map((range) => ({ ...range, to: range.searchEnd }))
     const selection = { topic: name, ranges: searched, times, isolation }
-    const stream = await this.#stream(selection, EXPORT_FORMATS[format], {
-      deadlineMs: call.deadlineMs,
-      caller: callerOf(context),
-    })
+    const file = format === 'parquet' && (await openParquet?.(this.#deps))
+    const stream = await this.#stream(
+      selection,
+      { ...EXPORT_FORMATS[format], ...(file && { file }) },
+      {
+        deadlineMs: call.deadlineMs,
+        caller: callerOf(context),
+      },
+    )
     return context.body(stream, 200, headers)
   }
 

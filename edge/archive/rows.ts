@@ -1,5 +1,5 @@
-// The export formats: NDJSON, CSV (RFC 4180) and Kafka batches. In CSV, a type column before each
-// key and value distinguishes text, base64 and null.
+// The export formats: NDJSON, CSV (RFC 4180), Parquet and Kafka batches. In CSV, a type column
+// before each key and value distinguishes text, base64 and null.
 //
 // Spreadsheets evaluate cells that start like a formula, and some split lines at semicolons even
 // inside quotes. The encoder inserts an apostrophe wherever a formula could start (OWASP, "CSV
@@ -20,6 +20,14 @@ export interface ExportFormat {
   readonly preamble: string
   /** Encodes one record. Null if the format passes whole batches through without decoding them. */
   readonly row: ((partition: number, record: BatchRecord) => string) | null
+  /** Takes the records in place of `row`, in a format whose rows depend on each other. */
+  readonly file?: RowFile
+}
+
+/** The state of one export. Both methods return the next bytes to send. */
+export interface RowFile {
+  add(partition: number, record: BatchRecord): Uint8Array | null
+  finish(): Uint8Array
 }
 
 const CSV_COLUMNS = 'partition,offset,timestamp,keyType,key,valueType,value,headers'
@@ -39,6 +47,12 @@ export const EXPORT_FORMATS = {
     row: (partition, { offset, timestampMs, key, value, headers }) =>
       `${partition},${offset},${timestampMs},${typedCells(key)},${typedCells(value)},` +
       `${cell(headersJson(headers))}\r\n`,
+  },
+  parquet: {
+    type: 'application/vnd.apache.parquet',
+    extension: 'parquet',
+    preamble: '',
+    row: () => '',
   },
   kafka: { type: BATCH_TYPE, extension: 'batches', preamble: '', row: null },
 } as const satisfies Readonly<Record<string, ExportFormat>>

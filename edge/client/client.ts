@@ -41,6 +41,13 @@ export interface ProduceOptions {
   readonly key?: string
   /** Partition of records that specify none. */
   readonly partition?: number
+  /** Encodes the values' JSON with a schema of the registry: an id, or the subject's latest. */
+  readonly schema?: number | 'latest'
+  /** The values' Protobuf message. The default is the schema's first. */
+  readonly message?: string
+  /** Like `schema` and `message`, for keys. */
+  readonly keySchema?: number | 'latest'
+  readonly keyMessage?: string
   /** Deduplicates a resend, even from another process. Random by default. */
   readonly idempotencyKey?: string
   /** Stops the retries. The records may or may not have been appended. */
@@ -57,6 +64,8 @@ export interface ReadOptions {
   readonly waitMs?: number
   /** `read_uncommitted` includes the records of open and aborted transactions. */
   readonly isolation?: Isolation
+  /** Returns JSON for keys and values that name a schema of the registry. */
+  readonly decode?: boolean
   readonly signal?: AbortSignal
 }
 
@@ -104,13 +113,15 @@ export class Log {
     options: ProduceOptions = {},
   ): Promise<Produced> {
     const { key, partition, signal, idempotencyKey = randomKey() } = options
+    const { schema, message, keySchema, keyMessage } = options
+    const parameters = { key, partition, schema, message, keySchema, keyMessage }
     const isValue = records instanceof Uint8Array
     const type = isValue ? {} : { 'content-type': 'application/json' }
     const headers = { ...type, 'idempotency-key': idempotencyKey }
     // Copy the bytes, so that retries are unaffected if the caller changes them.
     const body = isValue ? new Uint8Array(records) : bodyOf(records)
     const route = await this.#order?.next(topic, signal)
-    const path = `${pathOf(topic)}/records${query({ key, partition, ...route })}`
+    const path = `${pathOf(topic)}/records${query({ ...parameters, ...route })}`
     const request = { method: 'POST', headers, body, signal }
     const json = await this.#transport.json<ProducedJson>(path, request)
     if ('receipt' in json) this.#order?.add(topic, json.receipt)

@@ -34,6 +34,8 @@ export interface ConsumeOptions {
   readonly partitions?: readonly number[]
   /** `read_uncommitted` includes the records of open and aborted transactions. */
   readonly isolation?: Isolation
+  /** Yields JSON for keys and values that name a schema of the registry. */
+  readonly decode?: boolean
   /** Ends the loop. */
   readonly signal?: AbortSignal
   /** Called for records that were deleted before they were read. */
@@ -144,7 +146,7 @@ class Position {
 
   /** Opens a stream at the current offsets. */
   async open(): Promise<OpenResponse> {
-    const { signal, partitions, isolation } = this.#options
+    const { signal, partitions, isolation, decode } = this.#options
     const topic = await this.#json<{ id: string; name: string; partitions: number }>('')
     if (this.isKnown && this.#topicId !== topic.id) throw new StratalogError(404, REPLACED)
     this.#topic = topic.name
@@ -158,7 +160,7 @@ class Position {
     )
     this.#topicId = topic.id
     const from = all.map((partition) => `${partition}:${this.next.get(partition)}`).join()
-    const level = isolation === undefined ? '' : `&isolation=${isolation}`
+    const level = (isolation ? `&isolation=${isolation}` : '') + (decode ? '&decode=true' : '')
     const path = `${this.#path}/tail?partitions=${all.join()}&from=${from}${level}`
     return this.#transport.open(path, { signal })
   }

@@ -2,7 +2,7 @@
 // "…"}. An object is stored as its JSON text.
 
 /** A key, value or header value. Anything but text, bytes and null is stored as JSON. */
-export type Data = string | Uint8Array | null | number | boolean | object
+export type Data = string | Uint8Array | null | number | bigint | boolean | object
 
 /** A record to be sent. */
 export interface NewRecord {
@@ -51,9 +51,33 @@ export class LogRecord {
     return textOf(this.value)
   }
 
-  /** Parses the value as JSON. Returns null without a value. Throws SyntaxError. */
-  json<T>(): T {
-    return JSON.parse(this.value === null ? 'null' : this.text()) as T
+  /**
+   * Parses the value as JSON. Returns null without a value. With `exact`, an integer beyond 2^53
+   * becomes a bigint instead of being rounded. Throws SyntaxError.
+   */
+  json<T>({ exact = false } = {}): T {
+    return JSON.parse(
+      this.value === null ? 'null' : this.text(),
+      exact ? keepExact : undefined,
+    ) as T
+  }
+}
+
+const keepExact = (_: string, value: unknown, parsed?: { source?: string }): unknown =>
+  !Number.isSafeInteger(value) && /^-?\d+$/.test(parsed?.source ?? '')
+    ? BigInt(parsed?.source ?? '')
+    : value
+
+/** Like `JSON.stringify`, but a bigint becomes a number with all its digits. */
+function jsonOf(data: unknown): string {
+  try {
+    return JSON.stringify(data)
+  } catch {
+    // A replacer is slow, so it is the second attempt.
+    const raw = JSON as unknown as { rawJSON(text: string): unknown }
+    return JSON.stringify(data, (_, value: unknown) =>
+      typeof value === 'bigint' ? raw.rawJSON(String(value)) : value,
+    )
   }
 }
 
@@ -87,14 +111,14 @@ export function bytesOfData(data: Data | undefined): Uint8Array | null {
   if (data === undefined || data === null) return null
   if (data instanceof ArrayBuffer) return new Uint8Array(data)
   if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength)
-  return new TextEncoder().encode(typeof data === 'string' ? data : JSON.stringify(data))
+  return new TextEncoder().encode(typeof data === 'string' ? data : jsonOf(data))
 }
 
 /** Encodes data for the gateway. */
 export function toJson(data: Data | undefined): BytesJson | undefined {
   if (data === undefined || data === null || typeof data === 'string') return data
   if (data instanceof ArrayBuffer) return toJson(new Uint8Array(data))
-  if (!ArrayBuffer.isView(data)) return JSON.stringify(data)
+  if (!ArrayBuffer.isView(data)) return jsonOf(data)
   let binary = ''
   for (const byte of new Uint8Array(data.buffer, data.byteOffset, data.byteLength)) {
     binary += String.fromCharCode(byte)

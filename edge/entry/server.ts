@@ -7,6 +7,7 @@ import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { serve, type HttpServer } from '../../src/platform/http-server.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
+import { openParquet } from '../archive/parquet.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
@@ -65,7 +66,7 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
     shared?.close()
     await Promise.all([store?.close(), ...mirrors.map((mirror) => mirror.store.close())])
   }
-  const app = createGateway(deps)
+  const app = createGateway({ ...deps, openParquet })
   const served = { ...http, limits, release, tls: security.tls }
   const { metrics } = options
   if (metrics === undefined) return serve(app, served)

@@ -47,15 +47,20 @@ export function recordsOfJson(body: Uint8Array, defaults: IncomingDefaults): Inc
   return records
 }
 
-/** Like `recordsOfJson`, but parses one record from each non-blank line. */
-export function recordsOfLines(body: Uint8Array, defaults: IncomingDefaults): IncomingRecord[] {
+/** Like `recordsOfJson`, but parses one record from each non-blank line, or else its value. */
+export function recordsOfLines(
+  body: Uint8Array,
+  defaults: IncomingDefaults,
+  isEnvelope = true,
+): IncomingRecord[] {
   const { text } = jsonLines(body)
   const records: IncomingRecord[] = []
   for (const line = new LineCursor(text); line.next();) {
     const reader = new JsonReader(text, line.from, line.end)
     if (records.length >= defaults.recordsMax) throw tooMany(reader, defaults)
-    records.push(readRecord(reader, defaults))
-    reader.finish()
+    const value = isEnvelope ? null : text.subarray(line.from, line.end)
+    records.push(value ? { ...defaults, value, partition: null } : readRecord(reader, defaults))
+    if (isEnvelope) reader.finish()
   }
   return records
 }

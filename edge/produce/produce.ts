@@ -25,6 +25,7 @@ import { isUnknownTopic, partialFailure, resultJson, worstOf } from './result.ts
 import type { AppendedRange } from './result.ts'
 import { Batcher } from './batcher.ts'
 import type { Outcome } from './batcher.ts'
+import { encodingOf, forwardForSchemas } from './encoding.ts'
 import { appendOnce, checkFitsOneBatch, parseIdempotency } from './exactly-once.ts'
 import type { Idempotency } from './exactly-once.ts'
 import { Intake, appendInTurn } from './intake.ts'
@@ -96,12 +97,20 @@ export class ProduceHandler {
     const isBatch = essenceOf(type) === BATCH_TYPE
     const topic = this.#topics.cached(name) ?? (await this.#findTopic(context, name, isBatch))
     const options = parseOptions(context, topic, this.#deps.decodesHeaders === true)
-    const { compression, limits, relay } = this.#deps
+    const { compression, limits, relay, payloads } = this.#deps
     const bodyOptions = { bodyBytesMax: limits.bodyBytesMax, compression }
     const body = await readBody(context, bodyOptions)
-    const mode = modeOf(context)
+    const encoding = encodingOf(context)
+    const encodes = (encoding.key ?? encoding.value) !== null
+    const usesSchemas = encodes || (payloads?.validates(name) ?? topic.isValidated)
+    // The intake would acknowledge records that no broker has validated.
+    if (usesSchemas && modeOf(context) === 'intake') {
+      throw badRequest("Records with schemas cannot wait in the intake: omit '?mode=intake'.")
+    }
+    const mode = usesSchemas && this.#intake !== null ? 'direct' : modeOf(context)
     const after = afterOf(context, mode)
     if (isBatch) {
+      if (encodes) throw badRequest("A record batch is stored as it is: omit '?schema='.")
       const target = batchPartition(options)
       await this.#topics.requirePartition(target, topic)
       return this.#appendOrStore(context, options, mode, {
@@ -110,7 +119,14 @@ export class ProduceHandler {
         isIdempotent: body.length >= HEADER_BYTES && isIdempotent(body),
       })
     }
-    const parts = this.#partsOf(context, options, body, type)
+    let parts: Part[]
+    if (!usesSchemas) parts = this.#partsOf(context, options, body, type)
+    else if (payloads === undefined) return forwardForSchemas(this.#deps, context, RELAY_RULE, body)
+    else {
+      // The partition follows from the encoded key, as it does in a Kafka client.
+      const records = this.#recordsOf(context, options, body, type)
+      parts = partsOfRecords(options, await payloads.encode(name, records, encoding), body.length)
+    }
     checkParts(topic, parts)
     const last = parts.reduce((max, { partition }) => Math.max(max, partition), 0)
     if (last >= topic.info.partitions) await this.#topics.requirePartition(last, topic)
@@ -189,6 +205,20 @@ export class ProduceHandler {
     const headers = type === '' ? [] : headersOfType(type)
     const records = new RecordList([{ timestampMs, key, value: body, headers }])
     return [{ partition: choosePartition(options, key, records.bytes), records }]
+  }
+
+  /** Like `#partsOf`, but in the order of the body. A single value loses its content type. */
+  #recordsOf(
+    context: Context,
+    { key }: ProduceOptions,
+    body: Uint8Array,
+    type: string,
+  ): IncomingRecord[] {
+    const { clock, limits } = this.#deps
+    const defaults = { timestampMs: clock.wallMs(), key, recordsMax: limits.recordsMax }
+    if (essenceOf(type) === JSON_TYPE) return recordsOfJson(body, defaults)
+    if (essenceOf(type) !== LINES_TYPE) return [{ ...defaults, value: body, partition: null }]
+    return recordsOfLines(body, defaults, context.req.query('envelope') === 'true')
   }
 
   /** Forwards the whole request to a broker, which avoids one subrequest per partition. */

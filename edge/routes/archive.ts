@@ -42,7 +42,7 @@ const PARAMETERS: readonly Parameter[] = [
 ]
 
 const RELAY_RULE: RelayRule = {
-  parameters: PARAMETERS.map(({ name }) => name),
+  parameters: [...PARAMETERS.map(({ name }) => name), 'decode'],
   headers: [],
   expectedHeader: ['stratalog-ranges', ''],
 }
@@ -72,6 +72,7 @@ export function archiveRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
               description: 'One JSON record per line, with its partition.',
             },
             'text/csv': { type: 'string', description: 'RFC 4180, with a header line.' },
+            'application/vnd.apache.parquet': { type: 'string', description: 'One file.' },
             [BATCH_TYPE]: { type: 'string', description: 'Whole record batches, magic 2.' },
           },
         },

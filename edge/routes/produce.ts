@@ -26,6 +26,14 @@ const PARAMETERS: readonly Parameter[] = [
     schema: { type: 'boolean' },
   },
   {
+    name: 'schema',
+    in: 'query',
+    description: "Encode JSON values with this schema id, or 'latest'",
+  },
+  { name: 'message', in: 'query', description: "The values' Protobuf message, if not the first" },
+  { name: 'keySchema', in: 'query', description: "Like 'schema', for keys" },
+  { name: 'keyMessage', in: 'query', description: "Like 'message', for keys" },
+  {
     name: 'Idempotency-Key',
     in: 'header',
     description:
@@ -99,7 +107,9 @@ export function produceRoutes(produce: ProduceHandler): Route[] {
         },
         403: { description: 'A producer with the same ID and a newer epoch has fenced this one' },
         409: { description: 'Producer-Seq skips one or more sequence numbers' },
-        422: { description: 'The Idempotency-Key was already used for different records' },
+        422: {
+          description: 'A record does not fit its schema, or the Idempotency-Key had other records',
+        },
         504: { description: 'The outcome is unknown. Retry with the same idempotency headers' },
       },
       handle: (context) => produce.handle(context),

@@ -7,7 +7,7 @@ import type { Tail } from '../tail/tail.ts'
 import type { Relay, RelayRule } from '../upstream/relay.ts'
 
 const RELAY_RULE: RelayRule = {
-  parameters: ['partitions', 'from', 'lastEventId', 'isolation'],
+  parameters: ['partitions', 'from', 'lastEventId', 'isolation', 'decode'],
   headers: ['last-event-id'],
   expectedHeader: ['content-type', EVENTS_TYPE],
 }

@@ -94,11 +94,17 @@ export class HttpUpstream implements Upstream {
     }
   }
 
-  async read(place: Place, request: ReadRequest, call: Call = {}): Promise<Batches> {
+  async read(
+    place: Place,
+    request: ReadRequest,
+    call: Call = {},
+    decodes = false,
+  ): Promise<Batches> {
     const { readBytesMax, waitMsMax } = GATEWAY_LIMITS
     const maxBytes = Math.max(1, Math.min(request.bytesMax, readBytesMax))
     const waitMs = Math.min(request.waitMs, waitMsMax)
-    const query = `offset=${request.from}&format=batch&maxBytes=${maxBytes}`
+    const format = decodes ? 'batch&decode=true' : 'batch'
+    const query = `offset=${request.from}&format=${format}&maxBytes=${maxBytes}`
     const path = `${partitionPath(place)}/records?${query}${isolationOf(call, '&')}`
     const { body, headers } = await this.#brokers.send({ method: 'GET', path, place, waitMs, call })
     return {

@@ -1,7 +1,8 @@
 // `npm run demo` shows a broker outage with real processes. A broker archives records to Azurite
 // and is killed. A gateway in workerd still serves all records and accepts new ones. The restarted
-// broker then has every record once and in order. The exit code is 1 if a check fails.
-import { spawn, type ChildProcess } from 'node:child_process'
+// broker then has every record once and in order, and SQL counts them. The exit code is 1 if a
+// check fails.
+import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
@@ -9,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import { Kafka, logLevel } from 'kafkajs'
 import { startWorker } from '../../test/edge/worker.ts'
 import { startStoreServer } from '../../test/stores/server.ts'
@@ -184,6 +186,13 @@ async function runDemo(dataDir: string): Promise<void> {
   }
   expectSame('The log', await readAll(again.http), [...all, ...late])
   say(`it has all ${RECORDS + LATE} records, each once and in order: none lost, none doubled`)
+
+  const sql = `SELECT split_part(value, ' ', 1), count(*) FROM ${TOPIC} GROUP BY 1 ORDER BY 1`
+  const words = ['query', sql, '--format', 'csv', '--bootstrap', again.kafka]
+  const { stdout } = await promisify(execFile)(join(ROOT, 'bin/stratalog'), words)
+  const counts = stdout.trim().split('\n').slice(1)
+  expectSame('The query', counts, [`late,${LATE}`, `record,${RECORDS}`])
+  say(`stratalog query "${sql}" answers ${counts.join(' and ')}`)
   await end(again, 'SIGTERM')
 }
 

@@ -50,6 +50,7 @@ export class Broker {
   readonly queues: Wired['queues']
   readonly tables: Wired['tables']
   readonly schemas: Wired['schemas']
+  readonly payloads: Wired['payloads']
   /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: Wired['admin']
   readonly #services: Services
@@ -72,6 +73,7 @@ export class Broker {
     this.queues = parts.queues
     this.tables = parts.tables
     this.schemas = parts.schemas
+    this.payloads = parts.payloads
     this.admin = parts.admin
     this.#services = parts.services
   }

@@ -15,6 +15,7 @@ import type { TableEngine } from '../ports/tables/table-index.ts'
 import type { TlsTransport } from '../ports/tls.ts'
 import type { DiskEncryption } from './security/disk-encryption.ts'
 import type { ValidationPorts } from './append/prevalidator.ts'
+import type { RunTasks } from './payloads/tasks.ts'
 
 /** The platform services that a broker needs. */
 export interface BrokerPorts {
@@ -36,6 +37,8 @@ export interface BrokerPorts {
   readonly compression: Compression
   /** Without them, the main thread validates all batches. */
   readonly validation?: ValidationPorts
+  /** Applies schemas on other threads. Without it, all such work fails with `retry`. */
+  readonly payloadTasks?: { readonly run: RunTasks }
   readonly telemetry: Telemetry
   /** Without it, log levels cannot change at runtime. */
   readonly logLevels?: LogLevels

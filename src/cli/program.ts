@@ -53,6 +53,10 @@ const loaders: Readonly<Record<string, Loader>> = {
     if (recordTools === undefined) return null
     return (await import('./commands/consume.ts')).consumeCommand(io, recordTools)
   },
+  query: async (io, { tier, recordTools }) => {
+    if (tier === undefined || recordTools === undefined) return null
+    return (await import('./commands/query.ts')).queryCommand(io, { tier, recordTools })
+  },
   audit: async (io, { recordTools }) => {
     if (recordTools === undefined) return null
     return (await import('./commands/security/audit.ts')).auditCommand(io, recordTools)

@@ -1,6 +1,7 @@
 // The table of topic settings: all those of Kafka 4.3, plus Stratalog's own. Defaults are defined
 // only here and in the broker table. An ignored Kafka setting is marked with `noEffect`. A value
 // that requests a guarantee the broker cannot give is rejected.
+import { STRATEGY_FAULT, strategyOf } from './resources/schema-rules.ts'
 import { indexesFault } from '../table/indexes.ts'
 import type { Setting } from './setting.ts'
 import { INT_MAX, LONG_MAX, listItems, rowsOf } from './setting.ts'
@@ -376,6 +377,27 @@ const registry = boolean(
   'false',
   'Whether the topic _schemas holds the built-in schema registry. Clients can then only read it.',
 )
+/** The names and values are those of Confluent Server, except the last. */
+const validation: readonly Setting[] = [
+  ...(['key', 'value'] as const).flatMap((part) => [
+    boolean(
+      `confluent.${part}.schema.validation`,
+      'false',
+      `Whether the broker refuses a ${part} that does not fit a schema of the registry.`,
+    ),
+    string(
+      `confluent.${part}.subject.name.strategy`,
+      'TopicNameStrategy',
+      `The subject that must hold the schema of a ${part}.`,
+      { check: (value) => (strategyOf(value) === undefined ? STRATEGY_FAULT : null) },
+    ),
+  ]),
+  boolean(
+    'schema.plain.json',
+    'false',
+    'Whether validation also accepts JSON without a schema id, if it fits the latest schema.',
+  ),
+]
 
 const table: readonly Setting[] = [
   boolean('table.enable', 'false', 'Whether a compacted topic can be read and written by key.'),
@@ -419,6 +441,7 @@ export const TOPIC_SETTINGS: readonly Setting[] = [
   ...records,
   ...durability,
   ...tier,
+  ...validation,
   ...table,
   registry,
   ...iceberg,

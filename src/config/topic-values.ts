@@ -2,6 +2,7 @@
 // already be validated. Defaults and limits are in topic-settings.ts.
 import type { TableSpec } from '../ports/gateway/tables.ts'
 import { indexesOf } from '../table/indexes.ts'
+import { schemaRulesOf, type SchemaRules } from './resources/schema-rules.ts'
 import { booleanOf, listItems, numberOf } from './setting.ts'
 import type {
   ACK_AFTER,
@@ -44,6 +45,8 @@ export interface TopicSettings {
   /** The write quorum, or -1 if it follows from the mode. */
   readonly writeQuorum: number
   readonly acceptsDeadLetters: boolean
+  /** Absent if they are the defaults. */
+  readonly schemaRules?: SchemaRules
   readonly allowsUncleanElection: boolean
   readonly minInsyncReplicas: number
   readonly replicationMode: (typeof REPLICATION_MODES)[number]
@@ -99,6 +102,7 @@ export const topicValues = (
     uploadLagMaxMs: number('tier.upload.max.lag.ms'),
     stores: listItems(text('tier.stores')),
     ackStores: number('tier.ack.stores'),
+    ...schemaRulesOf(text),
     deleteRetentionMs: number('delete.retention.ms'),
     minCompactionLagMs,
     maxCompactionLagMs: Math.max(minCompactionLagMs, number('max.compaction.lag.ms')),

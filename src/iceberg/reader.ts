@@ -4,7 +4,7 @@ import { FormatError } from '../base/errors.ts'
 import { forEachConcurrent } from '../flow/for-each.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import { icebergPrefix } from '../tier/keys.ts'
-import type { Schema } from './format/columns.ts'
+import type { Columns, Schema } from './format/columns.ts'
 import { decodeManifest, decodeManifestList, type DataFile } from './format/manifest.ts'
 import { columnsOf, nextOffsetsOf, type Metadata } from './format/metadata.ts'
 import { damaged, readCommitted, type TableName } from './head.ts'
@@ -16,6 +16,8 @@ export const REQUESTS_MAX = 8
 export interface TableContents {
   /** Older files may lack columns, or have former names and narrower types. Match them by id. */
   readonly schema: Schema
+  /** The schema with the state from which a conversion continues. */
+  readonly columns: Columns
   /** By partition. A missing partition has no rows. */
   readonly nextOffsets: readonly number[]
   /** `key` is the object's key in the store, and `path` its URL for engines. */
@@ -48,7 +50,26 @@ export async function readTable(
   table: TableName = 'topics',
 ): Promise<TableContents | null> {
   const text = (await readCommitted(store, topicId, [table]))?.texts[0]
-  if (text === undefined) return null
+  return text === undefined ? null : contentsOf(store, topicId, text)
+}
+
+/** Like `readTable`, for both tables of one commit. */
+export async function readTables(
+  store: Pick<ObjectStore, 'get'>,
+  topicId: string,
+): Promise<Record<TableName, TableContents> | null> {
+  const [rows, refused] =
+    (await readCommitted(store, topicId, ['topics', 'dead_letters']))?.texts ?? []
+  if (rows === undefined || refused === undefined) return null
+  const topics = await contentsOf(store, topicId, rows)
+  return { topics, dead_letters: await contentsOf(store, topicId, refused) }
+}
+
+async function contentsOf(
+  store: Pick<ObjectStore, 'get'>,
+  topicId: string,
+  text: string,
+): Promise<TableContents> {
   const metadata = JSON.parse(text) as Metadata
   const keyOf = (path: string): string => keyOfPath(topicId, path)
   const list = metadata.snapshots.at(-1)?.['manifest-list']
@@ -59,5 +80,6 @@ export async function readTable(
       files.push({ ...file, key: keyOf(file.path) })
     }
   })
-  return { schema: columnsOf(metadata).schema, nextOffsets: nextOffsetsOf(metadata), files }
+  const columns = columnsOf(metadata)
+  return { schema: columns.schema, columns, nextOffsets: nextOffsetsOf(metadata), files }
 }

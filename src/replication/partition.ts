@@ -27,6 +27,8 @@ export interface Validated {
 export interface Refusal {
   readonly code: number
   readonly message: string | null
+  /** The records of the batch that are at fault. */
+  readonly badRecordIndexes?: readonly number[]
 }
 
 /** The offsets that clients see. Invariants: logStart ≤ lastStable ≤ highWatermark ≤ logEnd. */

@@ -3,6 +3,8 @@
 import * as audit from '../../src/broker/audit/broker-audit.ts'
 import * as clientMetrics from '../../src/broker/client-metrics/receiver.ts'
 import * as delivery from '../../src/broker/delivery/service.ts'
+import { PAYLOADS } from '../../src/broker/payloads/entrance.ts'
+import * as payloads from '../../src/broker/payloads/service.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
 import { HTTP_QUEUES } from '../../src/broker/http-queues/entrance.ts'
 import * as httpQueues from '../../src/broker/http-queues/service.ts'
@@ -35,6 +37,7 @@ const LOADED: typeof OPTIONAL = {
 Object.assign(OPTIONAL, LOADED)
 HTTP_QUEUES.load = () => Promise.resolve(httpQueues)
 HTTP_TRANSACTIONS.load = () => Promise.resolve(httpTransactions)
+PAYLOADS.load = () => Promise.resolve(payloads)
 SCHEMAS.load = () => Promise.resolve(schemas)
 ICEBERG.load = () => Promise.resolve(iceberg)
 TABLES.load = () => Promise.resolve(tables)

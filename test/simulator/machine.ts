@@ -22,6 +22,7 @@ import type { SimDiskOptions } from '../sim/disk.ts'
 import { inProcessJobs } from '../sim/iceberg-jobs.ts'
 import type { SimNetwork } from '../sim/network.ts'
 import type { SimBucket, SimObjectStore } from '../sim/object-store.ts'
+import { inProcessTasks } from '../sim/payload-tasks.ts'
 import { inProcessEngine } from '../sim/table-engine.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
 import { Files } from './files.ts'
@@ -234,6 +235,7 @@ export class Machine {
       hashing: SIM_HASHING,
       compression: TOOLS.compression,
       telemetry,
+      payloadTasks: this.#guard(process, inProcessTasks(TOOLS)),
       watchAssertions: (watcher) => this.#world.watchAssertions(this.id, watcher),
       openStores: stores.length === 0 ? null : () => Promise.resolve(stores),
       icebergJobs: this.#guard(process, inProcessJobs),

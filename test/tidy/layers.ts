@@ -30,6 +30,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/config': 7,
   'src/broker': 8,
   'src/main.ts': 9,
+  'src/payload-thread.ts': 9,
   'src/validator-thread.ts': 9,
   'src/table-thread.ts': 9,
   'src/iceberg-thread.ts': 9,
@@ -69,6 +70,7 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
 const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
   'src/platform': [
     'src/main.ts',
+    'src/payload-thread.ts',
     'src/validator-thread.ts',
     'src/table-thread.ts',
     'src/iceberg-thread.ts',
@@ -87,6 +89,8 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@aws-sdk/s3-request-presigner': ['adapters'],
   '@azure/identity': ['adapters'],
   '@azure/storage-blob': ['adapters'],
+  // Only for its types. The package is optional, and cli/sql/engine.ts loads it.
+  '@duckdb/node-api': ['src/cli'],
   '@google-cloud/storage': ['adapters'],
   '@hono/node-server': ['src/platform', 'src/main.ts', 'edge/entry'],
   '@noble/hashes': ['adapters'],
@@ -145,7 +149,7 @@ const GLOBALS: ReadonlySet<string> = new Set([
 
 /** Returns the layer table key for a path, or null if it has none. */
 export function partOf(path: string): string | null {
-  if (/^src\/(main|validator-thread|table-thread|iceberg-thread)\.ts$/.test(path)) return path
+  if (/^src\/(main|(payload|validator|table|iceberg)-thread)\.ts$/.test(path)) return path
   const [first, second] = path.split('/')
   if (first === 'src' && second !== undefined && path.split('/').length > 2) return `src/${second}`
   if (first === 'edge' && (second === 'entry' || second === 'client')) return `edge/${second}`

@@ -109,7 +109,9 @@ export class Admission {
     for (let i = 0; refusal === null && i < this.checks.length; i++) {
       refusal = (this.checks[i] as AppendCheck).refusal(to, batch)
     }
-    if (refusal !== null) return this.reject(to.index, batch, refusal.code, refusal.message)
+    if (refusal !== null) {
+      return { ...this.reject(to.index, batch, refusal.code, refusal.message), ...refusal }
+    }
     const outcome = to.append(batch, version, needsQuorum, validated)
     if (outcome.code !== 0) this.order.rejected(batch, to.index, outcome.code)
     return outcome

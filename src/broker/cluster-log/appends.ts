@@ -4,6 +4,7 @@
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
+import { faultOf } from '../../ports/gateway/payloads.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { Appended, Call } from '../../ports/upstream.ts'
 import { HEADER_BYTES, producerId } from '../../record/header.ts'
@@ -220,7 +221,8 @@ function checkEpoch({ leaderEpoch }: Partition, expected: number): void {
 function rejectionError({ code, message, badRecordIndexes }: AppendOutcome): KafkaError {
   const text = message ?? MESSAGES[code] ?? `The broker refuses the batch: ${errorName(code)}`
   const [first] = badRecordIndexes
-  return new KafkaError(code, first === undefined ? text : `${text} (record ${first} of the batch)`)
+  const isComplete = first === undefined || faultOf(text) !== null
+  return new KafkaError(code, isComplete ? text : `${text} (record ${first} of the batch)`)
 }
 
 /** Builds the error for a batch that was appended but not acknowledged. */

@@ -3,6 +3,7 @@
 import type { ClusterImage } from '../../cluster/image.ts'
 import { GroupCoordinator } from '../../group/coordinator.ts'
 import type { Address } from '../../ports/network.ts'
+import type { Payloads } from '../../ports/gateway/payloads.ts'
 import type { Queues } from '../../ports/gateway/queues.ts'
 import type { Transactor } from '../../ports/gateway/transactor.ts'
 import type { Rights } from '../../security/acl/guard.ts'
@@ -31,6 +32,7 @@ import { ProducerIds } from '../metadata/producer-ids.ts'
 import { OFFSETS_TOPIC, TopicCreator } from '../metadata/topic-creator.ts'
 import { leaderLookup } from '../partitions/leader-lookup.ts'
 import { Maintenance } from '../partitions/maintenance.ts'
+import { payloads as payloadEntrance } from '../payloads/entrance.ts'
 import { schemaRegistry, type BrokerSchemas } from '../schemas/entrance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
 import { createSecurity, type Security } from '../security/security.ts'
@@ -55,6 +57,7 @@ export interface Wired extends Shared {
   readonly queues: Queues
   readonly tables: BrokerTables
   readonly schemas: BrokerSchemas
+  readonly payloads: Payloads
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
 }
@@ -174,10 +177,12 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })
   const transacting = { ...core, log, transactions, producerIds }
   const transactor = httpTransactions({ ...transacting, creator, groups, shareStates })
-  const tables = tableEntrance({ ...transacting, transactor })
+  const payloads = payloadEntrance({ ...core, schemas, upstream, isGuarded: guard.isEnabled })
+  const tables = payloads.guard(tableEntrance({ ...transacting, transactor }))
   const tools = { crypto, compression }
 
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
+  services.add(payloads)
   services.add(coordinators)
   services.add(transactions)
   services.add(shareStates)
@@ -239,6 +244,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     queues,
     tables,
     schemas,
+    payloads,
     probes,
     admin,
   }

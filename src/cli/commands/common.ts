@@ -47,6 +47,12 @@ export function withListing(command: Command): Command {
   return withBootstrap(command).option('--json', 'print JSON')
 }
 
+/** Creates the flag that names an HTTP port. */
+export const urlOption = (): Option =>
+  new Option('--url <url>', "for schemas: a broker's HTTP port (default: http://127.0.0.1:8080)")
+    .env('STRATALOG_URL')
+    .helpGroup('Connection:')
+
 /** Collects the values of a repeatable flag. */
 export function collect(value: string, previous: readonly string[]): string[] {
   return [...previous, value]

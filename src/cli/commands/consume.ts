@@ -8,6 +8,7 @@ import { fetchRecords, type Fetched } from '../client/fetcher.ts'
 import { findGroup } from '../client/groups/describe.ts'
 import { committedOffsets, commitOnExit, resolvePosition } from '../client/offsets.ts'
 import type { IsolationName } from '../client/offsets.ts'
+import type { RegistryClient } from '../client/schemas.ts'
 import type { Io } from '../io.ts'
 import { startProgress } from '../output.ts'
 import { FORMATS, RecordPrinter } from '../record-printer.ts'
@@ -16,7 +17,7 @@ import { oneOf, position, wholeNumber } from '../values.ts'
 import type { Position } from '../values.ts'
 import { resolveTarget } from '../profile.ts'
 import { StallMonitor } from '../stall-monitor.ts'
-import { withBootstrap, withClient } from './common.ts'
+import { urlOption, withBootstrap, withClient } from './common.ts'
 import type { ClientFlags } from './common.ts'
 
 interface Flags extends ClientFlags {
@@ -29,6 +30,7 @@ interface Flags extends ClientFlags {
   readonly newline: boolean
   readonly untilEnd?: true
   readonly isolation: string
+  readonly decode?: true
 }
 
 interface Plan {
@@ -59,6 +61,8 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
       'uncommitted, or committed to hide open and aborted transactions',
       'uncommitted',
     )
+    .option('--decode', 'print JSON for keys and values that name a schema of the registry')
+    .addOption(urlOption())
     .action(async (topic: string, flags: Flags) => {
       const plan = parsePlan(topic, flags)
       const printer = new RecordPrinter(io.out, {
@@ -67,6 +71,8 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
         keySeparator: flags.keySeparator,
       })
       const services = await recordTools()
+      const registry =
+        flags.decode && new (await import('../client/schemas.ts')).RegistryClient(flags, io)
       const positions = new Map<number, number>()
       const target = await resolveTarget(flags)
       const notice = new StallMonitor(io, {
@@ -93,6 +99,7 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
             }
             const output = {
               printer,
+              registry,
               progress,
               reached,
               onFetched,
@@ -190,18 +197,23 @@ async function print(
   count: number,
   output: {
     readonly printer: RecordPrinter
+    readonly registry: RegistryClient | undefined
     readonly progress: ReturnType<typeof startProgress>
     readonly reached: Map<number, number>
     readonly onFetched: (part: Fetched) => void
     readonly onWritten: () => void
   },
 ): Promise<void> {
-  const { printer, progress, reached, onFetched, onWritten } = output
+  const { printer, registry, progress, reached, onFetched, onWritten } = output
   let remaining = count
   for await (const part of parts) {
     onFetched(part)
     for (const record of part.records) {
-      const wait = printer.print(record, part.partition)
+      const decoded = registry?.decode(record) ?? record
+      const wait = printer.print(
+        decoded instanceof Promise ? await decoded : decoded,
+        part.partition,
+      )
       if (wait !== undefined) await wait
       remaining -= 1
       if (remaining > 0) continue

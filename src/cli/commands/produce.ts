@@ -4,10 +4,12 @@
 import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { Command } from 'commander'
-import { OperatingError, UsageError } from '../../base/errors.ts'
+import { FormatError, OperatingError, UsageError } from '../../base/errors.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import { CODECS } from '../../ports/compression.ts'
 import type { RecordHeader } from '../../record/cursor.ts'
+import { PayloadError } from '../../schema/codec/codec.ts'
+import type { Part } from '../../schema/codec/framing.ts'
 import type { Acks } from '../client/partition-sender.ts'
 import { Producer } from '../client/producer.ts'
 import type { PartitionTotal } from '../client/producer.ts'
@@ -17,7 +19,7 @@ import { forEachLine, forEachPiece } from '../lines.ts'
 import { printRows, startProgress } from '../output.ts'
 import type { Services } from '../services.ts'
 import { keyValue, oneOf, wholeNumber } from '../values.ts'
-import { collect, withClient, withListing } from './common.ts'
+import { collect, urlOption, withClient, withListing } from './common.ts'
 import type { ListingFlags } from './common.ts'
 
 const LINGER_MS = 5
@@ -37,7 +39,14 @@ interface Flags extends ListingFlags {
   readonly acks: string
   readonly partition?: string
   readonly idempotence: boolean
+  readonly schema?: string
+  readonly message?: string
+  readonly keySchema?: string
+  readonly keyMessage?: string
 }
+
+/** Encodes the key or the value of the record with this number. Throws FormatError. */
+type Encode = (part: Part, json: Uint8Array, number: number) => Uint8Array
 
 /** The `produce` command. */
 export function produceCommand(io: Io, recordTools: NonNullable<Services['recordTools']>): Command {
@@ -58,16 +67,26 @@ export function produceCommand(io: Io, recordTools: NonNullable<Services['record
     .option('--acks <all|1|0>', 'wait for the write quorum, the leader, or not at all', 'all')
     .option('--partition <n>', 'the partition of every record')
     .option('--no-idempotence', 'allow duplicates when a request is retried')
+    .option('--schema <id|latest>', 'encode JSON values with this schema of the registry')
+    .option('--message <name>', 'with --schema: the Protobuf message (default: the first)')
+    .option('--key-schema <id|latest>', 'like --schema, for keys')
+    .option('--key-message <name>', 'like --message, for keys')
+    .addOption(urlOption())
     .action(async (topic: string, flags: Flags) => {
       const acks = ACKS[oneOf(['all', '1', '0'], flags.acks, '--acks')]
       const options = producerOptions(topic, flags, acks)
+      const encode = await encoderOf(io, topic, flags)
       const tools = await recordTools()
       const totals = await withClient(
         flags,
         io,
         async (client) => {
           const producer = await Producer.open(client, tools, options)
-          await appendInput(io, producer, flags)
+          await appendInput(io, producer, flags, encode).catch(async (error: unknown) => {
+            // The records before a bad one are sent, so that the user knows where to resume.
+            if (error instanceof FormatError) await producer.flush()
+            throw error
+          })
           await producer.flush()
           return producer.totals
         },
@@ -103,8 +122,43 @@ function producerOptions(
   }
 }
 
+/** Returns null without `--schema` and `--key-schema`. */
+async function encoderOf(io: Io, topic: string, flags: Flags): Promise<Encode | null> {
+  const {
+    message,
+    keyMessage,
+    schema = message && 'latest',
+    keySchema = keyMessage && 'latest',
+  } = flags
+  if (schema === undefined && keySchema === undefined) return null
+  const { RegistryClient } = await import('../client/schemas.ts')
+  const registry = new RegistryClient(flags, io)
+  const encoders = {
+    key:
+      keySchema === undefined
+        ? null
+        : await registry.encoder(topic, 'key', keySchema, keyMessage ?? null),
+    value:
+      schema === undefined ? null : await registry.encoder(topic, 'value', schema, message ?? null),
+  }
+  return (part, json, number) => {
+    try {
+      return encoders[part]?.encode(json) ?? json
+    } catch (error) {
+      if (!(error instanceof PayloadError)) throw error
+      const fault = `the ${part}${error.field && "'s"} ${error.message}`
+      throw new FormatError(`Cannot encode record ${number}: ${fault}; the earlier ones are sent`)
+    }
+  }
+}
+
 /** Reads the file or standard input and appends its records to the producer. */
-async function appendInput(io: Io, producer: Producer, flags: Flags): Promise<void> {
+async function appendInput(
+  io: Io,
+  producer: Producer,
+  flags: Flags,
+  encode: Encode | null,
+): Promise<void> {
   const encoder = new TextEncoder()
   const key = flags.key === undefined ? null : encoder.encode(flags.key)
   const separator = flags.keySeparator === undefined ? null : encoder.encode(flags.keySeparator)
@@ -115,8 +169,10 @@ async function appendInput(io: Io, producer: Producer, flags: Flags): Promise<vo
   const progress = startProgress(io, 'produced')
   let records = 0
   let bytes = 0
-  const append = (value: Uint8Array, recordKey: Uint8Array | null): Promise<void> | undefined => {
+  const append = (given: Uint8Array, givenKey: Uint8Array | null): Promise<void> | undefined => {
     records += 1
+    const value = encode?.('value', given, records) ?? given
+    const recordKey = givenKey && (encode?.('key', givenKey, records) ?? givenKey)
     bytes += value.length
     progress.show(records, bytes)
     return producer.append({ timestampMs: Date.now(), key: recordKey, value, headers })

@@ -78,19 +78,7 @@ export class FileBuilder {
   /** Returns the file, or null if it has no rows. */
   finish(day: number | null): BuiltFile | null {
     if (this.#rows === 0) return null
-    if (this.#rows > this.#flushedRows) this.#flush()
-    const footer = {
-      version: 1,
-      created_by: 'stratalog version 1',
-      schema: this.#layout.elements,
-      num_rows: BigInt(this.#rows),
-      row_groups: this.#groups,
-      key_value_metadata: [{ key: SCHEMA_KEY, value: JSON.stringify(this.#schema) }],
-      metadata_length: 0,
-    }
-    writeMetadata(this.#out, footer, BOUND_BYTES_MAX)
-    this.#out.appendUint32(MAGIC)
-    const content = new Uint8Array(this.#out.getBuffer())
+    const content = this.take(true)
     const statistics = this.#totals.flatMap(({ bounds, nulls }, at) => {
       const { type } = this.leaves[at] as Leaf
       return at < STATISTICS_MAX && type.repetitionMax === 0
@@ -104,6 +92,29 @@ export class FileBuilder {
       offsets: [...this.#offsets.values()],
     }
     return { content, day, rows: this.#rows, bytes: content.length, statistics, origin }
+  }
+
+  /** Ends the row group, and with `isLast` the file. Returns the bytes since the last call. */
+  take(isLast: boolean): Uint8Array {
+    if (this.#rows > this.#flushedRows) this.#flush()
+    if (isLast) this.#writeFooter()
+    const bytes = new Uint8Array(this.#out.getBuffer())
+    this.#out.index = 0
+    return bytes
+  }
+
+  #writeFooter(): void {
+    const footer = {
+      version: 1,
+      created_by: 'stratalog version 1',
+      schema: this.#layout.elements,
+      num_rows: BigInt(this.#rows),
+      row_groups: this.#groups,
+      key_value_metadata: [{ key: SCHEMA_KEY, value: JSON.stringify(this.#schema) }],
+      metadata_length: 0,
+    }
+    writeMetadata(this.#out, footer, BOUND_BYTES_MAX)
+    this.#out.appendUint32(MAGIC)
   }
 
   #flush(): void {

@@ -42,6 +42,9 @@ const DEAD_LETTER: Shape = {
   ],
 }
 
+/** Whether the column `value` holds values without a schema. */
+export const holdsText = ({ aliases }: Columns): boolean => HAS_TEXT in aliases
+
 /** The batches of one partition. Records below `from` are in the table already. */
 export interface Slice {
   readonly partition: number

@@ -23,8 +23,18 @@ export function isUtf8(bytes: Uint8Array): boolean {
   return all < 0x80 || findInvalidUtf8(bytes) < 0
 }
 
-/** Writes the RECORD_COLUMNS after partition and offset. */
-function shredRecord(leaves: readonly Leaf[], record: BatchRecord, hasTime: boolean): void {
+const isTimed = ({ timestampMs }: BatchRecord): boolean =>
+  timestampMs >= 0 && timestampMs < TIMESTAMP_END_MS
+
+/** Writes the RECORD_COLUMNS. */
+export function shredRecord(leaves: readonly Leaf[], partition: number, record: BatchRecord): void {
+  const hasTime = isTimed(record)
+  const partitions = leaves[0] as Leaf
+  const offsets = leaves[1] as Leaf
+  partitions.level(0, 0)
+  partitions.int32(partition)
+  offsets.level(0, 0)
+  offsets.int64(BigInt(record.offset))
   const times = leaves[2] as Leaf
   const keys = leaves[3] as Leaf
   const names = leaves[4] as Leaf
@@ -69,8 +79,7 @@ export class DayFiles {
   /** Adds a row. If `shred` throws, the row leaves no trace. */
   add(partition: number, record: BatchRecord, shred: Shredder, value: Value): void {
     const { timestampMs, offset } = record
-    const hasTime = timestampMs >= 0 && timestampMs < TIMESTAMP_END_MS
-    const file = this.#fileOf(hasTime ? Math.floor(timestampMs / DAY_MS) : null)
+    const file = this.#fileOf(isTimed(record) ? Math.floor(timestampMs / DAY_MS) : null)
     const { leaves } = file
     try {
       shred(leaves, value, 0, 0)
@@ -78,13 +87,7 @@ export class DayFiles {
       file.undo()
       throw error
     }
-    const partitions = leaves[0] as Leaf
-    const offsets = leaves[1] as Leaf
-    partitions.level(0, 0)
-    partitions.int32(partition)
-    offsets.level(0, 0)
-    offsets.int64(BigInt(offset))
-    shredRecord(leaves, record, hasTime)
+    shredRecord(leaves, partition, record)
     file.count(partition, offset)
     this.rawBytes += file.keep()
   }

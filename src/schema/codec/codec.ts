@@ -33,6 +33,8 @@ export function within(error: unknown, step: string | number): unknown {
 /** Converts the payloads of one type. A payload excludes the framing. */
 export interface Codec {
   readonly shape: Shape
+  /** The `title` of a JSON Schema, which stands for a record's name in a subject. */
+  readonly title?: string
   /** Throws PayloadError unless the payload is valid. */
   check(payload: Uint8Array): void
   /** Returns a value of `shape`, which may hold views of the payload. Throws PayloadError. */

@@ -115,5 +115,14 @@ export function jsonCodec(schema: JsonSchema): Codec {
     validate(json)
     return valueFromJson(shape, hasLongNumber(text) ? parseExact(text) : json)
   })
-  return { shape, decode, toJson, check: toJson, fromJson: (text) => utf8Bytes(checked(text)) }
+  const fromJson = (text: string): Uint8Array => utf8Bytes(checked(text))
+  const title = isObject(schema.root) && schema.root['title']
+  return {
+    shape,
+    decode,
+    toJson,
+    check: toJson,
+    fromJson,
+    ...(typeof title === 'string' && { title }),
+  }
 }

@@ -24,8 +24,7 @@ const SUBSCHEMAS = words(
 )
 const NAMED_SUBSCHEMAS = words('properties patternProperties dependencies dependentSchemas')
 /** The keywords that look at every character, item or member. */
-const SCANNING =
-  /^(m..(Length|Properties)|(additional|pattern|unevaluated)Properties|propertyNames|.*[iI]tems|contains)$/
+const SCANNING = /(Length|Properties|[iI]tems|^propertyNames|^contains)$/
 const SUBSCHEMA_STEPS = 4
 
 function canonical(json: unknown): string {
@@ -105,7 +104,8 @@ class Translator {
   #node(node: unknown): unknown {
     if (Array.isArray(node)) return node.map((item) => this.#node(item))
     if (!isObject(node)) return node
-    const target = node['$recursiveRef'] === '#' ? this.#schema.root : this.#schema.targets.get(node)
+    const target =
+      node['$recursiveRef'] === '#' ? this.#schema.root : this.#schema.targets.get(node)
     if ('$dynamicRef' in node) throw new SchemaError('$dynamicRef is not supported')
     // Before 2019, a reference hides its siblings.
     const out = target !== undefined && this.#schema.draft < 2019 ? {} : this.#keywords(node)

@@ -148,8 +148,9 @@ export class Stage {
   #appOf({ broker, clock, id }: Machine): HttpApp {
     const known = this.#apps.get(broker)
     if (known !== undefined) return known
-    const { upstream, transactor, queues } = broker
-    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream, transactor, queues })
+    const { upstream, transactor, queues, tables, schemas: registry, payloads } = broker
+    const services = { transactor, queues, tables, registry, payloads, readDecoded: payloads.read }
+    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream, ...services })
     const app = createHttpApp({
       about: () => ({ version: '1', nodeId: id, clusterId: broker.clusterId }),
       cluster: broker.member,

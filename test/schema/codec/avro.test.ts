@@ -9,7 +9,11 @@ const record = (fields: Record<string, unknown>, name = 'R'): object => ({
   name,
   fields: Object.entries(fields).map(([field, type]) => ({ name: field, type })),
 })
-const logical = (type: string, logicalType: string, rest = {}): object => ({ type, logicalType, ...rest })
+const logical = (type: string, logicalType: string, rest = {}): object => ({
+  type,
+  logicalType,
+  ...rest,
+})
 const again = (schema: unknown, json: string): string => {
   const codec = codecOf('AVRO', schema)
   return codec.toJson(codec.fromJson(json))
@@ -23,7 +27,10 @@ const ORDER = record({
   paid: 'boolean',
   state: { type: 'enum', name: 'State', symbols: ['NEW', 'DONE'] },
   tags: { type: 'map', values: 'int' },
-  items: { type: 'array', items: record({ sku: 'string', extra: ['int', 'null', 'string'] }, 'Item') },
+  items: {
+    type: 'array',
+    items: record({ sku: 'string', extra: ['int', 'null', 'string'] }, 'Item'),
+  },
 })
 const text = fc.string({ unit: 'grapheme', maxLength: 40 })
 const orders = fc.record({
@@ -72,7 +79,9 @@ describe('the Avro codec', () => {
       }),
     )
     expect(again(record({ a: 'long' }), '{"a":9007199254740993}')).toBe('{"a":9007199254740993}')
-    expect(faultOf(() => long.fromJson('9223372036854775808'))).toBe('must be an integer of 64 bits')
+    expect(faultOf(() => long.fromJson('9223372036854775808'))).toBe(
+      'must be an integer of 64 bits',
+    )
     expect(faultOf(() => long.fromJson('1.0000000000000000001'))).toBe('must be an integer')
   })
 
@@ -83,7 +92,11 @@ describe('the Avro codec', () => {
     [logical('long', 'timestamp-nanos'), '"1970-01-01T00:00:00.000000001Z"', 1n],
     [logical('long', 'local-timestamp-micros'), '"1970-01-02T00:00:00.000"', 86_400_000_000n],
     [logical('long', 'timestamp-millis'), '9223372036854775807', 2n ** 63n - 1n],
-    [logical('bytes', 'decimal', { precision: 22, scale: 2 }), '-12345678901234567890.05', -1234567890123456789005n],
+    [
+      logical('bytes', 'decimal', { precision: 22, scale: 2 }),
+      '-12345678901234567890.05',
+      -1234567890123456789005n,
+    ],
     [logical('fixed', 'decimal', { name: 'D', size: 4, precision: 9, scale: 3 }), '0.128', 128n],
     [logical('bytes', 'decimal', { precision: 1, scale: 2 }), '"AQI="', Uint8Array.of(1, 2)],
     ['float', '0.1', Math.fround(0.1)],
@@ -98,7 +111,11 @@ describe('the Avro codec', () => {
 
   test('writes timestamps as JavaScript does', () => {
     const schema = logical('long', 'timestamp-millis')
-    const dates = fc.date({ min: new Date('0000-01-01Z'), max: new Date('9999-12-31'), noInvalidDate: true })
+    const dates = fc.date({
+      min: new Date('0000-01-01Z'),
+      max: new Date('9999-12-31'),
+      noInvalidDate: true,
+    })
     fc.assert(
       fc.property(dates, (date) => {
         expect(again(schema, String(date.getTime()))).toBe(JSON.stringify(date))
@@ -112,8 +129,16 @@ describe('the Avro codec', () => {
   test("fills in defaults, and reads Avro's wrapped unions", () => {
     const fields = [
       { name: 'a', type: ['null', 'string'], default: 'second' },
-      { name: 'b', type: logical('bytes', 'decimal', { precision: 4, scale: 1 }), default: '\u00ff' },
-      { name: 'c', type: { type: 'array', items: record({ d: 'long' }, 'In') }, default: [{ d: 2 ** 63 }] },
+      {
+        name: 'b',
+        type: logical('bytes', 'decimal', { precision: 4, scale: 1 }),
+        default: '\u00ff',
+      },
+      {
+        name: 'c',
+        type: { type: 'array', items: record({ d: 'long' }, 'In') },
+        default: [{ d: 2 ** 63 }],
+      },
     ]
     const schema = { type: 'record', name: 'R', fields }
     expect(again(schema, '{}')).toBe('{"a":"second","b":-0.1,"c":[{"d":9223372036854775807}]}')

@@ -23,8 +23,15 @@ describe('the JSON Schema codec', () => {
         { enum: fc.array(tie('value'), { minLength: 1, maxLength: 1 }), const: small },
         { minimum: fc.nat(2), maxLength: fc.nat(2), pattern: fc.constantFrom('^a', 'b$') },
         { items: fc.oneof(sub, list), additionalItems: sub, uniqueItems: fc.boolean() },
-        { properties: fc.dictionary(names, sub), additionalProperties: sub, required: fc.uniqueArray(names) },
-        { dependencies: fc.dictionary(names, fc.oneof(sub, fc.uniqueArray(names))), propertyNames: sub },
+        {
+          properties: fc.dictionary(names, sub),
+          additionalProperties: sub,
+          required: fc.uniqueArray(names),
+        },
+        {
+          dependencies: fc.dictionary(names, fc.oneof(sub, fc.uniqueArray(names))),
+          propertyNames: sub,
+        },
         { anyOf: list, oneOf: list, not: sub },
         { if: sub, then: sub, else: sub },
       ].map((model) => fc.record(model as object, { requiredKeys: [] }))
@@ -49,14 +56,22 @@ describe('the JSON Schema codec', () => {
   })
 
   test.each([
-    [{ properties: { a: { items: { required: ['b c'] } } } }, { a: [{}] }, 'field a[0].b c is missing'],
+    [
+      { properties: { a: { items: { required: ['b c'] } } } },
+      { a: [{}] },
+      'field a[0].b c is missing',
+    ],
     [{ additionalProperties: false }, { x: 1 }, 'field x is not in the schema'],
     [{ additionalProperties: { type: 'string' } }, { 'a-b': 1 }, 'field a-b must be string'],
     [{ oneOf: [{ type: 'null' }, { type: 'number', minimum: 3 }] }, 1, 'must be >= 3'],
     [{ required: ['constructor'] }, {}, 'field constructor is missing'],
     [{ $async: true, nullable: true, type: 'string' }, null, 'must be string'],
     [{ $schema: DRAFT_4, id: 'urn:a', minimum: 1, exclusiveMinimum: true }, 1, 'must be > 1'],
-    [{ $schema: DRAFT_2020, prefixItems: [true], unevaluatedItems: false }, [1, 2], 'must not have more than 1 items'],
+    [
+      { $schema: DRAFT_2020, prefixItems: [true], unevaluatedItems: false },
+      [1, 2],
+      'must not have more than 1 items',
+    ],
     [{ enum: [{ a: 1, b: 2 }] }, { b: 2, a: 1 }, ''],
     [{ multipleOf: 0.01, 'connect.index': 0, format: 'none' }, 0.07, ''],
     [{ $ref: '#/definitions/a', type: 'null', definitions: { a: true } }, 1, ''],
@@ -74,8 +89,15 @@ describe('the JSON Schema codec', () => {
     const user = { allOf: [{ properties: { name: { type: ['string', 'null'] } } }] }
     const references = [{ name: 'user.json', text: JSON.stringify(user) }]
     const codec = codecOf('JSON', { type: 'object', properties, required: ['id'] }, references)
-    const json = '{"id":9007199254740993,"user":{"name":"a"},"tags":{"x":1},"rest":[12345678901234567890],"more":1}'
-    expect(codec.decode(bytesOf(json))).toEqual([9007199254740993n, ['a'], new Map([['x', 1]]), '[12345678901234567890]'])
+    const json =
+      '{"id":9007199254740993,"user":{"name":"a"},"tags":{"x":1},' +
+      '"rest":[12345678901234567890],"more":1}'
+    expect(codec.decode(bytesOf(json))).toEqual([
+      9007199254740993n,
+      ['a'],
+      new Map([['x', 1]]),
+      '[12345678901234567890]',
+    ])
     expect(codec.toJson(codec.fromJson(json))).toBe(json)
   })
 
@@ -89,7 +111,10 @@ describe('the JSON Schema codec', () => {
 
   test('ends references that double 40 times or never end', () => {
     const twice = (n: number): object => ({ $ref: `#/definitions/${n + 1}` })
-    const definitions = { ...Array.from({ length: 40 }, (_, n) => ({ anyOf: [twice(n), twice(n)] })), 40: false }
+    const definitions = {
+      ...Array.from({ length: 40 }, (_, n) => ({ anyOf: [twice(n), twice(n)] })),
+      40: false,
+    }
     expect(fault({ ...twice(-1), definitions }, 1)).toBe(TOO_COSTLY)
     expect(fault({ allOf: [{ $ref: '#' }] }, 1)).toMatch(/without an end|too long/)
   })
@@ -106,10 +131,28 @@ describe('compileSearch()', () => {
     const { pattern } = fc.letrec<{ pattern: string }>((tie) => ({
       pattern: fc.oneof(
         { maxDepth: 4 },
-        fc.constantFrom('a', 'b', '.', '[^a]', '\\w', '\\u{1F600}', '\\p{L}', '^', '$', '\\b', '\\B'),
-        fc.tuple(tie('pattern'), fc.constantFrom('', '', '|'), tie('pattern')).map((parts) => parts.join('')),
-        fc.tuple(tie('pattern'), fc.constantFrom('*', '+?', '?', '{2}', '{1,2}')).map(([inner, times]) => `(${inner})${times}`),
-        fc.tuple(fc.constantFrom('=', '!', '<=', '<!'), tie('pattern')).map(([kind, inner]) => `(?${kind}${inner})`),
+        fc.constantFrom(
+          'a',
+          'b',
+          '.',
+          '[^a]',
+          '\\w',
+          '\\u{1F600}',
+          '\\p{L}',
+          '^',
+          '$',
+          '\\b',
+          '\\B',
+        ),
+        fc
+          .tuple(tie('pattern'), fc.constantFrom('', '', '|'), tie('pattern'))
+          .map((parts) => parts.join('')),
+        fc
+          .tuple(tie('pattern'), fc.constantFrom('*', '+?', '?', '{2}', '{1,2}'))
+          .map(([inner, times]) => `(${inner})${times}`),
+        fc
+          .tuple(fc.constantFrom('=', '!', '<=', '<!'), tie('pattern'))
+          .map(([kind, inner]) => `(?${kind}${inner})`),
       ),
     }))
     const texts = fc.array(fc.string({ unit: fc.constantFrom('a', 'b', ' ', 'é'), maxLength: 5 }))

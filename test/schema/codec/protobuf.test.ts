@@ -73,21 +73,29 @@ describe('the Protobuf codec', () => {
     expect(codec.fromJson('{"a":0,"m":"","n":"","o":[],"r":"NONE"}')).toHaveLength(0)
     const json = '{"seenAt":"1969-12-31T23:59:59.000000001Z","count":0,"robot":0}'
     expect(event.toJson(event.fromJson(json))).toBe(
-      '{"seen_at":"1969-12-31T23:59:59.000000001Z","count":0,"user":null,"robot":0,"cause":null,"others":{}}',
+      '{"seen_at":"1969-12-31T23:59:59.000000001Z","count":0,' +
+        '"user":null,"robot":0,"cause":null,"others":{}}',
     )
   })
 
   test('merges a repeated message, keeps the last of a oneof and skips unknown fields', () => {
     const halves = ['{"user":"a","cause":{"count":1}}', '{"robot":2,"cause":{"user":"b"}}']
-    const bytes = Buffer.concat([...halves.map(event.fromJson), Uint8Array.of(0x78, 1, 0x7b, 8, 1, 0x7c)])
-    expect(JSON.parse(event.toJson(bytes))).toMatchObject({ user: null, robot: 2, cause: { count: 1, user: 'b' } })
+    const bytes = Buffer.concat([
+      ...halves.map(event.fromJson),
+      Uint8Array.of(0x78, 1, 0x7b, 8, 1, 0x7c),
+    ])
+    expect(JSON.parse(event.toJson(bytes))).toMatchObject({
+      user: null,
+      robot: 2,
+      cause: { count: 1, user: 'b' },
+    })
   })
 
   test('follows proto2 in required fields, closed enums, groups and packing', () => {
     const old = codecOf(
       'PROTOBUF',
-      'syntax = "proto2"; message M { required int32 a = 1; optional E e = 2; repeated int32 r = 3; ' +
-        'optional group G = 4 { optional int32 x = 1; } enum E { ONE = 1; } }',
+      'syntax = "proto2"; message M { required int32 a = 1; optional E e = 2; ' +
+        'repeated int32 r = 3; optional group G = 4 { optional int32 x = 1; } enum E { ONE = 1; } }',
     )
     const bytes = old.fromJson('{"a":0,"r":[1,2],"g":{"x":1}}')
     expect([...bytes]).toEqual([8, 0, 24, 1, 24, 2, 35, 8, 1, 36])
@@ -125,10 +133,16 @@ describe('the Protobuf codec', () => {
 })
 
 describe('the framing', () => {
-  const text = 'syntax = "proto3"; package p; message A {} message B { map<int32, int32> m = 1; message C { int32 c = 1; } }'
+  const text =
+    'syntax = "proto3"; package p; message A {} ' +
+    'message B { map<int32, int32> m = 1; message C { int32 c = 1; } }'
   const codecs = compileCodecs({ type: 'PROTOBUF', text, references: [] })
   const jsonOf = (bytes: number[], header: number[] | null): string => {
-    const { codec, payloadView } = unframe(codecs, Uint8Array.from(bytes), header && Uint8Array.from(header))
+    const { codec, payloadView } = unframe(
+      codecs,
+      Uint8Array.from(bytes),
+      header && Uint8Array.from(header),
+    )
     return codec.toJson(payloadView)
   }
 
@@ -142,7 +156,9 @@ describe('the framing', () => {
 
   test('prefers a GUID in the header', () => {
     const header = [1, ...Array<number>(16).fill(0xab), 4, 2, 0]
-    expect(schemaKeyOf(Uint8Array.of(8, 7), Uint8Array.from(header))).toBe('abababab-abab-abab-abab-abababababab')
+    expect(schemaKeyOf(Uint8Array.of(8, 7), Uint8Array.from(header))).toBe(
+      'abababab-abab-abab-abab-abababababab',
+    )
     expect(jsonOf([8, 7], header)).toBe('{"c":7}')
     expect(faultOf(() => schemaKeyOf(Uint8Array.of(0, 0), null))).toContain('does not start')
   })

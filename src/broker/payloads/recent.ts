@@ -1,0 +1,59 @@
+// Remembers the registry's replies about subjects, so that a batch seldom waits for the registry.
+// While the registry is slow or down, the last reply stays in force: its failover stops no producer
+// whose schema this broker has seen.
+import type { Clock } from '../../ports/clock.ts'
+
+/** How long a caller with an old reply waits for a new one. */
+const PATIENCE_MS = 200
+const ENTRIES_MAX = 10_000
+
+interface Entry<Reply> {
+  known: { readonly reply: Reply } | null
+  freshUntilMs: number
+  loading: Promise<Reply> | null
+}
+
+/** A cache of one kind of question. */
+export class Recent<Key, Reply> {
+  readonly #clock: Clock
+  readonly #freshMs: number
+  readonly #ask: (key: Key) => Promise<Reply>
+  readonly #entries = new Map<Key, Entry<Reply>>()
+
+  constructor(clock: Clock, freshMs: number, ask: (key: Key) => Promise<Reply>) {
+    this.#clock = clock
+    this.#freshMs = freshMs
+    this.#ask = ask
+  }
+
+  /** Returns a recent reply. Throws like `ask` if there has never been one. */
+  async get(key: Key): Promise<Reply> {
+    const entry = this.#entries.get(key)
+    if (!entry?.known) return entry?.loading ?? this.refresh(key)
+    if (this.#clock.monotonicMs() < entry.freshUntilMs) return entry.known.reply
+    entry.freshUntilMs = this.#clock.monotonicMs() + this.#freshMs
+    await new Promise<void>((resolve) => {
+      const cancel = this.#clock.after(PATIENCE_MS, resolve)
+      const done = (): void => (cancel(), resolve())
+      void (entry.loading ?? this.refresh(key)).then(done, done)
+    })
+    return entry.known.reply
+  }
+
+  /** Asks the registry now. A refusal must not rest on an old reply. */
+  refresh(key: Key): Promise<Reply> {
+    const entry = this.#entries.get(key) ?? { known: null, freshUntilMs: 0, loading: null }
+    this.#entries.delete(key)
+    this.#entries.set(key, entry)
+    for (const oldest of this.#entries.keys()) {
+      if (this.#entries.size <= ENTRIES_MAX) break
+      this.#entries.delete(oldest)
+    }
+    const loading = this.#ask(key).then((reply) => {
+      entry.known = { reply }
+      entry.freshUntilMs = this.#clock.monotonicMs() + this.#freshMs
+      return reply
+    })
+    return (entry.loading = loading.finally(() => (entry.loading = null)))
+  }
+}

@@ -1,0 +1,65 @@
+// The messages between the payload service and its workers. They are plain data.
+// The main thread imports this file, but none of the codecs.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { faultMessage, type Fault } from '../../ports/gateway/payloads.ts'
+import type { RegisteredSchema } from '../../ports/gateway/schemas.ts'
+import type { Refusal } from '../../replication/partition.ts'
+import type { Part, SchemaKey } from '../../schema/codec/framing.ts'
+
+/** What to do with one part of each record. */
+export interface Plan {
+  /** Whether the part must fit a schema. */
+  readonly isChecked: boolean
+  /** The schema of a part without framing. Unless `isEncoded`, the part stays JSON. */
+  readonly json: {
+    readonly id: number
+    readonly message: string | null
+    readonly isEncoded: boolean
+  } | null
+}
+
+/** The work on one batch, or for `decode` on consecutive batches. */
+export type Task = {
+  readonly decompressedMax: number
+  /** The schemas that the worker has asked for. Null is one that is unknown or forbidden. */
+  readonly schemas: ReadonlyMap<SchemaKey, RegisteredSchema | null>
+} & (
+  | { readonly kind: 'admit'; readonly plans: Readonly<Record<Part, Plan>> }
+  | { readonly kind: 'decode'; readonly from: number; readonly bytesMax: number }
+)
+
+/** The first use of a schema's type in a task. */
+export interface Use {
+  readonly key: SchemaKey
+  readonly id: number
+  /** The name of the record or message, or ''. */
+  readonly name: string
+  readonly part: Part
+  readonly record: number
+}
+
+/** The result of a task. */
+export interface Outcome {
+  /** The schemas that the task needs. If there are any, the other members mean nothing. */
+  readonly missing: readonly SchemaKey[]
+  readonly uses: readonly Use[]
+  readonly refusal: Refusal | null
+  /** The batches with encoded or decoded records. */
+  readonly batches: readonly Uint8Array[]
+}
+
+/** Runs `PayloadWorker.runEach` on copies. Null, at once or later, means that no worker could. */
+export type RunTasks = (
+  tasks: readonly Task[],
+  views: readonly Uint8Array[],
+) => Promise<{ readonly result: readonly Outcome[] } | null> | null
+
+/** The number of workers. A topic occupies at most one for each kind of task. */
+export const WORKERS_MAX = 4
+
+/** Creates the refusal of a batch for one of its records. */
+export const recordRefusal = (fault: Fault, reason: string): Refusal => ({
+  code: ErrorCode.INVALID_RECORD,
+  message: faultMessage(fault, reason),
+  badRecordIndexes: [fault.record],
+})

@@ -1,0 +1,138 @@
+// The two places from which a query reads records: the brokers, which serve the archive and the
+// newest records, or the archive alone. Both hide open and aborted transactions.
+import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { MiB } from '../../base/units.ts'
+import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
+import type { SchemaSource } from '../../ports/gateway/schemas.ts'
+import { batchLength, isControl } from '../../record/header.ts'
+import { readBatch, type BatchRecord } from '../../record/reader.ts'
+import type { RecordTools } from '../../record/section.ts'
+import type { SchemaKey } from '../../schema/codec/framing.ts'
+import type { State } from '../../schema/registry/state.ts'
+import type { Client } from '../client/client.ts'
+import { fetchRecords } from '../client/fetcher.ts'
+import { resolvePosition } from '../client/offsets.ts'
+import type { OpenTools } from '../commands/tier/archives.ts'
+import type { Position } from '../values.ts'
+
+/** A topic that a query names. */
+export interface Topic {
+  readonly id: string
+  readonly name: string
+  readonly partitions: number
+}
+
+/** The offsets `[from, to)` of a partition. */
+export interface Range {
+  readonly partition: number
+  readonly from: number
+  readonly to: number
+}
+
+/** Consecutive records. They are valid until the next piece is requested. */
+export interface Piece {
+  readonly partition: number
+  readonly records: Iterable<BatchRecord>
+}
+
+/** A source of records. */
+export interface Logs {
+  /** Returns null if there is no such topic. */
+  topic(name: string): Promise<Topic | null>
+  /** Returns the offsets from the first record at or after `fromMs`, if given, to the end. */
+  range(topic: Topic, partition: number, fromMs: number | null): Promise<Range>
+  read(topic: Topic, ranges: readonly Range[]): AsyncIterable<Piece>
+}
+
+const READ_BYTES = 4 * MiB
+const DECOMPRESSED_BYTES_MAX = 512 * MiB
+/** A command can wait longer for a store than a gateway's client. */
+const CALL_MS = 60_000
+
+/** Reads through the brokers. */
+export const brokerLogs = (client: Client, tools: RecordTools): Logs => ({
+  async topic(name) {
+    const [found] = (await client.metadata([name])).topics
+    if (found === undefined || found.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return null
+    return { id: found.topicId, name, partitions: (await client.layout(name)).leaders.length }
+  },
+  async range({ name: topic }, partition, fromMs) {
+    const offsetOf = (position: Position): Promise<number> =>
+      resolvePosition(client, { topic, partition }, position, 'committed')
+    const to = await offsetOf({ kind: 'end' })
+    const from = await offsetOf(
+      fromMs === null ? { kind: 'start' } : { kind: 'time', timeMs: fromMs },
+    )
+    return { partition, from, to }
+  },
+  async *read({ name: topic }, ranges) {
+    const starts = new Map(ranges.map(({ partition, from }) => [partition, from]))
+    const ends = new Map(ranges.map(({ partition, to }) => [partition, to]))
+    yield* fetchRecords(client, tools, { topic, starts, ends, isolation: 'committed' })
+    // The fetcher ends quietly after an interrupt, and a part must not pass for the whole.
+    client.stopped.throwIfAborted()
+  },
+})
+
+/** Reads the archive in a bucket. */
+export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
+  const archive = new ArchiveUpstream({ ...tools, cache: null })
+  const call = () => ({ signal, deadlineMs: tools.clock.monotonicMs() + CALL_MS })
+  const source = { ...tools, decompressedMax: DECOMPRESSED_BYTES_MAX }
+  function* recordsOf(parts: readonly Uint8Array[], { from, to }: Omit<Range, 'partition'>) {
+    for (const part of parts) {
+      for (let at = 0; at < part.length; at += batchLength(part, at)) {
+        for (const record of isControl(part, at) ? [] : readBatch(part, at, source)) {
+          if (record.offset >= from && record.offset < to) yield record
+        }
+      }
+    }
+  }
+  return {
+    topic: (name) => archive.topic(name, call()),
+    async range({ name: topic }, partition, fromMs) {
+      const { start, end } = await archive.bounds({ topic, partition }, call())
+      const from =
+        fromMs === null ? start : await archive.offsetAt({ topic, partition }, fromMs, call())
+      return { partition, from, to: end }
+    },
+    async *read({ name: topic }, ranges) {
+      for (const { partition, from: first, to } of ranges) {
+        for (let from = first; from < to;) {
+          const request = { from, bytesMax: READ_BYTES, waitMs: 0 }
+          const batches = await archive.read({ topic, partition }, request, call())
+          try {
+            yield { partition, records: recordsOf(batches.parts, { from, to }) }
+          } finally {
+            batches.release()
+          }
+          // Compaction may have removed the rest.
+          from = batches.nextOffset > from ? batches.nextOffset : to
+        }
+      }
+    },
+  }
+}
+
+/** Looks up schemas in the archived topic of the registry, which it reads at the first call. */
+export function archivedSchemas(
+  logs: Logs,
+  { crypto }: OpenTools,
+): (key: SchemaKey) => Promise<SchemaSource | null> {
+  const replay = async (): Promise<State> => {
+    const state = new (await import('../../schema/registry/state.ts')).State(crypto)
+    const topic = await logs.topic(SCHEMAS_TOPIC)
+    if (topic === null) return state
+    for await (const { records } of logs.read(topic, [await logs.range(topic, 0, null)])) {
+      for (const { key, value } of records) if (key !== null) state.apply({ key, value })
+    }
+    return state
+  }
+  let loading: Promise<State> | undefined
+  return async (key) => {
+    const state = await (loading ??= replay())
+    const stored = typeof key === 'number' ? state.ids.get(key) : state.named(key)
+    return stored === undefined ? null : state.sourceOf(stored.content)
+  }
+}

@@ -1,0 +1,72 @@
+// Runs a query and prints its result. DuckDB writes the machine formats to a file first, so a query
+// that fails prints nothing, and a result of any size needs little memory.
+import { createReadStream } from 'node:fs'
+import { join } from 'node:path'
+import pc from 'picocolors'
+import type { Io } from '../io.ts'
+import { tableLines, type Column } from '../table.ts'
+import { literal, type Engine } from './engine.ts'
+
+/** The formats of a result. The first is the default. */
+export const RESULT_FORMATS = ['table', 'csv', 'ndjson', 'parquet'] as const
+
+const COPY_OPTIONS = { csv: 'csv, HEADER', ndjson: 'json', parquet: 'parquet, COMPRESSION zstd' }
+/** The rows of a table are held in memory to align them. */
+const TABLE_ROWS_MAX = 10_000
+const PROGRESS_MS = 200
+
+/** Shows the progress of the running statement on a terminal. */
+export async function withProgress<Result>(
+  io: Io,
+  { connection }: Engine,
+  work: Promise<Result>,
+): Promise<Result> {
+  if (!io.err.isTerminal) return work
+  const timer = setInterval(() => {
+    const percent = Math.max(0, Math.floor(connection.progress.percentage))
+    void io.err.write(`\r\u001b[K${pc.dim(`querying, ${percent} %`)}`)
+  }, PROGRESS_MS)
+  try {
+    return await work
+  } finally {
+    clearInterval(timer)
+    await io.err.write('\r\u001b[K')
+  }
+}
+
+/** Values come from producers, and must not control the terminal. */
+const printable = (text: string): string =>
+  text.replaceAll(/\p{Cc}/gu, (code) => `\\x${code.charCodeAt(0).toString(16).padStart(2, '0')}`)
+
+/** Prints the result of `sql`. */
+export async function printResult(
+  io: Io,
+  engine: Engine,
+  sql: string,
+  format: (typeof RESULT_FORMATS)[number],
+): Promise<void> {
+  if (format !== 'table') {
+    const path = join(engine.folder, 'result')
+    const copy = `COPY (FROM (${sql}\n)) TO ${literal(path)} (FORMAT ${COPY_OPTIONS[format]})`
+    await withProgress(io, engine, engine.rows(copy))
+    for await (const chunk of createReadStream(path)) await io.out.write(chunk as Uint8Array)
+    return
+  }
+  const reading = engine.connection.runAndReadAll(`FROM (${sql}\n) LIMIT ${TABLE_ROWS_MAX + 1}`)
+  const result = await withProgress(io, engine, reading)
+  const columns = result.columnNames().map((name, at): Column => {
+    const isNumber = /^(U?[A-Z]*INT(EGER)?|FLOAT|DOUBLE|DECIMAL\(.*\))$/.test(
+      String(result.columnType(at)),
+    )
+    return { title: printable(name), align: isNumber ? 'right' : 'left' }
+  })
+  const rows = result.getRows()
+  const cells = rows
+    .slice(0, TABLE_ROWS_MAX)
+    .map((row) => row.map((value) => printable(String(value ?? 'NULL'))))
+  await io.out.write(
+    `${tableLines(columns, cells, io.out.isTerminal ? pc.bold : String).join('\n')}\n`,
+  )
+  if (rows.length <= TABLE_ROWS_MAX) return
+  await io.err.write(`note: these are the first ${TABLE_ROWS_MAX} rows; --format csv prints all\n`)
+}

@@ -1,0 +1,194 @@
+// `produce --schema`, `consume --decode`, `query` and Parquet exports, against a real broker with
+// its threads and a directory as its bucket. The last test stops the broker.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { services as wired } from '../../src/cli/wiring.ts'
+import { readTable } from '../../src/iceberg/reader.ts'
+import { startBroker, type RunningBroker } from '../../src/main.ts'
+import { runCli } from '../cli/harness.ts'
+import type { Http } from '../edge/cluster/stage.ts'
+import { VALIDATED, order, register, send } from './support.ts'
+
+const services = wired as Required<typeof wired>
+vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 })
+const PATIENT = { timeout: 150_000, interval: 200 }
+const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+const folder = mkdtempSync(join(tmpdir(), 'stratalog-payloads-'))
+const store = pathToFileURL(join(folder, 'bucket')).href
+let broker: RunningBroker
+
+const url = (): string => `http://127.0.0.1:${broker.http.port}`
+const http: Http = (path, init) => fetch(url() + path, init)
+const brokers = (): string[] => ['--bootstrap', `127.0.0.1:${broker.kafka.port}`, '--url', url()]
+const cli = (words: string[], input = '') =>
+  runCli([...words, ...brokers()], { input: [input], services })
+
+async function csv(sql: string, flags = brokers()): Promise<string[]> {
+  const { code, out, err } = await runCli(['query', sql, '--format', 'csv', ...flags], { services })
+  expect([code, err]).toEqual([0, ''])
+  return out.trimEnd().split('\n').slice(1)
+}
+
+async function create(name: string, settings: object): Promise<string> {
+  const created = await send(
+    http,
+    `/v1/topics/${name}`,
+    { partitions: 2, settings },
+    { method: 'PUT' },
+  )
+  expect(created).toMatchObject({ status: 201 })
+  return created['id'] as string
+}
+
+async function post(topic: string, records: object[]): Promise<void> {
+  expect(await send(http, `/v1/topics/${topic}/records`, records)).toMatchObject({ status: 200 })
+}
+
+beforeAll(async () => {
+  const settings = { 'tier.check.interval.ms': '100', 'tier.snapshot.interval.ms': '100' }
+  broker = await startBroker({
+    dataDir: join(folder, 'data'),
+    store,
+    settings,
+    kafka: { host: '127.0.0.1', port: 0 },
+    http: { host: '127.0.0.1', port: 0 },
+  })
+})
+afterAll(async () => {
+  await broker.close()
+  rmSync(folder, { recursive: true })
+})
+
+test('the command line encodes, the broker validates, and the command line decodes', async () => {
+  await create('orders', { ...VALIDATED, ...TIERED })
+  await register(http, 'base', order())
+  const references = [{ name: 'shop.Order', subject: 'base', version: 1 }]
+  const schema = JSON.stringify({
+    type: 'record',
+    name: 'Sale',
+    fields: [{ name: 'sold', type: 'shop.Order' }],
+  })
+  await send(http, '/subjects/orders-value/versions', { schema, references })
+  await runCli([
+    'topic',
+    'alter',
+    '_schemas',
+    '--config',
+    'tier.upload.max.lag.ms=1000',
+    ...brokers().slice(0, 2),
+  ])
+  const line = '{"sold":{"id":9007199254740993}}\n'
+  expect(
+    await cli(['produce', 'orders', '--schema', 'latest'], `${line}{"sold":{}}\n`),
+  ).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("record 2: the value's field sold.id is missing") as string,
+  })
+  expect((await cli(['produce', 'orders'], line)).err).toMatch(/no schema id.*INVALID_RECORD/)
+  expect(await cli(['consume', 'orders', '--decode', '--until-end'])).toMatchObject({ out: line })
+  expect(await csv('SELECT sold.id FROM orders')).toEqual(['9007199254740993'])
+})
+
+test('the fields of JSON values are columns, and every record is a row', async () => {
+  await create('web.clicks', TIERED)
+  await post('web.clicks', [
+    {
+      key: 'a',
+      value: { page: '/', ms: 1, user: { name: 'ada' }, value: 7, Page: 1 },
+      timestamp: '2020-01-01T10:00:00Z',
+    },
+    { value: '{"page":"/b","ms":2.5,"id":-9007199254740993}', timestamp: '2020-01-02T10:00:00Z' },
+    { value: { page: '\u001b[2J', ms: 3 }, timestamp: '2020-01-01T23:59:59.999Z' },
+    ...[null, 'text', { base64: '/w==' }].map((value) => ({ key: 'b', value })),
+  ])
+  const from = 'FROM "web.clicks"'
+  expect(
+    await csv(`SELECT count(*), sum(ms), max(id), max("user".name), sum(value) ${from}`),
+  ).toEqual(['6,6.5,-9007199254740993,ada,7'])
+  expect(await csv(`SELECT count(kafka_value), hex(max(kafka_bytes)) ${from};`)).toEqual(['4,FF'])
+  const day = `SELECT page, ms ${from} WHERE kafka_timestamp::DATE = '2020-01-01' ORDER BY ms DESC`
+  expect((await cli(['query', day])).out).toBe('page     ms\n\\x1b[2J   3\n/         1\n')
+  expect(await csv(`SELECT page ${from} WHERE kafka_timestamp::DATE = '2019-01-01'`)).toEqual([])
+  expect((await cli(['query', `SELECT min(id) AS id ${from}`, '--format', 'ndjson'])).out).toBe(
+    '{"id":-9007199254740993}\n',
+  )
+  const file = join(folder, 'out.parquet')
+  writeFileSync(file, (await cli(['query', day, '--format', 'parquet'])).bytes)
+  expect(await csv(`SELECT count(*) FROM '${file}' JOIN "web.clicks" USING (page)`)).toEqual(['2'])
+  expect(await cli(['query', 'FROM nothing'])).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('nothing') as string,
+  })
+  expect(await cli(['query', 'SELEC 1'])).toMatchObject({ code: 2 })
+})
+
+test('an export in Parquet holds every record', async () => {
+  const file = join(folder, 'export.parquet')
+  const exported = async (path: string, select: string): Promise<string[]> => {
+    writeFileSync(
+      file,
+      new Uint8Array(await (await http(`/v1/archive/${path}format=parquet`)).arrayBuffer()),
+    )
+    return csv(`SELECT ${select} FROM '${file}'`)
+  }
+  expect(await exported('web.clicks?', 'count(*), count(value), hex(max(kafka_bytes))')).toEqual([
+    '6,4,FF',
+  ])
+  expect(await exported('web.clicks?to=5&', 'count(*)')).toEqual(['0'])
+  expect(await exported('orders?decode=true&', "value->>'$.sold.id'")).toEqual(['9007199254740993'])
+  await create('large', {})
+  await post(
+    'large',
+    Array.from({ length: 100 }, (_, n) => ({ value: String(n).padEnd(100_000, ' ') })),
+  )
+  expect(await exported('large?', 'count(*), sum(value::INT)')).toEqual(['100,4950'])
+})
+
+test('a query joins an Iceberg table to the later records, and then needs no broker', async () => {
+  const iceberg = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+  const id = await create('sales', { ...VALIDATED, ...iceberg, 'retention.ms': '-1' })
+  const items = (field: object) => ({
+    name: 'items',
+    type: { type: 'array', items: { type: 'record', name: 'Item', fields: [field] } },
+  })
+  await register(http, 'sales-value', order(items({ name: 'n', type: 'int' })))
+  await post(
+    'sales',
+    [1, 2].map((n) => ({ value: { id: n, items: [{ n }] }, timestamp: `2020-01-0${n}T00:00:00Z` })),
+  )
+  const bucket = await (await services.tier()).openStore(store)
+  await expect.poll(async () => (await readTable(bucket, id))?.files.length, PATIENT).toBe(2)
+  const [first] = (await readTable(bucket, id))?.files.filter(({ day }) => day === 18_262) ?? []
+  await bucket.close()
+  const alter = ['topic', 'alter', 'sales', '--config', 'iceberg.commit.interval.ms=86400000']
+  expect(await runCli([...alter, ...brokers().slice(0, 2)])).toMatchObject({ code: 0 })
+  await register(
+    http,
+    'sales-value',
+    order(items({ name: 'amount', type: 'long', aliases: ['n'] })),
+  )
+  await post('sales', [{ value: { id: 3, items: [{ amount: 3 }] } }])
+  const sql = 'SELECT id, items[1].amount FROM sales ORDER BY id'
+  expect(await csv(sql, ['--store', store, ...brokers()])).toEqual(['1,1', '2,2', '3,3'])
+  const count = (topic: string) =>
+    runCli(['query', `SELECT count(${topic})`, '--format', 'csv', '--store', store], { services })
+  await expect
+    .poll(async () => (await count('sold) FROM (FROM orders')).out, PATIENT)
+    .toMatch(/\n1\n/)
+  await expect
+    .poll(async () => (await count('*) FROM (FROM "web.clicks"')).out, PATIENT)
+    .toMatch(/\n6\n/)
+  await broker.close()
+  // Another day's file is not even opened.
+  rmSync(join(folder, 'bucket', first?.key ?? ''))
+  expect(
+    await csv("SELECT id FROM sales WHERE kafka_timestamp::DATE = '2020-01-02'", [
+      '--store',
+      store,
+    ]),
+  ).toEqual(['2'])
+  expect(await csv('SELECT sold.id FROM orders', ['--store', store])).toEqual(['9007199254740993'])
+})

@@ -1,0 +1,12 @@
+// Runs schema tasks on the calling thread, so that a simulation stays deterministic.
+import type { RunTasks } from '../../src/broker/payloads/tasks.ts'
+import { PayloadWorker } from '../../src/broker/payloads/worker.ts'
+import type { RecordTools } from '../../src/record/section.ts'
+
+/** Returns one worker. It clones tasks and outcomes, as a thread's messages do. */
+export function inProcessTasks(tools: RecordTools): { readonly run: RunTasks } {
+  const worker = new PayloadWorker(tools)
+  const run: RunTasks = (tasks, views) =>
+    Promise.resolve({ result: structuredClone(worker.runEach(structuredClone(tasks), views)) })
+  return { run }
+}
