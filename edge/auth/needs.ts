@@ -3,7 +3,12 @@
 // They never override one that denies.
 import { SCHEMAS_TOPIC } from '../../src/cluster/topic-name.ts'
 import type { SubjectNeed } from '../../src/ports/gateway/schemas.ts'
-import { CLUSTER_NAME, Operation, ResourceType, SUBJECT_PREFIX } from '../../src/security/acl/acl.ts'
+import {
+  CLUSTER_NAME,
+  Operation,
+  ResourceType,
+  SUBJECT_PREFIX,
+} from '../../src/security/acl/acl.ts'
 import type { Authorizer, Subject } from '../../src/security/acl/authorizer.ts'
 import type { Attempt } from '../../src/security/acl/denial-log.ts'
 import { ACTIONS, isGranted, type Action, type Grant, type Principal } from './permissions.ts'

@@ -31,36 +31,69 @@ export function forRegistry({ req }: Context, problem: Problem): Problem {
 
 function clientOf(context: Context): RegistryClient {
   const caller = callerOf(context)
-  const grants = context.req.header(GRANTS)?.split(',').flatMap((text) => parseGrant(text) ?? []) ?? null
-  const holder = { principal: { name: '', user: '', mechanism: '', grants }, identity: { principal: '', host: '' } }
+  const grants =
+    context.req
+      .header(GRANTS)
+      ?.split(',')
+      .flatMap((text) => parseGrant(text) ?? []) ?? null
+  const holder = {
+    principal: { name: '', user: '', mechanism: '', grants },
+    identity: { principal: '', host: '' },
+  }
   return {
-    may: (need, subject) => hasRight(null, holder, need, subject) && caller?.may(need, subject) !== false,
+    may: (need, subject) =>
+      hasRight(null, holder, need, subject) && caller?.may(need, subject) !== false,
     check(need, subject) {
       caller?.check(need, subject)
       if (!hasRight(null, holder, need, subject)) throw forbidden(phraseOf(need))
     },
-    changed: async (subject, detail) => caller?.changed(`Topic:${SUBJECT_PREFIX}${subject}`, detail),
+    changed: async (subject, detail) =>
+      caller?.changed(`Topic:${SUBJECT_PREFIX}${subject}`, detail),
   }
 }
 
 /** Handles `route`, which is a method and a path pattern. */
-export async function handleRegistry(deps: GatewayDeps, context: Context, route: string): Promise<Response> {
+export async function handleRegistry(
+  deps: GatewayDeps,
+  context: Context,
+  route: string,
+): Promise<Response> {
   const { req } = context
   const body = route.startsWith('P') ? await readBody(context, { ...deps, ...deps.limits }) : null
   if (deps.registry === undefined) return forward(deps, context, body)
   const { subject = '', version, id, guid } = req.param() as Record<string, string | undefined>
   const item = version ?? id ?? guid ?? ''
-  const request = { route, subject, item, query: req.queries(), body: body ? new TextDecoder().decode(body) : '' }
+  const request = {
+    route,
+    subject,
+    item,
+    query: req.queries(),
+    body: body ? new TextDecoder().decode(body) : '',
+  }
   const { code, text } = await deps.registry.serve(request, clientOf(context))
-  if (code === 0) return context.body(text, 200, { 'content-type': REGISTRY_TYPE, 'cache-control': 'no-store' })
+  if (code === 0)
+    return context.body(text, 200, { 'content-type': REGISTRY_TYPE, 'cache-control': 'no-store' })
   const status = Number(String(code).slice(0, 3)) as Problem['status']
   const title = 'Refused by the schema registry'
-  throw new ProblemError({ status, type: 'registry', title, detail: text, extensions: { error_code: code } })
+  throw new ProblemError({
+    status,
+    type: 'registry',
+    title,
+    detail: text,
+    extensions: { error_code: code },
+  })
 }
 
-async function forward({ forwarder, clock }: GatewayDeps, context: Context, body: Uint8Array | null): Promise<Response> {
+async function forward(
+  { forwarder, clock }: GatewayDeps,
+  context: Context,
+  body: Uint8Array | null,
+): Promise<Response> {
   if (forwarder === undefined) {
-    throw new OperatingError('retry', 'The schema registry needs a broker: start the gateway with --brokers')
+    throw new OperatingError(
+      'retry',
+      'The schema registry needs a broker: start the gateway with --brokers',
+    )
   }
   const method = context.req.method.replace('HEAD', 'GET') as BrokerRequest['method']
   const caller = callerOf(context)
@@ -71,13 +104,17 @@ async function forward({ forwarder, clock }: GatewayDeps, context: Context, body
     .send({
       method,
       path: `${pathname}?${searchParams}`,
-      headers: { ...assertionOf(context, '*'), ...(grants && { [GRANTS]: grants.map(grantText).join() || 'none' }) },
+      headers: {
+        ...assertionOf(context, '*'),
+        ...(grants && { [GRANTS]: grants.map(grantText).join() || 'none' }),
+      },
       ...(body && { type: REGISTRY_TYPE, body, isIdempotent: true }),
       call: body ? {} : callOf(context, clock),
     })
     .catch((error: unknown) => {
       throw passedOn(error, 'a schema registry')
     })
-  if (response.headers.get('content-type') !== REGISTRY_TYPE) throw invalidResponse(method !== 'GET')
+  if (response.headers.get('content-type') !== REGISTRY_TYPE)
+    throw invalidResponse(method !== 'GET')
   return toResponse(response)
 }

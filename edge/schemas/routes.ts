@@ -53,9 +53,9 @@ const OPERATIONS: readonly (readonly [string, string, string?])[] = [
     [`PUT /${kind}`, `Set the global ${kind}`, kind === 'mode' ? 'force' : ''],
     [`GET /${kind}/{subject}`, `Read the ${kind} of a subject`, 'defaultToGlobal'],
     [`PUT /${kind}/{subject}`, `Set the ${kind} of a subject`, kind === 'mode' ? 'force' : ''],
+    [`DELETE /${kind}`, `Reset the global ${kind}`],
     [`DELETE /${kind}/{subject}`, `Reset the ${kind} of a subject`],
   ]),
-  ['DELETE /config', 'Reset the global config'],
 ]
 
 const parameterOf = (name: string): Parameter => {
@@ -74,7 +74,9 @@ export const schemaRoutes = (deps: GatewayDeps): Route[] =>
       summary: `${summary} (schema registry)`,
       parameters: (parameters.match(/\w+/g) ?? []).map(parameterOf),
       ...(method.startsWith('P') && { body: { [REGISTRY_TYPE]: { type: 'object' } } }),
-      responses: { 200: { description: "As in Confluent's API", content: { [REGISTRY_TYPE]: {} } } },
+      responses: {
+        200: { description: "As in Confluent's API", content: { [REGISTRY_TYPE]: {} } },
+      },
       handle: (context) => handleRegistry(deps, context, route),
     }
   })

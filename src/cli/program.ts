@@ -41,6 +41,7 @@ const loaders: Readonly<Record<string, Loader>> = {
   },
   topic: async (io) => (await import('./commands/topic.ts')).topicCommand(io),
   table: async (io) => (await import('./commands/table/table.ts')).tableCommand(io),
+  schema: async (io) => (await import('./commands/schema/schema.ts')).schemaCommand(io),
   cluster: async (io) => (await import('./commands/cluster/cluster.ts')).clusterCommand(io),
   doctor: async (io) => (await import('./commands/doctor.ts')).doctorCommand(io),
   group: async (io) => (await import('./commands/group.ts')).groupCommand(io),

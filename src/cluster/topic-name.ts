@@ -31,7 +31,8 @@ interface Configured {
 
 /** Whether a topic holds the built-in schema registry. */
 export const isRegistryTopic = (topic: Configured | undefined): boolean =>
-  topic?.name === SCHEMAS_TOPIC && topic.configs.get(REGISTRY_SETTING)?.trim().toLowerCase() === 'true'
+  topic?.name === SCHEMAS_TOPIC &&
+  topic.configs.get(REGISTRY_SETTING)?.trim().toLowerCase() === 'true'
 
 type TopicRole = 'coordinator' | 'receipts' | 'audit'
 

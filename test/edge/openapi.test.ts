@@ -1,4 +1,4 @@
-// Tests that the OpenAPI document lists exactly the gateway's /v1 routes.
+// Tests that the OpenAPI document lists exactly the gateway's /v1 routes and the registry's.
 import { expect, test } from 'vitest'
 import { jsonOf, openGateway } from './support.ts'
 
@@ -19,7 +19,7 @@ test('/openapi.json has all paths, with their parameters', async () => {
   )
   const served = app.routes
     .map(({ method, path }) => `${method} ${path.replaceAll(/:(\w+)(?:\{.*)?/g, '{$1}')}`)
-    .filter((route) => / \/v1\/(?!stream\/)/.test(route))
+    .filter((route) => / \/(v1\/(?!stream\/)|subjects|schemas|compat|con|mode)/.test(route))
   const stream = /^\w+ \/v1\/stream\//
   expect(documented.filter((route) => !stream.test(route)).sort()).toEqual(served.sort())
   for (const [path, methods] of Object.entries(document.paths)) {

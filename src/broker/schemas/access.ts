@@ -28,29 +28,49 @@ function checkRights(request: RegistryRequest, client: RegistryClient): void {
   const { route, subject, body } = request
   const need = needOf(route)
   if (subject !== '' || need !== 'readSubject') client.check(need, subject)
-  if (body.length > BODY_LENGTH_MAX) refuse('TOO_LARGE', `The request is too large: the limit is ${BODY_LENGTH_MAX} characters.`)
+  if (body.length > BODY_LENGTH_MAX)
+    refuse('TOO_LARGE', `The request is too large: the limit is ${BODY_LENGTH_MAX} characters.`)
   if (!route.startsWith('POST')) return
   const json = bodyOf(request)
   // Ids are global, so choosing one concerns every subject.
   if (route === REGISTER && isPositive(json['id'])) client.check('alterSubject', '')
   const content = contentOf(json)
   const references = typeof content === 'string' ? [] : content.references
-  for (const name of new Set(references.map((at) => at.subject))) client.check('readSubject', subjectOf(name))
+  for (const name of new Set(references.map((at) => at.subject)))
+    client.check('readSubject', subjectOf(name))
 }
 
 /** Returns the page of a list that the client may see. */
-async function pageOf(request: RegistryRequest, text: string, client: RegistryClient, call: Call): Promise<string> {
+async function pageOf(
+  request: RegistryRequest,
+  text: string,
+  client: RegistryClient,
+  call: Call,
+): Promise<string> {
   const { route, query } = request
-  const visible = (JSON.parse(text) as (number | string | { subject: string; version: number })[]).filter(
-    (item) => typeof item === 'number' || client.may('readSubject', typeof item === 'string' ? item : item.subject),
+  const visible = (
+    JSON.parse(text) as (number | string | { subject: string; version: number })[]
+  ).filter(
+    (item) =>
+      typeof item === 'number' ||
+      client.may('readSubject', typeof item === 'string' ? item : item.subject),
   )
-  const [offset = 0, limit = 0] = ['offset', 'limit'].map((name) => Math.max(0, Number(query[name]?.[0]) || 0))
+  const [offset = 0, limit = 0] = ['offset', 'limit'].map((name) =>
+    Math.max(0, Number(query[name]?.[0]) || 0),
+  )
   const page = visible.slice(offset, limit === 0 ? undefined : offset + limit)
   if (route !== 'GET /schemas') return JSON.stringify(page)
   const texts = []
   let length = 0
-  for (const { subject, version } of page.slice(0, SCHEMAS_MAX).filter((item) => typeof item === 'object')) {
-    const reply = await call({ ...request, route: 'GET /subjects/{subject}/versions/{version}', subject, item: String(version) })
+  for (const { subject, version } of page
+    .slice(0, SCHEMAS_MAX)
+    .filter((item) => typeof item === 'object')) {
+    const reply = await call({
+      ...request,
+      route: 'GET /subjects/{subject}/versions/{version}',
+      subject,
+      item: String(version),
+    })
     if (reply.code === 0) texts.push(reply.text)
     length += reply.text.length
     if (length > PAGE_LENGTH_MAX) refuse('TOO_LARGE', 'The page is too large: set a lower limit.')
@@ -65,15 +85,23 @@ function detailOf({ route, item, query }: RegistryRequest, text: string): string
 }
 
 /** See the SchemaRegistry port. `call` runs a request on the leader. */
-export async function serveClient(given: RegistryRequest, client: RegistryClient, call: Call): Promise<Pick<Reply, 'code' | 'text'>> {
+export async function serveClient(
+  given: RegistryRequest,
+  client: RegistryClient,
+  call: Call,
+): Promise<Pick<Reply, 'code' | 'text'>> {
   try {
     const { route } = given
-    const request = { ...given, subject: route.includes('{subject}') ? subjectOf(given.subject) : '' }
+    const request = {
+      ...given,
+      subject: route.includes('{subject}') ? subjectOf(given.subject) : '',
+    }
     checkRights(request, client)
     const reply = await call(request)
     const { code, text, owners } = reply
     const [owner] = owners
-    if (owner !== undefined && !owners.some((name) => client.may('readSubject', name))) client.check('readSubject', owner)
+    if (owner !== undefined && !owners.some((name) => client.may('readSubject', name)))
+      client.check('readSubject', owner)
     if (reply.isChange) await client.changed(request.subject, detailOf(request, text))
     if (code !== 0) return reply
     if (LISTS.test(route)) return { code, text: await pageOf(request, text, client, call) }

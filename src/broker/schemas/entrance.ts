@@ -1,6 +1,6 @@
 // The schema registry's ports on a broker. It loads the service with the first request, or once the
 // registry's topic exists, so a cluster without schemas pays nothing for them.
-import { REGISTRY_OWNED } from '../../cluster/decide/registry-topic.ts'
+import { REGISTRY_OWNED } from '../../cluster/decide/internal-topics.ts'
 import { SCHEMAS_TOPIC, isRegistryTopic } from '../../cluster/topic-name.ts'
 import type { SchemaRegistry, Schemas } from '../../ports/gateway/schemas.ts'
 import type { AppendCheck } from '../append/admission.ts'
@@ -59,6 +59,8 @@ export function schemaRegistry(deps: loaded.SchemaServiceDeps): BrokerSchemas {
     bySubject: async (subject, version) =>
       (await service()).find('SOURCE {subject}', { subject, item: String(version ?? 'latest') }),
     subjectsOf: async (id) =>
-      (await (await service()).find<string[]>('GET /schemas/ids/{id}/subjects', { item: String(id) })) ?? [],
+      (await (
+        await service()
+      ).find<string[]>('GET /schemas/ids/{id}/subjects', { item: String(id) })) ?? [],
   }
 }

@@ -37,7 +37,9 @@ const FOREIGN: Reply = {
   isChange: false,
 }
 
-const encode = (value: unknown): { json: Uint8Array } => ({ json: new TextEncoder().encode(JSON.stringify(value)) })
+const encode = (value: unknown): { json: Uint8Array } => ({
+  json: new TextEncoder().encode(JSON.stringify(value)),
+})
 const decode = (json: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(json))
 
 const unavailable = (code: number): KafkaError =>
@@ -90,7 +92,11 @@ export class SchemaService {
 
   #registry(append: RegistryPorts['append']): Registry {
     const { crypto, clock } = this.#deps.ports
-    return new Registry({ crypto, append, pause: () => new Promise((resolve) => clock.turn(resolve)) })
+    return new Registry({
+      crypto,
+      append,
+      pause: () => new Promise((resolve) => clock.turn(resolve)),
+    })
   }
 
   #lead(writer: Writer): Leading {
@@ -122,11 +128,15 @@ export class SchemaService {
     if (!isRegistryTopic(topic())) return FOREIGN
     const { route } = request
     const isQuery = /^(GET|SOURCE|POST \/compatibility)|^POST \/subjects\/\{subject\}$/.test(route)
-    return log.route({ topic: SCHEMAS_TOPIC, partition: 0 }, {}, {
-      kind: isQuery ? 'query' : route.startsWith('DELETE') ? 'write' : 'idempotent write',
-      local: () => this.#here(request),
-      remote: async (send) => decode((await send(CALL_REGISTRY, encode(request))).json) as Reply,
-    })
+    return log.route(
+      { topic: SCHEMAS_TOPIC, partition: 0 },
+      {},
+      {
+        kind: isQuery ? 'query' : route.startsWith('DELETE') ? 'write' : 'idempotent write',
+        local: () => this.#here(request),
+        remote: async (send) => decode((await send(CALL_REGISTRY, encode(request))).json) as Reply,
+      },
+    )
   }
 
   async #here(request: RegistryRequest): Promise<Reply> {
@@ -137,11 +147,15 @@ export class SchemaService {
     const { registry, writer } = leading
     const reply = await registry.run(request)
     // An id never changes its schema, so even a replaced leader may serve it.
-    const isSettled = reply.isChange || (reply.code === 0 && reply.owners.length > 0 && request.route.endsWith('}'))
+    const isSettled =
+      reply.isChange || (reply.code === 0 && reply.owners.length > 0 && request.route.endsWith('}'))
     const code = await (isSettled ? writer.durable() : writer.confirmed())
     if (code === ErrorCode.NONE) return reply
     if (!reply.isChange) throw unavailable(code)
-    throw new OperatingError('fenced', 'The schema registry lost its leader, but may have applied the request')
+    throw new OperatingError(
+      'fenced',
+      'The schema registry lost its leader, but may have applied the request',
+    )
   }
 
   async #createTopic(): Promise<void> {

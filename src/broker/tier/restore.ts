@@ -285,7 +285,10 @@ async function restorePartitions(
   // registry needs its offset gap in any case, or it would issue the lost ids again.
   const kept = new Set(
     wanted
-      .filter(({ topic, partition }) => isRegistryTopic(topic) || found.has(keyOf(topic.id, partition.index)))
+      .filter(
+        ({ topic, partition }) =>
+          isRegistryTopic(topic) || found.has(keyOf(topic.id, partition.index)),
+      )
       .map(({ topic }) => topic.id),
   )
   const missing = wanted.filter(

@@ -12,9 +12,8 @@ import type { ConfigOwner, MetadataRecord } from '../records.ts'
 import { scopedId, scopedNames, type Scope } from '../scopes.ts'
 import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
 import { hasLevel } from './features.ts'
-import { withPinnedSettings } from './internal-topics.ts'
-import { registryRecords } from './registry-topic.ts'
 import { icebergRecords } from './iceberg.ts'
+import { registryRecords, withPinnedSettings } from './internal-topics.ts'
 import { tableRecords } from './tables.ts'
 
 /** Kafka's codes for config resource types. */
@@ -313,7 +312,9 @@ export const alterConfigs = (
     const name = change.resourceName
     const partitions = image.topicByName(name)?.partitions.size ?? 0
     const ofRegistry =
-      target.owner === 'topic' ? registryRecords(current, policy, { name, configs: next, partitions }) : []
+      target.owner === 'topic'
+        ? registryRecords(current, policy, { name, configs: next, partitions })
+        : []
     if ('code' in ofRegistry) return ofRegistry
     const ofIceberg =
       target.owner === 'topic' ? icebergRecords(current, policy, change.resourceName, next) : []

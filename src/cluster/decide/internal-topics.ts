@@ -3,9 +3,16 @@
 // that decides what an acknowledgement means. An administrator can still set another value.
 //
 // The values are stored as overrides, so brokers of every version and with any defaults agree.
-import type { ControllerPolicy } from '../decision.ts'
+//
+// A cluster may already have a `_schemas` that another registry writes, so that name alone means
+// nothing. The topic belongs to the brokers only while it has `schema.registry.enable`.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
 import type { ClusterImage, ConfigMap } from '../image.ts'
-import { isInternalTopic, isRegistryTopic, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../topic-name.ts'
+import type { MetadataRecord } from '../records.ts'
+import { REGISTRY_SETTING, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../topic-name.ts'
+import { TRANSACTIONS_TOPIC, isInternalTopic, isRegistryTopic } from '../topic-name.ts'
+import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
 
 /** Adds the overrides that topic `name` must have. Returns `configs` itself if none is missing. */
 export function withPinnedSettings(
@@ -36,4 +43,29 @@ export function withPinnedSettings(
     ...configs,
   ])
   return pinned.size === configs.size ? configs : pinned
+}
+
+/** The outcome of an attempt to write, delete or grow the registry's topic. */
+export const REGISTRY_OWNED: Outcome = errorOutcome(
+  ErrorCode.INVALID_TOPIC_EXCEPTION,
+  `${SCHEMAS_TOPIC} holds the built-in schema registry; set ${REGISTRY_SETTING}=false to release it.`,
+)
+
+/** Returns the records that must precede a topic's new settings, or the reason to refuse them. */
+export function registryRecords(
+  image: ClusterImage,
+  policy: ControllerPolicy,
+  { name, configs, partitions }: { name: string; configs: ConfigMap; partitions: number },
+): MetadataRecord[] | Outcome {
+  if (!isRegistryTopic({ name: SCHEMAS_TOPIC, configs })) return []
+  const isPlain =
+    configs.get('cleanup.policy')?.trim() === 'compact' && !policy.replication(configs).table
+  if (name !== SCHEMAS_TOPIC || partitions !== 1 || !isPlain) {
+    const needs = `the topic ${SCHEMAS_TOPIC} with one partition and cleanup.policy=compact`
+    return errorOutcome(ErrorCode.INVALID_CONFIG, `${REGISTRY_SETTING} needs ${needs}.`)
+  }
+  if (hasLevel(image, TABLE_FEATURE.level)) return []
+  const fault = firstUseFault(image, TABLE_FEATURE, policy.cluster().finalizesFeatures)
+  if (fault === null) return [TABLE_FEATURE]
+  return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, `Cannot start the schema registry: ${fault}.`)
 }

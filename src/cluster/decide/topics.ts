@@ -20,9 +20,8 @@ import {
   validateTopicName,
 } from '../topic-name.ts'
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
-import { withPinnedSettings } from './internal-topics.ts'
+import { REGISTRY_OWNED, registryRecords, withPinnedSettings } from './internal-topics.ts'
 import { movableOf } from './movable.ts'
-import { REGISTRY_OWNED, registryRecords } from './registry-topic.ts'
 import { icebergRecords, icebergRemovalRecords } from './iceberg.ts'
 import { tableRecords, unmarkRecords } from './tables.ts'
 

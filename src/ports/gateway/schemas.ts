@@ -74,5 +74,8 @@ export interface RegistryClient {
 /** Serves Confluent's REST API on any broker. */
 export interface SchemaRegistry {
   /** Resolves with the code 0 and the body, or with Confluent's error code and its message. */
-  serve(request: RegistryRequest, client: RegistryClient): Promise<{ readonly code: number; readonly text: string }>
+  serve(
+    request: RegistryRequest,
+    client: RegistryClient,
+  ): Promise<{ readonly code: number; readonly text: string }>
 }

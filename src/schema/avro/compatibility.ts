@@ -15,7 +15,9 @@ const PROMOTIONS: Readonly<Record<string, readonly string[]>> = {
 const simple = (name: string): string => name.slice(name.lastIndexOf('.') + 1)
 
 const describe = (type: AvroType): string =>
-  type.kind === 'union' ? `[${type.branches.slice(0, 10).map(branchName).join(', ')}]` : branchName(type)
+  type.kind === 'union'
+    ? `[${type.branches.slice(0, 10).map(branchName).join(', ')}]`
+    : branchName(type)
 
 /** Whether the types match, whatever they contain. */
 function matches(reader: AvroType, writer: AvroType): boolean {
@@ -37,7 +39,9 @@ export function compareAvro(readerRoot: AvroType, writerRoot: AvroType, sides: S
     const branches = declared.kind === 'union' ? declared.branches : [declared]
     findings.spend(1 + (branches.length >> 3))
     const reader =
-      branches.find((type) => type.kind === writer.kind && branchName(type) === branchName(writer)) ??
+      branches.find(
+        (type) => type.kind === writer.kind && branchName(type) === branchName(writer),
+      ) ??
       branches.find((type) => {
         findings.spend('aliases' in type ? 1 + type.aliases.length : 1)
         return matches(type, writer)
@@ -70,7 +74,10 @@ export function compareAvro(readerRoot: AvroType, writerRoot: AvroType, sides: S
         const at = pathTo(path, field.name)
         if (source !== undefined) work.push([field.type, source.type, at])
         else if (!('default' in field)) {
-          findings.add(at, `is missing in ${sides.writer}, and has no valid default in ${sides.reader}`)
+          findings.add(
+            at,
+            `is missing in ${sides.writer}, and has no valid default in ${sides.reader}`,
+          )
         }
       }
     }

@@ -16,10 +16,13 @@ const textOf = (tree: Tree | undefined): string | null =>
 export function printAvro(text: string, isNormal: boolean): string {
   const object = (members: Map<string, Tree>, first: readonly string[]): string => {
     const aliases = members.get('aliases')
-    if (isNormal && Array.isArray(aliases)) aliases.sort((a, b) => byText(printTree(a), printTree(b)))
+    if (isNormal && Array.isArray(aliases))
+      aliases.sort((a, b) => byText(printTree(a), printTree(b)))
     const rest = [...members.keys()].filter((key) => !first.includes(key))
     const keys = [...first.filter((key) => members.has(key)), ...(isNormal ? rest.sort() : rest)]
-    const texts = keys.map((key) => `${JSON.stringify(key)}:${printTree(members.get(key) ?? '', isNormal)}`)
+    const texts = keys.map(
+      (key) => `${JSON.stringify(key)}:${printTree(members.get(key) ?? '', isNormal)}`,
+    )
     return `{${texts.join()}}`
   }
   const field = (members: Map<string, Tree>, namespace: string): string => {
@@ -40,7 +43,10 @@ export function printAvro(text: string, isNormal: boolean): string {
     const inner = { array: 'items', map: 'values' }[kind]
     if (typeof inner === 'string') tree.set(inner, type(tree.get(inner) ?? '', enclosing))
     if (!['record', 'error', 'enum', 'fixed'].includes(kind)) return object(tree, FIRST.type)
-    const name = qualified(textOf(tree.get('name')) ?? '', textOf(tree.get('namespace')) ?? enclosing)
+    const name = qualified(
+      textOf(tree.get('name')) ?? '',
+      textOf(tree.get('namespace')) ?? enclosing,
+    )
     const namespace = namespaceOf(name)
     tree.set('name', JSON.stringify(name.slice(name.lastIndexOf('.') + 1)))
     if (namespace === enclosing) tree.delete('namespace')

@@ -22,9 +22,19 @@ const FIXED: Readonly<Record<string, readonly string[]>> = {
   any: ['not', 'if', 'then', 'else', '$dynamicRef', '$recursiveRef'],
   string: ['pattern'],
   array: ['contains', 'minContains', 'maxContains', 'unevaluatedItems', 'uniqueItems'],
-  object: ['propertyNames', 'unevaluatedProperties', 'dependencies', 'dependentRequired', 'dependentSchemas'],
+  object: [
+    'propertyNames',
+    'unevaluatedProperties',
+    'dependencies',
+    'dependentRequired',
+    'dependentSchemas',
+  ],
 }
-const COUNTED: Readonly<Record<string, string>> = { string: 'Length', array: 'Items', object: 'Properties' }
+const COUNTED: Readonly<Record<string, string>> = {
+  string: 'Length',
+  array: 'Items',
+  object: 'Properties',
+}
 
 const typeOf = (value: unknown): string => {
   if (Number.isInteger(value)) return 'integer'
@@ -42,7 +52,8 @@ const keyOf = (value: unknown): string => printTree(treeOf(JSON.stringify(value)
 const membersOf = (node: JsonObject, key: string) => (node[key] ?? {}) as Record<string, JsonNode>
 const listOf = (value: unknown): JsonNode[] => (Array.isArray(value) ? (value as JsonNode[]) : [])
 const tupleOf = (node: JsonObject): JsonNode[] => listOf(node['prefixItems'] ?? node['items'])
-const additionalOf = (node: JsonObject): JsonNode => (node['additionalProperties'] ?? true) as JsonNode
+const additionalOf = (node: JsonObject): JsonNode =>
+  (node['additionalProperties'] ?? true) as JsonNode
 
 const itemOf = (node: JsonObject, index: number): JsonNode =>
   tupleOf(node)[index] ??
@@ -53,7 +64,9 @@ function boundOf(node: JsonObject, side: 'Minimum' | 'Maximum'): [number, number
   const signed = (value: unknown): number =>
     typeof value !== 'number' ? -Infinity : side === 'Minimum' ? value : -value
   const [bound, flag] = [signed(node[side.toLowerCase()]), node[`exclusive${side}`]]
-  return signed(flag) >= bound && typeof flag === 'number' ? [signed(flag), 1] : [bound, Number(flag === true)]
+  return signed(flag) >= bound && typeof flag === 'number'
+    ? [signed(flag), 1]
+    : [bound, Number(flag === true)]
 }
 
 class Comparison {
@@ -163,11 +176,18 @@ class Comparison {
       this.#limits(part, writer, path)
       if (type === 'object') this.#object(part, writer.parts, path)
       if (type !== 'array') continue
-      const length = [part, ...writer.parts].reduce((max, at) => Math.max(max, tupleOf(at).length), 0)
+      const length = [part, ...writer.parts].reduce(
+        (max, at) => Math.max(max, tupleOf(at).length),
+        0,
+      )
       for (let index = 0; index <= length; index++) {
         const items = writer.parts.map((node) => itemOf(node, index))
         this.findings.spend(1 + items.length)
-        this.#compare(itemOf(part, index), items, pathTo(path, index < length ? `[${index}]` : '[]'))
+        this.#compare(
+          itemOf(part, index),
+          items,
+          pathTo(path, index < length ? `[${index}]` : '[]'),
+        )
       }
     }
     this.#depth--
@@ -214,7 +234,8 @@ class Comparison {
     if (type !== 'number' && type !== 'integer') return
     for (const side of ['Minimum', 'Maximum'] as const) {
       const [bound, excludes] = boundOf(reader, side)
-      const key = typeof reader[`exclusive${side}`] === 'number' ? `exclusive${side}` : side.toLowerCase()
+      const key =
+        typeof reader[`exclusive${side}`] === 'number' ? `exclusive${side}` : side.toLowerCase()
       demand(key, (writer) => {
         const [own, ownExcludes] = boundOf(writer, side)
         return own > bound || (own === bound && ownExcludes >= excludes)
@@ -236,7 +257,8 @@ class Comparison {
     const writtenPatterns = new Map(entries('patternProperties'))
     const required = new Set<unknown>(writers.flatMap((node) => listOf(node['required'])))
     const needed = (reader['required'] ?? []) as string[]
-    for (const { size } of [read, patterns, written, writtenPatterns, required]) this.findings.spend(size)
+    for (const { size } of [read, patterns, written, writtenPatterns, required])
+      this.findings.spend(size)
     this.findings.spend(needed.length)
     for (const name of needed) {
       const property = read.get(name)

@@ -72,7 +72,8 @@ export function compareProtobuf(reader: ProtoSchema, writer: ProtoSchema, sides:
     for (const { name, label, oneof } of before.values()) {
       const path = pathTo(from.fullName, name)
       if (label === 'required') differ(path, 'is required', 'missing')
-      else if (kept.has(from.oneofs[oneof ?? -1]?.name ?? '')) differ(path, 'is in a oneof', 'missing')
+      else if (kept.has(from.oneofs[oneof ?? -1]?.name ?? ''))
+        differ(path, 'is in a oneof', 'missing')
     }
   }
   return findings.texts

@@ -10,7 +10,10 @@ import type { State, Version } from './state.ts'
 /** The approximate memory at which the registry refuses to grow. */
 export const STATE_BYTES_MAX = 256 * 1024 * 1024
 
-const LEVELS = ['NONE', ...['BACKWARD', 'FORWARD', 'FULL'].flatMap((at) => [at, `${at}_TRANSITIVE`])]
+const LEVELS = [
+  'NONE',
+  ...['BACKWARD', 'FORWARD', 'FULL'].flatMap((at) => [at, `${at}_TRANSITIVE`]),
+]
 const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT']
 
 /** The state with the means to change it. */
@@ -54,7 +57,8 @@ function checkUnreferenced(state: State, versions: readonly Version[], isPermane
   const leaving = new Set(versions)
   for (const at of versions) {
     for (const { id, versions: users } of state.referrers(at)) {
-      if ([...users].every((user) => leaving.has(user) || (user.isDeleted && !isPermanent))) continue
+      if ([...users].every((user) => leaving.has(user) || (user.isDeleted && !isPermanent)))
+        continue
       const target = `version ${at.version} of '${at.subject}'`
       refuse('REFERENCED', `One or more references exist to ${target}: delete schema ${id} first.`)
     }
@@ -84,16 +88,23 @@ const deleteSubject: Change = (editor, request) => {
   const [all, live] = [versionsOf(state, subject, true), state.versions(subject)]
   checkWritable(state, subject)
   if (isPermanent && live.length > 0) {
-    refuse('SUBJECT_NOT_DELETED', `Subject '${subject}' was not deleted first before being permanently deleted`)
+    refuse(
+      'SUBJECT_NOT_DELETED',
+      `Subject '${subject}' was not deleted first before being permanently deleted`,
+    )
   }
   if (!isPermanent && live.length === 0) {
-    refuse('SUBJECT_DELETED', `Subject '${subject}' was soft deleted. Set permanent=true to delete permanently`)
+    refuse(
+      'SUBJECT_DELETED',
+      `Subject '${subject}' was soft deleted. Set permanent=true to delete permanently`,
+    )
   }
   const versions = isPermanent ? all : live
   checkUnreferenced(state, versions, isPermanent)
   if (isPermanent) purge(editor, all)
   // Compaction keeps only the last of these records, so it must cover the earlier deletions too.
-  else editor.write({ keytype: 'DELETE_SUBJECT', subject }, { subject, version: all.at(-1)?.version })
+  else
+    editor.write({ keytype: 'DELETE_SUBJECT', subject }, { subject, version: all.at(-1)?.version })
   forget(editor, subject)
   return versions.map(({ version }) => version)
 }
@@ -117,8 +128,15 @@ const deleteVersion: Change = (editor, request) => {
   return at.version
 }
 
-function oneOf(value: unknown, choices: readonly string[], code: 'INVALID_LEVEL' | 'INVALID_MODE', what: string): string {
-  const found = choices.find((choice) => typeof value === 'string' && choice === value.toUpperCase())
+function oneOf(
+  value: unknown,
+  choices: readonly string[],
+  code: 'INVALID_LEVEL' | 'INVALID_MODE',
+  what: string,
+): string {
+  const found = choices.find(
+    (choice) => typeof value === 'string' && choice === value.toUpperCase(),
+  )
   return found ?? refuse(code, `Invalid ${what}. Valid values are ${choices.join(', ')}.`)
 }
 
@@ -134,7 +152,8 @@ const setConfig: Change = (editor, request) => {
       return [name, oneOf(value, ['LENIENT', 'STRICT'], 'INVALID_LEVEL', 'compatibility policy')]
     }
     if (name === 'normalize' && typeof value === 'boolean') return [name, value]
-    if (name === 'compatibilityGroup' && typeof value === 'string' && value.length < 256) return [name, value]
+    if (name === 'compatibilityGroup' && typeof value === 'string' && value.length < 256)
+      return [name, value]
     return refuse('NOT_PERMITTED', `The setting ${shown(name)} is not supported with this value.`)
   })
   if (entries.length === 0) oneOf(null, LEVELS, 'INVALID_LEVEL', 'compatibility level')
@@ -148,7 +167,8 @@ const setConfig: Change = (editor, request) => {
 
 const deleteConfig: Change = (editor, { subject }) => {
   const { state } = editor
-  if (subject !== '' && !state.configs.has(subject)) refuse('NO_SUBJECT', `Subject '${subject}' not found.`)
+  if (subject !== '' && !state.configs.has(subject))
+    refuse('NO_SUBJECT', `Subject '${subject}' not found.`)
   checkWritable(state, subject)
   const before = configOf(state, subject)
   if (state.configs.has(subject)) editor.write({ keytype: 'CONFIG', subject }, null)
@@ -162,7 +182,10 @@ const setMode: Change = (editor, request) => {
   const isStarting = mode === 'IMPORT' && modeOf(state, subject) !== mode && !flag(request, 'force')
   const covered = subject === '' ? [...state.subjects.keys()] : [subject]
   if (isStarting && covered.some((name) => state.versions(name).length > 0)) {
-    refuse('NOT_PERMITTED', 'Cannot import since found existing subjects. Set force=true to import beside them.')
+    refuse(
+      'NOT_PERMITTED',
+      'Cannot import since found existing subjects. Set force=true to import beside them.',
+    )
   }
   if (subject !== '' && !state.modes.has(subject)) checkRoom(state)
   editor.write({ keytype: 'MODE', subject }, { mode })
@@ -171,6 +194,7 @@ const setMode: Change = (editor, request) => {
 
 const deleteMode: Change = (editor, { subject }) => {
   const { modes } = editor.state
+  if (subject === '' && !modes.has('')) return { mode: 'READWRITE' }
   const mode = modes.get(subject) ?? refuse('NO_SUBJECT', `Subject '${subject}' not found.`)
   editor.write({ keytype: 'MODE', subject }, null)
   return { mode }
@@ -186,5 +210,6 @@ export const CHANGES: Readonly<Record<string, Change>> = {
   'DELETE /config/{subject}': deleteConfig,
   'PUT /mode': setMode,
   'PUT /mode/{subject}': setMode,
+  'DELETE /mode': deleteMode,
   'DELETE /mode/{subject}': deleteMode,
 }

@@ -36,7 +36,12 @@ export function printSchema({ type, text, schema }: Parsed, isNormal: boolean): 
 }
 
 /** Returns the reasons why `reader` cannot read `writer`. `isStrict` concerns only JSON Schema. */
-export function compareSchemas(reader: Parsed, writer: Parsed, sides: Sides, isStrict = false): string[] {
+export function compareSchemas(
+  reader: Parsed,
+  writer: Parsed,
+  sides: Sides,
+  isStrict = false,
+): string[] {
   if (reader.type === 'AVRO' && writer.type === 'AVRO') {
     return compareAvro(reader.schema, writer.schema, sides)
   }

@@ -59,7 +59,10 @@ const setting =
   (state, request) => {
     const { subject } = request
     if (subject !== '' && !state[kind].has(subject) && !flag(request, 'defaultToGlobal')) {
-      const [code, what] = kind === 'modes' ? ['NO_MODE', 'mode'] as const : ['NO_CONFIG', 'compatibility'] as const
+      const [code, what] =
+        kind === 'modes'
+          ? (['NO_MODE', 'mode'] as const)
+          : (['NO_CONFIG', 'compatibility'] as const)
       refuse(code, `Subject '${subject}' does not have subject-level ${what} configured`)
     }
     return kind === 'modes' ? { mode: modeOf(state, subject) } : configOf(state, subject)
@@ -96,8 +99,9 @@ export const READS: Readonly<Record<string, Read>> = {
       .sort((a, b) => a - b),
   'GET /subjects/{subject}/metadata': (state, request) => {
     const { key: keys = [], value: values = [] } = request.query
-    const found = versionsOf(state, request.subject, flag(request, 'deleted')).findLast(({ stored }) =>
-      keys.every((key, at) => stored.content.metadata?.properties?.[key] === (values[at] ?? '')),
+    const found = versionsOf(state, request.subject, flag(request, 'deleted')).findLast(
+      ({ stored }) =>
+        keys.every((key, at) => stored.content.metadata?.properties?.[key] === (values[at] ?? '')),
     )
     return versionJson(state, found ?? refuse('NO_SCHEMA', 'Schema not found'), request)
   },
@@ -111,14 +115,18 @@ export const READS: Readonly<Record<string, Read>> = {
     ...schemaJson(state, storedOf(state, request), request),
     ...(flag(request, 'fetchMaxId') && { maxId: state.lastId }),
   }),
-  'GET /schemas/ids/{id}/schema': (state, request) => textOf(state, storedOf(state, request), request),
+  'GET /schemas/ids/{id}/schema': (state, request) =>
+    textOf(state, storedOf(state, request), request),
   'GET /schemas/ids/{id}/subjects': (state, request) => [
     ...new Set(selected(storedOf(state, request).versions, request).map(({ subject }) => subject)),
   ],
   'GET /schemas/ids/{id}/versions': (state, request) =>
     selected(storedOf(state, request).versions, request).map(place),
-  'GET /schemas/guids/{guid}': (state, request) => schemaJson(state, storedOf(state, request), request),
-  'GET /schemas/guids/{guid}/ids': (state, request) => [{ context: '.', id: storedOf(state, request).id }],
+  'GET /schemas/guids/{guid}': (state, request) =>
+    schemaJson(state, storedOf(state, request), request),
+  'GET /schemas/guids/{guid}/ids': (state, request) => [
+    { context: '.', id: storedOf(state, request).id },
+  ],
   'GET /contexts': () => ['.'],
   'GET /config': setting('configs'),
   'GET /config/{subject}': setting('configs'),

@@ -50,7 +50,12 @@ const [encoder, decoder] = [new TextEncoder(), new TextDecoder()]
 
 /** Returns the text of a key, in Confluent's order of members. */
 export const keyText = ({ keytype, subject, version }: Key): string =>
-  JSON.stringify({ keytype, subject: subject || null, version, magic: Number(keytype === 'SCHEMA') })
+  JSON.stringify({
+    keytype,
+    subject: subject || null,
+    version,
+    magic: Number(keytype === 'SCHEMA'),
+  })
 
 /** Encodes a record. A null value is a tombstone. */
 export const encodeRecord = (key: string, value: object | null): Encoded => ({

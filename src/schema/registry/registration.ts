@@ -44,27 +44,40 @@ const tooLarge = (): never =>
 function candidateOf(state: State, request: RegistryRequest): Candidate {
   const body = bodyOf(request)
   const given = contentOf(body)
-  if (typeof given === 'string') throw new SchemaError(`the member "${given}" is missing or invalid`)
+  if (typeof given === 'string')
+    throw new SchemaError(`the member "${given}" is missing or invalid`)
   if (given.schema.length > SCHEMA_LENGTH_MAX) tooLarge()
   if (given.references.length > REFERENCES_MAX) throw new SchemaError('it has too many references')
   const isImport = modeOf(state, request.subject) === 'IMPORT'
   const references = given.references.map(({ name, ...wanted }) => {
     const subject = subjectOf(wanted.subject)
     const found =
-      wanted.version === -1 ? state.versions(subject).at(-1) : state.subjects.get(subject)?.get(wanted.version)
-    if (found !== undefined && (isImport || !found.isDeleted)) return { name, subject, version: found.version }
-    throw new SchemaError(`it refers to version ${wanted.version} of ${shown(subject)}, which does not exist`)
+      wanted.version === -1
+        ? state.versions(subject).at(-1)
+        : state.subjects.get(subject)?.get(wanted.version)
+    if (found !== undefined && (isImport || !found.isDeleted))
+      return { name, subject, version: found.version }
+    throw new SchemaError(
+      `it refers to version ${wanted.version} of ${shown(subject)}, which does not exist`,
+    )
   })
   const parsed = parseSchema(state.sourceOf({ ...given, references }))
-  const isNormal = !isImport && (flag(request, 'normalize') || configOf(state, request.subject).normalize === true)
+  const isNormal =
+    !isImport && (flag(request, 'normalize') || configOf(state, request.subject).normalize === true)
   // An import keeps its text. Printing could change what the other registry's clients compare.
   const isVerbatim = isImport && !(parsed.type === 'PROTOBUF' && isDescriptor(given.schema))
-  const content = isVerbatim ? { ...given, references } : printed({ ...given, references }, parsed, isNormal)
+  const content = isVerbatim
+    ? { ...given, references }
+    : printed({ ...given, references }, parsed, isNormal)
   return { content, parsed, isNormal, body }
 }
 
 /** Returns the newest of `versions` that has the candidate's schema, in whatever spelling. */
-async function find(editor: Editor, versions: readonly Version[], candidate: Candidate): Promise<Version | undefined> {
+async function find(
+  editor: Editor,
+  versions: readonly Version[],
+  candidate: Candidate,
+): Promise<Version | undefined> {
   const { state } = editor
   const { content, parsed, isNormal } = candidate
   const extras = (from: Content): string => state.digestOf({ ...from, references: [], schema: '' })
@@ -103,21 +116,38 @@ function orReason(work: () => string[], about = ''): string[] {
 }
 
 /** Returns the reasons against the newest of `versions` that the level rejects. */
-async function conflicts(editor: Editor, subject: string, versions: readonly Version[], { content, parsed }: Candidate): Promise<string[]> {
+async function conflicts(
+  editor: Editor,
+  subject: string,
+  versions: readonly Version[],
+  { content, parsed }: Candidate,
+): Promise<string[]> {
   const { state } = editor
-  const { compatibilityLevel: level, compatibilityPolicy, compatibilityGroup } = configOf(state, subject)
+  const {
+    compatibilityLevel: level,
+    compatibilityPolicy,
+    compatibilityGroup,
+  } = configOf(state, subject)
   if (level === 'NONE') return []
   const groupOf = ({ metadata }: Content): unknown =>
     compatibilityGroup === undefined ? null : metadata?.properties?.[compatibilityGroup]
   const peers = versions.filter(({ stored }) => groupOf(stored.content) === groupOf(content))
   for (const { version, stored } of peers.slice(level.endsWith('TRANSITIVE') ? 0 : -1).reverse()) {
     await editor.pause()
-    const [own, other, isStrict] = ['the new schema', `version ${version}`, compatibilityPolicy === 'STRICT']
+    const [own, other, isStrict] = [
+      'the new schema',
+      `version ${version}`,
+      compatibilityPolicy === 'STRICT',
+    ]
     const reasons = orReason(() => {
       const old = parseSchema(state.sourceOf(stored.content))
       return [
-        ...(level.startsWith('FORWARD') ? [] : compareSchemas(parsed, old, { reader: own, writer: other }, isStrict)),
-        ...(level.startsWith('BACKWARD') ? [] : compareSchemas(old, parsed, { reader: other, writer: own }, isStrict)),
+        ...(level.startsWith('FORWARD')
+          ? []
+          : compareSchemas(parsed, old, { reader: own, writer: other }, isStrict)),
+        ...(level.startsWith('BACKWARD')
+          ? []
+          : compareSchemas(old, parsed, { reader: other, writer: own }, isStrict)),
       ]
     }, other)
     if (reasons.length > 0) return reasons
@@ -126,13 +156,30 @@ async function conflicts(editor: Editor, subject: string, versions: readonly Ver
 }
 
 /** Writes a new version. `id` must be free, or have this content. */
-function add(editor: Editor, { subject, version, id, guid }: Pick<Version, 'subject' | 'version'> & { id: number; guid?: string }, content: Content): Version {
+function add(
+  editor: Editor,
+  {
+    subject,
+    version,
+    id,
+    guid,
+  }: Pick<Version, 'subject' | 'version'> & { id: number; guid?: string },
+  content: Content,
+): Version {
   const { state } = editor
   checkRoom(state)
   if (new TextEncoder().encode(JSON.stringify(content)).length > CONTENT_BYTES_MAX) tooLarge()
-  if (!isPositive(id) || !isPositive(version)) refuse('NOT_PERMITTED', 'No ids or versions are left.')
+  if (!isPositive(id) || !isPositive(version))
+    refuse('NOT_PERMITTED', 'No ids or versions are left.')
   const digest = state.digestOf(content)
-  const stored = state.ids.get(id) ?? { id, guid: guid ?? digest, digest, content, bytes: 0, versions: new Set() }
+  const stored = state.ids.get(id) ?? {
+    id,
+    guid: guid ?? digest,
+    digest,
+    content,
+    bytes: 0,
+    versions: new Set(),
+  }
   const added = { subject, version, stored, isDeleted: false }
   writeVersion(editor, added, false)
   return added
@@ -142,19 +189,32 @@ const nextVersion = (state: State, subject: string): number =>
   (state.versions(subject, true).at(-1)?.version ?? 0) + 1
 
 /** Stores a schema under the id and version that it has elsewhere. A repetition changes nothing. */
-function importVersion(editor: Editor, subject: string, { content, parsed, body }: Candidate): Version {
+function importVersion(
+  editor: Editor,
+  { subject, id }: { subject: string; id: number },
+  { content, parsed, body }: Candidate,
+): Version {
   const { state } = editor
-  const { id, guid } = body
-  if (!isPositive(id)) refuse('NOT_PERMITTED', `Subject ${subject} is in import mode, so a schema needs its id`)
+  const { guid } = body
   const same = state.versions(subject).findLast(({ stored }) => stored.id === id)
-  const version = isPositive(body['version']) ? body['version'] : (same?.version ?? nextVersion(state, subject))
+  const version = isPositive(body['version'])
+    ? body['version']
+    : (same?.version ?? nextVersion(state, subject))
   const holder = state.ids.get(id)?.digest ?? state.retired.get(id)
   const spellings = [content, printed(content, parsed, false)]
-  const own = holder === undefined ? content : spellings.find((form) => state.digestOf(form) === holder)
-  if (own === undefined) refuse('NOT_PERMITTED', `Overwrite new schema with id ${id} is not permitted: the id was issued for another schema.`)
+  const own =
+    holder === undefined ? content : spellings.find((form) => state.digestOf(form) === holder)
+  if (own === undefined)
+    refuse(
+      'NOT_PERMITTED',
+      `Overwrite new schema with id ${id} is not permitted: the id was issued for another schema.`,
+    )
   const before = state.subjects.get(subject)?.get(version)
   if (before !== undefined && before.stored.id !== id) {
-    refuse('NOT_PERMITTED', `Version ${version} of '${subject}' already has the id ${before.stored.id}.`)
+    refuse(
+      'NOT_PERMITTED',
+      `Version ${version} of '${subject}' already has the id ${before.stored.id}.`,
+    )
   }
   if (before?.isDeleted === false) return before
   const isGuid = typeof guid === 'string' && GUID.test(guid)
@@ -168,16 +228,19 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
   const { state } = editor
   const { subject } = request
   const given = candidateOf(state, request)
-  if (modeOf(state, subject) === 'IMPORT') return importVersion(editor, subject, given)
   const { id, version: wanted } = given.body
+  const isImport = modeOf(state, subject) === 'IMPORT'
+  if (isImport && isPositive(id)) return importVersion(editor, { subject, id }, given)
   const versions = state.versions(subject)
   const version = nextVersion(state, subject)
   const eligible = versions.filter((at) => !isPositive(wanted) || at.version === wanted)
   const existing = await find(editor, eligible, given)
   if (existing !== undefined && (!isPositive(id) || id === existing.stored.id)) return existing
   checkWritable(state, subject)
+  if (isImport) refuse('NOT_PERMITTED', `Subject ${subject} is in import mode, and takes no new schemas`)
   if (isPositive(id)) refuse('NOT_PERMITTED', `Subject ${subject} is not in import mode`)
-  if (isPositive(wanted) && wanted !== version) throw new SchemaError(`its version must be ${version}`)
+  if (isPositive(wanted) && wanted !== version)
+    throw new SchemaError(`its version must be ${version}`)
   // A new version inherits the metadata and the rules that the request omits.
   const content = { ...versions.at(-1)?.stored.content, ...given.content }
   const reasons = await conflicts(editor, subject, versions, { ...given, content })
@@ -188,7 +251,11 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
   }
   const digest = state.digestOf(content)
   const equal = state.named(digest)
-  return add(editor, { subject, version, id: equal?.digest === digest ? equal.id : state.lastId + 1 }, content)
+  return add(
+    editor,
+    { subject, version, id: equal?.digest === digest ? equal.id : state.lastId + 1 },
+    content,
+  )
 }
 
 const lookUp: Change = async (editor, request) => {
@@ -198,7 +265,9 @@ const lookUp: Change = async (editor, request) => {
   // Code generators reorder the declarations of a .proto file.
   const found =
     (await find(editor, versions, candidate)) ??
-    (candidate.parsed.type === 'PROTOBUF' ? await find(editor, versions, { ...candidate, isNormal: true }) : undefined)
+    (candidate.parsed.type === 'PROTOBUF'
+      ? await find(editor, versions, { ...candidate, isNormal: true })
+      : undefined)
   return versionJson(state, found ?? refuse('NO_SCHEMA', 'Schema not found'), request)
 }
 

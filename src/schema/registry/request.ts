@@ -41,20 +41,32 @@ export function versionsOf(state: State, subject: string, includesDeleted: boole
 }
 
 /** Returns the version that the request names. */
-export function versionOf(state: State, request: RegistryRequest, includesDeleted: boolean): Version {
+export function versionOf(
+  state: State,
+  request: RegistryRequest,
+  includesDeleted: boolean,
+): Version {
   const { subject, item } = request
   const isLatest = item === 'latest' || item === '-1'
   if (!isLatest && !(/^\d+$/.test(item) && isPositive(Number(item)))) {
     const allowed = 'Use a number from 1 to 2^31-1, or "latest".'
-    refuse('INVALID_VERSION', `The specified version ${shown(item)} is not a valid version id. ${allowed}`)
+    refuse(
+      'INVALID_VERSION',
+      `The specified version ${shown(item)} is not a valid version id. ${allowed}`,
+    )
   }
   const versions = versionsOf(state, subject, includesDeleted)
-  const found = isLatest ? versions.at(-1) : versions.find(({ version }) => version === Number(item))
+  const found = isLatest
+    ? versions.at(-1)
+    : versions.find(({ version }) => version === Number(item))
   return found ?? refuse('NO_VERSION', `Version ${item} not found.`)
 }
 
 /** Returns the settings of a subject, with the global ones for those that it lacks. */
-export const configOf = ({ configs }: State, subject: string): Config & { compatibilityLevel: string } => ({
+export const configOf = (
+  { configs }: State,
+  subject: string,
+): Config & { compatibilityLevel: string } => ({
   compatibilityLevel: 'BACKWARD',
   ...configs.get(''),
   ...configs.get(subject),

@@ -81,7 +81,10 @@ export class State {
 
   /** Returns a hash of the content in the form of a GUID. */
   digestOf({ schemaType, references, metadata, ruleSet, schema }: Content): string {
-    const rest = printTree(treeOf(JSON.stringify([schemaType, references, metadata, ruleSet])), true)
+    const rest = printTree(
+      treeOf(JSON.stringify([schemaType, references, metadata, ruleSet])),
+      true,
+    )
     return uuidText(this.#crypto.sha256(new TextEncoder().encode(rest + schema)), 0)
   }
 
@@ -93,7 +96,9 @@ export class State {
   /** Returns the versions of a subject in ascending order. */
   versions(subject: string, includesDeleted = false): Version[] {
     const all = [...(this.subjects.get(subject)?.values() ?? [])]
-    return all.filter((at) => includesDeleted || !at.isDeleted).sort((a, b) => a.version - b.version)
+    return all
+      .filter((at) => includesDeleted || !at.isDeleted)
+      .sort((a, b) => a.version - b.version)
   }
 
   /** Returns the schemas that refer to a version. */
@@ -113,7 +118,10 @@ export class State {
     let length = text.length
     const visit = (reference: Reference, depth: number): void => {
       const { name, subject, version } = reference
-      const [key, about] = [`${placeOf(reference)} ${name}`, `version ${version} of ${shown(subject)}`]
+      const [key, about] = [
+        `${placeOf(reference)} ${name}`,
+        `version ${version} of ${shown(subject)}`,
+      ]
       if (isDone.get(key) === true) return
       if (isDone.has(key)) throw new SchemaError(`${about} is in a cycle of references`)
       const content = this.subjects.get(subject)?.get(version)?.stored.content
@@ -174,11 +182,15 @@ export class State {
     const before = this.subjects.get(subject)?.get(version)
     if (before !== undefined && before.stored.id === id) before.isDeleted = deleted === true
     else if (before !== undefined) this.#remove(before)
-    if (before?.stored.id === id || !isPositive(id) || !content || typeof content === 'string') return
+    if (before?.stored.id === id || !isPositive(id) || !content || typeof content === 'string')
+      return
     const stored = this.ids.get(id) ?? this.#store(id, content, guid)
     const added = { subject, version, stored, isDeleted: deleted === true }
     stored.versions.add(added)
-    this.subjects.set(subject, (this.subjects.get(subject) ?? new Map<number, Version>()).set(version, added))
+    this.subjects.set(
+      subject,
+      (this.subjects.get(subject) ?? new Map<number, Version>()).set(version, added),
+    )
     this.#bytes += ENTRY_BYTES
   }
 
@@ -204,7 +216,8 @@ export class State {
     const { id, digest, guid, content, bytes } = stored
     this.ids.delete(id)
     for (const name of [digest, guid]) removeFrom(this.#named, name, stored)
-    for (const reference of content.references) removeFrom(this.#referrers, placeOf(reference), stored)
+    for (const reference of content.references)
+      removeFrom(this.#referrers, placeOf(reference), stored)
     this.#bytes -= bytes
     if (!this.retired.has(id)) this.unrecorded.add(id)
     this.retired.set(id, digest)

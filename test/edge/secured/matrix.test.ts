@@ -60,12 +60,41 @@ const DESCRIBERS = `${READERS} writer owner deleter viewer`
 const PARTITION = '/v1/topics/:topic/partitions/:partition'
 const TABLE = '/v1/tables/:table'
 const KEY = ':key{[^]*}'
+const SUBJECT = '/subjects/:subject'
+const VERSION = `${SUBJECT}/versions/:version`
+const SETTINGS = ['/config', '/mode']
+const all = (rule: string, routes: readonly string[]) =>
+  Object.fromEntries(routes.map((route) => [route, [rule] as const]))
+
+/** The registry is empty here. schemas.test.ts checks lists and ids. */
+const REGISTRY = {
+  ...all('login', [
+    ...['/subjects', '/schemas', '/schemas/types', '/contexts', ...SETTINGS].map((at) => `GET ${at}`),
+    ...['', '/schema', '/subjects', '/versions'].map((end) => `GET /schemas/ids/:id${end}`),
+    ...['', '/ids'].map((end) => `GET /schemas/guids/:guid${end}`),
+  ]),
+  ...all(`${DESCRIBERS} writeKey adminKey`, [
+    ...['', '/schema', '/referencedby'].map((end) => `GET ${VERSION}${end}`),
+    ...['/metadata', '/versions'].map((end) => `GET ${SUBJECT}${end}`),
+    ...SETTINGS.map((at) => `GET ${at}/:subject`),
+    `POST ${SUBJECT}`,
+    `POST /compatibility${SUBJECT}/versions`,
+    `POST /compatibility${VERSION}`,
+  ]),
+  ...all(WRITERS, [`POST ${SUBJECT}/versions`]),
+  ...all('deleter adminKey', [`DELETE ${SUBJECT}`, `DELETE ${VERSION}`]),
+  ...all(
+    'tuner adminKey',
+    SETTINGS.flatMap((at) => [at, `${at}/:subject`]).flatMap((at) => [`PUT ${at}`, `DELETE ${at}`]),
+  ),
+}
 
 /**
  * The principals that each route admits, and its body. The super user passes every ACL. The trusted
  * gateway does too, but only at a broker.
  */
 const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
+  ...REGISTRY,
   'GET /': ['public'],
   'GET /docs': ['public'],
   'GET /openapi.json': ['public'],

@@ -8,6 +8,7 @@ import {
   PatternType,
   Permission,
   ResourceType,
+  SUBJECT_PREFIX,
   WILDCARD,
 } from '../../../security/acl/acl.ts'
 import type { Acl, AclFilter } from '../../../security/acl/acl.ts'
@@ -24,6 +25,7 @@ export interface AclFlags {
   readonly denyPrincipal?: readonly string[]
   readonly host: readonly string[]
   readonly topic: readonly string[]
+  readonly subject?: readonly string[]
   readonly group: readonly string[]
   readonly transactionalId: readonly string[]
   readonly delegationToken: readonly string[]
@@ -56,6 +58,7 @@ export const withPrincipals = (command: Command): Command =>
 export const withResources = (command: Command): Command =>
   command
     .option('--topic <name>', "a topic, or '*' for all", collect, [])
+    .option('--subject <name>', 'a subject of the schema registry', collect, [])
     .option('--group <name>', 'a consumer group', collect, [])
     .option('--cluster', 'the cluster')
     .option('--transactional-id <id>', 'a transactional id', collect, [])
@@ -126,8 +129,10 @@ function resourcesOf(flags: AclFlags): readonly Resource[] {
   const named = (resourceType: number, names: readonly string[]): Resource[] =>
     names.map((resourceName) => ({ resourceType, resourceName }))
   const owners = flags.userPrincipal.map((name) => (name === WILDCARD ? name : anyPrincipal(name)))
+  const subjects = (flags.subject ?? []).map((name) => SUBJECT_PREFIX + name)
   const resources = [
     ...named(ResourceType.TOPIC, flags.topic),
+    ...named(ResourceType.TOPIC, subjects),
     ...named(ResourceType.GROUP, flags.group),
     ...named(ResourceType.CLUSTER, flags.cluster ? [CLUSTER_NAME] : []),
     ...named(ResourceType.TRANSACTIONAL_ID, flags.transactionalId),

@@ -9,6 +9,7 @@ import {
   PatternType,
   Permission,
   ResourceType,
+  SUBJECT_PREFIX,
   WILDCARD,
   wireFilter,
 } from '../../../security/acl/acl.ts'
@@ -90,6 +91,7 @@ async function create(io: Io, flags: Flags): Promise<void> {
 async function missingTopics(client: Client, acls: readonly Acl[]): Promise<string[]> {
   const names = acls
     .filter((acl) => acl.resourceType === ResourceType.TOPIC && acl.resourceName !== WILDCARD)
+    .filter((acl) => !acl.resourceName.startsWith(SUBJECT_PREFIX))
     .flatMap((acl) => (acl.patternType === PatternType.LITERAL ? [acl.resourceName] : []))
   const { topics } = await client.metadata([...new Set(names)])
   return topics

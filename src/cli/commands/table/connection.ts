@@ -58,7 +58,7 @@ async function urlOf({ url, bootstrap, hasBootstrap, security }: Target): Promis
     return `https://${hostPortText({ ...first, port: first.port - listener + PORT_OFFSETS.https })}`
   }
   if (hasBootstrap !== true) return 'http://127.0.0.1:8080'
-  throw new UsageError("Tables are served over HTTP: pass a broker's HTTP port as --url")
+  throw new UsageError("This command uses HTTP: pass a broker's HTTP port as --url")
 }
 
 async function loginOf({ security }: Target, url: string): Promise<Partial<ConnectOptions>> {
