@@ -1,7 +1,8 @@
 // The routes of Confluent's schema registry API and their OpenAPI description. The registry itself
 // runs in the brokers.
+import { SCHEMA_TYPES } from '../../src/ports/gateway/schemas.ts'
 import type { GatewayDeps } from '../deps.ts'
-import type { Parameter, Route } from '../route.ts'
+import type { Parameter, Route, Schema } from '../route.ts'
 import { REGISTRY_TYPE, handleRegistry } from './handler.ts'
 
 const SUBJECT = '/subjects/{subject}'
@@ -58,6 +59,21 @@ const OPERATIONS: readonly (readonly [string, string, string?])[] = [
   ]),
 ]
 
+const TEXT = { type: 'string' }
+const objectOf = (properties: Schema, ...required: string[]): Schema => {
+  return { type: 'object', properties, required }
+}
+const REFERENCE = objectOf({ name: TEXT, subject: TEXT, version: { type: 'integer' } })
+
+function bodyOf(route: string): Schema {
+  if (route.startsWith('PUT /mode')) {
+    return objectOf({ mode: { enum: ['READWRITE', 'READONLY', 'IMPORT'] } }, 'mode')
+  }
+  if (route.startsWith('PUT')) return objectOf({ compatibility: TEXT, normalize: { type: 'boolean' } })
+  const references = { type: 'array', items: REFERENCE }
+  return objectOf({ schema: TEXT, schemaType: { enum: SCHEMA_TYPES }, references }, 'schema')
+}
+
 const parameterOf = (name: string): Parameter => {
   return { name, in: 'query', description: PARAMETERS[name] ?? '' }
 }
@@ -73,7 +89,7 @@ export const schemaRoutes = (deps: GatewayDeps): Route[] =>
       needs: 'login',
       summary: `${summary} (schema registry)`,
       parameters: (parameters.match(/\w+/g) ?? []).map(parameterOf),
-      ...(method.startsWith('P') && { body: { [REGISTRY_TYPE]: { type: 'object' } } }),
+      ...(method.startsWith('P') && { body: { [REGISTRY_TYPE]: bodyOf(route) } }),
       responses: {
         200: { description: "As in Confluent's API", content: { [REGISTRY_TYPE]: {} } },
       },

@@ -50,6 +50,8 @@ export interface TopicSettings {
   readonly allowsUncleanElection: boolean
   readonly minInsyncReplicas: number
   readonly replicationMode: (typeof REPLICATION_MODES)[number]
+  /** Whether the topic holds the built-in schema registry. */
+  readonly isRegistry: boolean
   /** Null unless the topic is a table. */
   readonly table: TableSpec | null
   /** Absent unless the topic has an Iceberg table. */
@@ -124,6 +126,7 @@ export const topicValues = (
     minInsyncReplicas: number('min.insync.replicas'),
     // A table cannot set this mode, but the default may have changed since.
     replicationMode: table !== null && mode === 'available' ? 'majority' : mode,
+    isRegistry: booleanOf(text('schema.registry.enable')),
     table,
     ...(booleanOf(text('iceberg.enable')) && {
       iceberg: {

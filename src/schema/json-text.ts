@@ -63,3 +63,6 @@ export function printTree(tree: Tree, sortsKeys = false): string {
 /** Shortens a user's value for an error message. */
 export const shown = (value: unknown): string =>
   value === undefined ? 'nothing' : JSON.stringify(value).slice(0, 100)
+
+/** Returns a text that is the same for equal JSON values. */
+export const keyOf = (value: unknown): string => printTree(treeOf(JSON.stringify(value)), true)

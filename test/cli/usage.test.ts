@@ -85,6 +85,8 @@ describe('help', () => {
       ...[
         'start',
         'topic',
+        'table',
+        'schema',
         'cluster',
         'doctor',
         'group',

@@ -1,7 +1,7 @@
 // The schema registry's ports on a broker. It loads the service with the first request, or once the
 // registry's topic exists, so a cluster without schemas pays nothing for them.
 import { REGISTRY_OWNED } from '../../cluster/decide/internal-topics.ts'
-import { SCHEMAS_TOPIC, isRegistryTopic } from '../../cluster/topic-name.ts'
+import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
 import type { SchemaRegistry, Schemas } from '../../ports/gateway/schemas.ts'
 import type { AppendCheck } from '../append/admission.ts'
 import type { Service } from '../services/services.ts'
@@ -24,7 +24,7 @@ const READ_ONLY: AppendCheck = {
 
 /** Returns the registry of one broker. */
 export function schemaRegistry(deps: loaded.SchemaServiceDeps): BrokerSchemas {
-  const { member, partitions, supervisor } = deps
+  const { member, partitions, settings, supervisor } = deps
   let loading: Promise<loaded.SchemaService> | null = null
   let running: loaded.SchemaService | null = null
   let isClosed = false
@@ -36,7 +36,8 @@ export function schemaRegistry(deps: loaded.SchemaServiceDeps): BrokerSchemas {
       return running
     }))
   const follow = (): void => {
-    const isOwned = isRegistryTopic(member.image().topicByName(SCHEMAS_TOPIC))
+    const topic = member.image().topicByName(SCHEMAS_TOPIC)
+    const isOwned = topic !== undefined && settings.topic(topic.configs).isRegistry
     const { checks } = partitions.admission
     if (isOwned && !checks.includes(READ_ONLY)) checks.push(READ_ONLY)
     if (!isOwned && checks.includes(READ_ONLY)) checks.splice(checks.indexOf(READ_ONLY), 1)

@@ -32,7 +32,7 @@ const FOREIGN: Reply = {
   code: Code.NOT_PERMITTED,
   text:
     `The topic ${SCHEMAS_TOPIC} belongs to another registry. To take over its schemas, stop that ` +
-    `registry and run 'stratalog topic alter ${SCHEMAS_TOPIC} --config ${REGISTRY_SETTING}=true'.`,
+    `registry and set ${REGISTRY_SETTING}=true on the topic.`,
   owners: [],
   isChange: false,
 }

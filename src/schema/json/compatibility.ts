@@ -5,7 +5,7 @@
 // Unless the comparison is strict, it assumes that producers write only declared properties. An
 // optional property can then be added to an open object.
 import { Findings, Pairs, pathTo, type Sides } from '../findings.ts'
-import { isObject, printTree, shown, treeOf } from '../json-text.ts'
+import { isObject, keyOf, shown } from '../json-text.ts'
 import { NESTING_MAX, SchemaError } from '../limits.ts'
 import { JSON_TYPES } from './parse.ts'
 import type { JsonNode, JsonObject, JsonSchema } from './types.ts'
@@ -48,7 +48,6 @@ const allowsType = ({ type }: JsonObject, wanted: string): boolean =>
 const valuesOf = (node: JsonObject): unknown[] | undefined =>
   'const' in node ? [node['const']] : (node['enum'] as unknown[] | undefined)
 
-const keyOf = (value: unknown): string => printTree(treeOf(JSON.stringify(value)), true)
 const membersOf = (node: JsonObject, key: string) => (node[key] ?? {}) as Record<string, JsonNode>
 const listOf = (value: unknown): JsonNode[] => (Array.isArray(value) ? (value as JsonNode[]) : [])
 const tupleOf = (node: JsonObject): JsonNode[] => listOf(node['prefixItems'] ?? node['items'])

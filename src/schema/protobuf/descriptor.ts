@@ -52,7 +52,7 @@ export class DescriptorReader {
   complete(options: () => Options): void {
     for (const [into, from, kind] of this.#pending) {
       for (const option of options().decode(from, typeOf(kind))) {
-        if (option.name !== 'map_entry') into.push(option)
+        if (!['map_entry', 'allow_alias'].includes(option.name)) into.push(option)
       }
     }
   }
@@ -108,9 +108,14 @@ export class DescriptorReader {
   }
 
   #enum(from: Fields): ProtoEnum {
+    const declared = this.#declared(from, 'Enum')
+    // The linker needs this option.
+    if (from.messages(3).some((options) => options.int(2) !== 0)) {
+      declared.options.push({ name: 'allow_alias', value: 'true' })
+    }
     return {
       kind: 'enum',
-      ...this.#declared(from, 'Enum'),
+      ...declared,
       fullName: '',
       values: from
         .messages(2)
@@ -139,9 +144,9 @@ export function encodeDescriptor(file: ProtoFile, converter: () => Options): Uin
   const field = (from: ProtoField, scope: string, oneof = from.oneof): Uint8Array =>
     encodeMessage({
       ...head(from, 'Field', scope),
-      ...{ 2: absolute(from.extendee), 3: from.number, 4: LABELS.indexOf(from.label) + 1 },
-      ...{ 5: FIELD_TYPES.indexOf(from.type) + 1, 6: absolute(from.typeName) },
-      ...{ 7: from.defaultValue, 9: oneof, 10: from.jsonName, 17: from.isProto3Optional },
+      2: absolute(from.extendee), 3: from.number, 4: LABELS.indexOf(from.label) + 1,
+      5: FIELD_TYPES.indexOf(from.type) + 1, 6: absolute(from.typeName),
+      7: from.defaultValue, 9: oneof, 10: from.jsonName, 17: from.isProto3Optional,
     })
   const enumeration = (from: ProtoEnum): Uint8Array =>
     encodeMessage({
@@ -188,8 +193,8 @@ export function encodeDescriptor(file: ProtoFile, converter: () => Options): Uin
         2: service.methods.map((method) =>
           encodeMessage({
             ...head(method, 'Method', joined(file.package, service.name)),
-            ...{ 2: absolute(method.input), 3: absolute(method.output) },
-            ...{ 5: method.streamsInput, 6: method.streamsOutput },
+            2: absolute(method.input), 3: absolute(method.output),
+            5: method.streamsInput, 6: method.streamsOutput,
           }),
         ),
       }),

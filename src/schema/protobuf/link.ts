@@ -7,7 +7,7 @@ import { FIELD_NUMBER_MAX } from './text.ts'
 import type { ProtoEnum, ProtoField, ProtoFile, ProtoMessage, ProtoSchema } from './types.ts'
 import type { Range, Reserving, Scope } from './types.ts'
 
-const SCOPE_DEPTH_MAX = 64
+const SCOPE_DEPTH_MAX = 32
 
 function fail(name: string, reason: string): never {
   throw new SchemaError(`${name.slice(0, NAME_LENGTH_MAX)} ${reason}`)

@@ -9,7 +9,7 @@ const ESCAPE = /(\\(?:[0-7]{1,3}|[xX][\da-fA-F]{1,2}|u[\da-fA-F]{4}|U00[\da-fA-F
 const CONTROLS = { a: 7, b: 8, t: 9, n: 10, v: 11, f: 12, r: 13 } as Record<string, number>
 const WORD = /^[A-Za-z_]\w*$/
 /** Maximum length of a full name. Every use of a type repeats it. */
-export const NAME_LENGTH_MAX = 500
+export const NAME_LENGTH_MAX = 300
 
 /** Whether a text is an identifier. */
 export const isWord = (text: string): boolean => WORD.test(text)
@@ -46,7 +46,7 @@ export function unquote(literal: string): Uint8Array {
     const code = Math.min(parseInt(part.slice(2), 16), 0x10ffff)
     return /x/i.test(kind) ? code : [...encoder.encode(String.fromCodePoint(code))]
   })
-  return Uint8Array.from(bytes)
+  return new Uint8Array(bytes)
 }
 
 /** Returns the text of a string literal. */
@@ -145,6 +145,6 @@ export class Tokens {
     if (!isQuoted(this.token)) this.expected('a string')
     const bytes: number[] = []
     while (isQuoted(this.token)) for (const byte of unquote(this.next())) bytes.push(byte)
-    return quote(Uint8Array.from(bytes))
+    return quote(new Uint8Array(bytes))
   }
 }

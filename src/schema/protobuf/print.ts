@@ -30,9 +30,6 @@ function valueText(value: OptionValue): string {
   return `{ ${texts.join(', ')} }`
 }
 
-const optionTexts = (options: readonly ProtoOption[]): string[] =>
-  sorted(options).map(({ name, value }) => `${name} = ${valueText(value)}`)
-
 const bracketed = (texts: readonly string[]): string =>
   texts.length === 0 ? '' : ` [${texts.join(', ')}]`
 
@@ -45,10 +42,15 @@ class Printer {
   readonly #implied = new Set<ProtoMessage>()
   #text = ''
   #indent = ''
+  /** Whether the last line was empty or opened a block. */
+  #isSpaced = true
+  /** The package or the message that is being printed. */
+  #here: string
 
   constructor(schema: ProtoSchema, isNormal: boolean) {
     this.#schema = schema
     this.#isNormal = isNormal
+    this.#here = schema.file.package
     this.#names = new Set(schema.types.keys())
     for (const file of new Set([schema.file, ...schema.files.values()])) {
       for (const name of outwards(file.package)) this.#names.add(name)
@@ -86,9 +88,6 @@ class Printer {
     return this.#isNormal ? items.toSorted(compare) : items
   }
 
-  /** Whether the last line was empty or opened a block. */
-  #isSpaced = true
-
   #line(text: string): void {
     this.#text += `${this.#indent}${text}\n`
     this.#isSpaced = text.endsWith('{')
@@ -100,8 +99,20 @@ class Printer {
     this.#isSpaced = true
   }
 
+  /** Custom options get their full names, which is all that a descriptor knows. */
+  #optionTexts(options: readonly ProtoOption[]): string[] {
+    const { extensions } = this.#schema
+    const full = (_: string, name: string): string => {
+      const scopes = name.startsWith('.') ? [''] : [...outwards(this.#here)]
+      const names = scopes.map((scope) => joined(scope, name.replace(/^\./, '')))
+      return `(${names.find((candidate) => extensions.has(candidate)) ?? name})`
+    }
+    const named = options.map(({ name, value }) => ({ name: name.replace(/\((.*?)\)/g, full), value }))
+    return sorted(named).map(({ name, value }) => `${name} = ${valueText(value)}`)
+  }
+
   #options(options: readonly ProtoOption[]): void {
-    for (const text of optionTexts(options)) this.#line(`option ${text};`)
+    for (const text of this.#optionTexts(options)) this.#line(`option ${text};`)
   }
 
   #block(head: string, options: readonly ProtoOption[], body: () => void): void {
@@ -160,9 +171,16 @@ class Printer {
     const { fullName, options } = message
     const entry = message.isMapEntry ? [{ name: 'map_entry', value: 'true' }] : []
     this.#implyEntries(message)
+    const outer = this.#here
+    this.#here = fullName
+    const nested = message.messages.filter((type) => !this.#implied.has(type))
+    // protoc numbers entries and nested messages in the order of the text.
+    const isNestedFirst =
+      nested.length < message.messages.length && message.fields.every(({ type }) => type !== 'group')
     this.#block(head, [...entry, ...options], () => {
       this.#reserved(message, FIELD_NUMBER_MAX)
       this.#ranges('extensions', message.extensionRanges, FIELD_NUMBER_MAX)
+      if (isNestedFirst) this.#scope(message, fullName)
       const fields = this.#order(message.fields, (a, b) => a.number - b.number)
       for (const [key, members] of Map.groupBy(fields, (field) => field.oneof ?? field)) {
         const oneof = typeof key === 'number' ? message.oneofs[key] : undefined
@@ -170,15 +188,16 @@ class Printer {
         if (oneof === undefined) body()
         else this.#block(`oneof ${oneof.name}`, oneof.options, body)
       }
-      const nested = message.messages.some((type) => !this.#implied.has(type))
-      if (nested || message.enums.length > 0) this.#gap()
+      if (isNestedFirst) return
+      if (nested.length + message.enums.length > 0) this.#gap()
       this.#scope(message, fullName)
     })
+    this.#here = outer
   }
 
   #field(field: ProtoField, scope: string): void {
     const { name, number, type, defaultValue, jsonName } = field
-    const options = optionTexts(field.options)
+    const options = this.#optionTexts(field.options)
     if (jsonName !== null) options.unshift(`json_name = ${quoteText(jsonName)}`)
     if (defaultValue !== null) {
       const bare = type === 'bytes' ? `"${defaultValue}"` : defaultValue
@@ -204,7 +223,7 @@ class Printer {
     this.#block(`enum ${type.name}`, type.options, () => {
       this.#reserved(type, 2 ** 31 - 1)
       for (const { name, number, options } of [...type.values.slice(0, 1), ...rest]) {
-        this.#line(`${name} = ${number}${bracketed(optionTexts(options))};`)
+        this.#line(`${name} = ${number}${bracketed(this.#optionTexts(options))};`)
       }
     })
   }

@@ -16,8 +16,8 @@ export const SCALARS = FIELD_TYPES.filter((type) => !['group', 'message', 'enum'
 const LABELS = ['optional', 'required', 'repeated'] as const
 
 const newMessage = (name: string): ProtoMessage => ({
-  ...{ kind: 'message', name, fullName: '', options: [], fields: [], oneofs: [], messages: [] },
-  ...{ enums: [], extensions: [], extensionRanges: [], reservedRanges: [], reservedNames: [] },
+  kind: 'message', name, fullName: '', options: [], fields: [], oneofs: [], messages: [],
+  enums: [], extensions: [], extensionRanges: [], reservedRanges: [], reservedNames: [],
   isMapEntry: false,
 })
 

@@ -95,9 +95,9 @@ function varint(value: bigint): number[] {
 /** Encodes a field. Bytes get a length, unless `wireType` is that of a fixed size. */
 export function encodeField(number: number, value: Raw, wireType = 2): Uint8Array {
   const tag = BigInt(number) << 3n
-  if (typeof value === 'bigint') return Uint8Array.from([...varint(tag), ...varint(value)])
+  if (typeof value === 'bigint') return new Uint8Array([...varint(tag), ...varint(value)])
   const length = wireType === 2 ? varint(BigInt(value.length)) : []
-  return concatBytes([Uint8Array.from([...varint(tag | BigInt(wireType)), ...length]), value])
+  return concatBytes([new Uint8Array([...varint(tag | BigInt(wireType)), ...length]), value])
 }
 
 type Member = string | number | boolean | Uint8Array | null

@@ -1,7 +1,7 @@
 // The routes that take a schema: register, import, look up and test. They may parse every version
 // of a subject, so they pause between versions.
 import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
-import { byText, shown } from '../json-text.ts'
+import { byText, keyOf, shown } from '../json-text.ts'
 import { REFERENCES_MAX, SCHEMA_LENGTH_MAX, SchemaError } from '../limits.ts'
 import { isDescriptor } from '../protobuf/parse.ts'
 import { checkRoom, checkWritable, writeVersion, type Change, type Editor } from './changes.ts'
@@ -80,12 +80,11 @@ async function find(
 ): Promise<Version | undefined> {
   const { state } = editor
   const { content, parsed, isNormal } = candidate
-  const extras = (from: Content): string => state.digestOf({ ...from, references: [], schema: '' })
   // A request without metadata or rules matches a version with any.
-  const similar = versions.filter(({ stored: { content: own } }) => {
-    if (own.schemaType !== content.schemaType) return false
-    return !(content.metadata ?? content.ruleSet) || extras({ ...own, ...content }) === extras(own)
-  })
+  const given = (['metadata', 'ruleSet'] as const).filter((name) => name in content)
+  const extras = (from: Content): string => keyOf([from.schemaType, given.map((name) => from[name])])
+  const wantedExtras = extras(content)
+  const similar = versions.filter(({ stored }) => extras(stored.content) === wantedExtras)
   const digest = state.digestOf(content)
   const exact = similar.findLast(({ stored }) => stored.digest === digest)
   if (exact !== undefined || similar.length === 0) return exact

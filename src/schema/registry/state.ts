@@ -6,7 +6,7 @@
 import { uuidText } from '../../base/bytes.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { NamedText, SchemaSource } from '../../ports/gateway/schemas.ts'
-import { printTree, shown, treeOf } from '../json-text.ts'
+import { keyOf, shown } from '../json-text.ts'
 import { REFERENCES_MAX, SOURCE_LENGTH_MAX, SchemaError } from '../limits.ts'
 import { contentOf, decodeRecord, isPositive, keyText } from './records.ts'
 import type { Config, Content, Decoded, Encoded, Key, Reference } from './records.ts'
@@ -81,10 +81,7 @@ export class State {
 
   /** Returns a hash of the content in the form of a GUID. */
   digestOf({ schemaType, references, metadata, ruleSet, schema }: Content): string {
-    const rest = printTree(
-      treeOf(JSON.stringify([schemaType, references, metadata, ruleSet])),
-      true,
-    )
+    const rest = keyOf([schemaType, references, metadata, ruleSet])
     return uuidText(this.#crypto.sha256(new TextEncoder().encode(rest + schema)), 0)
   }
 

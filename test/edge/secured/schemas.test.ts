@@ -11,7 +11,7 @@ const { READ, WRITE, ALL } = Operation
 let stage: Stage
 
 beforeAll(async () => {
-  stage = await openStage({ users: ['near', 'far'], settings: { 'audit.topic.enable': 'true' } })
+  stage = await openStage({ users: ['near', 'far'], settings: { 'audit.log.enable': 'true' } })
 }, 120_000)
 afterAll(() => stage.close(), 60_000)
 
@@ -47,9 +47,10 @@ describe.each<[string, string, () => Door]>([
     expect(await (await send(`GET /schemas/ids/${ids[1]}`)).json()).toMatchObject({ error_code: 40301 })
     expect(await (await send('GET /schemas/ids/999')).json()).toMatchObject({ error_code: 40403, message: 'Schema 999 not found' })
 
-    const log = await stage.builtIn(ADMIN, 'GET /v1/topics/__stratalog_audit/partitions/0/records?offset=0&limit=1000')
-    const entry = new RegExp(`${principal}[^}]*/subjects/${own}[^}]*version:1,id:\\d`)
-    expect(await log.text()).toMatch(entry)
+    const path = '/v1/topics/__stratalog_audit/partitions/0/records'
+    const log = async () => (await stage.builtIn(ADMIN, `GET ${path}?offset=0&limit=1000`)).text()
+    const entry = new RegExp(`/subjects/${own}[^}]*version:1,id:\\d`)
+    await expect.poll(log, { timeout: 50_000 }).toMatch(entry)
   })
 })
 

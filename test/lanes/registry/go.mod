@@ -2,4 +2,4 @@ module stratalog.io/lane-registry
 
 go 1.26.0
 
-require github.com/twmb/franz-go/pkg/sr v1.9.0 // indirect
+require github.com/twmb/franz-go/pkg/sr v1.9.0

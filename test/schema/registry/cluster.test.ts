@@ -13,7 +13,7 @@ import { apiOf, avro, purge, type Api } from './support.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['REGISTRY_SEEDS'] ?? 2) }, (_, at) => at + 1)
 
-const STORE = { 'store.url': 's3://bucket', 'tier.snapshot.interval.ms': '1000' }
+const STORE = { 'store.url': 's3://bucket', 'tier.snapshot.interval.ms': '1000', 'tier.check.interval.ms': '200' }
 
 const at = (c: SimCluster, id: number): Api => apiOf(c.machine(id).broker.schemas)
 const topicOf = (c: SimCluster) =>

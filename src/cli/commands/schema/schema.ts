@@ -2,9 +2,9 @@
 // built-in schema registry.
 import { extname } from 'node:path'
 import { Command } from 'commander'
-import { OperatingError, UsageError } from '../../../base/errors.ts'
+import { UsageError } from '../../../base/errors.ts'
 import { SCHEMA_TYPES } from '../../../ports/gateway/schemas.ts'
-import type { Io } from '../../io.ts'
+import { CheckFailedError, type Io } from '../../io.ts'
 import { printFields, printRows, printStatus } from '../../output.ts'
 import { readText } from '../../text-files.ts'
 import { oneOf } from '../../values.ts'
@@ -107,7 +107,7 @@ function checkCommand(io: Io): Command {
       const body = await bodyOf(file, flags)
       const request = `POST ${pathOf('compatibility/subjects', subject)}/versions?verbose=true`
       const { messages } = await withRegistry(flags, io, (call) => call<{ messages: string[] }>(request, body))
-      if (messages.length > 0) throw new OperatingError('refused', `The schema is incompatible: ${messages.join('; ')}`)
+      if (messages.length > 0) throw new CheckFailedError(`The schema is incompatible: ${messages.join('; ')}`)
       await printStatus(io, flags.json === true, 'the schema is compatible')
     })
 }
