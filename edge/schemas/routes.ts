@@ -69,7 +69,8 @@ function bodyOf(route: string): Schema {
   if (route.startsWith('PUT /mode')) {
     return objectOf({ mode: { enum: ['READWRITE', 'READONLY', 'IMPORT'] } }, 'mode')
   }
-  if (route.startsWith('PUT')) return objectOf({ compatibility: TEXT, normalize: { type: 'boolean' } })
+  if (route.startsWith('PUT'))
+    return objectOf({ compatibility: TEXT, normalize: { type: 'boolean' } })
   const references = { type: 'array', items: REFERENCE }
   return objectOf({ schema: TEXT, schemaType: { enum: SCHEMA_TYPES }, references }, 'schema')
 }

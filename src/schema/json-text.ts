@@ -57,7 +57,8 @@ export function printTree(tree: Tree, sortsKeys = false): string {
   if (typeof tree === 'string') return tree
   if (Array.isArray(tree)) return `[${tree.map((item) => printTree(item, sortsKeys)).join()}]`
   const members = sortsKeys ? [...tree].sort(([a], [b]) => byText(a, b)) : [...tree]
-  return `{${members.map(([key, item]) => `${JSON.stringify(key)}:${printTree(item, sortsKeys)}`).join()}}`
+  const texts = members.map(([key, item]) => `${JSON.stringify(key)}:${printTree(item, sortsKeys)}`)
+  return `{${texts.join()}}`
 }
 
 /** Shortens a user's value for an error message. */

@@ -20,7 +20,8 @@ afterAll(async () => {
 })
 
 const urlOf = ({ http }: RunningBroker): string => `http://127.0.0.1:${http.port}`
-const run = (line: string, at = source) => runCli(['schema', ...line.split(' '), '--url', urlOf(at)])
+const run = (line: string, at = source) =>
+  runCli(['schema', ...line.split(' '), '--url', urlOf(at)])
 
 async function out(line: string, at = source): Promise<string> {
   const outcome = await run(line, at)
@@ -35,7 +36,8 @@ function file(text: string): string {
 
 it('manages schemas, and imports them with their ids', { timeout: 120_000 }, async () => {
   const order = (fields: string): string =>
-    `a-value ${file(`import "money.proto"; message Order { ${fields} }`)} --reference money.proto=z/money`
+    `a-value ${file(`import "money.proto"; message Order { ${fields} }`)} ` +
+    '--reference money.proto=z/money'
   await out(`register z/money ${file('message Money {}')}`)
   expect(await out(`register ${order('Money total = 1;')}`)).toMatch(/version: +1\nid: +2\n/)
   expect((await run(`check ${order('bool total = 1;')}`)).err).toContain("field 'Order.total'")
@@ -47,8 +49,15 @@ it('manages schemas, and imports them with their ids', { timeout: 120_000 }, asy
   await out('delete gone')
   await out('delete gone --permanent')
 
-  for (const _ of [1, 2]) expect(await out(`import ${urlOf(source)}`, target)).toMatch(/versions: +3/)
-  for (const line of ['list --deleted', 'list a-value --deleted', 'get a-value --json', 'compatibility a-value', 'mode']) {
+  for (const _ of [1, 2])
+    expect(await out(`import ${urlOf(source)}`, target)).toMatch(/versions: +3/)
+  for (const line of [
+    'list --deleted',
+    'list a-value --deleted',
+    'get a-value --json',
+    'compatibility a-value',
+    'mode',
+  ]) {
     expect(await out(line, target)).toBe(await out(line))
   }
   expect(await out(`register new ${file('message New {}')}`, target)).toMatch(/id: +5\n/)

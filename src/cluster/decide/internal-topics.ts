@@ -48,7 +48,7 @@ export function withPinnedSettings(
 /** The outcome of an attempt to write, delete or grow the registry's topic. */
 export const REGISTRY_OWNED: Outcome = errorOutcome(
   ErrorCode.INVALID_TOPIC_EXCEPTION,
-  `${SCHEMAS_TOPIC} holds the built-in schema registry; set ${REGISTRY_SETTING}=false to release it.`,
+  `${SCHEMAS_TOPIC} holds the schema registry; set ${REGISTRY_SETTING}=false to release it.`,
 )
 
 /** Returns the records that must precede a topic's new settings, or the reason to refuse them. */

@@ -11,7 +11,16 @@ const LABELS = ['optional', 'required', 'repeated'] as const
 const EDITIONS: Readonly<Record<string, number>> = { 2023: 1000, 2024: 1001 }
 
 /** The number of the field `options` in the descriptor of each kind of declaration. */
-const OPTIONS = { File: 8, Message: 7, Field: 8, Oneof: 2, Enum: 3, EnumValue: 3, Service: 3, Method: 4 }
+const OPTIONS = {
+  File: 8,
+  Message: 7,
+  Field: 8,
+  Oneof: 2,
+  Enum: 3,
+  EnumValue: 3,
+  Service: 3,
+  Method: 4,
+}
 type Kind = keyof typeof OPTIONS
 
 const typeOf = (kind: Kind): string => `google.protobuf.${kind}Options`
@@ -29,7 +38,10 @@ export class DescriptorReader {
       syntax: edition ?? (from.text(12) || 'proto2'),
       package: from.text(2),
       imports: from.texts(3).map((path, at) => {
-        return { path, kind: publics.has(BigInt(at)) ? 'public' : weaks.has(BigInt(at)) ? 'weak' : '' }
+        return {
+          path,
+          kind: publics.has(BigInt(at)) ? 'public' : weaks.has(BigInt(at)) ? 'weak' : '',
+        }
       }),
       options: this.#declared(from, 'File').options,
       messages: from.messages(4).map((message) => this.#message(message, 1)),
@@ -144,14 +156,22 @@ export function encodeDescriptor(file: ProtoFile, converter: () => Options): Uin
   const field = (from: ProtoField, scope: string, oneof = from.oneof): Uint8Array =>
     encodeMessage({
       ...head(from, 'Field', scope),
-      2: absolute(from.extendee), 3: from.number, 4: LABELS.indexOf(from.label) + 1,
-      5: FIELD_TYPES.indexOf(from.type) + 1, 6: absolute(from.typeName),
-      7: from.defaultValue, 9: oneof, 10: from.jsonName, 17: from.isProto3Optional,
+      2: absolute(from.extendee),
+      3: from.number,
+      4: LABELS.indexOf(from.label) + 1,
+      5: FIELD_TYPES.indexOf(from.type) + 1,
+      6: absolute(from.typeName),
+      7: from.defaultValue,
+      9: oneof,
+      10: from.jsonName,
+      17: from.isProto3Optional,
     })
   const enumeration = (from: ProtoEnum): Uint8Array =>
     encodeMessage({
       ...head(from, 'Enum', from.fullName),
-      2: from.values.map((v) => encodeMessage({ ...head(v, 'EnumValue', from.fullName), 2: v.number })),
+      2: from.values.map((v) =>
+        encodeMessage({ ...head(v, 'EnumValue', from.fullName), 2: v.number }),
+      ),
       4: encodeRanges(from.reservedRanges, 0),
       5: from.reservedNames,
     })
@@ -193,8 +213,10 @@ export function encodeDescriptor(file: ProtoFile, converter: () => Options): Uin
         2: service.methods.map((method) =>
           encodeMessage({
             ...head(method, 'Method', joined(file.package, service.name)),
-            2: absolute(method.input), 3: absolute(method.output),
-            5: method.streamsInput, 6: method.streamsOutput,
+            2: absolute(method.input),
+            3: absolute(method.output),
+            5: method.streamsInput,
+            6: method.streamsOutput,
           }),
         ),
       }),

@@ -139,7 +139,8 @@ export class Linker {
       for (const field of fields) this.#field(field, fullName, file)
       const used = new Set(fields.map(({ oneof }) => oneof))
       oneofs.forEach(({ name }, index) => {
-        if (!isWord(name) || !used.has(index)) fail(fullName, `has the invalid oneof ${shown(name)}`)
+        if (!isWord(name) || !used.has(index))
+          fail(fullName, `has the invalid oneof ${shown(name)}`)
       })
       if (message.isMapEntry) {
         const [key, value] = fields
@@ -158,7 +159,8 @@ export class Linker {
     if (number < 1 || number > FIELD_NUMBER_MAX || (number >= 19_000 && number < 20_000)) {
       fail(at, `has the invalid number ${number}`)
     }
-    if (syntax !== 'proto2' && field.label === 'required') fail(at, `cannot be required in ${syntax}`)
+    if (syntax !== 'proto2' && field.label === 'required')
+      fail(at, `cannot be required in ${syntax}`)
     if (defaultValue !== null) {
       if (syntax === 'proto3') fail(at, 'cannot have a default in proto3')
       const isText = field.type === 'string' || field.type === 'bytes'

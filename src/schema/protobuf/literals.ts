@@ -29,7 +29,8 @@ export const entryName = (field: string): string => `${camelCase(`_${field}`)}En
 
 /** Returns the value of an integer in any base, or null. */
 export function integerOf(text: string): bigint | null {
-  const [, sign, digits] = /^(-?)(0[xX][\da-fA-F]{1,16}|0[0-7]{0,22}|[1-9]\d{0,19})$/.exec(text) ?? []
+  const [, sign, digits] =
+    /^(-?)(0[xX][\da-fA-F]{1,16}|0[0-7]{0,22}|[1-9]\d{0,19})$/.exec(text) ?? []
   if (digits === undefined) return null
   return BigInt(digits.replace(/^0(?=\d)/, '0o')) * (sign ? -1n : 1n)
 }

@@ -75,7 +75,8 @@ class Printer {
           const argument = (type: string, streams: boolean): string =>
             `(${streams ? 'stream ' : ''}${this.#name(type, file.package)})`
           const input = argument(method.input, method.streamsInput)
-          const head = `rpc ${method.name} ${input} returns ${argument(method.output, method.streamsOutput)}`
+          const output = argument(method.output, method.streamsOutput)
+          const head = `rpc ${method.name} ${input} returns ${output}`
           if (method.options.length === 0) this.#line(`${head};`)
           else this.#block(head, method.options, () => undefined)
         }
@@ -107,7 +108,10 @@ class Printer {
       const names = scopes.map((scope) => joined(scope, name.replace(/^\./, '')))
       return `(${names.find((candidate) => extensions.has(candidate)) ?? name})`
     }
-    const named = options.map(({ name, value }) => ({ name: name.replace(/\((.*?)\)/g, full), value }))
+    const named = options.map(({ name, value }) => ({
+      name: name.replace(/\((.*?)\)/g, full),
+      value,
+    }))
     return sorted(named).map(({ name, value }) => `${name} = ${valueText(value)}`)
   }
 
@@ -144,7 +148,9 @@ class Printer {
 
   #scope({ messages, enums, extensions }: Scope, scope: string): void {
     for (const field of extensions) {
-      this.#block(`extend ${this.#name(field.extendee, scope)}`, [], () => this.#field(field, scope))
+      this.#block(`extend ${this.#name(field.extendee, scope)}`, [], () =>
+        this.#field(field, scope),
+      )
     }
     for (const message of messages) {
       if (!this.#implied.has(message)) this.#message(`message ${message.name}`, message)
@@ -176,7 +182,8 @@ class Printer {
     const nested = message.messages.filter((type) => !this.#implied.has(type))
     // protoc numbers entries and nested messages in the order of the text.
     const isNestedFirst =
-      nested.length < message.messages.length && message.fields.every(({ type }) => type !== 'group')
+      nested.length < message.messages.length &&
+      message.fields.every(({ type }) => type !== 'group')
     this.#block(head, [...entry, ...options], () => {
       this.#reserved(message, FIELD_NUMBER_MAX)
       this.#ranges('extensions', message.extensionRanges, FIELD_NUMBER_MAX)
@@ -205,7 +212,8 @@ class Printer {
     }
     const tail = `= ${number}${bracketed(options)}`
     const isLabeled = this.#schema.file.syntax === 'proto2' || field.label !== 'optional'
-    const label = field.oneof === null && (isLabeled || field.isProto3Optional) ? `${field.label} ` : ''
+    const label =
+      field.oneof === null && (isLabeled || field.isProto3Optional) ? `${field.label} ` : ''
     const target = this.#schema.types.get(field.typeName)
     const isNested = target?.kind === 'message' && target.fullName === joined(scope, target.name)
     if (isNested && target.isMapEntry && this.#implied.has(target)) {
@@ -231,7 +239,9 @@ class Printer {
   #reserved({ reservedRanges, reservedNames }: Reserving, max: number): void {
     this.#ranges('reserved', reservedRanges, max)
     const isEdition = !this.#schema.file.syntax.startsWith('proto')
-    const names = this.#order(reservedNames, byText).map((name) => (isEdition ? name : quoteText(name)))
+    const names = this.#order(reservedNames, byText).map((name) =>
+      isEdition ? name : quoteText(name),
+    )
     if (names.length > 0) this.#line(`reserved ${names.join(', ')};`)
   }
 

@@ -16,8 +16,18 @@ export const SCALARS = FIELD_TYPES.filter((type) => !['group', 'message', 'enum'
 const LABELS = ['optional', 'required', 'repeated'] as const
 
 const newMessage = (name: string): ProtoMessage => ({
-  kind: 'message', name, fullName: '', options: [], fields: [], oneofs: [], messages: [],
-  enums: [], extensions: [], extensionRanges: [], reservedRanges: [], reservedNames: [],
+  kind: 'message',
+  name,
+  fullName: '',
+  options: [],
+  fields: [],
+  oneofs: [],
+  messages: [],
+  enums: [],
+  extensions: [],
+  extensionRanges: [],
+  reservedRanges: [],
+  reservedNames: [],
   isMapEntry: false,
 })
 
@@ -190,7 +200,14 @@ class Parser {
   #enum(name: string): ProtoEnum {
     const tokens = this.#in
     const reserved = { reservedRanges: [], reservedNames: [] }
-    const type: ProtoEnum = { kind: 'enum', name, fullName: '', options: [], values: [], ...reserved }
+    const type: ProtoEnum = {
+      kind: 'enum',
+      name,
+      fullName: '',
+      options: [],
+      values: [],
+      ...reserved,
+    }
     this.#block(type.options, () => {
       if (tokens.skip('reserved')) return this.#reserved(type, 2 ** 31 - 1)
       const symbol = tokens.word()

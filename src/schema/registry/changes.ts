@@ -52,7 +52,7 @@ export function retire(editor: Editor, id: number, digest: string): void {
   editor.write({ keytype: 'NOOP', subject: `id:${id}` }, { id, digest })
 }
 
-/** A soft-deleted schema is still served by its id, so its references must stay until it is gone. */
+/** A soft-deleted schema is still served by its id, so its references must stay. */
 function checkUnreferenced(state: State, versions: readonly Version[], isPermanent: boolean): void {
   const leaving = new Set(versions)
   for (const at of versions) {

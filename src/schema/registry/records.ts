@@ -5,7 +5,7 @@
 //   DELETE_SUBJECT  subject            Soft-deletes the earlier versions up to a number.
 //   CLEAR_SUBJECT   subject            Removes soft-deleted versions. Only Confluent writes it.
 //   CONFIG, MODE    subject or null    Settings.
-//   NOOP            id:N, or ids       A retired id, or the skipped ids. Other registries ignore it.
+//   NOOP            id:N, or ids       Retired or skipped ids. Other registries ignore it.
 import { SCHEMA_TYPES, type SchemaType } from '../../ports/gateway/schemas.ts'
 import { isObject } from '../json-text.ts'
 

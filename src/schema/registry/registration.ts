@@ -82,7 +82,8 @@ async function find(
   const { content, parsed, isNormal } = candidate
   // A request without metadata or rules matches a version with any.
   const given = (['metadata', 'ruleSet'] as const).filter((name) => name in content)
-  const extras = (from: Content): string => keyOf([from.schemaType, given.map((name) => from[name])])
+  const extras = (from: Content): string =>
+    keyOf([from.schemaType, given.map((name) => from[name])])
   const wantedExtras = extras(content)
   const similar = versions.filter(({ stored }) => extras(stored.content) === wantedExtras)
   const digest = state.digestOf(content)
@@ -236,7 +237,8 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
   const existing = await find(editor, eligible, given)
   if (existing !== undefined && (!isPositive(id) || id === existing.stored.id)) return existing
   checkWritable(state, subject)
-  if (isImport) refuse('NOT_PERMITTED', `Subject ${subject} is in import mode, and takes no new schemas`)
+  if (isImport)
+    refuse('NOT_PERMITTED', `Subject ${subject} is in import mode, and takes no new schemas`)
   if (isPositive(id)) refuse('NOT_PERMITTED', `Subject ${subject} is not in import mode`)
   if (isPositive(wanted) && wanted !== version)
     throw new SchemaError(`its version must be ${version}`)
@@ -245,8 +247,8 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
   const reasons = await conflicts(editor, subject, versions, { ...given, content })
   if (reasons.length > 0) {
     const level = configOf(state, subject).compatibilityLevel
-    const head = `Schema being registered is incompatible with an earlier schema for subject "${subject}"`
-    refuse('INCOMPATIBLE', `${head} at level ${level}: ${reasons.join('; ')}.`)
+    const head = 'Schema being registered is incompatible with an earlier schema for subject'
+    refuse('INCOMPATIBLE', `${head} "${subject}" at level ${level}: ${reasons.join('; ')}.`)
   }
   const digest = state.digestOf(content)
   const equal = state.named(digest)

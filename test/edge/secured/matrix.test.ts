@@ -69,7 +69,9 @@ const all = (rule: string, routes: readonly string[]) =>
 /** The registry is empty here. schemas.test.ts checks lists and ids. */
 const REGISTRY = {
   ...all('login', [
-    ...['/subjects', '/schemas', '/schemas/types', '/contexts', ...SETTINGS].map((at) => `GET ${at}`),
+    ...['/subjects', '/schemas', '/schemas/types', '/contexts', ...SETTINGS].map(
+      (at) => `GET ${at}`,
+    ),
     ...['', '/schema', '/subjects', '/versions'].map((end) => `GET /schemas/ids/:id${end}`),
     ...['', '/ids'].map((end) => `GET /schemas/guids/:guid${end}`),
   ]),

@@ -24,28 +24,49 @@ describe.each<[string, string, () => Door]>([
     const ids = []
     for (const subject of [shared, denied]) {
       const body = avro([], `${user}${ids.length}`)
-      ids.push((await jsonOf<{ id: number }>(await stage.builtIn(ADMIN, `POST /subjects/${subject}/versions`, body))).id)
+      ids.push(
+        (
+          await jsonOf<{ id: number }>(
+            await stage.builtIn(ADMIN, `POST /subjects/${subject}/versions`, body),
+          )
+        ).id,
+      )
     }
     const principal = `User:${user}`
     await stage.add(
       { principal, resourceName: user, operation: WRITE },
       { principal, resourceName: `/subjects/${user}/shared.proto`, operation: READ },
-      { principal, resourceName: `/subjects/${denied}`, operation: ALL, permission: Permission.DENY },
+      {
+        principal,
+        resourceName: `/subjects/${denied}`,
+        operation: ALL,
+        permission: Permission.DENY,
+      },
     )
     const door = open()
     const send = (request: string, body?: unknown) => door(basic(user), request, body)
-    const referring = (subject: string) => ({ ...avro(), references: [{ name: 'n', subject, version: 1 }] })
+    const referring = (subject: string) => ({
+      ...avro(),
+      references: [{ name: 'n', subject, version: 1 }],
+    })
 
     expect(await statusOf(send(`POST /subjects/${own}/versions`, referring(denied)))).toBe(403)
     expect(await statusOf(send(`POST /subjects/${own}/versions`, { ...avro(), id: 99 }))).toBe(403)
-    expect(await statusOf(send(`POST /subjects/${own}/versions`, referring(`${user}/shared.proto`)))).toBe(200)
+    expect(
+      await statusOf(send(`POST /subjects/${own}/versions`, referring(`${user}/shared.proto`))),
+    ).toBe(200)
     expect(await statusOf(send(`POST /subjects/${shared}/versions`, avro()))).toBe(403)
     expect(await statusOf(send(`DELETE /subjects/${own}`))).toBe(403)
     expect(await jsonOf(await send('GET /subjects'))).toEqual([own, `${user}/shared.proto`])
     expect(await jsonOf(await send('GET /schemas?limit=1'))).toMatchObject([{ subject: own }])
     expect(await statusOf(send(`GET /schemas/ids/${ids[0]}`))).toBe(200)
-    expect(await (await send(`GET /schemas/ids/${ids[1]}`)).json()).toMatchObject({ error_code: 40301 })
-    expect(await (await send('GET /schemas/ids/999')).json()).toMatchObject({ error_code: 40403, message: 'Schema 999 not found' })
+    expect(await (await send(`GET /schemas/ids/${ids[1]}`)).json()).toMatchObject({
+      error_code: 40301,
+    })
+    expect(await (await send('GET /schemas/ids/999')).json()).toMatchObject({
+      error_code: 40403,
+      message: 'Schema 999 not found',
+    })
 
     const path = '/v1/topics/__stratalog_audit/partitions/0/records'
     const log = async () => (await stage.builtIn(ADMIN, `GET ${path}?offset=0&limit=1000`)).text()

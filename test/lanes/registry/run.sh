@@ -5,7 +5,6 @@
 # If CONFLUENT_KAFKA_PYTHON names a clone of that project, its own registry tests run too. Its
 # packages do not contain them.
 set -euo pipefail
-LANE_BROKERS=${LANE_BROKERS:-3}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 
 python=$CACHE/venv/bin/python
@@ -28,8 +27,8 @@ check_program protoc "$python" "$lane_dir/descriptors.py" "$url"
 if [ -n "${CONFLUENT_KAFKA_PYTHON:-}" ]; then
   # The tests of cp_7_0_1 would download Kafka.
   CHECK_SECONDS=900 check 'the tests of confluent-kafka-python' env -C "$CONFLUENT_KAFKA_PYTHON" \
-    BROKERS="$BOOTSTRAP" SR_URL="$url" "$python" -m pytest -q --asyncio-mode=auto --tb=line \
-    -k 'not cp_7_0_1' tests/integration/schema_registry
+    BROKERS="$BOOTSTRAP" SR_URL="$url" PYTHONPATH="$lane_dir" "$python" -B -m pytest -q \
+    -p own_cluster --asyncio-mode=auto --tb=line -k 'not cp_7_0_1' tests/integration/schema_registry
   tail -n 1 "$WORK/check.out"
 fi
 CHECK_SECONDS=600 check_program franz-go go -C "$lane_dir" run -mod=readonly . "$url"

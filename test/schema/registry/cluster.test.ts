@@ -13,7 +13,11 @@ import { apiOf, avro, purge, type Api } from './support.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['REGISTRY_SEEDS'] ?? 2) }, (_, at) => at + 1)
 
-const STORE = { 'store.url': 's3://bucket', 'tier.snapshot.interval.ms': '1000', 'tier.check.interval.ms': '200' }
+const STORE = {
+  'store.url': 's3://bucket',
+  'tier.snapshot.interval.ms': '1000',
+  'tier.check.interval.ms': '200',
+}
 
 const at = (c: SimCluster, id: number): Api => apiOf(c.machine(id).broker.schemas)
 const topicOf = (c: SimCluster) =>
@@ -30,69 +34,72 @@ async function configure(c: SimCluster, settings: Record<string, string>): Promi
   await c.sleep(1000)
 }
 
-test.each(SEEDS)('no id is issued twice or lost under faults of seed %i', { timeout: 120_000 }, (seed) =>
-  SimCluster.run({ seed, settings: { 'log.cleaner.backoff.ms': '500' } }, async (c) => {
-    const issued = new Map<number, string>()
-    const kept = new Set<number>()
-    const pick = <T>(items: readonly T[]): T | undefined => items[c.prng.below(items.length)]
-    /** A request to a killed broker never ends. */
-    const attempt = <T>(work: (api: Api) => Promise<T>): Promise<T | null> =>
-      Promise.race([
-        work(at(c, pick(c.running)?.id ?? 1)).catch((error: unknown) => {
-          if (error instanceof KafkaError || error instanceof OperatingError) return null
-          throw error
-        }),
-        c.sleep(2000).then(() => null),
-      ])
-    let count = 0
-    const register = async (isKept: boolean): Promise<void> => {
-      const name = `S${count++}`
-      const reply = await attempt((api) => api(`POST /subjects/${name}/versions`, avro([], name)))
-      if (reply === null) return
-      expect(issued.get(reply.id)).toBeUndefined()
-      issued.set(reply.id, name)
-      const read = await attempt((api) => api(`GET /schemas/ids/${reply.id}`))
-      if (read !== null) expect(read).toMatchObject(avro([], name))
-      if (isKept) kept.add(reply.id)
-      else await attempt((api) => purge(api, name))
-    }
-    await register(true)
-    const eager = { 'delete.retention.ms': '0', 'min.cleanable.dirty.ratio': '0.01' }
-    await configure(c, { ...eager, 'max.compaction.lag.ms': '1000' })
-
-    for (let round = 0; round < 6; round++) {
-      const clients = [1, 2, 3].map(async (client) => {
-        for (let turn = 0; turn < 4; turn++) await register(client === 1 && turn === 0)
-      })
-      await c.sleep(c.prng.below(15))
-      const victim = c.machine(Math.max(1, leaderOf(c)))
-      if (round % 3 === 0) victim.kill()
-      else if (round % 3 === 1) c.isolate([victim.id])
-      else victim.powerCut()
-      await Promise.all(clients)
-      c.heal()
-      await c.startAll()
-      await c.sleep(3000)
-      // The highest id is deleted and compacted away before all brokers forget it.
-      await register(false)
-      if (round % 2 === 0) continue
-      await c.sleep(8000)
-      for (const machine of c.machines) machine.powerCut()
-      await c.startAll()
-      await c.sleep(3000)
-    }
-
-    await register(true)
-    expect(issued.size).toBeGreaterThan(30)
-    for (const id of kept) {
-      for (const { broker } of c.running) {
-        expect((await broker.schemas.byId(id))?.text).toBe(avro([], issued.get(id)).schema)
+test.each(SEEDS)(
+  'no id is issued twice or lost under faults of seed %i',
+  { timeout: 120_000 },
+  (seed) =>
+    SimCluster.run({ seed, settings: { 'log.cleaner.backoff.ms': '500' } }, async (c) => {
+      const issued = new Map<number, string>()
+      const kept = new Set<number>()
+      const pick = <T>(items: readonly T[]): T | undefined => items[c.prng.below(items.length)]
+      /** A request to a killed broker never ends. */
+      const attempt = <T>(work: (api: Api) => Promise<T>): Promise<T | null> =>
+        Promise.race([
+          work(at(c, pick(c.running)?.id ?? 1)).catch((error: unknown) => {
+            if (error instanceof KafkaError || error instanceof OperatingError) return null
+            throw error
+          }),
+          c.sleep(2000).then(() => null),
+        ])
+      let count = 0
+      const register = async (isKept: boolean): Promise<void> => {
+        const name = `S${count++}`
+        const reply = await attempt((api) => api(`POST /subjects/${name}/versions`, avro([], name)))
+        if (reply === null) return
+        expect(issued.get(reply.id)).toBeUndefined()
+        issued.set(reply.id, name)
+        const read = await attempt((api) => api(`GET /schemas/ids/${reply.id}`))
+        if (read !== null) expect(read).toMatchObject(avro([], name))
+        if (isKept) kept.add(reply.id)
+        else await attempt((api) => purge(api, name))
       }
-    }
-    const records = await c.client.readAll({ name: '_schemas', topicId: topicOf(c).id })
-    const versions = records.filter(({ value }) => value.includes('"schema"'))
-    expect(versions.length, 'compaction has run').toBeLessThan(issued.size)
-  }),
+      await register(true)
+      const eager = { 'delete.retention.ms': '0', 'min.cleanable.dirty.ratio': '0.01' }
+      await configure(c, { ...eager, 'max.compaction.lag.ms': '1000' })
+
+      for (let round = 0; round < 6; round++) {
+        const clients = [1, 2, 3].map(async (client) => {
+          for (let turn = 0; turn < 4; turn++) await register(client === 1 && turn === 0)
+        })
+        await c.sleep(c.prng.below(15))
+        const victim = c.machine(Math.max(1, leaderOf(c)))
+        if (round % 3 === 0) victim.kill()
+        else if (round % 3 === 1) c.isolate([victim.id])
+        else victim.powerCut()
+        await Promise.all(clients)
+        c.heal()
+        await c.startAll()
+        await c.sleep(3000)
+        // The highest id is deleted and compacted away before all brokers forget it.
+        await register(false)
+        if (round % 2 === 0) continue
+        await c.sleep(8000)
+        for (const machine of c.machines) machine.powerCut()
+        await c.startAll()
+        await c.sleep(3000)
+      }
+
+      await register(true)
+      expect(issued.size).toBeGreaterThan(30)
+      for (const id of kept) {
+        for (const { broker } of c.running) {
+          expect((await broker.schemas.byId(id))?.text).toBe(avro([], issued.get(id)).schema)
+        }
+      }
+      const records = await c.client.readAll({ name: '_schemas', topicId: topicOf(c).id })
+      const versions = records.filter(({ value }) => value.includes('"schema"'))
+      expect(versions.length, 'compaction has run').toBeLessThan(issued.size)
+    }),
 )
 
 test('a replaced leader does not deny a schema that its successor registered', () =>
@@ -107,11 +114,15 @@ test('a replaced leader does not deny a schema that its successor registered', (
 
 test("another registry's topic stays its own until an operator hands it over", () =>
   SimCluster.run({}, async (c) => {
-    const topic = await c.client.createTopic('_schemas', { configs: { 'cleanup.policy': 'compact' } })
+    const topic = await c.client.createTopic('_schemas', {
+      configs: { 'cleanup.policy': 'compact' },
+    })
     const key = '{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}'
     const value = JSON.stringify({ subject: 's', version: 1, id: 41, ...avro(), deleted: false })
     const batch = () => encodeBatch([{ key, value }], c.clock.wallMs())
-    expect((await at(c, 2)('POST /subjects/s/versions', avro())).message).toContain('another registry')
+    expect((await at(c, 2)('POST /subjects/s/versions', avro())).message).toContain(
+      'another registry',
+    )
     expect(await c.client.produce(topic, batch())).toBe(0)
 
     await configure(c, { 'schema.registry.enable': 'true' })
@@ -120,32 +131,43 @@ test("another registry's topic stays its own until an operator hands it over", (
     const code = ErrorCode.INVALID_TOPIC_EXCEPTION
     await expect(c.client.produce(topic, batch())).rejects.toMatchObject({ code })
     const { controller } = c.machine(1).broker.member
-    expect(await controller.deleteTopics([{ name: '_schemas', topicId: null }])).toMatchObject([{ code }])
+    expect(await controller.deleteTopics([{ name: '_schemas', topicId: null }])).toMatchObject([
+      { code },
+    ])
 
     await configure(c, { 'schema.registry.enable': 'false' })
     expect(await c.client.produce(topic, batch())).toBe(2)
   }))
 
 test.each([true, false])('a restore skips the lost ids; archived: %s', (isArchived) =>
-  SimCluster.run({ settings: { ...STORE, 'tier.upload.max.lag.ms': isArchived ? '1000' : '600000' } }, async (c) => {
-    await c.client.createTopic('tiered', { configs: { 'remote.storage.enable': 'true' } })
-    await at(c, 1)('POST /subjects/a/versions', avro([], 'A'))
-    await c.sleep(5000)
-    const lost = await at(c, 1)('POST /subjects/b/versions', avro([], 'B'))
-    for (const machine of c.machines) machine.wipe()
-    const machine = c.addMachine()
-    const ports = {
-      ...TOOLS,
-      crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
-      disk: machine.disk,
-      clock: c.clock,
-      telemetry: new SimTelemetry(() => undefined),
-      store: c.bucket.connect(),
-    }
-    await restoreCluster(ports, new Settings(new Map(Object.entries(machine.settings))), () => undefined)
-    await machine.start()
-    const api = at(c, machine.id)
-    if (isArchived) expect(await api('GET /schemas/ids/1')).toMatchObject(avro([], 'A'))
-    expect((await api('POST /subjects/c/versions', avro([], 'C'))).id).toBeGreaterThan(lost.id + 1000)
-  }),
+  SimCluster.run(
+    { settings: { ...STORE, 'tier.upload.max.lag.ms': isArchived ? '1000' : '600000' } },
+    async (c) => {
+      await c.client.createTopic('tiered', { configs: { 'remote.storage.enable': 'true' } })
+      await at(c, 1)('POST /subjects/a/versions', avro([], 'A'))
+      await c.sleep(5000)
+      const lost = await at(c, 1)('POST /subjects/b/versions', avro([], 'B'))
+      for (const machine of c.machines) machine.wipe()
+      const machine = c.addMachine()
+      const ports = {
+        ...TOOLS,
+        crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
+        disk: machine.disk,
+        clock: c.clock,
+        telemetry: new SimTelemetry(() => undefined),
+        store: c.bucket.connect(),
+      }
+      await restoreCluster(
+        ports,
+        new Settings(new Map(Object.entries(machine.settings))),
+        () => undefined,
+      )
+      await machine.start()
+      const api = at(c, machine.id)
+      if (isArchived) expect(await api('GET /schemas/ids/1')).toMatchObject(avro([], 'A'))
+      expect((await api('POST /subjects/c/versions', avro([], 'C'))).id).toBeGreaterThan(
+        lost.id + 1000,
+      )
+    },
+  ),
 )

@@ -7,13 +7,27 @@ import { parseProtobuf, toDescriptor } from '../../../src/schema/protobuf/parse.
 import { compareSchemas, parseSchema, printSchema } from '../../../src/schema/registry/formats.ts'
 
 const parse = (type: SchemaType, schema: unknown) =>
-  parseSchema({ type, text: typeof schema === 'string' ? schema : JSON.stringify(schema), references: [] })
+  parseSchema({
+    type,
+    text: typeof schema === 'string' ? schema : JSON.stringify(schema),
+    references: [],
+  })
 const reasons = (type: SchemaType, old: unknown, next: unknown, isStrict = false): string =>
-  compareSchemas(parse(type, next), parse(type, old), { reader: 'new', writer: 'old' }, isStrict).join('; ')
+  compareSchemas(
+    parse(type, next),
+    parse(type, old),
+    { reader: 'new', writer: 'old' },
+    isStrict,
+  ).join('; ')
 
 const record = (...fields: object[]) => ({ type: 'record', name: 'R', fields })
 const a = (type: unknown, more = {}) => record({ name: 'a', type, ...more })
-const symbols = (text: string, more = {}) => ({ type: 'enum', name: 'E', symbols: text.split(''), ...more })
+const symbols = (text: string, more = {}) => ({
+  type: 'enum',
+  name: 'E',
+  symbols: text.split(''),
+  ...more,
+})
 const object = (properties: object, more = {}) => ({ type: 'object', properties, ...more })
 const [text, closed] = [{ type: 'string' }, { additionalProperties: false }]
 const list = (type: string) => object({ v: { type }, next: { $ref: '#' } })
@@ -36,9 +50,19 @@ describe('a new schema reads old data, or the reason names the field', () => {
     ['AVRO', a(['null', 'R']), a(['R', 'null', 'int']), ''],
     ['AVRO', a({ type: 'array', items: 'string' }), a({ type: 'array', items: 'int' }), "'a[]'"],
     ['JSON', object({}), object({ a: text }), ''],
-    ['JSON', object({}), object({ a: text }, { required: ['a'] }), "field 'a' can be missing in old"],
+    [
+      'JSON',
+      object({}),
+      object({ a: text }, { required: ['a'] }),
+      "field 'a' can be missing in old",
+    ],
     ['JSON', object({ a: text }), object({}), ''],
-    ['JSON', object({ a: text }, closed), object({}, closed), "field 'a' is allowed in old, but not"],
+    [
+      'JSON',
+      object({ a: text }, closed),
+      object({}, closed),
+      "field 'a' is allowed in old, but not",
+    ],
     ['JSON', object({}), object({}, closed), "field '*' is allowed"],
     ['JSON', { type: 'integer' }, { type: ['number', 'null'] }, ''],
     ['JSON', { type: 'number' }, { type: 'integer' }, 'can be number in old, but must be integer'],
@@ -54,13 +78,23 @@ describe('a new schema reads old data, or the reason names the field', () => {
     ['JSON', list('number'), list('string'), "field 'v' can be number"],
     ['JSON', { items: [text] }, { items: text }, "field '[]'"],
     ['PROTOBUF', proto('int32 a = 1;'), proto('uint64 b = 1; string c = 2;'), ''],
-    ['PROTOBUF', proto('int32 a = 1;'), proto('string a = 1;'), "field 'M.a' is int32 in old, but string"],
+    [
+      'PROTOBUF',
+      proto('int32 a = 1;'),
+      proto('string a = 1;'),
+      "field 'M.a' is int32 in old, but string",
+    ],
     ['PROTOBUF', proto('repeated int32 a = 1;'), proto('int32 a = 1;'), 'is repeated int32'],
     ['PROTOBUF', proto('map<string, M> a = 1;'), proto('map<string, M> b = 1;'), ''],
     ['PROTOBUF', proto('map<string, M> a = 1;'), proto('map<int32, M> a = 1;'), 'key'],
     ['PROTOBUF', proto('message N {}'), proto(''), 'has the message M.N in old'],
     ['PROTOBUF', proto('bool a = 1;'), proto('oneof o { bool a = 1; bool b = 2; }'), ''],
-    ['PROTOBUF', proto('bool a = 1; bool b = 2;'), proto('oneof o { bool a = 1; bool b = 2; }'), 'shares a oneof'],
+    [
+      'PROTOBUF',
+      proto('bool a = 1; bool b = 2;'),
+      proto('oneof o { bool a = 1; bool b = 2; }'),
+      'shares a oneof',
+    ],
     ['PROTOBUF', proto('', 2), proto('required bool a = 1;', 2), "field 'M.a' can be missing"],
   ])('%s %j to %j', (type, old, next, reason) => {
     if (reason === '') expect(reasons(type, old, next)).toBe('')
@@ -69,14 +103,17 @@ describe('a new schema reads old data, or the reason names the field', () => {
   })
 
   test('the strict policy refuses a new property of an open object', () => {
-    expect(reasons('JSON', object({}), object({ a: text }), true)).toContain("field 'a' can be null")
+    expect(reasons('JSON', object({}), object({ a: text }), true)).toContain(
+      "field 'a' can be null",
+    )
   })
 })
 
 describe('printSchema()', () => {
   test('prints Avro as Java does, with exact numbers', () => {
     const given = `{"fields": [{"z": 1, "default": 9223372036854775807, "type": {"type": "long"},
-      "name": "n", "b": 2}, {"name": "r", "type": ["null", "x.R"]}], "name": "x.R", "type": "record"}`
+      "name": "n", "b": 2}, {"name": "r", "type": ["null", "x.R"]}],
+      "name": "x.R", "type": "record"}`
     const printed = (extras: string): string =>
       '{"type":"record","name":"R","namespace":"x","fields":[{"name":"n","type":"long",' +
       `"default":9223372036854775807,${extras}},{"name":"r","type":["null","R"]}]}`
@@ -91,7 +128,10 @@ describe('printSchema()', () => {
   })
 
   test.each(['orders', 'legacy'])('prints %s.proto and its descriptor alike', (name) => {
-    const source = readFileSync(new URL(`../../lanes/registry/${name}.proto`, import.meta.url), 'utf8')
+    const source = readFileSync(
+      new URL(`../../lanes/registry/${name}.proto`, import.meta.url),
+      'utf8',
+    )
     const printed = printSchema(parse('PROTOBUF', source), false)
     const descriptor = toDescriptor(parseProtobuf({ text: source, references: [] }))
     expect(printSchema(parse('PROTOBUF', descriptor), false)).toBe(printed)
@@ -125,17 +165,29 @@ describe('parseSchema()', () => {
   })
 
   test('throws only SchemaError for damaged text and descriptors', () => {
-    const source = readFileSync(new URL('../../lanes/registry/orders.proto', import.meta.url), 'utf8')
-    const bytes = Buffer.from(toDescriptor(parseProtobuf({ text: source, references: [] })), 'base64')
+    const source = readFileSync(
+      new URL('../../lanes/registry/orders.proto', import.meta.url),
+      'utf8',
+    )
+    const bytes = Buffer.from(
+      toDescriptor(parseProtobuf({ text: source, references: [] })),
+      'base64',
+    )
     const originals: [SchemaType, Buffer, BufferEncoding][] = [
       ['PROTOBUF', bytes, 'base64'],
       ['PROTOBUF', Buffer.from(source), 'utf8'],
-      ['AVRO', Buffer.from(JSON.stringify(a([symbols('AB'), { type: 'map', values: 'R' }]))), 'utf8'],
+      [
+        'AVRO',
+        Buffer.from(JSON.stringify(a([symbols('AB'), { type: 'map', values: 'R' }]))),
+        'utf8',
+      ],
       ['JSON', Buffer.from(JSON.stringify(list('string'))), 'utf8'],
     ]
     for (const [type, original, encoding] of originals) {
       for (let at = 0; at < original.length; at += 5) {
-        const damaged = original.map((byte, index) => (index === at ? byte ^ (1 << at % 7) : byte))
+        const damaged = original.map((byte, index) =>
+          index === at ? byte ^ (1 << (at % 7)) : byte,
+        )
         try {
           const parsed = parse(type, Buffer.from(damaged).toString(encoding))
           compareSchemas(parsed, parsed, { reader: '', writer: printSchema(parsed, true) })

@@ -10,7 +10,9 @@ test('equal schemas share an id, and a repetition adds no version', async () => 
   const api = openRegistry()
   const first = await api(REGISTER, avro())
   expect(first).toMatchObject({ id: 1, version: 1 })
-  expect(await api(REGISTER, { schema: ' {"name":"R","fields":[],"type":"record"}' })).toEqual(first)
+  expect(await api(REGISTER, { schema: ' {"name":"R","fields":[],"type":"record"}' })).toEqual(
+    first,
+  )
   expect(await api('POST /subjects/t/versions', avro())).toMatchObject({ id: 1 })
   expect(await api('GET /schemas/ids/1/subjects')).toEqual(['s', 't'])
   expect(await api(`GET /schemas/guids/${first.guid}`)).toMatchObject(avro())
@@ -79,7 +81,8 @@ test('modes: read-only refuses changes, and an import keeps ids and versions', a
   expect(await api('POST /subjects/t/versions', imported)).toMatchObject({ code: 42205 })
   expect(await api('PUT /mode', { mode: 'IMPORT' })).toMatchObject({ code: 42205 })
   await api('PUT /mode/t', { mode: 'IMPORT' })
-  for (const _ of [1, 2]) expect(await api('POST /subjects/t/versions', imported)).toMatchObject(imported)
+  for (const _ of [1, 2])
+    expect(await api('POST /subjects/t/versions', imported)).toMatchObject(imported)
   expect(await api('POST /subjects/u/versions', avro([], 'New'))).toMatchObject({ id: 100_002 })
 })
 
@@ -87,7 +90,9 @@ test("another registry's deleted schemas stay deleted, whatever the order of its
   const foreign = (subject: string, id: number, isGone = false): Encoded =>
     encodeRecord(
       JSON.stringify({ subject, version: 1, magic: 1, keytype: 'SCHEMA' }),
-      isGone ? null : { subject, version: 1, id, deleted: false, schema: `{"type": "int", "n": ${id}}` },
+      isGone
+        ? null
+        : { subject, version: 1, id, deleted: false, schema: `{"type": "int", "n": ${id}}` },
     )
   const log = [foreign('s', 4), foreign('t', 9), foreign('t', 9, true), encodeRecord('junk', {})]
   const api = openRegistry(log)
@@ -105,7 +110,10 @@ test('a huge schema, a cycle of references and a bad subject are refused', async
       references: [{ name: other, subject: other, version: 1 }],
     })
   const api = openRegistry([member('a', 1, 'b'), member('b', 2, 'a')])
-  const referring = (subject: string) => ({ ...avro(), references: [{ name: 'n', subject, version: 1 }] })
+  const referring = (subject: string) => ({
+    ...avro(),
+    references: [{ name: 'n', subject, version: 1 }],
+  })
   expect((await api(REGISTER, referring('a'))).message).toContain('cycle of references')
   expect((await api(REGISTER, referring('s'))).message).toContain('does not exist')
   for (const length of [1e6, 1e7]) {

@@ -108,7 +108,11 @@ async function sourceOf(url: string, flags: Flags): Promise<Transport> {
   }
   const password = fromPasswordFile && (await readSecret(fromPasswordFile, '--from-password-file'))
   const token = fromTokenFile && (await readSecret(fromTokenFile, '--from-token-file'))
-  return new Transport({ url, ...(user && password && { login: { user, password } }), ...(token && { token }) })
+  return new Transport({
+    url,
+    ...(user && password && { login: { user, password } }),
+    ...(token && { token }),
+  })
 }
 
 /** The `schema import` command. */
@@ -131,15 +135,20 @@ export function importCommand(io: Io): Command {
         const isInUse = (await to<string[]>('GET /subjects?limit=1')).length > 0
         await to('PUT /mode?force=true', { mode: 'IMPORT' })
         await write(to, copy).catch(async (error: unknown) => {
-          // A new registry stays in import mode, so that no client takes an id that is still needed.
+          // A new registry stays in import mode, so that no client takes a missing id.
           if (isInUse) await to('PUT /mode?force=true', before)
           throw error
         })
         if (flags.keepMode !== true) await to('PUT /mode', { mode: 'READWRITE' })
       })
       for (const what of copy.omitted) await io.err.write(`note: did not import ${what}\n`)
-      const count = (key: 'subject' | 'id'): number => new Set(copy.versions.map((at) => at[key])).size
-      const totals = { subjects: count('subject'), versions: copy.versions.length, schemas: count('id') }
+      const count = (key: 'subject' | 'id'): number =>
+        new Set(copy.versions.map((at) => at[key])).size
+      const totals = {
+        subjects: count('subject'),
+        versions: copy.versions.length,
+        schemas: count('id'),
+      }
       await printFields(io, totals, flags.json === true)
     })
 }

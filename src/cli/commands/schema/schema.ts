@@ -13,7 +13,11 @@ import { withUrl, type TableFlags } from '../table/connection.ts'
 import { pathOf, withRegistry, type VersionJson } from './connection.ts'
 import { importCommand } from './import.ts'
 
-const EXTENSIONS: Readonly<Record<string, string>> = { '.avsc': 'avro', '.json': 'json', '.proto': 'protobuf' }
+const EXTENSIONS: Readonly<Record<string, string>> = {
+  '.avsc': 'avro',
+  '.json': 'json',
+  '.proto': 'protobuf',
+}
 const TYPES = SCHEMA_TYPES.map((type) => type.toLowerCase())
 
 /** The `schema` command with its subcommands. */
@@ -22,7 +26,13 @@ export function schemaCommand(io: Io): Command {
   const subcommands = [listCommand, getCommand, registerCommand, checkCommand, deleteCommand]
   for (const create of subcommands) command.addCommand(create(io))
   return command
-    .addCommand(settingCommand(io, 'compatibility', 'backward, forward, full, each also with _transitive, or none'))
+    .addCommand(
+      settingCommand(
+        io,
+        'compatibility',
+        'backward, forward, full, each also with _transitive, or none',
+      ),
+    )
     .addCommand(settingCommand(io, 'mode', 'readwrite, readonly, readonly_override or import'))
     .addCommand(importCommand(io))
 }
@@ -36,9 +46,13 @@ function listCommand(io: Io): Command {
       const deleted = `deleted=${String(flags.deleted === true)}`
       const rows = await withRegistry(flags, io, async (call) => {
         const found = []
-        for (const name of wanted === undefined ? await call<string[]>(`GET /subjects?${deleted}`) : [wanted]) {
+        for (const name of wanted === undefined
+          ? await call<string[]>(`GET /subjects?${deleted}`)
+          : [wanted]) {
           const path = `GET ${pathOf('subjects', name)}/versions`
-          for (const item of wanted === undefined ? ['latest'] : await call<number[]>(`${path}?${deleted}`)) {
+          for (const item of wanted === undefined
+            ? ['latest']
+            : await call<number[]>(`${path}?${deleted}`)) {
             type Json = VersionJson & { schemaType: string; deleted?: true }
             const { subject, version, id, ...json } = await call<Json>(`${path}/${item}?${deleted}`)
             const state = flags.deleted && { deleted: json.deleted === true }
@@ -58,13 +72,21 @@ function getCommand(io: Io): Command {
     .argument('[subject]')
     .argument('[version]', 'a number', 'latest')
     .option('--id <id>', 'the id that a record carries, instead of a subject')
-    .action(async (subject: string | undefined, version: string, flags: TableFlags & { id?: string }) => {
-      const { id, json } = flags
-      if ((subject === undefined) === (id === undefined)) throw new UsageError('Pass a subject or --id')
-      const path = id === undefined ? pathOf('subjects', subject) + pathOf('versions', version) : pathOf('schemas/ids', id)
-      const found = await withRegistry(flags, io, (call) => call<VersionJson>(`GET ${path}`))
-      await io.out.write(`${json === true ? JSON.stringify(found, null, 2) : found.schema.trimEnd()}\n`)
-    })
+    .action(
+      async (subject: string | undefined, version: string, flags: TableFlags & { id?: string }) => {
+        const { id, json } = flags
+        if ((subject === undefined) === (id === undefined))
+          throw new UsageError('Pass a subject or --id')
+        const path =
+          id === undefined
+            ? pathOf('subjects', subject) + pathOf('versions', version)
+            : pathOf('schemas/ids', id)
+        const found = await withRegistry(flags, io, (call) => call<VersionJson>(`GET ${path}`))
+        await io.out.write(
+          `${json === true ? JSON.stringify(found, null, 2) : found.schema.trimEnd()}\n`,
+        )
+      },
+    )
 }
 
 type SchemaFlags = TableFlags & { type?: string; reference: string[]; normalize?: true }
@@ -74,7 +96,12 @@ const withSchema = (command: Command): Command =>
     .argument('<subject>', 'such as TOPIC-value')
     .argument('<file>')
     .option('--type <type>', `${TYPES.join(', ')} (default: by .avsc, .json or .proto)`)
-    .option('--reference <name=subject[:version]>', 'a schema that it uses; repeatable', collect, [])
+    .option(
+      '--reference <name=subject[:version]>',
+      'a schema that it uses; repeatable',
+      collect,
+      [],
+    )
 
 async function bodyOf(file: string, flags: SchemaFlags): Promise<object> {
   const type = flags.type?.toLowerCase() ?? EXTENSIONS[extname(file)]
@@ -94,8 +121,11 @@ function registerCommand(io: Io): Command {
     .option('--normalize', 'sort what has no meaningful order')
     .action(async (subject: string, file: string, flags: SchemaFlags) => {
       const body = await bodyOf(file, flags)
-      const request = `POST ${pathOf('subjects', subject)}/versions?normalize=${String(flags.normalize === true)}`
-      const { version, id } = await withRegistry(flags, io, (call) => call<VersionJson>(request, body))
+      const query = `normalize=${String(flags.normalize === true)}`
+      const request = `POST ${pathOf('subjects', subject)}/versions?${query}`
+      const { version, id } = await withRegistry(flags, io, (call) =>
+        call<VersionJson>(request, body),
+      )
       await printFields(io, { subject, version, id }, flags.json === true)
     })
 }
@@ -106,8 +136,11 @@ function checkCommand(io: Io): Command {
     .action(async (subject: string, file: string, flags: SchemaFlags) => {
       const body = await bodyOf(file, flags)
       const request = `POST ${pathOf('compatibility/subjects', subject)}/versions?verbose=true`
-      const { messages } = await withRegistry(flags, io, (call) => call<{ messages: string[] }>(request, body))
-      if (messages.length > 0) throw new CheckFailedError(`The schema is incompatible: ${messages.join('; ')}`)
+      const { messages } = await withRegistry(flags, io, (call) =>
+        call<{ messages: string[] }>(request, body),
+      )
+      if (messages.length > 0)
+        throw new CheckFailedError(`The schema is incompatible: ${messages.join('; ')}`)
       await printStatus(io, flags.json === true, 'the schema is compatible')
     })
 }
@@ -118,12 +151,19 @@ function deleteCommand(io: Io): Command {
     .argument('<subject>')
     .argument('[version]')
     .option('--permanent', 'remove what is soft-deleted; its records can no longer be decoded')
-    .action(async (subject: string, version: string | undefined, flags: TableFlags & { permanent?: true }) => {
-      const path = pathOf('subjects', subject) + (version === undefined ? '' : pathOf('versions', version))
-      const request = `DELETE ${path}?permanent=${String(flags.permanent === true)}`
-      const deleted = await withRegistry(flags, io, (call) => call<number | number[]>(request))
-      await printFields(io, { subject, deleted }, flags.json === true)
-    })
+    .action(
+      async (
+        subject: string,
+        version: string | undefined,
+        flags: TableFlags & { permanent?: true },
+      ) => {
+        const path =
+          pathOf('subjects', subject) + (version === undefined ? '' : pathOf('versions', version))
+        const request = `DELETE ${path}?permanent=${String(flags.permanent === true)}`
+        const deleted = await withRegistry(flags, io, (call) => call<number | number[]>(request))
+        await printFields(io, { subject, deleted }, flags.json === true)
+      },
+    )
 }
 
 function settingCommand(io: Io, name: 'compatibility' | 'mode', values: string): Command {
@@ -132,13 +172,17 @@ function settingCommand(io: Io, name: 'compatibility' | 'mode', values: string):
     .argument('[subject]')
     .option('--set <value>', values)
     .option('--unset', 'return to the default')
-    .action(async (subject: string | undefined, flags: TableFlags & { set?: string; unset?: true }) => {
-      const path = pathOf(name === 'mode' ? name : 'config', subject)
-      const { mode, compatibilityLevel = '' } = await withRegistry(flags, io, async (call) => {
-        if (flags.unset === true) await call(`DELETE ${path}`)
-        if (flags.set !== undefined) await call(`PUT ${path}`, { [name]: flags.set })
-        return call<{ mode?: string; compatibilityLevel?: string }>(`GET ${path}?defaultToGlobal=true`)
-      })
-      await printFields(io, { [name]: mode ?? compatibilityLevel }, flags.json === true)
-    })
+    .action(
+      async (subject: string | undefined, flags: TableFlags & { set?: string; unset?: true }) => {
+        const path = pathOf(name === 'mode' ? name : 'config', subject)
+        const { mode, compatibilityLevel = '' } = await withRegistry(flags, io, async (call) => {
+          if (flags.unset === true) await call(`DELETE ${path}`)
+          if (flags.set !== undefined) await call(`PUT ${path}`, { [name]: flags.set })
+          return call<{ mode?: string; compatibilityLevel?: string }>(
+            `GET ${path}?defaultToGlobal=true`,
+          )
+        })
+        await printFields(io, { [name]: mode ?? compatibilityLevel }, flags.json === true)
+      },
+    )
 }
