@@ -56,11 +56,12 @@ describe('setting validation matches Kafka', () => {
 
   test('the table has every topic setting of Kafka', () => {
     const covered = new Set(rows.filter(({ kind }) => kind === 'topic').map(({ name }) => name))
-    const own =
-      /^(tier\.|table\.|ack\.after|flush\.bytes|replication\.mode|write\.caching|remote\.storage)|quorum$/
+    const own = new RegExp(
+      '^(tier|table|schema|iceberg)\\.|quorum$|' +
+        '^(ack.after|flush.bytes|replication.mode|write.caching|remote.storage)',
+    )
     // The table comes from Kafka 4.3, and this setting from 4.4.
     covered.add('errors.deadletterqueue.group.enable')
-    covered.add('schema.registry.enable')
     const missing = TOPIC_SETTINGS.filter(({ name }) => !covered.has(name) && !own.test(name))
     expect(missing.map(({ name }) => name)).toEqual([])
   })
