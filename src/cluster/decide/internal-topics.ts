@@ -7,11 +7,12 @@
 // A cluster may already have a `_schemas` that another registry writes, so that name alone means
 // nothing. The topic belongs to the brokers only while it has `schema.registry.enable`.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { validates } from '../../ports/gateway/payloads.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
 import type { ClusterImage, ConfigMap } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
 import { REGISTRY_SETTING, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../topic-name.ts'
-import { TRANSACTIONS_TOPIC, isInternalTopic, isRegistryTopic } from '../topic-name.ts'
+import { TOPIC_ROLES, TRANSACTIONS_TOPIC, isInternalTopic, isRegistryTopic } from '../topic-name.ts'
 import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
 
 /** Adds the overrides that topic `name` must have. Returns `configs` itself if none is missing. */
@@ -51,13 +52,32 @@ export const REGISTRY_OWNED: Outcome = errorOutcome(
   `${SCHEMAS_TOPIC} holds the schema registry; set ${REGISTRY_SETTING}=false to release it.`,
 )
 
+/** An older leader would append without validating, so these settings need the level too. */
+function validationRecords(
+  image: ClusterImage,
+  policy: ControllerPolicy,
+  name: string,
+  configs: ConfigMap,
+): MetadataRecord[] | Outcome {
+  if (![...configs.keys()].some((key) => /^(confluent\.|schema\.plain)/.test(key))) return []
+  if ((TOPIC_ROLES.has(name) || name === SCHEMAS_TOPIC) && validates((key) => configs.get(key))) {
+    return errorOutcome(ErrorCode.INVALID_CONFIG, `The topic ${name} cannot validate its records.`)
+  }
+  if (hasLevel(image, TABLE_FEATURE.level)) return []
+  const fault = firstUseFault(image, TABLE_FEATURE, policy.cluster().finalizesFeatures)
+  if (fault === null) return [TABLE_FEATURE]
+  return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, `Cannot validate ${name}: ${fault}.`)
+}
+
 /** Returns the records that must precede a topic's new settings, or the reason to refuse them. */
 export function registryRecords(
   image: ClusterImage,
   policy: ControllerPolicy,
   { name, configs, partitions }: { name: string; configs: ConfigMap; partitions: number },
 ): MetadataRecord[] | Outcome {
-  if (!isRegistryTopic({ name: SCHEMAS_TOPIC, configs })) return []
+  const ofValidation = validationRecords(image, policy, name, configs)
+  const isRegistry = isRegistryTopic({ name: SCHEMAS_TOPIC, configs })
+  if ('code' in ofValidation || !isRegistry) return ofValidation
   const isPlain =
     configs.get('cleanup.policy')?.trim() === 'compact' && !policy.replication(configs).table
   if (name !== SCHEMAS_TOPIC || partitions !== 1 || !isPlain) {
