@@ -19,7 +19,7 @@ test('/openapi.json has all paths, with their parameters', async () => {
   )
   const served = app.routes
     .map(({ method, path }) => `${method} ${path.replaceAll(/:(\w+)(?:\{.*)?/g, '{$1}')}`)
-    .filter((route) => / \/(v1\/(?!stream\/)|subjects|schemas|compat|con|mode)/.test(route))
+    .filter((route) => / \/(v1\/(?!stream\/)|iceberg|subjects|schemas|co|mode)/.test(route))
   const stream = /^\w+ \/v1\/stream\//
   expect(documented.filter((route) => !stream.test(route)).sort()).toEqual(served.sort())
   for (const [path, methods] of Object.entries(document.paths)) {
