@@ -1,0 +1,112 @@
+// The commit protocol, the stored formats and the plans of upkeep, without a broker.
+import avsc from 'avsc'
+import { expect, test } from 'vitest'
+import { openMemoryStore } from '../../adapters/object-store/memory.ts'
+import { must } from '../../src/base/assert.ts'
+import { MiB } from '../../src/base/units.ts'
+import { FIRST_COLUMNS } from '../../src/iceberg/format/columns.ts'
+import { decodeManifest } from '../../src/iceberg/format/manifest.ts'
+import { icebergHeadKey } from '../../src/iceberg/head.ts'
+import { readTable } from '../../src/iceberg/reader.ts'
+import { convert } from '../../src/iceberg/rows/convert.ts'
+import { planUpkeep, type KnownFile } from '../../src/iceberg/upkeep.ts'
+import { TableWriter, type WriterDeps } from '../../src/iceberg/writer.ts'
+import { listAll } from '../../src/tier/bucket/bulk-operations.ts'
+import { JOB_TOOLS } from '../sim/iceberg-jobs.ts'
+import { TOOLS, encodeBatch } from '../simulator/records.ts'
+import { rowsOfTable } from './support.ts'
+
+const topicId = '01234567-89ab-4def-8123-456789abcdef'
+
+function depsOf(): WriterDeps {
+  let nowMs = 0
+  const clock = { wallMs: () => (nowMs += 1000) }
+  return { ...TOOLS, store: openMemoryStore(), topicId, clock, confirm: () => Promise.resolve() }
+}
+
+function append(writer: TableWriter, from: number, value: string): Promise<void> {
+  const batch = encodeBatch([{ key: '', value }], 0, { baseOffset: from })
+  const job = { slices: [{ partition: 0, from }], schemas: new Map(), hasSubject: false }
+  const converted = convert({ kind: 'convert', columns: FIRST_COLUMNS, ...job }, [batch], JOB_TOOLS)
+  const { files: added, columns } = converted
+  return writer.commit({ topics: { operation: 'append', added, columns, nextOffsets: [from + 1] } })
+}
+
+async function keysOf({ store }: WriterDeps, end: string): Promise<string[]> {
+  const keys: string[] = []
+  for await (const { key } of listAll(store, '')) if (key.endsWith(end)) keys.push(key)
+  return keys
+}
+
+test('Of two writers at one version only the first commits, and the other leaves orphans', async () => {
+  const deps = depsOf()
+  const [first, second] = [await TableWriter.open(deps), await TableWriter.open(deps)]
+  await append(first, 0, 'first')
+  await expect(append(second, 0, 'second')).rejects.toMatchObject({ kind: 'fenced' })
+  await expect(second.sweep()).rejects.toMatchObject({ kind: 'fenced' })
+  expect(await keysOf(deps, '.parquet')).toHaveLength(2)
+  await first.sweep()
+  expect(await keysOf(deps, '.parquet')).toHaveLength(1)
+  expect(await rowsOfTable(deps.store, topicId)).toMatchObject([{ value: 'first' }])
+})
+
+test('TableWriter.sweep() spares the files of a commit in flight', async () => {
+  const deps = depsOf()
+  const sweeper = await TableWriter.open(deps)
+  await append(await TableWriter.open({ ...deps, confirm: () => sweeper.sweep() }), 0, 'kept')
+  expect(await rowsOfTable(deps.store, topicId)).toHaveLength(1)
+})
+
+test('Snapshots and manifests stay bounded, and the oldest snapshot stays', async () => {
+  const deps = depsOf()
+  const writer = await TableWriter.open(deps)
+  for (let offset = 0; offset < 140; offset++) await append(writer, offset, 'v')
+  const { snapshots } = writer.tables.topics.metadata
+  expect(snapshots).toHaveLength(100)
+  expect(snapshots[0]?.summary['total-records']).toBe('1')
+  await writer.expire(Infinity)
+  await writer.sweep()
+  expect((await keysOf(deps, '.avro')).length).toBeLessThan(12)
+  expect((await readTable(deps.store, topicId))?.files).toHaveLength(140)
+})
+
+test('A manifest is Avro, and any damage to it is noticed', async () => {
+  const deps = depsOf()
+  await append(await TableWriter.open(deps), 0, 'v')
+  const objects = await Promise.all((await keysOf(deps, '.avro')).map((key) => deps.store.get(key)))
+  const files = objects.map((object) => Buffer.from(must(object, 'It is listed').bytes))
+  const manifest = must(files.find((bytes) => bytes.includes('.parquet')), 'There is a manifest')
+  const entries: unknown[] = []
+  const decoder = new avsc.streams.BlockDecoder().on('data', (entry) => entries.push(entry))
+  await new Promise((resolve) => decoder.on('end', resolve).end(manifest))
+  expect(entries).toMatchObject([{ status: 1, data_file: { record_count: 1 } }])
+  for (let at = 0; at < manifest.length - 16; at += 37) {
+    const flipped = manifest.map((byte, index) => (index === at ? byte ^ 4 : byte))
+    expect(() => decodeManifest(flipped)).toThrow(expect.objectContaining({ name: 'FormatError' }))
+  }
+})
+
+test.each([
+  ['{"format":2}', 'a newer release'],
+  ['{"format":1,', 'missing or damaged'],
+])('TableWriter.open() does not overwrite the head %s', async (head, message) => {
+  const deps = depsOf()
+  await deps.store.put(icebergHeadKey(topicId), Buffer.from(head))
+  await expect(TableWriter.open(deps)).rejects.toThrow(message)
+})
+
+test('planUpkeep() merges by size, day and schema, and never beyond a full file', () => {
+  const file = (rawBytes: number, day = 9, schemaId = 0): KnownFile => {
+    const origin = { schemaId, rawBytes, crc32c: 0, offsets: [[0, 0, 0] as const] }
+    return { path: '', day, rows: 1, bytes: 1, snapshotId: 1, sequence: 1, origin }
+  }
+  const many = (count: number, one: KnownFile): KnownFile[] => Array<KnownFile>(count).fill(one)
+  const merged = (...files: KnownFile[]): number[] => {
+    const state = { starts: [], today: 9, quietSequence: 1, unreadable: new Set<string>() }
+    return planUpkeep(files, state).rewrites.map(({ length }) => length)
+  }
+  expect(merged(...many(7, file(100)), file(MiB), file(100, 9, 1))).toEqual([])
+  expect(merged(...many(8, file(100)), file(MiB))).toEqual([8])
+  expect(merged(file(100, 8), file(MiB, 8), file(100, 7), file(64 * MiB, 7))).toEqual([2])
+  expect(merged(...many(5, file(40 * MiB)))).toEqual([3])
+})
