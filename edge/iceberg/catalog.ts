@@ -1,5 +1,5 @@
 // The handlers of the Iceberg REST catalog. They read a table's metadata from the bucket, so they
-// work while no broker does. Engines then read the files from the bucket with their own credentials.
+// work while no broker does. Engines then read the files with their own credentials.
 import type { Context } from 'hono'
 import { TABLES, readCommitted } from '../../src/iceberg/head.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'

@@ -1,8 +1,8 @@
 // Decides which data files to drop and which to rewrite. A table follows its topic's log start
 // offsets, which covers retention by time and by size, and DeleteRecords.
 //
-// Merges are tiered: FILES_PER_MERGE files of similar size become one, so a row is rewritten at most
-// four times while its day lasts. Once a past day is quiet, its remaining small files are merged.
+// Merges are tiered: FILES_PER_MERGE files of similar size become one, so a row is rewritten
+// only a few times. Once a past day is quiet, its remaining small files are merged.
 import { MiB } from '../base/units.ts'
 import { sumOf, type DataFile } from './format/manifest.ts'
 

@@ -72,7 +72,7 @@ export class TopicRecords {
     return positions
   }
 
-  /** Reads from `positions` to the surveyed ends, or about PASS_BYTES. Each partition is in order. */
+  /** Reads from `positions` to the surveyed ends, or about PASS_BYTES, in offset order. */
   async read(positions: readonly number[]): Promise<{ reads: Read[]; isComplete: boolean }> {
     const next = [...positions]
     const hasMore = (at: number): boolean => (next[at] ?? 0) < (this.bounds[at]?.end ?? 0)

@@ -1,6 +1,6 @@
 // Keeps one topic's tables up to date. Each round adds the new records if a commit is due, and then
-// does one step of upkeep, so neither starves the other. The bucket holds all state. After a failure
-// the task reads it again, which is also how another broker takes over.
+// does one step of upkeep, so neither starves the other. The bucket holds all state. After a
+// failure the task reads it again, which is also how another broker takes over.
 import { AssertionError } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { TopicImage } from '../../cluster/image.ts'

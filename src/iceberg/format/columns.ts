@@ -58,7 +58,7 @@ export interface Columns {
   readonly schema: Schema
   /** The highest id that was ever assigned. */
   readonly lastId: number
-  /** Column ids by the former names and the Protobuf numbers of their fields. See rows/evolve.ts. */
+  /** Column ids by former names and Protobuf numbers. See rows/evolve.ts. */
   readonly aliases: Readonly<Record<string, number>>
 }
 

@@ -87,7 +87,7 @@ export function withSnapshot(metadata: Metadata, snapshot: Snapshot, columns: Co
   }
 }
 
-/** Drops the snapshots that were replaced before `beforeMs`. Returns `metadata` if there are none. */
+/** Drops the snapshots that were replaced before `beforeMs`. May return `metadata` itself. */
 export function withoutExpired(metadata: Metadata, beforeMs: number): Metadata {
   const { snapshots } = metadata
   const first = snapshots.findLastIndex((snapshot) => snapshot['timestamp-ms'] < beforeMs)

@@ -110,7 +110,7 @@ class Evolution {
   }
 }
 
-/** Returns columns that hold `members`. An unchanged schema keeps its identity. Throws PayloadError. */
+/** Fits `members` into `columns`. The schema may be the same object. Throws PayloadError. */
 export function evolve(
   columns: Columns,
   members: readonly Member[],

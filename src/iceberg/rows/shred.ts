@@ -16,7 +16,7 @@ export type Shredder = (
   definition: number,
 ) => void
 
-/** The most entries of one row. A null item takes a byte in a payload, and an entry in each leaf. */
+/** The most entries of one row. A null item takes one byte, but an entry in each leaf. */
 const ROW_ENTRIES_MAX = 1 << 24
 
 type Put = (leaf: Leaf, value: never) => void

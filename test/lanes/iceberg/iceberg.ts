@@ -1,4 +1,4 @@
-// Fills a topic in three phases, one for each schema. The first is archived before the table exists.
+// Fills a topic in three phases, one for each schema. The first is archived before it has a table.
 // During the others, the broker that writes the table is killed again and again.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

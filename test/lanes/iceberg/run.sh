@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # DuckDB, pyiceberg and Spark must read the same rows as a read_committed consumer, after kills, two
-# schema changes and a backfill, with all brokers dead. They also run the examples of docs/iceberg.md.
-# A full run is `--rows 5000000 --kills 30`. It needs Java, Maven, PyPI and Maven Central on the first
-# run, and what ../cluster/run.sh needs.
+# schema changes and a backfill, with all brokers dead. They also run the examples of
+# docs/iceberg.md. A full run is `--rows 5000000 --kills 30`. It needs Java, Maven, PyPI and Maven
+# Central on the first run, and what ../cluster/run.sh needs.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
 command -v java >/dev/null && command -v mvn >/dev/null || skip_lane 'java or mvn is missing'
