@@ -71,7 +71,10 @@ def pyiceberg():
 
 def spark():
     [jar] = glob.glob(f'{ENGINES}/jars/iceberg-spark-runtime-*.jar')
-    options = '--master local[2] --conf spark.ui.enabled=false --conf spark.log.level=ERROR'
+    settings = ['ui.enabled=false', 'ui.showConsoleProgress=false', 'log.level=ERROR', 'executor.heartbeatInterval=100s']
+    options = ' '.join(f'--conf spark.{setting}' for setting in settings)
+    # The optimizing compiler would take most of a short run's CPU time.
+    options += ' --master local[2] --driver-java-options "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"'
     os.environ.update(PYSPARK_SUBMIT_ARGS=f'--jars {jar} {options} pyspark-shell', PYSPARK_PYTHON=sys.executable)
     session = example('SparkSession')['spark']
     line = """concat_ws('|', kafka_partition, kafka_offset, unix_millis(kafka_timestamp), string(kafka_key), path, n,
