@@ -75,7 +75,9 @@ function dependentFields({ type, oneOf }: Setting, build: (value: string) => obj
 function topicFields(setting: Setting): string[] {
   // Tiering and tables are on because other settings depend on them.
   const base = (name: string): string =>
-    /^(remote\.storage|table)\.enable$/.test(name) ? 'true' : (topicSetting(name)?.default ?? '')
+    /^(remote\.storage|table|iceberg)\.enable$/.test(name)
+      ? 'true'
+      : (topicSetting(name)?.default ?? '')
   const isSet = (name: string): boolean => name === setting.name
   return dependentFields(setting, (value) =>
     topicValues((name) => (isSet(name) ? value : base(name)), isSet),

@@ -87,9 +87,10 @@ test('A record without a schema keeps its text, key, headers and time', async ()
     { value: bytes(''), timestampMs: 2 ** 52 },
     Uint8Array.of(0xc3, 0x28),
   ])
+  const printed = "[{'key': a, 'value': 1}, {'key': \ufffd, 'value': NULL}]"
   const columns = 'kafka_partition, epoch_ms(kafka_timestamp), kafka_key, kafka_headers, value'
   expect(await select(result.files, columns)).toEqual([
-    ['3', '172800001', '\\xFE', "[{'key': a, 'value': 1}, {'key': \ufffd, 'value': NULL}]", 'grüß'],
+    ['3', '172800001', '\\xFE', printed, 'grüß'],
     ['3', null, null, '[]', null],
     ['3', null, null, '[]', ''],
   ])

@@ -2,13 +2,14 @@
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { restoreCluster } from '../../src/broker/tier/restore.ts'
-import { icebergMark } from '../../src/cluster/decide/iceberg.ts'
+import { icebergMark } from '../../src/cluster/iceberg-rules.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { DAY_MS } from '../../src/iceberg/rows/day-files.ts'
 import { engineUrl } from '../../src/iceberg/writer.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { scanKeyUsage } from '../../src/tier/encryption/key-usage.ts'
 import { Api } from '../broker/requests.ts'
+import { simCrypto } from '../sim/crypto.ts'
 import { SimBucket } from '../sim/object-store.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
 import { SimCluster } from '../simulator/cluster.ts'
@@ -147,7 +148,8 @@ test('A restore keeps the table of an archived topic, which then crosses the off
     machine.wipe()
     const { disk, settings } = machine
     const telemetry = new SimTelemetry(() => undefined)
-    const ports = { ...TOOLS, disk, telemetry, clock: cluster.clock, store: lake.bucket.connect() }
+    const [crypto, store] = [simCrypto(cluster.prng.fork(), TOOLS.crypto), lake.bucket.connect()]
+    const ports = { ...TOOLS, crypto, disk, telemetry, clock: cluster.clock, store }
     await restoreCluster(ports, new Settings(new Map(Object.entries(settings))), () => undefined)
     await machine.start()
     await cluster.client.produce(lake.topic, ['after'])
@@ -169,8 +171,9 @@ test('Schemas come from the registry, and its outage makes no dead letters', () 
     const { text } = await cluster.client.retry(() => schemas.serve(request, anyone))
     const { id } = JSON.parse(text) as { id: number }
     await cluster.machine(2).stop()
-    const values = [Buffer.from('text'), ...[id, 99].map((n) => serializer(n, schema)({ page: '/' }))]
-    const records = values.map((value) => ({ timestampMs: cluster.clock.wallMs(), key: null, value }))
+    const framed = [id, 99].map((n) => serializer(n, schema)({ page: '/' }))
+    const common = { timestampMs: cluster.clock.wallMs(), key: null }
+    const records = [Buffer.from('text'), ...framed].map((value) => ({ ...common, value }))
     await cluster.client.produce(lake.topic, buildBatch(records, {}, TOOLS))
     await cluster.sleep(15_000)
     expect([await lake.rows(), await lake.rows('dead_letters')]).toEqual([[], []])
@@ -212,7 +215,7 @@ test('A partition without a leader does not hold up the others', () =>
     expect(await lake.expectLog()).toEqual(['a', 'b'])
   }))
 
-test('A broker that has begun to encrypt writes no more plaintext, and key usage shows the rest', () =>
+test('Encryption stops a table, and key usage shows its plaintext', () =>
   SimCluster.run(ALONE, async (cluster) => {
     const lake = await Lake.create(cluster)
     await cluster.client.produce(lake.topic, ['a'])

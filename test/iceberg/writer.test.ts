@@ -38,7 +38,7 @@ async function keysOf({ store }: WriterDeps, end: string): Promise<string[]> {
   return keys
 }
 
-test('Of two writers at one version only the first commits, and the other leaves orphans', async () => {
+test('Of two writers at one version, one commits and the other leaves orphans', async () => {
   const deps = depsOf()
   const [first, second] = [await TableWriter.open(deps), await TableWriter.open(deps)]
   await append(first, 0, 'first')

@@ -1,6 +1,6 @@
 // Loads the Iceberg service once the metadata has a topic with a table, so a cluster without such
 // topics pays nothing for them.
-import { icebergMark } from '../../cluster/decide/iceberg.ts'
+import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import type { Service } from '../services/services.ts'
 import type { IcebergDeps } from './context.ts'
 import type * as loaded from './service.ts'

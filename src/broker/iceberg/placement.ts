@@ -1,7 +1,7 @@
 // Decides which store holds a topic's tables, and deletes them from a store that should not. Tables
 // hold nothing that the log lacks, so a move or a disabled setting simply deletes them.
 import { OperatingError } from '../../base/errors.ts'
-import { icebergMark } from '../../cluster/decide/iceberg.ts'
+import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { MAIN_STORE } from '../../config/broker-values.ts'
 import { icebergHeadKey } from '../../iceberg/head.ts'
 import type { WriterDeps } from '../../iceberg/writer.ts'

@@ -1,6 +1,6 @@
 // Runs one TableTask for each topic with an Iceberg table whose first partition this broker leads.
 // The tasks share the worker threads, and only a few of them hold records in memory at a time.
-import { icebergMark } from '../../cluster/decide/iceberg.ts'
+import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import { sumOf } from '../../iceberg/format/manifest.ts'

@@ -2,7 +2,7 @@
 // registered yet, so no client or follower sees it.
 //
 //   lock the directory ▶ catch up with the metadata ▶ recover the log ▶ partitions
-import { icebergMark } from '../../cluster/decide/iceberg.ts'
+import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { imageDelta, type ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { ClusterMember } from '../../cluster/member/cluster-member.ts'

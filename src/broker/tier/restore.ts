@@ -13,7 +13,7 @@ import {
   SHARE_FEATURE,
   TRANSACTION_FEATURE,
 } from '../../cluster/decide/features.ts'
-import { icebergMark } from '../../cluster/decide/iceberg.ts'
+import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'

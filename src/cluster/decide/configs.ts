@@ -12,7 +12,7 @@ import type { ConfigOwner, MetadataRecord } from '../records.ts'
 import { scopedId, scopedNames, type Scope } from '../scopes.ts'
 import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
 import { hasLevel } from './features.ts'
-import { icebergRecords } from './iceberg.ts'
+import { icebergRecords } from '../iceberg-rules.ts'
 import { registryRecords, withPinnedSettings } from './internal-topics.ts'
 import { tableRecords } from './tables.ts'
 

@@ -22,7 +22,7 @@ import {
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
 import { REGISTRY_OWNED, registryRecords, withPinnedSettings } from './internal-topics.ts'
 import { movableOf } from './movable.ts'
-import { icebergRecords, icebergRemovalRecords } from './iceberg.ts'
+import { icebergRecords, icebergRemovalRecords } from '../iceberg-rules.ts'
 import { tableRecords, unmarkRecords } from './tables.ts'
 
 /** Maximum new partitions per request, as in Kafka. */

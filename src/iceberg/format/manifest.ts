@@ -48,7 +48,8 @@ const ORIGINS = 'stratalog.origins'
 const [EXISTING, ADDED] = [0, 1]
 
 const byColumn = (keyId: number, value: AvroType): AvroType => {
-  const items = record(`k${keyId}_v${keyId + 1}`, [keyId, 'key', 'int'], [keyId + 1, 'value', value])
+  const name = `k${keyId}_v${keyId + 1}`
+  const items = record(name, [keyId, 'key', 'int'], [keyId + 1, 'value', value])
   return ['null', { type: 'array', logicalType: 'map', items }]
 }
 

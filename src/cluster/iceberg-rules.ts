@@ -1,11 +1,11 @@
 // The controller's rules for Iceberg tables. An older broker that led a topic's first partition
 // would let its table fall behind, so the setting needs a feature level.
-import { ErrorCode } from '../../base/error-codes.ts'
-import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
-import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from '../image.ts'
-import type { MetadataRecord } from '../records.ts'
-import { TOPIC_ROLES } from '../topic-name.ts'
-import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
+import { ErrorCode } from '../base/error-codes.ts'
+import { errorOutcome, type ControllerPolicy, type Outcome } from './decision.ts'
+import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from './image.ts'
+import type { MetadataRecord } from './records.ts'
+import { TOPIC_ROLES } from './topic-name.ts'
+import { TABLE_FEATURE, firstUseFault, hasLevel } from './decide/features.ts'
 
 /**
  * The name of the property that says which store holds a topic's tables. It is set before their
