@@ -95,7 +95,8 @@ describe('the Protobuf codec', () => {
     const old = codecOf(
       'PROTOBUF',
       'syntax = "proto2"; message M { required int32 a = 1; optional E e = 2; ' +
-        'repeated int32 r = 3; optional group G = 4 { optional int32 x = 1; } enum E { ONE = 1; } }',
+        'repeated int32 r = 3; optional group G = 4 { optional int32 x = 1; } ' +
+        'enum E { ONE = 1; } }',
     )
     const bytes = old.fromJson('{"a":0,"r":[1,2],"g":{"x":1}}')
     expect([...bytes]).toEqual([8, 0, 24, 1, 24, 2, 35, 8, 1, 36])
