@@ -57,10 +57,11 @@ test(
       )
       expect(recent.tables.get('t')?.fromMs).toBeGreaterThan(Date.parse('2020'))
       await expect(analyse(engine, 'INSTALL httpfs')).rejects.toThrow('one SELECT statement')
-      await expect(engine.rows("FROM 'file.xlsx'")).rejects.toThrow(/excel|read_xlsx/)
       expect(await engine.rows("SELECT current_setting('autoinstall_known_extensions')")).toEqual([
         [false],
       ])
+      // An error aborts the session's transaction, so this comes last.
+      await expect(engine.rows("FROM 'file.xlsx'")).rejects.toThrow(/excel|read_xlsx/)
     }),
   180_000,
 )
