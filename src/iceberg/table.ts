@@ -4,10 +4,10 @@ import { forEachConcurrent } from '../flow/for-each.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import type { Columns } from './format/columns.ts'
 import { decodeManifest, decodeManifestList, encodeManifest } from './format/manifest.ts'
-import { encodeManifestList, manifestRow, sumOf } from './format/manifest.ts'
+import { encodeManifestList, manifestRow, specOf, sumOf } from './format/manifest.ts'
 import type { DataFile, FileFacts, ManifestRow } from './format/manifest.ts'
-import { NEXT_OFFSETS, columnsOf, nextOffsetsOf, withSnapshot } from './format/metadata.ts'
-import type { Metadata, Snapshot } from './format/metadata.ts'
+import { EPOCHS, NEXT_OFFSETS, columnsOf, epochsOf, nextOffsetsOf } from './format/metadata.ts'
+import { withSnapshot, type Metadata, type Snapshot } from './format/metadata.ts'
 import { REQUESTS_MAX, keyOfPath, readObject } from './reader.ts'
 import type { KnownFile } from './upkeep.ts'
 
@@ -39,6 +39,7 @@ export interface Change {
   readonly removed?: readonly KnownFile[]
   readonly columns?: Columns
   readonly nextOffsets?: readonly number[]
+  readonly epochs?: readonly number[]
 }
 
 interface Manifest {
@@ -118,6 +119,7 @@ export class Table {
         ...summary('total', files),
         'total-delete-files': '0',
         [NEXT_OFFSETS]: JSON.stringify(change.nextOffsets ?? nextOffsetsOf(metadata)),
+        [EPOCHS]: JSON.stringify(change.epochs ?? epochsOf(metadata)),
       },
     }
     const rows = manifests.map(({ row }) => row)
@@ -147,13 +149,13 @@ export class Table {
     // Engines skip a manifest by its range of days.
     files.sort((a, b) => (a.day ?? -1) - (b.day ?? -1) || a.sequence - b.sequence)
     const manifests = this.#manifests.filter((manifest) => !isTouched(manifest))
-    while (files.length > 0) {
-      const some = files.splice(0, MANIFEST_FILES_MAX)
+    for (const ofSpec of Map.groupBy(files, specOf).values()) { while (ofSpec.length > 0) {
+      const some = ofSpec.splice(0, MANIFEST_FILES_MAX)
       const bytes = encodeManifest(some, schema, draft.sequence)
       const path = await draft.put('metadata', 'avro', bytes)
       const row = manifestRow({ path, bytes: bytes.length }, some, draft)
       manifests.push({ row, files: some.map(known) })
-    }
+    }}
     return manifests
   }
 

@@ -31,7 +31,7 @@ const encoder = new TextEncoder()
 export interface WriterDeps extends Place {
   readonly clock: Pick<Clock, 'wallMs'>
   readonly crypto: Crypto
-  /** Throws unless this cluster still owns the bucket, and the topic still has a table. */
+  /** Throws unless this cluster still owns the bucket. */
   confirm(): Promise<void>
 }
 
@@ -49,8 +49,8 @@ export class TableWriter {
   readonly #deps: WriterDeps
   #head: Omit<Head, 'tables'> & { readonly tables: Partial<Head['tables']> }
   #token: ObjectToken | null
-  /** The metadata keys that the version hints are known to name. */
-  readonly #hinted: Partial<Record<TableName, string>> = {}
+  /** The metadata keys that this writer has put into the version hints, and the hints' tokens. */
+  readonly #hinted: Partial<Record<TableName, { key: string; token: ObjectToken }>> = {}
   #sweptState = ''
 
   private constructor(deps: WriterDeps, token: ObjectToken | null) {
@@ -107,15 +107,21 @@ export class TableWriter {
     if (TABLES.some((name) => tables[name] !== this.tables[name])) await this.#publish(tables)
   }
 
-  /** Points the version hints at the current metadata. A former writer may overwrite them. */
+  /** Points the version hints at the current metadata. A late write cannot turn one back. */
   async hint(): Promise<void> {
+    const { store } = this.#deps
     for (const name of TABLES) {
       const key = this.#head.tables[name]?.key ?? ''
-      if (key === this.#hinted[name]) continue
+      if (key === this.#hinted[name]?.key) continue
       const at = key.lastIndexOf('/') + 1
       const stem = encoder.encode(key.slice(at, -METADATA.length - 1))
-      await this.#deps.store.put(`${key.slice(0, at)}version-hint.text`, stem)
-      this.#hinted[name] = key
+      const hintKey = `${key.slice(0, at)}version-hint.text`
+      let token = this.#hinted[name]?.token ?? null
+      if (token === null) {
+        token = (await store.head(hintKey))?.token ?? null
+        await this.#checkHead()
+      }
+      this.#hinted[name] = { key, token: await this.#swap(hintKey, stem, token) }
     }
   }
 
@@ -146,7 +152,7 @@ export class TableWriter {
       if (isOver && garbage.push(key) === SWEEP_MAX) break
     }
     // Another series in the listing could be a newer one.
-    if ((await store.head(icebergHeadKey(topicId)))?.token !== this.#token) throw overtaken()
+    await this.#checkHead()
     await this.#deps.confirm()
     await deleteKeys(store, garbage)
     await store.dropUploads?.(icebergPrefix(topicId), this.#deps.clock.wallMs() - UPLOAD_MS_MAX)
@@ -172,7 +178,7 @@ export class TableWriter {
   }
 
   async #publish(tables: Tables): Promise<void> {
-    const { store, topicId, crypto } = this.#deps
+    const { topicId, crypto } = this.#deps
     const files = { ...this.#head.tables }
     const { sequence: version, nowMs: madeMs } = this.#draft('topics')
     for (const name of TABLES) {
@@ -185,14 +191,22 @@ export class TableWriter {
     }
     const head = { series: this.#head.series, version, madeMs, tables: files as Head['tables'] }
     await this.#deps.confirm()
-    const token = this.#token
+    this.#token = await this.#swap(icebergHeadKey(topicId), encodeHead(head), this.#token)
+    this.#head = head
+    this.tables = tables
+  }
+
+  async #checkHead(): Promise<void> {
+    const { store, topicId } = this.#deps
+    if ((await store.head(icebergHeadKey(topicId)))?.token !== this.#token) throw overtaken()
+  }
+
+  async #swap(key: string, bytes: Uint8Array, token: ObjectToken | null): Promise<ObjectToken> {
     const condition =
       token === null ? { kind: 'absent' as const } : { kind: 'match' as const, token }
-    const result = await store.put(icebergHeadKey(topicId), encodeHead(head), { condition })
+    const result = await this.#deps.store.put(key, bytes, { condition })
     if (result.outcome !== 'ok') throw overtaken()
-    this.#head = head
-    this.#token = result.token
-    this.tables = tables
+    return result.token
   }
 }
 

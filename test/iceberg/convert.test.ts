@@ -6,6 +6,7 @@ import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { FIRST_COLUMNS, type Columns } from '../../src/iceberg/format/columns.ts'
+import { ANY_DAY } from '../../src/iceberg/format/manifest.ts'
 import type { BuiltFile } from '../../src/iceberg/parquet/file.ts'
 import { rewrite } from '../../src/iceberg/parquet/rewrite.ts'
 import { convert, type ConvertJob, type Converted } from '../../src/iceberg/rows/convert.ts'
@@ -166,10 +167,18 @@ test('Columns are added, widened and renamed, in any order of the schemas', asyn
   expect(await select(late.files)).toEqual([['1', 'a', null]])
 })
 
+const proto = (fields: string): SchemaSource => {
+  return { type: 'PROTOBUF', references: [], text: `syntax = "proto3"; message M { ${fields} }` }
+}
+
+test('A Protobuf column has its newer name, even if the older schema comes later', () => {
+  const [older, newer] = [proto('string a = 1;'), proto('string b = 1;')]
+  const { columns } = run([serializer(2, newer)({ b: 'x' })], [older, newer])
+  const late = run([serializer(1, older)({ a: 'y' })], [older, newer], { columns })
+  expect(described(late.columns)).toEqual(['9 b "string"'])
+})
+
 test('A Protobuf field keeps its column when its number gets another name', () => {
-  const proto = (fields: string): SchemaSource => {
-    return { type: 'PROTOBUF', references: [], text: `syntax = "proto3"; message M { ${fields} }` }
-  }
   const { columns } = runEach([
     [proto('string a = 1;'), { a: 'x' }],
     [proto('string b = 1; uint64 c = 2;'), { b: 'y' }],
@@ -196,6 +205,21 @@ test('Records that do not fit become dead letters, and change no column', async 
   ])
   expect(described(result.columns)).toEqual(['9 id "int"'])
   expect(await select(result.files, 'kafka_offset')).toEqual([['0'], ['5']])
+})
+
+test('Names that would break engines or inflate the metadata become dead letters', async () => {
+  const aliases = (letter: string) => ({ aliases: [letter.repeat(600_000)] })
+  const result = runEach([
+    [avro(['kafka_day', 'int']), { kafka_day: 1 }],
+    [avro(['n'.repeat(256), 'int', { default: 0 }]), {}],
+    [avro(['a', 'int', aliases('x')]), { a: 1 }],
+    [avro(['b', 'int', aliases('y')]), { b: 1 }],
+  ])
+  expect(await reasonsOf(result)).toEqual([
+    'The value has the field kafka_day, whose name every table uses itself',
+    expect.stringContaining('whose name is too long'),
+    'The value has the field b, and too many aliases',
+  ])
 })
 
 test('Bad payloads become dead letters, and leave no half row', async () => {
@@ -241,6 +265,26 @@ test('A small payload that would fill gigabytes of columns is refused', async ()
   expect(await reasonsOf(result)).toEqual(['The value has too many nested values for one row'])
 })
 
+const SYMBOLS = { type: 'array', items: { type: 'enum', name: 'E', symbols: ['A'.repeat(50_000)] } }
+/** An Avro array of 1,000 items of one zero byte. */
+const ZEROS = [0xd0, 0x0f, ...Array<number>(1000).fill(0), 0]
+
+test.each([
+  ['a column', avro(['all', SYMBOLS]), ZEROS],
+  ['JSON text', avro(['all', SYMBOLS], ['next', ['null', 'Event']]), [0, 2, ...ZEROS, 0]],
+])('A kilobyte of symbols that would put 50 MB into %s is refused', async (_, schema, payload) => {
+  const result = run([Uint8Array.of(0, 0, 0, 0, 1, ...payload)], [schema])
+  expect(await reasonsOf(result)).toEqual([expect.stringContaining('too many items for its size')])
+})
+
+test('convert() ends its job once tiny payloads have cost too much work', () => {
+  // Each claims 24,000 items, which are paid for before the first turns out to be missing.
+  const claim = Uint8Array.of(0, 0, 0, 0, 1, 0x80, 0xf7, 0x02)
+  const schema = avro(['all', { type: 'array', items: 'int' }])
+  const { stop, deadLetters } = run(Array<Uint8Array>(2000).fill(claim), [schema])
+  expect(stop).toEqual({ slice: 0, offset: deadLetters[0]?.rows })
+})
+
 test('convert() stops at an unknown schema, and reports all that follow', () => {
   const schema = avro(['n', 'int'])
   const records = [1, 1, 2, 1, 3].map((id) => serializer(id, schema)({ n: 0 }))
@@ -253,7 +297,9 @@ test('convert() bounds its files if every record has another day', () => {
   const { files, stop } = run(
     Array.from({ length: 4000 }, (_, at) => ({ timestampMs: at * DAY_MS })),
   )
-  expect(stop).toEqual({ slice: 0, offset: files.length })
+  expect(stop).toBeNull()
+  expect(files).toHaveLength(41)
+  expect(files.at(-1)).toMatchObject({ day: ANY_DAY, rows: 3960 })
 })
 
 test('Statistics bound the values, and are absent where they could mislead', () => {

@@ -113,6 +113,68 @@ test('Aborted and open transactions do not appear', () =>
     expect(await lake.expectLog()).toEqual(['kept', 'kept', 'later', 'open'])
   }))
 
+test('A backfill leaves out aborted transactions that span archived segments', () =>
+  SimCluster.run({ brokers: 1, settings: { 'log.retention.check.interval.ms': '1000' } }, async (cluster) => {
+    const tiered = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+    const configs = { ...tiered, 'local.retention.ms': '1', 'retention.ms': '-1' }
+    const lake = await Lake.create(cluster, { configs })
+    const [a, b] = [new Producer(cluster, 'a', 2), new Producer(cluster, 'b', 1)]
+    await Promise.all([a.init(), b.init()])
+    const kept: string[] = []
+    for (const [round, commits] of [true, false, true].entries()) {
+      for (let part = 0; part < 2; part++) {
+        await a.send(lake.topic, `a${round}${part}`)
+        await b.send(lake.topic, `b${round}${part}`)
+        kept.push(`${commits ? 'a' : 'b'}${round}${part}`)
+        await cluster.sleep(2500)
+      }
+      await Promise.all([a.end(commits), b.end(!commits)])
+    }
+    await a.send(lake.topic, 'open')
+    await cluster.sleep(5000)
+    const { log } = cluster.machine(1).broker
+    expect((await log.bounds({ topic: 'clicks', partition: 0 })).localStart).toBeGreaterThan(8)
+    await lake.alter(EAGER)
+    expect(await lake.expectLog()).toEqual(kept.sort())
+  }))
+
+test.each([1, 3, 5])('A table gets all %i records that reuse the offsets of 3 lost ones', (count) =>
+  SimCluster.run({}, async (cluster) => {
+    const { client, bucket } = cluster
+    const configs = { ...EAGER, 'replication.mode': 'available' }
+    const lake = await Lake.create(cluster, { partitions: 2, replicas: [[1, 3], [2, 3]], configs })
+    await client.produce(lake.topic, ['both'], 1)
+    await cluster.sleep(2000)
+    await cluster.machine(3).stop()
+    await client.produce(lake.topic, ['lost1', 'lost2', 'lost3'], 1)
+    await cluster.until(async () => (await lake.table())?.nextOffsets[1] === 4)
+    bucket.faults.window('outage', cluster.nowMs, cluster.nowMs + 30_000)
+    cluster.machine(1).kill()
+    cluster.machine(2).kill()
+    await Promise.all([cluster.machine(1).start(), cluster.machine(3).start()])
+    const added = Array.from({ length: count }, (_, at) => `new${at}`)
+    for (const [at, value] of added.entries()) {
+      expect(await client.produce(lake.topic, [value], 1)).toBe(1 + at)
+    }
+    await cluster.sleep(70_000)
+    await client.produce(lake.topic, ['next'], 1)
+    await cluster.sleep(5000)
+    expect(await lake.values()).toEqual(['both', 'lost1', 'lost2', 'lost3', ...added, 'next'])
+  }))
+
+test('A table keeps its rows through a declared loss, and crosses the offset gap', () =>
+  SimCluster.run({}, async (cluster) => {
+    const configs = { ...EAGER, 'unclean.leader.election.enable': 'true' }
+    const lake = await Lake.create(cluster, { partitions: 2, replicas: [[1], [2]], configs })
+    await cluster.client.produce(lake.topic, ['lost'], 1)
+    await lake.caughtUp()
+    cluster.machine(2).wipe()
+    await cluster.machine(2).start()
+    expect(await cluster.client.produce(lake.topic, ['after'], 1)).toBeGreaterThanOrEqual(1e9)
+    await cluster.sleep(30_000)
+    expect(await lake.values()).toEqual(['after', 'lost'])
+  }))
+
 test('A table waits out a store that fails for an hour, and producers do not notice', () =>
   SimCluster.run({ brokers: 1, limitMs: 4_000_000 }, async (cluster) => {
     const lake = await Lake.create(cluster)

@@ -61,6 +61,11 @@ export class Lake {
     return rowsOfTable(peeking(this.bucket), this.topic.topicId, name)
   }
 
+  /** The sorted values of all rows. */
+  async values(): Promise<string[]> {
+    return (await this.rows()).map((row) => String(row['value'])).sort()
+  }
+
   /** Changes the topic's settings, and returns the error message or null. */
   async alter(settings: Readonly<Record<string, string | null>>): Promise<string | null> {
     const { client } = this.cluster

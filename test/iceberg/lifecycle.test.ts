@@ -1,17 +1,21 @@
 // A table from its backfill to its deletion, beside the other users of its bucket.
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
+import { ErrorCode } from '../../src/base/error-codes.ts'
 import { restoreCluster } from '../../src/broker/tier/restore.ts'
 import { icebergMark } from '../../src/cluster/iceberg-rules.ts'
 import { Settings } from '../../src/config/settings.ts'
+import { ANY_DAY } from '../../src/iceberg/format/manifest.ts'
 import { DAY_MS } from '../../src/iceberg/rows/day-files.ts'
 import { engineUrl } from '../../src/iceberg/writer.ts'
+import type { SchemaSource } from '../../src/ports/gateway/schemas.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { scanKeyUsage } from '../../src/tier/encryption/key-usage.ts'
 import { Api } from '../broker/requests.ts'
 import { simCrypto } from '../sim/crypto.ts'
 import { SimBucket } from '../sim/object-store.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
+import { succeeded } from '../simulator/client.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 import { TOOLS, encodeBatch } from '../simulator/records.ts'
 import { EAGER, Lake } from './lake.ts'
@@ -90,6 +94,93 @@ test('DeleteRecords and retention remove rows and dead letters, also from the bu
     expect(lake.keys.filter((key) => key.endsWith('.parquet'))).toEqual([])
   }))
 
+test('A query keeps its files for the snapshot retention, through merges and deletions', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const configs = { ...EAGER, 'iceberg.snapshot.retention.ms': '40000' }
+    const lake = await Lake.create(cluster, { configs })
+    await cluster.client.produce(lake.topic, ['a', 'b'])
+    await cluster.sleep(60_000)
+    const [planned, startMs] = [await lake.neededKeys(), cluster.nowMs]
+    await lake.deleteRecords(0, 1)
+    while (cluster.nowMs < startMs + 38_000) {
+      await cluster.client.produce(lake.topic, ['c'])
+      await cluster.sleep(2000)
+    }
+    const ofRows = planned.filter((key) => /topics.*(avro|parquet)$/.test(key))
+    expect(lake.keys).toEqual(expect.arrayContaining(ofRows))
+    await cluster.sleep(30_000)
+    expect(lake.keys.filter((key) => ofRows.includes(key))).toEqual([])
+    await lake.expectLog()
+  }))
+
+test('Scattered timestamps share files, which are merged and follow the log start', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await Lake.create(cluster, { configs: { ...EAGER, 'retention.ms': '-1' } })
+    const records = Array.from({ length: 300 }, (_, at) => {
+      return { timestampMs: at * DAY_MS, key: null, value: Buffer.from(`v${at}`) }
+    })
+    for (let round = 0; round < 2; round++) {
+      await cluster.client.produce(lake.topic, buildBatch(records, {}, TOOLS))
+      await lake.caughtUp()
+    }
+    await lake.deleteRecords(0, 100)
+    await cluster.sleep(45_000)
+    expect(await lake.expectLog()).toHaveLength(500)
+    const files = (await lake.table())?.files ?? []
+    expect(files).toHaveLength(41)
+    expect(files.filter(({ day }) => day === ANY_DAY)).toMatchObject([{ rows: 460 }])
+    await lake.expectTidy()
+  }))
+
+test('Added partitions join the table, and a topic of the same name starts another', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const { client } = cluster
+    const { topic } = await Lake.create(cluster)
+    await client.produce(topic, ['a'])
+    await cluster.sleep(2000)
+    const topics = [{ name: 'clicks', count: 3, assignments: null }]
+    succeeded((await client.call(1, Api.createPartitions, 3, { topics, timeoutMs: 9000 })).results[0])
+    await client.produce(topic, ['b'], 2)
+    const grown = new Lake(cluster, topic, 3)
+    expect(await grown.expectLog()).toEqual(['a', 'b'])
+    await client.produce(topic, ['c'], 1)
+    await client.call(1, Api.deleteTopics, 5, { topicNames: ['clicks'], timeoutMs: 9000 })
+    const again = await Lake.create(cluster)
+    await client.produce(again.topic, ['d'])
+    expect(await again.expectLog()).toEqual(['d'])
+    await cluster.until(() => grown.keys.length === 0)
+  }))
+
+test('A cluster needs the feature level for the setting', () =>
+  SimCluster.run({ settings: { 'auto.feature.upgrade.enable': 'false' } }, async (cluster) => {
+    await cluster.sleep(1000)
+    await expect(Lake.create(cluster)).rejects.toMatchObject({ code: ErrorCode.UNSUPPORTED_VERSION })
+    const lake = await Lake.create(cluster, { configs: {} })
+    await cluster.client.produce(lake.topic, ['a'])
+    expect(await lake.alter(EAGER)).toContain('Cannot give clicks an Iceberg table')
+    const level = { name: 'stratalog.version', level: 3 }
+    await cluster.machine(1).broker.member.controller.updateFeatures([level], false)
+    expect(await lake.alter(EAGER)).toBeNull()
+    expect(await lake.expectLog()).toEqual(['a'])
+  }))
+
+test('A writer that is cut off does not bring back a deleted table', () =>
+  SimCluster.run({}, async (cluster) => {
+    const configs = { ...EAGER, 'iceberg.commit.interval.ms': '20000' }
+    const lake = await Lake.create(cluster, { configs })
+    await cluster.client.produce(lake.topic, ['a'])
+    await lake.caughtUp()
+    await cluster.client.produce(lake.topic, ['b'])
+    cluster.isolate([await cluster.client.leaderOf(lake.topic, 0)])
+    await cluster.sleep(6000)
+    expect(await lake.alter({ 'iceberg.enable': null })).toBeNull()
+    await cluster.until(() => lake.keys.length === 0, 10_000)
+    await cluster.sleep(25_000)
+    cluster.heal()
+    await cluster.sleep(5000)
+    expect(lake.keys).toEqual([])
+  }))
+
 test('Removing the setting deletes the table, even across a crash, and it can come back', () =>
   SimCluster.run(ALONE, async (cluster) => {
     const lake = await Lake.create(cluster)
@@ -139,22 +230,87 @@ test('A table follows the first of tier.stores, and is not mirrored', () => {
   })
 })
 
+/** Loses the broker's disk and restores it. Returns the warnings. */
+async function restore(cluster: SimCluster): Promise<string[]> {
+  const [machine, warnings] = [cluster.machine(1), [] as string[]]
+  machine.wipe()
+  const { disk, settings } = machine
+  const telemetry = new SimTelemetry(() => undefined)
+  const [crypto, store] = [simCrypto(cluster.prng.fork(), TOOLS.crypto), cluster.bucket.connect()]
+  const ports = { ...TOOLS, crypto, disk, telemetry, clock: cluster.clock, store }
+  const values = new Settings(new Map(Object.entries(settings)))
+  await restoreCluster(ports, values, (warning) => void warnings.push(warning))
+  await machine.start()
+  return warnings
+}
+
 test('A restore keeps the table of an archived topic, which then crosses the offset gap', () =>
   SimCluster.run(ALONE, async (cluster) => {
     const lake = await Lake.create(cluster, { configs: { ...EAGER, ...TIERED } })
     await cluster.client.produce(lake.topic, ['before'])
     await cluster.sleep(10_000)
-    const [machine, before] = [cluster.machine(1), await lake.table()]
-    machine.wipe()
-    const { disk, settings } = machine
-    const telemetry = new SimTelemetry(() => undefined)
-    const [crypto, store] = [simCrypto(cluster.prng.fork(), TOOLS.crypto), lake.bucket.connect()]
-    const ports = { ...TOOLS, crypto, disk, telemetry, clock: cluster.clock, store }
-    await restoreCluster(ports, new Settings(new Map(Object.entries(settings))), () => undefined)
-    await machine.start()
+    const before = await lake.table()
+    await restore(cluster)
     await cluster.client.produce(lake.topic, ['after'])
     expect(await lake.expectLog()).toEqual(['after', 'before'])
     expect((await lake.table())?.files).toContainEqual(before?.files[0])
+  }))
+
+test('After a restore, a table keeps the rows that were not archived, once', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await Lake.create(cluster, { configs: { ...EAGER, ...TIERED } })
+    await cluster.client.produce(lake.topic, ['archived'])
+    await cluster.sleep(10_000)
+    await lake.alter({ 'tier.upload.max.lag.ms': '600000' })
+    await cluster.sleep(3000)
+    await cluster.client.produce(lake.topic, ['lost1', 'lost2'])
+    await lake.caughtUp()
+    await restore(cluster)
+    await cluster.client.produce(lake.topic, ['after'])
+    await lake.caughtUp()
+    await cluster.sleep(30_000)
+    expect(await lake.values()).toEqual(['after', 'archived', 'lost1', 'lost2'])
+    expect(cluster.logged('has records that the log has lost')).toHaveLength(1)
+    await lake.expectTidy()
+  }))
+
+test('A restore leaves the table of a topic without an archive alone, and starts another', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    await cluster.client.createTopic('archived', { configs: TIERED })
+    const former = await Lake.create(cluster)
+    await cluster.client.produce(former.topic, ['before'])
+    await cluster.sleep(10_000)
+    expect((await restore(cluster)).join()).toContain('The Iceberg table of clicks starts empty')
+    const topicId = cluster.machine(1).broker.member.image().topicByName('clicks')?.id ?? ''
+    const lake = new Lake(cluster, { name: 'clicks', topicId }, 1)
+    await cluster.client.produce(lake.topic, ['after'])
+    expect(await lake.expectLog()).toEqual(['after'])
+    expect(await former.values()).toEqual(['before'])
+  }))
+
+async function register({ cluster }: Lake, { text: schema }: SchemaSource): Promise<number> {
+  const [route, body] = ['POST /subjects/{subject}/versions', JSON.stringify({ schema })]
+  const request = { route, subject: 'clicks-value', item: '', query: {}, body }
+  const anyone = { may: () => true, check: () => undefined, changed: () => Promise.resolve() }
+  const { schemas } = cluster.machine(1).broker
+  const { text } = await cluster.client.retry(() => schemas.serve(request, anyone))
+  return (JSON.parse(text) as { id: number }).id
+}
+
+test('A registry that starts anew gives its ids another meaning', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    for (const name of ['page', 'user']) {
+      const schema = avro([name, 'string'])
+      expect(await register(lake, schema)).toBe(1)
+      const value = serializer(1, schema)({ [name]: name })
+      const record = { timestampMs: cluster.clock.wallMs(), key: null, value }
+      await cluster.client.produce(lake.topic, buildBatch([record], {}, TOOLS))
+      await lake.caughtUp()
+      const body = { topicNames: ['_schemas'], timeoutMs: 9000 }
+      succeeded((await cluster.client.call(1, Api.deleteTopics, 5, body)).responses[0])
+    }
+    expect(await lake.rows()).toContainEqual(expect.objectContaining({ user: 'user' }))
   }))
 
 test('Schemas come from the registry, and its outage makes no dead letters', () =>
@@ -163,13 +319,7 @@ test('Schemas come from the registry, and its outage makes no dead letters', () 
     await cluster.client.createTopic('_schemas', { replicas: [[2]], configs })
     const lake = await Lake.create(cluster, { replicas: [[1]] })
     const schema = avro(['page', 'string'])
-    const body = JSON.stringify({ schema: schema.text })
-    const route = 'POST /subjects/{subject}/versions'
-    const request = { route, subject: 'clicks-value', item: '', query: {}, body }
-    const anyone = { may: () => true, check: () => undefined, changed: () => Promise.resolve() }
-    const { schemas } = cluster.machine(1).broker
-    const { text } = await cluster.client.retry(() => schemas.serve(request, anyone))
-    const { id } = JSON.parse(text) as { id: number }
+    const id = await register(lake, schema)
     await cluster.machine(2).stop()
     const framed = [id, 99].map((n) => serializer(n, schema)({ page: '/' }))
     const common = { timestampMs: cluster.clock.wallMs(), key: null }

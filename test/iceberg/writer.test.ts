@@ -57,6 +57,24 @@ test('TableWriter.sweep() spares the files of a commit in flight', async () => {
   expect(await rowsOfTable(deps.store, topicId)).toHaveLength(1)
 })
 
+test.each([true, false])('A former writer cannot turn a version hint back (%s)', async (hasHinted) => {
+  const deps = depsOf()
+  const former = await TableWriter.open(deps)
+  if (hasHinted) await former.hint()
+  await append(former, 0, 'first')
+  const successor = await TableWriter.open(deps)
+  await append(successor, 1, 'second')
+  await successor.hint()
+  await successor.expire(Infinity)
+  await successor.hint()
+  await successor.sweep()
+  await expect(former.hint()).rejects.toMatchObject({ kind: 'fenced' })
+  for (const key of await keysOf(deps, 'version-hint.text')) {
+    const stem = Buffer.from(must(await deps.store.get(key), 'It is listed').bytes).toString()
+    expect(await keysOf(deps, `${stem}.metadata.json`)).toHaveLength(1)
+  }
+})
+
 test('Snapshots and manifests stay bounded, and the oldest snapshot stays', async () => {
   const deps = depsOf()
   const writer = await TableWriter.open(deps)

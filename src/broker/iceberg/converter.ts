@@ -23,6 +23,8 @@ export class Converter {
   readonly #subject: string
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   #length = 0
+  /** The id of the registry's topic. A new one issues the same ids for other schemas. */
+  #registryId: string | undefined
 
   constructor(deps: IcebergDeps, topicName: string) {
     this.#deps = deps
@@ -31,7 +33,10 @@ export class Converter {
 
   /** Converts all reads, or those before the result's `stop`. */
   async convert(reads: readonly Read[], columns: Columns): Promise<Converted> {
-    const { schemas, ports } = this.#deps
+    const { schemas, ports, member } = this.#deps
+    const registryId = member.image().topicByName(SCHEMAS_TOPIC)?.id
+    if (registryId !== this.#registryId) this.#forget()
+    this.#registryId = registryId
     const isUndecided = columns.lastId === FIRST_COLUMNS.lastId && this.#registry === 'own'
     const hasSubject = isUndecided && (await schemas.bySubject(this.#subject)) !== null
     const slices = reads.map(({ partition, from }) => ({ partition, from }))
@@ -55,11 +60,13 @@ export class Converter {
     return isRegistryTopic(topic) ? 'own' : 'foreign'
   }
 
+  #forget(): void {
+    this.#schemas.clear()
+    this.#length = 0
+  }
+
   async #fetch(keys: readonly SchemaKey[]): Promise<void> {
-    if (this.#length > CACHE_LENGTH_MAX) {
-      this.#schemas.clear()
-      this.#length = 0
-    }
+    if (this.#length > CACHE_LENGTH_MAX) this.#forget()
     await forEachConcurrent(keys, REQUESTS_MAX, async (key) => {
       if (this.#length > CACHE_LENGTH_MAX) return
       const { schemas } = this.#deps

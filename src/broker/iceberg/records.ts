@@ -1,6 +1,9 @@
 // Reads the committed records that a table lacks, from the leaders of all partitions. They serve
 // old offsets from the archive, so a backfill is only a read that starts early. A partition that
 // cannot be read does not hold up the others.
+//
+// Some settings let a log lose records and reuse their offsets. The table then has offsets that a
+// later leader epoch has filled again. It moves back to the first of them, as in KIP-320.
 import { concatBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
@@ -10,6 +13,7 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import { REQUESTS_MAX } from '../../iceberg/reader.ts'
 import type { Slice } from '../../iceberg/rows/convert.ts'
 import { UNCOMMITTED, type Bounds } from '../../ports/upstream.ts'
+import * as header from '../../record/header.ts'
 import { hasCode } from '../cluster-log/partition-lookup.ts'
 import type { IcebergDeps } from './context.ts'
 
@@ -21,6 +25,23 @@ const READ_BYTES = MiB
 export interface Read extends Slice {
   readonly to: number
   readonly batches: Uint8Array
+  /** The leader epoch of its last batch. */
+  readonly epoch: number
+}
+
+/** The place of a table in each partition. */
+export interface Positions {
+  readonly nextOffsets: number[]
+  /** The epoch of the last batch that was read, or -1. */
+  readonly epochs: number[]
+}
+
+function lastEpochOf(batches: Uint8Array): number {
+  let epoch = -1
+  for (let at = 0; at < batches.length; at += header.batchLength(batches, at)) {
+    epoch = header.leaderEpoch(batches, at)
+  }
+  return epoch
 }
 
 /** The records of one topic. */
@@ -33,6 +54,8 @@ export class TopicRecords {
   readonly #topicId: string
   readonly #signal: AbortSignal
   #reachable: number[] = []
+  /** The partitions in which a read has met a reused offset. */
+  readonly #diverged = new Set<number>()
   /** The partition that the next pass reads first, so that none starves. */
   #first = 0
 
@@ -57,24 +80,26 @@ export class TopicRecords {
   }
 
   /** Moves a table's next offsets into the ranges of the partitions. */
-  async positions(nextOffsets: readonly number[]): Promise<number[]> {
+  async positions({ nextOffsets, epochs }: Positions): Promise<Positions> {
     const length = Math.max(this.bounds.length, nextOffsets.length)
     const positions = Array.from({ length }, (_, at) => nextOffsets[at] ?? 0)
     for (const partition of this.#reachable) {
       const { start, end } = this.bounds[partition] as Bounds
       const from = Math.max(positions[partition] as number, start)
       positions[partition] = from
-      if (from <= end) continue
+      if (from <= end && !this.#diverged.has(partition)) continue
       await this.#attempt(async () => {
-        positions[partition] = await this.#afterLoss(partition, from)
+        positions[partition] = await this.#afterLoss(partition, from, epochs[partition] ?? -1)
+        this.#diverged.delete(partition)
       })
     }
-    return positions
+    return { nextOffsets: positions, epochs: positions.map((_, at) => epochs[at] ?? -1) }
   }
 
   /** Reads from `positions` to the surveyed ends, or about PASS_BYTES, in offset order. */
-  async read(positions: readonly number[]): Promise<{ reads: Read[]; isComplete: boolean }> {
-    const next = [...positions]
+  async read(positions: Positions): Promise<{ reads: Read[]; isComplete: boolean }> {
+    const [next, epochs] = [[...positions.nextOffsets], [...positions.epochs]]
+    let hasDiverged = false
     const hasMore = (at: number): boolean => (next[at] ?? 0) < (this.bounds[at]?.end ?? 0)
     const turnOf = (at: number): number => (at - this.#first + next.length) % next.length
     const waiting = new Set(this.#reachable.filter(hasMore).sort((a, b) => turnOf(a) - turnOf(b)))
@@ -90,7 +115,15 @@ export class TopicRecords {
       const batches = concatBytes(read.parts)
       read.release()
       if (read.nextOffset <= request.from) return
-      reads.push({ partition, from: request.from, to: read.nextOffset, batches })
+      const known = epochs[partition] as number
+      const epoch = Math.max(lastEpochOf(batches), known)
+      if (epoch > known && (await this.#isReused(partition, request.from - 1, known))) {
+        this.#diverged.add(partition)
+        hasDiverged = true
+        return
+      }
+      reads.push({ partition, from: request.from, to: read.nextOffset, batches, epoch })
+      epochs[partition] = epoch
       bytes += batches.length
       next[partition] = read.nextOffset
       if (hasMore(partition)) waiting.add(partition)
@@ -98,25 +131,44 @@ export class TopicRecords {
     while (waiting.size > 0 && bytes < PASS_BYTES) {
       await forEachConcurrent([...waiting], REQUESTS_MAX, (at) => this.#attempt(() => readOne(at)))
     }
-    return { reads, isComplete: waiting.size === 0 }
+    return { reads, isComplete: waiting.size === 0 && !hasDiverged }
   }
 
-  /** A log that has lost records ends before the table. Like a consumer, the table moves back. */
-  async #afterLoss(partition: number, from: number): Promise<number> {
+  /** Whether a leader after `epoch` has written `offset`. Throws if that is beyond the log. */
+  async #isReused(partition: number, offset: number, epoch: number): Promise<boolean> {
+    if (epoch < 0 || offset < (this.bounds[partition]?.start ?? 0)) return false
+    const request = { from: offset, bytesMax: 1, waitMs: 0 }
+    const call = { ...UNCOMMITTED, signal: this.#signal }
+    const read = await this.#deps.log.read(this.#target(partition), request, call)
+    const [batch] = read.parts
+    const isReused = batch !== undefined && header.leaderEpoch(batch, 0) > epoch
+    read.release()
+    return isReused
+  }
+
+  /** Returns the first offset before `from` whose record the log has lost, or else `from`. */
+  async #afterLoss(partition: number, from: number, epoch: number): Promise<number> {
     const { log, ports } = this.#deps
     const [target, call] = [this.#target(partition), { ...UNCOMMITTED, signal: this.#signal }]
+    let high = from
     try {
+      // A replaced leader ends early too, but never calls an offset out of range.
       const read = await log.read(target, { from, bytesMax: 1, waitMs: 0 }, call)
       read.release()
-      return from
     } catch (error) {
       if (!hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) throw error
+      high = Math.min(from, (await log.bounds(target, call)).end)
     }
-    const { end } = await log.bounds(target, call)
-    if (end >= from) return from
-    const fields = { ...target, tableEnd: from, logEnd: end }
+    const hasReused = await this.#isReused(partition, high - 1, epoch)
+    for (let low = this.bounds[partition]?.start ?? 0; hasReused && low < high;) {
+      const middle = low + Math.floor((high - low) / 2)
+      if (await this.#isReused(partition, middle, epoch)) high = middle
+      else low = middle + 1
+    }
+    if (high === from) return from
+    const fields = { ...target, tableEnd: from, firstLost: high }
     ports.telemetry.log('warn', 'an Iceberg table has records that the log has lost', fields)
-    return end
+    return high
   }
 
   #target(partition: number): { topicId: string; partition: number } {

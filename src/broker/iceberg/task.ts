@@ -9,7 +9,7 @@ import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Semaphore } from '../../flow/semaphore.ts'
 import { sumOf } from '../../iceberg/format/manifest.ts'
-import { columnsOf, nextOffsetsOf } from '../../iceberg/format/metadata.ts'
+import { columnsOf, epochsOf, nextOffsetsOf } from '../../iceberg/format/metadata.ts'
 import { TABLES, type TableName } from '../../iceberg/head.ts'
 import type { KnownFile } from '../../iceberg/upkeep.ts'
 import { TableWriter } from '../../iceberg/writer.ts'
@@ -144,7 +144,10 @@ export class TableTask {
 
   /** Returns the pause before the next round. */
   async #round(): Promise<number> {
-    const { member, settings } = this.#deps
+    const { member, settings, log } = this.#deps
+    // With outdated metadata, this broker could bring back a table that was deleted.
+    if (this.#writer === null || !member.hasLease) await log.fresh.catchUp()
+    this.#stop.signal.throwIfAborted()
     const { marked, wanted } = this.#placement
     const topic = member.image().topicById(this.#topicId)
     const values = topic && settings.topic(topic.configs).iceberg
@@ -178,20 +181,22 @@ export class TableTask {
   async #append(writer: TableWriter, startMs: number): Promise<void> {
     const { jobs, rows } = this.#deps
     const { metadata } = writer.tables.topics
-    this.#nextOffsets = nextOffsetsOf(metadata)
-    const nextOffsets = await this.#records.positions(this.#nextOffsets)
+    const stored = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata) }
+    this.#nextOffsets = stored.nextOffsets
+    const { nextOffsets, epochs } = await this.#records.positions(stored)
     const movesBack = this.#nextOffsets.some((next, at) => next > (nextOffsets[at] as number))
     const pass = async (): Promise<boolean> => {
-      const { reads, isComplete } = await this.#records.read(nextOffsets)
+      const { reads, isComplete } = await this.#records.read({ nextOffsets, epochs })
       if (reads.length === 0 && !movesBack) return isComplete
       const converted = await this.#converter.convert(reads, columnsOf(metadata))
       const { files, deadLetters, columns, stop } = converted
-      for (const [at, { partition, to }] of reads.entries()) {
+      for (const [at, { partition, to, epoch }] of reads.entries()) {
+        epochs[partition] = epoch
         nextOffsets[partition] = at === stop?.slice ? stop.offset : to
         if (at === stop?.slice) break
       }
       await writer.commit({
-        topics: { operation: 'append', added: files, columns, nextOffsets },
+        topics: { operation: 'append', added: files, columns, nextOffsets, epochs },
         ...(deadLetters.length > 0 && {
           dead_letters: { operation: 'append', added: deadLetters, nextOffsets },
         }),

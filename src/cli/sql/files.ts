@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { MiB } from '../../base/units.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { FIRST_COLUMNS, type Columns } from '../../iceberg/format/columns.ts'
-import type { FileFacts } from '../../iceberg/format/manifest.ts'
+import { ANY_DAY, type FileFacts } from '../../iceberg/format/manifest.ts'
 import { damaged } from '../../iceberg/head.ts'
 import { REQUESTS_MAX, readTables, type TableContents } from '../../iceberg/reader.ts'
 import { convert, type Slice } from '../../iceberg/rows/convert.ts'
@@ -55,7 +55,7 @@ export interface TopicFiles {
 }
 
 const overlaps = ({ day }: FileFacts, times: Times | null): boolean =>
-  times === null || (day !== null && day * DAY_MS < times.toMs && (day + 1) * DAY_MS > times.fromMs)
+  times === null || day === ANY_DAY || (day !== null && day * DAY_MS < times.toMs && (day + 1) * DAY_MS > times.fromMs)
 
 class Gatherer implements TopicFiles {
   columns = FIRST_COLUMNS

@@ -109,7 +109,7 @@ export function encodeAvro(
 
 /** Decodes a file of `encodeAvro`. Bytes in the rows are views. Throws FormatError. */
 export function decodeAvro(
-  type: AvroType,
+  typeOf: (header: ReadonlyMap<string, string>) => AvroType,
   bytes: Uint8Array,
 ): { readonly header: ReadonlyMap<string, string>; readonly rows: unknown[] } {
   const from = new Reader(bytes, MAGIC.length)
@@ -120,7 +120,7 @@ export function decodeAvro(
   const block = new Reader(from.raw(count > 0 ? from.varlong() : 0))
   const rows: unknown[] = []
   if (!equalBytes(sync, syncOf(headerView, block.bytes))) throw new FormatError('Wrong checksum')
-  while (count-- > 0) rows.push(read(block, type))
+  for (const type = typeOf(header); count > 0; count--) rows.push(read(block, type))
   if (block.left > 0) throw new FormatError('Wrong row count')
   return { header, rows }
 }

@@ -4,7 +4,7 @@
 // The header of a manifest also holds each file's `Origin`, which engines ignore.
 import { decodeAvro, encodeAvro, record, type AvroType } from './avro.ts'
 import type { Schema } from './columns.ts'
-import { PARTITION_FIELD, type Snapshot } from './metadata.ts'
+import { PARTITION_FIELD, SPECS, type Snapshot } from './metadata.ts'
 
 /** The statistics of one column in one file. Bounds use Iceberg's binary form of a single value. */
 export interface ColumnStatistics {
@@ -24,9 +24,12 @@ export interface Origin {
   readonly offsets: readonly (readonly [partition: number, first: number, last: number])[]
 }
 
+/** The day of a file whose rows have any timestamps. Such a file belongs to no partition. */
+export const ANY_DAY = -1
+
 /** The description of a Parquet file. */
 export interface FileFacts {
-  /** Days since 1970 in UTC, or null for records without a timestamp. */
+  /** Days since 1970 in UTC, ANY_DAY, or null for records without a timestamp. */
   readonly day: number | null
   readonly rows: number
   readonly bytes: number
@@ -45,6 +48,7 @@ export interface DataFile extends FileFacts {
 export type ManifestRow = readonly [path: string, ...rest: unknown[]]
 
 const ORIGINS = 'stratalog.origins'
+const SPEC_ID = 'partition-spec-id'
 const [EXISTING, ADDED] = [0, 1]
 
 const byColumn = (keyId: number, value: AvroType): AvroType => {
@@ -54,30 +58,32 @@ const byColumn = (keyId: number, value: AvroType): AvroType => {
 }
 
 const DAY: AvroType = ['null', { type: 'int', logicalType: 'date' }]
-const DATA_FILE = record(
-  'r2',
-  [134, 'content', 'int'],
-  [100, 'file_path', 'string'],
-  [101, 'file_format', 'string'],
-  [102, 'partition', record('r102', [PARTITION_FIELD['field-id'], PARTITION_FIELD.name, DAY])],
-  [103, 'record_count', 'long'],
-  [104, 'file_size_in_bytes', 'long'],
-  [109, 'value_counts', byColumn(119, 'long')],
-  [110, 'null_value_counts', byColumn(121, 'long')],
-  [125, 'lower_bounds', byColumn(126, 'bytes')],
-  [128, 'upper_bounds', byColumn(129, 'bytes')],
-)
-const ENTRY = record(
-  'manifest_entry',
-  [0, 'status', 'int'],
-  [1, 'snapshot_id', ['null', 'long']],
-  [3, 'sequence_number', ['null', 'long']],
-  [4, 'file_sequence_number', ['null', 'long']],
-  [2, 'data_file', DATA_FILE],
-)
+const dataFile = (...partition: [number, string, AvroType][]): AvroType =>
+  record(
+    'r2',
+    [134, 'content', 'int'],
+    [100, 'file_path', 'string'],
+    [101, 'file_format', 'string'],
+    [102, 'partition', record('r102', ...partition)],
+    [103, 'record_count', 'long'],
+    [104, 'file_size_in_bytes', 'long'],
+    [109, 'value_counts', byColumn(119, 'long')],
+    [110, 'null_value_counts', byColumn(121, 'long')],
+    [125, 'lower_bounds', byColumn(126, 'bytes')],
+    [128, 'upper_bounds', byColumn(129, 'bytes')],
+  )
+const entryOf = (specId: number): AvroType =>
+  record(
+    'manifest_entry',
+    [0, 'status', 'int'],
+    [1, 'snapshot_id', ['null', 'long']],
+    [3, 'sequence_number', ['null', 'long']],
+    [4, 'file_sequence_number', ['null', 'long']],
+    [2, 'data_file', specId === 0 ? dataFile([PARTITION_FIELD['field-id'], PARTITION_FIELD.name, DAY]) : dataFile()],
+  )
 type Pairs<T> = [id: number, value: T][]
 type Statistics = [Pairs<number>, Pairs<number>, Pairs<Uint8Array>, Pairs<Uint8Array>]
-type FileRow = [0, string, 'PARQUET', [number | null], number, number, ...Statistics]
+type FileRow = [0, string, 'PARQUET', [(number | null)?], number, number, ...Statistics]
 type EntryRow = [number, number, number, number, FileRow]
 
 const SUMMARY = record(
@@ -105,6 +111,10 @@ const MANIFEST_FILE = record(
   [507, 'partitions', ['null', { type: 'array', 'element-id': 508, items: SUMMARY }]],
 )
 
+/** Returns a file's index in SPECS. All files of a manifest have the same. */
+export const specOf = (file: Pick<FileFacts, 'day'> | undefined): number =>
+  file?.day === ANY_DAY ? 1 : 0
+
 /** Encodes the manifest that the snapshot with this sequence number writes. */
 export function encodeManifest(
   files: readonly DataFile[],
@@ -127,24 +137,25 @@ export function encodeManifest(
     const status = file.sequence === sequence ? ADDED : EXISTING
     return [status, file.snapshotId, file.sequence, file.sequence, row]
   })
+  const specId = specOf(files[0])
   const header = {
     schema: JSON.stringify(schema),
     'schema-id': String(schema['schema-id']),
-    'partition-spec': JSON.stringify([PARTITION_FIELD]),
-    'partition-spec-id': '0',
+    'partition-spec': JSON.stringify(SPECS[specId]),
+    [SPEC_ID]: String(specId),
     'format-version': '2',
     content: 'data',
     [ORIGINS]: JSON.stringify(files.map(({ origin }) => origin)),
   }
-  return encodeAvro(ENTRY, header, rows)
+  return encodeAvro(entryOf(specId), header, rows)
 }
 
 /** Decodes a manifest. Throws FormatError. */
 export function decodeManifest(manifest: Uint8Array): DataFile[] {
-  const { header, rows } = decodeAvro(ENTRY, manifest)
+  const { header, rows } = decodeAvro((found) => entryOf(Number(found.get(SPEC_ID))), manifest)
   const origins = JSON.parse(header.get(ORIGINS) ?? '[]') as Origin[]
   return (rows as EntryRow[]).map(([, snapshotId, sequence, , file], at) => {
-    const [, path, , [day], rows, bytes, , nulls, ...bounds] = file
+    const [, path, , [day = ANY_DAY], rows, bytes, , nulls, ...bounds] = file
     const [lower, upper] = [new Map(bounds[0]), new Map(bounds[1])]
     const statistics = nulls.map(([id, nulls]) => {
       return { id, nulls, lower: lower.get(id) ?? null, upper: upper.get(id) ?? null }
@@ -169,12 +180,14 @@ export function manifestRow(
   const days = files.flatMap(({ day }) => day ?? [])
   const bound = (day: number): Uint8Array | null =>
     days.length === 0 ? null : Uint8Array.of(day, day >> 8, day >> 16, day >> 24)
+  const range = [days.length < files.length, false, bound(Math.min(...days)), bound(Math.max(...days))]
+  const specId = specOf(files[0])
   return [
     path,
-    ...[bytes, 0, 0, sequence, Math.min(...files.map((file) => file.sequence)), snapshotId],
+    ...[bytes, specId, 0, sequence, Math.min(...files.map((file) => file.sequence)), snapshotId],
     ...[added, existing, []].map(({ length }) => length),
     ...[added, existing, []].map((some) => sumOf(some, ({ rows }) => rows)),
-    [[days.length < files.length, false, bound(Math.min(...days)), bound(Math.max(...days))]],
+    specId === 0 ? [range] : [],
   ]
 }
 
@@ -191,4 +204,4 @@ export function encodeManifestList(rows: readonly ManifestRow[], snapshot: Snaps
 
 /** Decodes a manifest list. Throws FormatError. */
 export const decodeManifestList = (bytes: Uint8Array): ManifestRow[] =>
-  decodeAvro(MANIFEST_FILE, bytes).rows as ManifestRow[]
+  decodeAvro(() => MANIFEST_FILE, bytes).rows as ManifestRow[]

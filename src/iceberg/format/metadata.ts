@@ -35,8 +35,13 @@ export const PARTITION_FIELD = {
   'field-id': 1000,
 } as const
 
+/** The fields of each partition spec. The second keeps scattered timestamps in few files. */
+export const SPECS: readonly (readonly object[])[] = [[PARTITION_FIELD], []]
+
 /** The summary's key for the next offsets: a JSON array, indexed by partition. */
 export const NEXT_OFFSETS = 'stratalog.next-offsets'
+/** The summary's key for the leader epoch of each partition's last batch, in the same form. */
+export const EPOCHS = 'stratalog.leader-epochs'
 const ALIASES = 'stratalog.aliases'
 /** Every commit rewrites all snapshots, and every query reads them. */
 const SNAPSHOTS_MAX = 100
@@ -65,6 +70,10 @@ export const columnsOf = (metadata: Metadata): Columns => ({
 /** Returns each partition's first offset that the table lacks. A missing partition starts at 0. */
 export const nextOffsetsOf = (metadata: Metadata): number[] =>
   JSON.parse(metadata.snapshots.at(-1)?.summary[NEXT_OFFSETS] ?? '[]') as number[]
+
+/** Returns, by partition, a leader epoch that none of the table's records exceeds. */
+export const epochsOf = (metadata: Metadata): number[] =>
+  JSON.parse(metadata.snapshots.at(-1)?.summary[EPOCHS] ?? '[]') as number[]
 
 /** Adds a snapshot. Beyond SNAPSHOTS_MAX it drops the one that leaves the smallest gap in time. */
 export function withSnapshot(metadata: Metadata, snapshot: Snapshot, columns: Columns): Metadata {
@@ -108,7 +117,7 @@ export function metadataText(metadata: Metadata): string {
       'timestamp-ms': snapshot['timestamp-ms'],
     })),
     'metadata-log': [],
-    'partition-specs': [{ 'spec-id': 0, fields: [PARTITION_FIELD] }],
+    'partition-specs': SPECS.map((fields, id) => ({ 'spec-id': id, fields })),
     'default-spec-id': 0,
     'last-partition-id': PARTITION_FIELD['field-id'],
     'sort-orders': [{ 'order-id': 0, fields: [] }],

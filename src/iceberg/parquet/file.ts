@@ -70,9 +70,9 @@ export class FileBuilder {
     return bytes - before
   }
 
-  /** Drops the entries of an incomplete row. */
-  undo(): void {
-    for (const leaf of this.leaves) leaf.undo()
+  /** Drops the entries of an incomplete row, and returns their size. */
+  undo(): number {
+    return this.leaves.reduce((bytes, leaf) => bytes + leaf.undo(), 0)
   }
 
   /** Returns the file, or null if it has no rows. */

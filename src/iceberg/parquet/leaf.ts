@@ -56,10 +56,12 @@ export class Leaf {
     return this.count + this.end
   }
 
-  /** Drops the entries since the last `keep`. */
-  undo(): void {
+  /** Drops the entries since the last `keep`, and returns their size. */
+  undo(): number {
+    const bytes = this.count - this.#keptCount + this.end - this.#keptEnd
     this.count = this.#keptCount
     this.end = this.#keptEnd
+    return bytes
   }
 
   /** Drops all entries. */
@@ -105,6 +107,15 @@ export class Leaf {
   int64(value: bigint): void {
     const at = this.reserve(8)
     this.view.setBigInt64(at, value, true)
+  }
+
+  /** Writes `value * factor` as 64 bits, exactly and without a bigint. Neither is negative. */
+  whole(value: number, factor = 1): void {
+    const at = this.reserve(8)
+    const low = (value >>> 0) * factor
+    const high = Math.floor(value / 2 ** 32) * factor + Math.floor(low / 2 ** 32)
+    this.view.setUint32(at, low, true)
+    this.view.setUint32(at + 4, high, true)
   }
 
   float32(value: number): void {

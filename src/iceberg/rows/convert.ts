@@ -8,6 +8,7 @@ import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import * as header from '../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'
+import { stepsSpent } from '../../schema/codec/budget.ts'
 import { PayloadError, type Codecs } from '../../schema/codec/codec.ts'
 import { SCHEMA_HEADERS, schemaKeyOf, unframe, type SchemaKey } from '../../schema/codec/framing.ts'
 import { SchemaError } from '../../schema/limits.ts'
@@ -21,7 +22,9 @@ import { membersOf, type Member } from './source.ts'
 
 /** The output of one job before compression. Small batches can expand to far more. */
 const RAW_BYTES_MAX = 64 * MiB
-/** Bounds the files of one job, if its timestamps spread over many days. */
+/** The codecs' work in one job, some seconds. All tables of a broker may share one thread. */
+const STEPS_MAX = 256_000_000
+/** Bounds the files of one job, if its schema changes often. */
 const LEAVES_MAX = 20_000
 /** The most unknown schemas that one job reports. */
 export const WANTED_MAX = 1_000
@@ -91,12 +94,13 @@ class Rows {
   }
 
   /** Adds a row, or throws PayloadError. */
-  add(partition: number, record: BatchRecord, shape: Shape, value: Value): void {
-    this.files.add(partition, record, this.#shredders.get(shape) ?? this.#compile(shape), value)
+  add(partition: number, record: BatchRecord, shape: Shape, value: Value, key?: SchemaKey): void {
+    const shredder = this.#shredders.get(shape) ?? this.#compile(shape, key)
+    this.files.add(partition, record, shredder, value)
   }
 
-  #compile(shape: Shape): Shredder {
-    const fit = this.#fits.get(shape) ?? orRefusal(() => this.#fit(shape))
+  #compile(shape: Shape, key?: SchemaKey): Shredder {
+    const fit = this.#fits.get(shape) ?? orRefusal(() => this.#fit(shape, key))
     this.#fits.set(shape, fit)
     if (fit instanceof PayloadError) throw fit
     const shredder = shredderOf(this.files, fit.members, fit.binding)
@@ -104,9 +108,9 @@ class Rows {
     return shredder
   }
 
-  #fit(shape: Shape): { members: readonly Member[]; binding: Binding } {
+  #fit(shape: Shape, key?: SchemaKey): { members: readonly Member[]; binding: Binding } {
     const members = membersOf(shape)
-    const { columns, binding } = evolve(this.columns, members)
+    const { columns, binding } = evolve(this.columns, members, typeof key === 'number' ? key : 0)
     if (columns.schema !== this.columns.schema) {
       this.files.change(columns.schema)
       this.#shredders.clear()
@@ -134,6 +138,7 @@ class Conversion {
   readonly #job: ConvertJob
   readonly #tools: ConvertTools
   readonly #codecs = new Map<SchemaKey, Codecs | PayloadError>()
+  readonly #stepsEnd = stepsSpent() + STEPS_MAX
 
   constructor(job: ConvertJob, tools: ConvertTools) {
     this.#job = job
@@ -145,6 +150,7 @@ class Conversion {
   get isFull(): boolean {
     const a = this.rows.files
     const b = this.deadLetters.files
+    if (stepsSpent() > this.#stepsEnd) return true
     return a.rawBytes + b.rawBytes > RAW_BYTES_MAX || a.leafCount + b.leafCount > LEAVES_MAX
   }
 
@@ -176,7 +182,7 @@ class Conversion {
       return this.rows.add(partition, record, TEXT, value)
     }
     const { codec, payloadView } = unframe(this.#codecsOf(key), value, framing)
-    this.rows.add(partition, record, codec.shape, codec.decode(payloadView))
+    this.rows.add(partition, record, codec.shape, codec.decode(payloadView), key)
   }
 
   /** In a topic with schemas, a value without one is a mistake, unless the table began as text. */

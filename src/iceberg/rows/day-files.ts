@@ -1,9 +1,11 @@
 // The files that one conversion writes for one table: one for each day and version of the columns.
+// Rows of further days share one file, so scattered timestamps cannot cost an object each.
 import { findInvalidUtf8 } from '../../base/text.ts'
 import type { BatchRecord } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'
 import type { Value } from '../../schema/shape.ts'
 import type { Schema } from '../format/columns.ts'
+import { ANY_DAY } from '../format/manifest.ts'
 import { FileBuilder, type BuiltFile } from '../parquet/file.ts'
 import { layoutOf, type Layout } from '../parquet/layout.ts'
 import type { Leaf } from '../parquet/leaf.ts'
@@ -13,6 +15,9 @@ import type { Shredder } from './shred.ts'
 export const DAY_MS = 86_400_000
 /** The year 10000. Engines cannot show later times, so those count as missing. */
 const TIMESTAMP_END_MS = 253_402_300_800_000
+
+/** The days that get their own file, and the leaves that those files may have together. */
+const [DAYS_MAX, DAY_LEAVES_MAX] = [40, 10_000]
 
 const decoder = new TextDecoder()
 
@@ -34,13 +39,13 @@ export function shredRecord(leaves: readonly Leaf[], partition: number, record: 
   partitions.level(0, 0)
   partitions.int32(partition)
   offsets.level(0, 0)
-  offsets.int64(BigInt(record.offset))
+  offsets.whole(record.offset)
   const times = leaves[2] as Leaf
   const keys = leaves[3] as Leaf
   const names = leaves[4] as Leaf
   const values = leaves[5] as Leaf
   times.level(0, hasTime ? 1 : 0)
-  if (hasTime) times.int64(BigInt(record.timestampMs) * 1000n)
+  if (hasTime) times.whole(record.timestampMs, 1000)
   keys.level(0, record.key === null ? 0 : 1)
   if (record.key !== null) keys.bytes(record.key)
   // The levels are: 1 the list, 2 an item, 3 its struct, 4 its member.
@@ -62,7 +67,7 @@ export function shredRecord(leaves: readonly Leaf[], partition: number, record: 
 export class DayFiles {
   schema: Schema
   layout: Layout
-  /** The size of all rows before compression. */
+  /** The size of all rows before compression, with the work on those that were undone. */
   rawBytes = 0
   /** The leaves of all files, which measure their fixed cost. */
   leafCount = 0
@@ -84,7 +89,7 @@ export class DayFiles {
     try {
       shred(leaves, value, 0, 0)
     } catch (error) {
-      file.undo()
+      this.rawBytes += file.undo()
       throw error
     }
     shredRecord(leaves, partition, record)
@@ -112,6 +117,8 @@ export class DayFiles {
   #fileOf(day: number | null): FileBuilder {
     let file = this.#open.get(day)
     if (file === undefined) {
+      const isCrowded = this.#open.size >= DAYS_MAX || this.leafCount >= DAY_LEAVES_MAX
+      if (isCrowded && day !== ANY_DAY) return this.#fileOf(ANY_DAY)
       this.#open.set(day, (file = new FileBuilder(this.schema, this.layout, this.#tools)))
       this.leafCount += file.leaves.length
     }

@@ -9,10 +9,17 @@
 import { PayloadError } from '../../schema/codec/codec.ts'
 import { RECORD_COLUMNS, column, decimalOf } from '../format/columns.ts'
 import type { Column, ColumnType, Columns, Primitive } from '../format/columns.ts'
+import { PARTITION_FIELD } from '../format/metadata.ts'
 import { COLUMNS_MAX, tooWide, type Member, type Source } from './source.ts'
 
 /** The column id of each member of a writer's schema. It stays valid as the table evolves. */
 export type Binding = ReadonlyMap<Member, number>
+
+/** Every footer repeats a name for each leaf below it, and every commit rewrites the aliases. */
+const [NAME_LENGTH_MAX, ALIASES_LENGTH_MAX] = [255, 1_000_000]
+
+/** The entry in a table's aliases that holds the highest registry id of its schemas. */
+const NEWEST = 'newest'
 
 /** The types that Iceberg lets a column take later. */
 const WIDER: Readonly<Record<string, Primitive>> = { int: 'long', float: 'double' }
@@ -33,10 +40,16 @@ class Evolution {
   readonly binding = new Map<Member, number>()
   readonly aliases: Record<string, number>
   lastId: number
+  #aliasesLength: number
+  /** Whether the table has seen a schema that was registered later. */
+  readonly #isOutdated: boolean
 
-  constructor({ aliases, lastId }: Columns) {
-    this.aliases = { ...aliases }
+  constructor({ aliases, lastId }: Columns, registryId: number) {
+    const newest = aliases[NEWEST] ?? 0
+    this.#isOutdated = registryId > 0 && registryId < newest
+    this.aliases = { ...aliases, ...(registryId > newest && { [NEWEST]: registryId }) }
     this.lastId = lastId
+    this.#aliasesLength = Object.keys(aliases).join('').length
   }
 
   /** Returns the columns of the struct `parentId` with `members` in them. */
@@ -52,13 +65,19 @@ class Evolution {
       const isFree = (id: number): boolean => fields.has(id) && !taken.has(id)
       const id = byName.get(name) ?? [name, ...aliases].map(idOf).find(isFree) ?? this.#newId()
       const at = `${path}.${name}`
-      if (id <= RECORD_COLUMNS.length) throw refusal(at, 'whose name every table uses itself')
+      // Java refuses to load a table that has a column with the name of its partition field.
+      if (id <= RECORD_COLUMNS.length || at.toLowerCase() === `.${PARTITION_FIELD.name}`) {
+        throw refusal(at, 'whose name every table uses itself')
+      }
+      if (name.length > NAME_LENGTH_MAX) throw refusal(at, 'whose name is too long')
       if (used.has(id)) throw refusal(at, 'whose column another field has')
       const found = fields.get(id)
-      // An older schema must not undo a rename.
-      const newName = found !== undefined && this.aliases[keyOf(name)] === id ? found.name : name
+      // An older schema must not undo a rename. A number does not show which name is the older.
+      const isNumbered = aliases.some((alias) => alias.includes('.'))
+      const isFormer = this.aliases[keyOf(name)] === id || (isNumbered && this.#isOutdated)
+      const newName = found !== undefined && isFormer ? found.name : name
       const former = found === undefined || found.name === newName ? [] : [found.name]
-      for (const alias of [...aliases, ...former]) this.aliases[keyOf(alias)] ??= id
+      for (const alias of [...aliases, ...former]) this.#remember(keyOf(alias), id, at)
       fields.set(id, column(id, newName, this.#type(found?.type, source, id, at)))
       this.binding.set(member, id)
       taken.add(id)
@@ -104,18 +123,29 @@ class Evolution {
     return { type: 'map', ...ids, key, 'value-required': false, value }
   }
 
+  #remember(key: string, id: number, path: string): void {
+    if (key in this.aliases) return
+    this.#aliasesLength += key.length
+    if (this.#aliasesLength > ALIASES_LENGTH_MAX) throw refusal(path, 'and too many aliases')
+    this.aliases[key] = id
+  }
+
   #newId(): number {
     if (this.lastId >= COLUMNS_MAX) throw tooWide()
     return ++this.lastId
   }
 }
 
-/** Fits `members` into `columns`. The schema may be the same object. Throws PayloadError. */
+/**
+ * Fits `members` into `columns`. The schema may be the same object. `registryId` is the id of the
+ * writer's schema, or 0 if it is unknown. Throws PayloadError.
+ */
 export function evolve(
   columns: Columns,
   members: readonly Member[],
+  registryId: number,
 ): { readonly columns: Columns; readonly binding: Binding } {
-  const evolution = new Evolution(columns)
+  const evolution = new Evolution(columns, registryId)
   const old = columns.schema
   const fields = evolution.struct(old.fields, members, 0, '')
   const isSame = JSON.stringify(fields) === JSON.stringify(old.fields)

@@ -1,6 +1,9 @@
 // Maps a shape to the Iceberg types that can hold its values. Every column is optional, so that
 // records of all versions of a schema fit one table. A union becomes a struct with one member for
 // each branch. A value without an Iceberg type becomes JSON text.
+//
+// Symbols and names take no bytes in a payload, so their text is paid from the payload's budget.
+import { spend } from '../../schema/codec/budget.ts'
 import { PayloadError } from '../../schema/codec/codec.ts'
 import { valueToJson } from '../../schema/codec/json-out.ts'
 import type { Field, Shape, TimeUnit, Value } from '../../schema/shape.ts'
@@ -14,7 +17,7 @@ const DEPTH_MAX = 12
 /** A field of a record, or a branch of a union. */
 export interface Member {
   readonly name: string
-  /** Its former names and its Protobuf number. */
+  /** Its former names and its Protobuf number. Only a number has a dot. */
   readonly aliases: readonly string[]
   /** Takes the member's value from that of its parent. */
   readonly pick: (parent: readonly Value[]) => Value
@@ -38,7 +41,6 @@ const TYPES: Readonly<Partial<Record<Shape['kind'], Primitive>>> = {
   string: 'string',
   uuid: 'string',
   json: 'string',
-  enum: 'string',
   bytes: 'binary',
   fixed: 'binary',
 }
@@ -52,6 +54,11 @@ function micros(value: bigint, unit: TimeUnit): bigint {
   const scaled = unit === 'ms' ? value * 1000n : (value < 0n ? value - 999n : value) / 1000n
   if (BigInt.asIntN(64, scaled) === scaled) return scaled
   throw new PayloadError('has a time beyond 64 bits of microseconds')
+}
+
+function paid(symbol: Value): Value {
+  spend((symbol as string).length)
+  return symbol
 }
 
 /** Iceberg joins nested names with dots, and Parquet readers refuse an empty name. */
@@ -79,6 +86,7 @@ export function membersOf(top: Shape): readonly Member[] {
     const type = TYPES[shape.kind]
     if (type !== undefined) return { type }
     if (shape.kind === 'null') return null
+    if (shape.kind === 'enum') return { type: 'string', convert: paid }
     if (shape.kind === 'time' || shape.kind === 'timestamp') {
       const convert = (value: Value): Value => micros(value as bigint, shape.unit)
       // Spark cannot open a table with a column of Iceberg's type `time`.
@@ -98,7 +106,7 @@ export function membersOf(top: Shape): readonly Member[] {
       if (of === null || shape.kind === 'list') return of && { type: 'list', of }
       return { type: 'map', key: sourceOf(shape.key, outer) as Source, of }
     }
-    return { type: 'string', convert: (value) => valueToJson(shape, value) }
+    return { type: 'string', convert: (value) => valueToJson(shape, value, (steps) => spend(4 * steps)) }
   }
   const shape = top.kind === 'optional' ? top.of : top
   if (shape.kind === 'record') return members(shape, shape.fields, [])

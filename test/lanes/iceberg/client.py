@@ -53,12 +53,14 @@ def register(topic, fields):
 
 
 def prepare():
-    """Writes the records of docs/iceberg.md, and registers the three schemas."""
+    """Writes the records of docs/iceberg.md and one for each of 100 days, and registers the three schemas."""
     fields = [{'name': 'page', 'type': 'string'}, {'name': 'ms', 'type': 'int'}]
     prefix = struct.pack('>bI', 0, register('clicks', fields))
     producer = Producer({'bootstrap.servers': bootstrap, 'enable.idempotence': True})
     for day, page, ms in [(0, '/home', 10), (1, '/home', 30), (1, '/cart', 50), (1, '/home', 20)]:
         producer.produce('clicks', prefix + string(page) + long(ms), timestamp=FIRST_MS + day * DAY_MS)
+    for day in range(100):
+        producer.produce('scattered', 'v', timestamp=FIRST_MS - day * DAY_MS)
     producer.flush()
     return [register('events', fields) for fields in EVENTS]
 
@@ -139,7 +141,7 @@ def consume(ids):
     before = None
     while before != (before := ends()):
         time.sleep(3)
-    found = {'rows': 0, 'sum': 0, 'low': 0, 'day': 0, 'dead': 0}
+    found = {'rows': 0, 'sum': 0, 'low': 0, 'day': 0, 'dead': 0, 'scattered': 69}
     waiting = {0, 1, 2}
     while waiting:
         for message in consumer.consume(10_000, 1):

@@ -15,6 +15,8 @@ import sys
 ENGINES = os.environ['LANE_ENGINES']
 PAGE = pathlib.Path(__file__).parents[3] / 'docs/iceberg.md'
 DAY = "kafka_timestamp >= '2026-01-15T00:00:00+00:00' AND kafka_timestamp < '2026-01-16T00:00:00+00:00'"
+# Only some of these days have their own files.
+EARLY = "kafka_timestamp < '2025-12-02T00:00:00+00:00'"
 
 
 def example(marker):
@@ -32,7 +34,8 @@ def example(marker):
 def by_sql(run, line, number):
     count = lambda rest: run(f'SELECT count(*) FROM lake.{rest}')[0]
     rows, total = run(f'SELECT count(*), sum({number.format(f"substr(md5({line}), 1, 8)")}) FROM lake.topics.events')
-    return [rows, total, *map(count, ['topics.events WHERE n < 1000', f'topics.events WHERE {DAY}', 'dead_letters.events'])]
+    parts = ['topics.events WHERE n < 1000', f'topics.events WHERE {DAY}', 'dead_letters.events', f'topics.scattered WHERE {EARLY}']
+    return [rows, total, *map(count, parts)]
 
 
 def duckdb():
@@ -47,7 +50,7 @@ def duckdb():
     # The version hint leads to the same metadata without a catalog.
     tables = [os.path.abspath(path) for path in glob.glob('bucket/*/*/iceberg/topics')]
     hinted = sum(run(f"SELECT count(*) FROM iceberg_scan('{path}')")[0] for path in tables)
-    if hinted != sum(run(f'SELECT count(*) FROM lake.topics.{name}')[0] for name in ['clicks', 'events']):
+    if hinted != sum(run(f'SELECT count(*) FROM lake.topics.{name}')[0] for name in ['clicks', 'events', 'scattered']):
         sys.exit(f'The version hints lead to {hinted} rows')
     return by_sql(run, line, "('0x' || {})::BIGINT")
 
@@ -66,6 +69,7 @@ def pyiceberg():
     if size(table.scan(DAY)) * 10 > size(table.scan()):
         sys.exit('One day of 30 takes over a tenth of the table')
     scans = [table.scan('n < 1000'), table.scan(DAY), catalog.load_table('dead_letters.events').scan()]
+    scans.append(catalog.load_table('topics.scattered').scan(EARLY))
     return [rows, total, *(scan.to_arrow().num_rows for scan in scans)]
 
 
@@ -83,4 +87,4 @@ def spark():
 
 
 numbers = {'duckdb': duckdb, 'pyiceberg': pyiceberg, 'spark': spark}[sys.argv[1]]()
-print(json.dumps(dict(zip(['rows', 'sum', 'low', 'day', 'dead'], map(int, numbers)))))
+print(json.dumps(dict(zip(['rows', 'sum', 'low', 'day', 'dead', 'scattered'], map(int, numbers)))))

@@ -78,7 +78,9 @@ await brokers.run(async () => {
   brokers.start(brokers.ids)
   await brokers.healthy()
   const table = ['iceberg.enable=true', 'iceberg.commit.interval.ms=1000']
-  await brokers.createTopic('clicks', { partitions: 1, replicas: 3 }, ['retention.ms=-1', ...table])
+  for (const name of ['clicks', 'scattered']) {
+    await brokers.createTopic(name, { partitions: 1, replicas: 3 }, ['retention.ms=-1', ...table])
+  }
   await brokers.createTopic('events', { partitions: 3, replicas: 3 }, [
     ...['remote.storage.enable=true', 'tier.upload.max.lag.ms=1000', 'segment.bytes=1048576'],
     ...['local.retention.ms=1', 'retention.ms=-1', 'iceberg.snapshot.retention.ms=10000'],
@@ -102,7 +104,7 @@ await brokers.run(async () => {
     await Promise.all([producing, round < kills && killWriter(round)])
   }
   const expected = JSON.stringify(await client('consume', ids.join()))
-  for (const name of ['events', 'clicks']) await untilInTable(name)
+  for (const name of ['events', 'clicks', 'scattered']) await untilInTable(name)
   brokers.expectNoDeclaredLoss()
   await brokers.stop(brokers.ids, 'SIGKILL')
 
