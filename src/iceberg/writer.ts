@@ -98,11 +98,11 @@ export class TableWriter {
     await this.#publish(tables)
   }
 
-  /** Removes the snapshots that were replaced before `beforeMs`. */
-  async expire(beforeMs: number): Promise<void> {
+  /** Removes the snapshots that were replaced before `beforeMs`, or up to `version`. */
+  async expire(beforeMs: number, version = 0): Promise<void> {
     const tables = { ...this.tables }
     for (const name of TABLES) {
-      tables[name] = tables[name].with(withoutExpired(tables[name].metadata, beforeMs))
+      tables[name] = tables[name].with(withoutExpired(tables[name].metadata, beforeMs, version))
     }
     if (TABLES.some((name) => tables[name] !== this.tables[name])) await this.#publish(tables)
   }

@@ -113,6 +113,19 @@ test('A query keeps its files for the snapshot retention, through merges and del
     await lake.expectLog()
   }))
 
+test('Deleted rows leave the bucket after a clock has run a day ahead', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    for (const jumpMs of [DAY_MS, -DAY_MS]) {
+      cluster.machine(1).clock.jumpWall(jumpMs)
+      await cluster.client.produce(lake.topic, ['a'])
+      await lake.caughtUp()
+    }
+    await lake.deleteRecords(0, 2)
+    await cluster.sleep(45_000)
+    expect(lake.keys.filter((key) => key.endsWith('.parquet'))).toEqual([])
+  }))
+
 test('Scattered timestamps share files, which are merged and follow the log start', () =>
   SimCluster.run(ALONE, async (cluster) => {
     const lake = await Lake.create(cluster, { configs: { ...EAGER, 'retention.ms': '-1' } })

@@ -29,6 +29,8 @@ export class Upkeep {
   readonly #damaged = new Set<string>()
   #period = { startMs: -Infinity, version: 0, quietSequence: 0, starts: [] as readonly number[] }
   #isSwept = true
+  /** A version and the monotonic time at which its writer had it. */
+  #seen: { writer: TableWriter; version: number; atMs: number } | null = null
 
   constructor(deps: UpkeepDeps, signal: AbortSignal) {
     this.#deps = deps
@@ -57,7 +59,7 @@ export class Upkeep {
       this.failure = null
     }
     if (!this.#isSwept) {
-      await writer.expire(clock.wallMs() - values.snapshotRetentionMs)
+      await this.#expire(writer, values.snapshotRetentionMs)
       await writer.hint()
       await writer.sweep().catch((error: unknown) => this.#tolerate(error))
       this.#isSwept = true
@@ -70,6 +72,16 @@ export class Upkeep {
       return true
     }
     return false
+  }
+
+  /** Snapshots keep their future times after a clock that ran ahead is corrected, but still age. */
+  #expire(writer: TableWriter, retentionMs: number): Promise<void> {
+    const { clock } = this.#deps.ports
+    const now = { writer, version: writer.version, atMs: clock.monotonicMs() }
+    const seen = this.#seen?.writer === writer ? this.#seen : now
+    const isAged = now.atMs - seen.atMs >= retentionMs
+    this.#seen = isAged ? now : seen
+    return writer.expire(clock.wallMs() - retentionMs, isAged ? seen.version : 0)
   }
 
   async #apply(

@@ -1,6 +1,7 @@
 // Cases for the Iceberg catalog. They hold with a broker and without one.
 import { expect, vi } from 'vitest'
 import { jsonOf } from '../support.ts'
+import { authHeaders } from './auth.ts'
 import { JSONS, type Cases, type GatewayClient } from './gateway-client.ts'
 
 const NAMESPACES = '/iceberg/v1/namespaces'
@@ -32,5 +33,15 @@ export const CATALOG: Cases = {
     expect(await jsonOf(await open.get(`${NAMESPACES}/topics/tables/history`), 404)).toMatchObject({
       error: { type: 'NoSuchTableException' },
     })
+  },
+  'the Iceberg catalog hides the tables of topics that a key may not read': async ({ locked }) => {
+    const reader = locked.with(authHeaders('reader'))
+    for (const namespace of ['topics', 'dead_letters']) {
+      const tables = `${NAMESPACES}/${namespace}/tables`
+      expect(await reader.getJson(tables)).toEqual({ identifiers: [] })
+      await jsonOf(await reader.get(`${tables}/visits`), 403)
+      await jsonOf(await reader.get(`${tables}/case.absent`), 404)
+      await jsonOf(await locked.with({}).get(`${tables}/visits`), 401)
+    }
   },
 }
