@@ -149,13 +149,15 @@ export class Table {
     // Engines skip a manifest by its range of days.
     files.sort((a, b) => (a.day ?? -1) - (b.day ?? -1) || a.sequence - b.sequence)
     const manifests = this.#manifests.filter((manifest) => !isTouched(manifest))
-    for (const ofSpec of Map.groupBy(files, specOf).values()) { while (ofSpec.length > 0) {
-      const some = ofSpec.splice(0, MANIFEST_FILES_MAX)
-      const bytes = encodeManifest(some, schema, draft.sequence)
-      const path = await draft.put('metadata', 'avro', bytes)
-      const row = manifestRow({ path, bytes: bytes.length }, some, draft)
-      manifests.push({ row, files: some.map(known) })
-    }}
+    for (const ofSpec of Map.groupBy(files, specOf).values()) {
+      while (ofSpec.length > 0) {
+        const some = ofSpec.splice(0, MANIFEST_FILES_MAX)
+        const bytes = encodeManifest(some, schema, draft.sequence)
+        const path = await draft.put('metadata', 'avro', bytes)
+        const row = manifestRow({ path, bytes: bytes.length }, some, draft)
+        manifests.push({ row, files: some.map(known) })
+      }
+    }
     return manifests
   }
 

@@ -114,35 +114,45 @@ test('Aborted and open transactions do not appear', () =>
   }))
 
 test('A backfill leaves out aborted transactions that span archived segments', () =>
-  SimCluster.run({ brokers: 1, settings: { 'log.retention.check.interval.ms': '1000' } }, async (cluster) => {
-    const tiered = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
-    const configs = { ...tiered, 'local.retention.ms': '1', 'retention.ms': '-1' }
-    const lake = await Lake.create(cluster, { configs })
-    const [a, b] = [new Producer(cluster, 'a', 2), new Producer(cluster, 'b', 1)]
-    await Promise.all([a.init(), b.init()])
-    const kept: string[] = []
-    for (const [round, commits] of [true, false, true].entries()) {
-      for (let part = 0; part < 2; part++) {
-        await a.send(lake.topic, `a${round}${part}`)
-        await b.send(lake.topic, `b${round}${part}`)
-        kept.push(`${commits ? 'a' : 'b'}${round}${part}`)
-        await cluster.sleep(2500)
+  SimCluster.run(
+    { brokers: 1, settings: { 'log.retention.check.interval.ms': '1000' } },
+    async (cluster) => {
+      const tiered = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+      const configs = { ...tiered, 'local.retention.ms': '1', 'retention.ms': '-1' }
+      const lake = await Lake.create(cluster, { configs })
+      const [a, b] = [new Producer(cluster, 'a', 2), new Producer(cluster, 'b', 1)]
+      await Promise.all([a.init(), b.init()])
+      const kept: string[] = []
+      for (const [round, commits] of [true, false, true].entries()) {
+        for (let part = 0; part < 2; part++) {
+          await a.send(lake.topic, `a${round}${part}`)
+          await b.send(lake.topic, `b${round}${part}`)
+          kept.push(`${commits ? 'a' : 'b'}${round}${part}`)
+          await cluster.sleep(2500)
+        }
+        await Promise.all([a.end(commits), b.end(!commits)])
       }
-      await Promise.all([a.end(commits), b.end(!commits)])
-    }
-    await a.send(lake.topic, 'open')
-    await cluster.sleep(5000)
-    const { log } = cluster.machine(1).broker
-    expect((await log.bounds({ topic: 'clicks', partition: 0 })).localStart).toBeGreaterThan(8)
-    await lake.alter(EAGER)
-    expect(await lake.expectLog()).toEqual(kept.sort())
-  }))
+      await a.send(lake.topic, 'open')
+      await cluster.sleep(5000)
+      const { log } = cluster.machine(1).broker
+      expect((await log.bounds({ topic: 'clicks', partition: 0 })).localStart).toBeGreaterThan(8)
+      await lake.alter(EAGER)
+      expect(await lake.expectLog()).toEqual(kept.sort())
+    },
+  ))
 
 test.each([1, 3, 5])('A table gets all %i records that reuse the offsets of 3 lost ones', (count) =>
   SimCluster.run({}, async (cluster) => {
     const { client, bucket } = cluster
     const configs = { ...EAGER, 'replication.mode': 'available' }
-    const lake = await Lake.create(cluster, { partitions: 2, replicas: [[1, 3], [2, 3]], configs })
+    const lake = await Lake.create(cluster, {
+      partitions: 2,
+      replicas: [
+        [1, 3],
+        [2, 3],
+      ],
+      configs,
+    })
     await client.produce(lake.topic, ['both'], 1)
     await cluster.sleep(2000)
     await cluster.machine(3).stop()
@@ -160,7 +170,8 @@ test.each([1, 3, 5])('A table gets all %i records that reuse the offsets of 3 lo
     await client.produce(lake.topic, ['next'], 1)
     await cluster.sleep(5000)
     expect(await lake.values()).toEqual(['both', 'lost1', 'lost2', 'lost3', ...added, 'next'])
-  }))
+  }),
+)
 
 test('A table keeps its rows through a declared loss, and crosses the offset gap', () =>
   SimCluster.run({}, async (cluster) => {

@@ -152,7 +152,9 @@ test('Added partitions join the table, and a topic of the same name starts anoth
     await client.produce(topic, ['a'])
     await cluster.sleep(2000)
     const topics = [{ name: 'clicks', count: 3, assignments: null }]
-    succeeded((await client.call(1, Api.createPartitions, 3, { topics, timeoutMs: 9000 })).results[0])
+    succeeded(
+      (await client.call(1, Api.createPartitions, 3, { topics, timeoutMs: 9000 })).results[0],
+    )
     await client.produce(topic, ['b'], 2)
     const grown = new Lake(cluster, topic, 3)
     expect(await grown.expectLog()).toEqual(['a', 'b'])
@@ -167,7 +169,9 @@ test('Added partitions join the table, and a topic of the same name starts anoth
 test('A cluster needs the feature level for the setting', () =>
   SimCluster.run({ settings: { 'auto.feature.upgrade.enable': 'false' } }, async (cluster) => {
     await cluster.sleep(1000)
-    await expect(Lake.create(cluster)).rejects.toMatchObject({ code: ErrorCode.UNSUPPORTED_VERSION })
+    await expect(Lake.create(cluster)).rejects.toMatchObject({
+      code: ErrorCode.UNSUPPORTED_VERSION,
+    })
     const lake = await Lake.create(cluster, { configs: {} })
     await cluster.client.produce(lake.topic, ['a'])
     expect(await lake.alter(EAGER)).toContain('Cannot give clicks an Iceberg table')
@@ -320,6 +324,8 @@ test('A registry that starts anew gives its ids another meaning', () =>
       const record = { timestampMs: cluster.clock.wallMs(), key: null, value }
       await cluster.client.produce(lake.topic, buildBatch([record], {}, TOOLS))
       await lake.caughtUp()
+      const registry = new Lake(cluster, { name: '_schemas', topicId: '' }, 1)
+      await registry.alter({ 'schema.registry.enable': 'false' })
       const body = { topicNames: ['_schemas'], timeoutMs: 9000 }
       succeeded((await cluster.client.call(1, Api.deleteTopics, 5, body)).responses[0])
     }

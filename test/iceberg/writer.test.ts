@@ -57,23 +57,26 @@ test('TableWriter.sweep() spares the files of a commit in flight', async () => {
   expect(await rowsOfTable(deps.store, topicId)).toHaveLength(1)
 })
 
-test.each([true, false])('A former writer cannot turn a version hint back (%s)', async (hasHinted) => {
-  const deps = depsOf()
-  const former = await TableWriter.open(deps)
-  if (hasHinted) await former.hint()
-  await append(former, 0, 'first')
-  const successor = await TableWriter.open(deps)
-  await append(successor, 1, 'second')
-  await successor.hint()
-  await successor.expire(Infinity)
-  await successor.hint()
-  await successor.sweep()
-  await expect(former.hint()).rejects.toMatchObject({ kind: 'fenced' })
-  for (const key of await keysOf(deps, 'version-hint.text')) {
-    const stem = Buffer.from(must(await deps.store.get(key), 'It is listed').bytes).toString()
-    expect(await keysOf(deps, `${stem}.metadata.json`)).toHaveLength(1)
-  }
-})
+test.each([true, false])(
+  'A former writer cannot turn a version hint back (%s)',
+  async (hasHinted) => {
+    const deps = depsOf()
+    const former = await TableWriter.open(deps)
+    if (hasHinted) await former.hint()
+    await append(former, 0, 'first')
+    const successor = await TableWriter.open(deps)
+    await append(successor, 1, 'second')
+    await successor.hint()
+    await successor.expire(Infinity)
+    await successor.hint()
+    await successor.sweep()
+    await expect(former.hint()).rejects.toMatchObject({ kind: 'fenced' })
+    for (const key of await keysOf(deps, 'version-hint.text')) {
+      const stem = Buffer.from(must(await deps.store.get(key), 'It is listed').bytes).toString()
+      expect(await keysOf(deps, `${stem}.metadata.json`)).toHaveLength(1)
+    }
+  },
+)
 
 test('Snapshots and manifests stay bounded, and the oldest snapshot stays', async () => {
   const deps = depsOf()
@@ -93,7 +96,10 @@ test('A manifest is Avro, and any damage to it is noticed', async () => {
   await append(await TableWriter.open(deps), 0, 'v')
   const objects = await Promise.all((await keysOf(deps, '.avro')).map((key) => deps.store.get(key)))
   const files = objects.map((object) => Buffer.from(must(object, 'It is listed').bytes))
-  const manifest = must(files.find((bytes) => bytes.includes('.parquet')), 'There is a manifest')
+  const manifest = must(
+    files.find((bytes) => bytes.includes('.parquet')),
+    'There is a manifest',
+  )
   const entries: unknown[] = []
   const decoder = new avsc.streams.BlockDecoder().on('data', (entry) => entries.push(entry))
   await new Promise((resolve) => decoder.on('end', resolve).end(manifest))

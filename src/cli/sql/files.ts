@@ -55,7 +55,9 @@ export interface TopicFiles {
 }
 
 const overlaps = ({ day }: FileFacts, times: Times | null): boolean =>
-  times === null || day === ANY_DAY || (day !== null && day * DAY_MS < times.toMs && (day + 1) * DAY_MS > times.fromMs)
+  times === null ||
+  day === ANY_DAY ||
+  (day !== null && day * DAY_MS < times.toMs && (day + 1) * DAY_MS > times.fromMs)
 
 class Gatherer implements TopicFiles {
   columns = FIRST_COLUMNS

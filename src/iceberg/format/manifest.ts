@@ -79,7 +79,13 @@ const entryOf = (specId: number): AvroType =>
     [1, 'snapshot_id', ['null', 'long']],
     [3, 'sequence_number', ['null', 'long']],
     [4, 'file_sequence_number', ['null', 'long']],
-    [2, 'data_file', specId === 0 ? dataFile([PARTITION_FIELD['field-id'], PARTITION_FIELD.name, DAY]) : dataFile()],
+    [
+      2,
+      'data_file',
+      specId === 0
+        ? dataFile([PARTITION_FIELD['field-id'], PARTITION_FIELD.name, DAY])
+        : dataFile(),
+    ],
   )
 type Pairs<T> = [id: number, value: T][]
 type Statistics = [Pairs<number>, Pairs<number>, Pairs<Uint8Array>, Pairs<Uint8Array>]
@@ -180,7 +186,12 @@ export function manifestRow(
   const days = files.flatMap(({ day }) => day ?? [])
   const bound = (day: number): Uint8Array | null =>
     days.length === 0 ? null : Uint8Array.of(day, day >> 8, day >> 16, day >> 24)
-  const range = [days.length < files.length, false, bound(Math.min(...days)), bound(Math.max(...days))]
+  const range = [
+    days.length < files.length,
+    false,
+    bound(Math.min(...days)),
+    bound(Math.max(...days)),
+  ]
   const specId = specOf(files[0])
   return [
     path,

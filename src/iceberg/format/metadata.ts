@@ -99,7 +99,9 @@ export function withSnapshot(metadata: Metadata, snapshot: Snapshot, columns: Co
 /** Drops the snapshots that were replaced before `beforeMs` or up to a sequence number. */
 export function withoutExpired(metadata: Metadata, beforeMs: number, sequence: number): Metadata {
   const { snapshots } = metadata
-  const first = snapshots.findLastIndex((snapshot) => snapshot['timestamp-ms'] < beforeMs || snapshot['sequence-number'] <= sequence)
+  const first = snapshots.findLastIndex(
+    (snapshot) => snapshot['timestamp-ms'] < beforeMs || snapshot['sequence-number'] <= sequence,
+  )
   return first > 0 ? { ...metadata, snapshots: snapshots.slice(first) } : metadata
 }
 

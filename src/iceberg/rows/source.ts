@@ -106,7 +106,10 @@ export function membersOf(top: Shape): readonly Member[] {
       if (of === null || shape.kind === 'list') return of && { type: 'list', of }
       return { type: 'map', key: sourceOf(shape.key, outer) as Source, of }
     }
-    return { type: 'string', convert: (value) => valueToJson(shape, value, (steps) => spend(4 * steps)) }
+    return {
+      type: 'string',
+      convert: (value) => valueToJson(shape, value, (steps) => spend(4 * steps)),
+    }
   }
   const shape = top.kind === 'optional' ? top.of : top
   if (shape.kind === 'record') return members(shape, shape.fields, [])
