@@ -97,8 +97,12 @@ export function hasRight(
     (hasGrant && authorizer.denyingAcl(identity, wanted, type, resource) === null)
   const own = SUBJECT_PREFIX + name
   if (isSubject(need) && authorizer.covers(type, own)) {
+    // An ACL that allows all topics covers the subject too, and must not override a topic's denial.
+    const isDenied = (at: string): boolean =>
+      !authorizer.allows(identity, operation, type, at) &&
+      authorizer.denyingAcl(identity, operation, type, at) !== null
+    if (isDenied(own) || isDenied(resource)) return false
     if (authorizer.allows(identity, operation, type, own)) return true
-    if (authorizer.denyingAcl(identity, operation, type, own) !== null) return false
     // A topic without ACLs may be open to everyone, but that must not open a subject with ACLs.
     if (!hasGrant && !authorizer.covers(type, resource)) return false
   }
