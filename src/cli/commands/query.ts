@@ -1,7 +1,8 @@
 // `query SQL` answers a question about topics with DuckDB, in this process. Each topic that the
 // query names becomes a view of its Iceberg table, if `--store` has one, and of all later records.
 import { Command } from 'commander'
-import { UsageError } from '../../base/errors.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, UsageError } from '../../base/errors.ts'
 import { validateTopicName } from '../../cluster/topic-name.ts'
 import type { Io } from '../io.ts'
 import { startProgress } from '../output.ts'
@@ -40,12 +41,16 @@ export function queryCommand(io: Io, services: Tools): Command {
       const { analyse } = await import('../sql/statement.ts')
       await withEngine(io.stopped, async (engine) => {
         const statement = await analyse(engine, sql)
+        const refusals = new Map<string, KafkaError>()
         if (statement.tables.size > 0) {
           await withOrigin(io, services, flags, (origin) =>
-            createViews(io, engine, statement, origin),
+            createViews(io, engine, statement, origin, refusals),
           )
         }
-        await printResult(io, engine, statement.sql, format)
+        await printResult(io, engine, statement.sql, format).catch((error: unknown) => {
+          const [, name = ''] = /Table with name (\S+) does not exist/.exec(String(error)) ?? []
+          throw refusals.get(name) ?? error
+        })
       })
     })
 }
@@ -81,11 +86,13 @@ async function withOrigin(
   })
 }
 
+/** ACLs also refuse names that are no topics, such as those of `WITH`. They go to `refusals`. */
 async function createViews(
   io: Io,
   engine: Engine,
   { tables, fields }: Statement,
   origin: Origin,
+  refusals: Map<string, KafkaError>,
 ): Promise<void> {
   const { gatherFiles } = await import('../sql/files.ts')
   const { createView } = await import('../sql/view.ts')
@@ -97,7 +104,13 @@ async function createViews(
   }
   for (const [name, times] of tables) {
     // DuckDB resolves other names, such as those of files, or reports them.
-    const topic = validateTopicName(name) === null ? await origin.logs.topic(name) : null
+    if (validateTopicName(name) !== null) continue
+    const topic = await origin.logs.topic(name).catch((error: unknown) => {
+      if (!(error instanceof KafkaError) || error.code !== ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+        throw error
+      refusals.set(name, error)
+      return null
+    })
     if (topic === null) continue
     const sources = { ...origin, folder: engine.folder, onRead }
     const files = await gatherFiles(sources, topic, times).finally(() => progress.clear())

@@ -13,7 +13,11 @@ const COUNT_MAX = 1000
 /** The rows that give the order of the fields, and their case if the query has another. */
 const SAMPLE_ROWS = 2000
 /** An integer that may not fit 64 signed bits. */
-const HUGE = String.raw`[:,[ ]-?(9[2-9]\d{17}|\d{20})`
+const HUGE = String.raw`[,:[\s]-?(9[2-9]\d{17}|\d{20})`
+/** A deeper value stays JSON. DuckDB recurses to find a type, and limits the depth of types. */
+const DEPTH_MAX = 20
+const FLAT = String.raw`(?:[^\[\]{}"]|"(?:[^"\\]|\\.)*"`
+const SHALLOW = `${`${FLAT}|[\\[{]`.repeat(DEPTH_MAX)}${FLAT})*${'[\\]}])*'.repeat(DEPTH_MAX)}`
 const INTEGER = /^(U?BIG|HUGE)INT$/
 
 const isList = (type: Structure): type is readonly [Structure] => Array.isArray(type)
@@ -41,7 +45,8 @@ function usable(type: Structure, integer: string): Structure {
   if (isList(type)) return [usable(type[0], integer)]
   const members = Object.entries(type)
   const distinct = new Set(members.map(([name]) => name.toLowerCase()).filter(isColumnName))
-  if (distinct.size < members.length || members.length > COUNT_MAX) return 'JSON'
+  const { length } = members
+  if (length === 0 || distinct.size < length || length > COUNT_MAX) return 'JSON'
   return Object.fromEntries(members.map(([name, inner]) => [name, usable(inner, integer)]))
 }
 
@@ -88,7 +93,9 @@ export async function findFields(
       at === index && type !== null ? [type as Structure] : [],
     )
     if (forms.includes('OBJECT') || forms.includes('ARRAY')) {
-      const form = `json_structure(json_extract(${JSON_VALUE}, ${paths[index] ?? ''}))`
+      const json = `json_extract(${JSON_VALUE}, ${paths[index] ?? ''})`
+      const isDeep = `NOT regexp_full_match(${json}, ${literal(SHALLOW)})`
+      const form = `if(${isDeep}, '"JSON"', json_structure(${json}))`
       const texts = await engine.rows(`SELECT DISTINCT ${form} FROM (${rows}) LIMIT ${COUNT_MAX}`)
       forms = texts.map(([text]) => (JSON.parse(String(text)) as Structure | null) ?? 'NULL')
     }

@@ -161,20 +161,28 @@ export async function analyse(engine: Engine, text: string): Promise<Statement> 
   if (failure === 'parser') throw new UsageError(`The query has a ${message}`)
   if (statements.length !== 1) throw new UsageError('The query must be one SELECT statement')
   const nodes = [...nodesOf(statements)]
-  const tables = new Map<string, Times | null>()
-  for (const table of nodes.filter(({ type }) => type === 'BASE_TABLE')) {
+  // These functions can name a table in a string, and read it without any condition.
+  const isOpaque = nodes.some(({ function_name: name = '' }) => /^query(_table)?$/i.test(name))
+  const uses = nodes.filter(({ type }) => type === 'BASE_TABLE')
+  // DuckDB ignores the case of names, so all spellings read one view.
+  const folded = new Map<string, Times | null>()
+  for (const table of uses) {
     const { table_name: name = '', alias, column_name_alias: renamed = [], sample } = table
     const select = nodes.find((node) => node.from_table === table && !node.sample)
-    const where = renamed.length > 0 || sample ? null : select?.where_clause
+    const where = renamed.length > 0 || sample || isOpaque ? null : select?.where_clause
     const conditions = relax(where, (alias || name).toLowerCase()).filter(
       (node) => !isConstant(node),
     )
     const times = conditions.length === 0 ? null : await timesOf(engine, conditions)
-    const other = tables.has(name) ? tables.get(name) : times
+    const key = name.toLowerCase()
+    const other = folded.has(key) ? folded.get(key) : times
     const fromMs = Math.min(times?.fromMs ?? 0, other?.fromMs ?? 0)
-    tables.set(name, times && other ? { fromMs, toMs: Math.max(times.toMs, other.toMs) } : null)
+    folded.set(key, times && other ? { fromMs, toMs: Math.max(times.toMs, other.toMs) } : null)
   }
-  return { sql, tables, fields: fieldsOf(nodes) }
+  const tables = new Map(
+    uses.map(({ table_name: name = '' }) => [name, folded.get(name.toLowerCase()) ?? null]),
+  )
+  return { sql, tables, fields: isOpaque ? null : fieldsOf(nodes) }
 }
 
 function fieldsOf(nodes: readonly Node[]): string[] | null {

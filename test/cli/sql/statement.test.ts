@@ -24,6 +24,8 @@ const CASES: readonly (readonly [
     ['2030-01-01', '2030-02-01'],
   ],
   [`FROM t WHERE ${T}::DATE = '2030-01-31' UNION FROM t`, null],
+  [`FROM t WHERE ${T}::DATE = '2030-01-31' UNION FROM T`, null],
+  [`FROM t WHERE ${T}::DATE = '2030-01-31' UNION FROM query_table('t')`, null],
   [`FROM t WHERE ${T} > '2030-01-31' OR ${T} IS NULL`, null],
   [`FROM t WHERE NOT (${T} > '2030-01-31' AND true)`, null],
   [`FROM t WHERE hour(${T}) = 3 AND ${T} >= ${T} AND ${T} <> '2030-01-31'`, null],
@@ -61,7 +63,7 @@ test(
         [false],
       ])
       // An error aborts the session's transaction, so this comes last.
-      await expect(engine.rows("FROM 'file.xlsx'")).rejects.toThrow(/excel|read_xlsx/)
+      await expect(engine.rows("FROM read_xlsx('a')")).rejects.toThrow('in the excel extension')
     }),
   180_000,
 )
