@@ -15,7 +15,7 @@ interface Node {
   visited: number
 }
 
-function nodesOf(start: State): Node {
+function nodesOf(start: State, keep: (states: number) => void): Node {
   const nodes = new Map<State, Node>()
   const caches = new Map<RegExp, Uint8Array>()
   const nodeOf = (state: State): Node => {
@@ -34,6 +34,7 @@ function nodesOf(start: State): Node {
     const isLook = typeof condition === 'object' && condition !== null && 'start' in condition
     if (isLook) node.inner = nodeOf(condition.start)
   }
+  keep(nodes.size)
   return first
 }
 
@@ -56,12 +57,14 @@ function codeBefore(text: string, at: number): number {
 /**
  * Returns a function that tests whether a text contains a match. It calls `spend` with the number
  * of states that it has visited. Throws FormatError with the reason if the pattern is unsupported.
+ * `keep` is told the number of states that the function holds in memory.
  */
 export function compileSearch(
   source: string,
   spend: (steps: number) => void,
+  keep: (states: number) => void = () => undefined,
 ): (text: string) => boolean {
-  const first = nodesOf(automatonOf(source, { condition: null, next: [] }, true))
+  const first = nodesOf(automatonOf(source, { condition: null, next: [] }, true), keep)
   const isAnchored = first.next.every(({ condition }) => condition === '^')
   let steps = 0
   const passes = ({ condition, inner }: Node, text: string, at: number): boolean => {

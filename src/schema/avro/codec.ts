@@ -7,10 +7,9 @@ import { binaryCodec, type Wire } from '../codec/binary.ts'
 import { VALUE_STEPS, spend } from '../codec/budget.ts'
 import { PayloadError, within, type Codec } from '../codec/codec.ts'
 import { Cursor, SCRATCH, utf8Bytes, writeScratch, writeZigzag } from '../codec/cursor.ts'
-import { isObject } from '../codec/exact-json.ts'
 import { UUID, fitsPrecision, notOneOf } from '../codec/json-in.ts'
 import { optional, type Field, type Shape, type TimeUnit, type Value } from '../shape.ts'
-import { branchName } from './parse.ts'
+import { branchName, fits } from './parse.ts'
 import type { AvroRecord, AvroType, Logical } from './types.ts'
 
 const UNITS: Readonly<Record<string, TimeUnit>> = { millis: 'ms', micros: 'us', nanos: 'ns' }
@@ -85,9 +84,9 @@ const converted = (
 /** A decimal is a big-endian integer in two's complement. */
 function decimalWire(base: Wire, { precision = 0, scale = 0 }: Logical): Wire {
   const size = base.shape.kind === 'fixed' ? base.shape.size : null
-  const fits =
+  const precisionMax =
     size === null ? PRECISION_MAX : Math.min((8 * size - 1) * Math.log10(2), PRECISION_MAX)
-  const isValid = Number.isInteger(precision) && precision >= 1 && precision <= fits
+  const isValid = Number.isInteger(precision) && precision >= 1 && precision <= precisionMax
   if (!isValid || !Number.isInteger(scale) || scale < 0 || scale > precision) return base
   const from = (bytes: Uint8Array): bigint => {
     const isShort = bytes.length <= PRECISION_MAX
@@ -238,25 +237,15 @@ function unionWire(types: readonly AvroType[], wires: readonly Wire[]): Wire {
   }
 }
 
-/** Whether a default has the JSON type of a union's branch. */
-function resembles(type: AvroType, json: unknown): boolean {
-  if (type.kind === 'enum') return type.symbols.includes(json as string)
-  if (json === null) return type.kind === 'null'
-  if (isObject(json)) return type.kind === 'record' || type.kind === 'map'
-  if (typeof json === 'string') return ['string', 'bytes', 'fixed'].includes(type.kind)
-  if (typeof json !== 'number') return type.kind === (Array.isArray(json) ? 'array' : 'boolean')
-  if (type.kind === 'int') return json === (json | 0)
-  return type.kind === 'long' ? Number.isInteger(json) : /^(float|double)$/.test(type.kind)
-}
-
 /** Encodes a default. The parser has checked its type. Defaults know no logical types. */
 function writeDefault(out: Writer, type: AvroType, json: unknown): void {
   spend(VALUE_STEPS + (typeof json === 'string' ? json.length : 0))
   const latin1 = (): Uint8Array => Uint8Array.from(json as string, (text) => text.charCodeAt(0))
   if (type.kind === 'union') {
-    const at = type.branches.findIndex((branch) => resembles(branch, json))
-    out.varint(Math.max(at, 0))
-    writeDefault(out, type.branches[Math.max(at, 0)] as AvroType, json)
+    const at = type.branches.findIndex((branch) => fits(json, branch, spend))
+    if (at < 0) throw new PayloadError('is missing')
+    out.varint(at)
+    writeDefault(out, type.branches[at] as AvroType, json)
   } else if (type.kind === 'record') {
     const given = new Map(Object.entries(json as object))
     for (const { name, ...field } of type.fields) {
@@ -271,8 +260,10 @@ function writeDefault(out: Writer, type: AvroType, json: unknown): void {
     }
     out.uint8(0)
   } else if (type.kind === 'enum') out.varint(type.symbols.indexOf(json as string))
-  else if (type.kind === 'fixed') out.raw(latin1())
-  else if (type.kind === 'bytes') writeBytes(out, latin1())
+  else if (type.kind === 'fixed') {
+    if ((json as string).length === type.size) return out.raw(latin1())
+    throw new PayloadError(`is missing, and its default is not ${type.size} bytes`)
+  } else if (type.kind === 'bytes') writeBytes(out, latin1())
   else if (type.kind === 'long') {
     // The parser has rounded the default. The ends of the range are the usual large ones.
     const isExact = Number.isSafeInteger(json) || Math.abs(json as number) === 2 ** 63

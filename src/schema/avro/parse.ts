@@ -51,6 +51,46 @@ const logicalOf = ({ logicalType, precision, scale }: Json): Logical => ({
   ...(typeof scale === 'number' && { scale }),
 })
 
+/** Whether a default is a value of a type. `spend` is told the work, and may throw. */
+export function fits(value: unknown, type: AvroType, spend: (steps: number) => void): boolean {
+  spend(type.kind === 'enum' ? 1 + (type.symbols.length >> 4) : 1)
+  switch (type.kind) {
+    case 'null':
+      return value === null
+    case 'boolean':
+      return typeof value === 'boolean'
+    case 'int':
+      return typeof value === 'number' && value === (value | 0)
+    case 'long':
+      return Number.isInteger(value) && Math.abs(value as number) <= 2 ** 63
+    case 'float':
+    case 'double':
+      return typeof value === 'number' || NOT_FINITE.includes(value)
+    case 'string':
+    case 'bytes':
+    case 'fixed':
+      return typeof value === 'string'
+    case 'enum':
+      return type.symbols.includes(value as string)
+    case 'array':
+      return Array.isArray(value) && value.every((item) => fits(item, type.items, spend))
+    case 'map':
+      return isObject(value) && Object.values(value).every((at) => fits(at, type.values, spend))
+    case 'union':
+      return type.branches.some((branch) => fits(value, branch, spend))
+    case 'record':
+      spend(type.fields.length)
+      return (
+        isObject(value) &&
+        type.fields.every((field) =>
+          Object.hasOwn(value, field.name)
+            ? fits(value[field.name], field.type, spend)
+            : 'default' in field,
+        )
+      )
+  }
+}
+
 class Parser {
   readonly #named = new Map<string, AvroType>()
   /** The names that the current text defines. Two references may define the same type. */
@@ -61,8 +101,11 @@ class Parser {
   parse(text: string): AvroType {
     this.#own.clear()
     const type = this.#type(parseJson(text), '', '')
+    const spend = (steps: number): void => {
+      if ((this.#steps += steps) > DEFAULT_STEPS_MAX) fail('', 'its defaults are too complex')
+    }
     for (const field of this.#defaults.splice(0)) {
-      if (!this.#fits(field.default, field.type)) delete field.default
+      if (!fits(field.default, field.type, spend)) delete field.default
     }
     return type
   }
@@ -170,46 +213,6 @@ class Parser {
     const names = fields.map(({ name }) => name)
     checkNames(names, 'field', path)
     return record
-  }
-
-  #fits(value: unknown, type: AvroType): boolean {
-    this.#steps += type.kind === 'enum' ? 1 + (type.symbols.length >> 4) : 1
-    if (this.#steps > DEFAULT_STEPS_MAX) fail('', 'its defaults are too complex')
-    switch (type.kind) {
-      case 'null':
-        return value === null
-      case 'boolean':
-        return typeof value === 'boolean'
-      case 'int':
-        return typeof value === 'number' && value === (value | 0)
-      case 'long':
-        return Number.isInteger(value) && Math.abs(value as number) <= 2 ** 63
-      case 'float':
-      case 'double':
-        return typeof value === 'number' || NOT_FINITE.includes(value)
-      case 'string':
-      case 'bytes':
-      case 'fixed':
-        return typeof value === 'string'
-      case 'enum':
-        return type.symbols.includes(value as string)
-      case 'array':
-        return Array.isArray(value) && value.every((item) => this.#fits(item, type.items))
-      case 'map':
-        return isObject(value) && Object.values(value).every((at) => this.#fits(at, type.values))
-      case 'union':
-        return type.branches.some((branch) => this.#fits(value, branch))
-      case 'record':
-        this.#steps += type.fields.length
-        return (
-          isObject(value) &&
-          type.fields.every((field) =>
-            Object.hasOwn(value, field.name)
-              ? this.#fits(value[field.name], field.type)
-              : 'default' in field,
-          )
-        )
-    }
   }
 }
 

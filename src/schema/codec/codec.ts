@@ -35,6 +35,8 @@ export interface Codec {
   readonly shape: Shape
   /** The `title` of a JSON Schema, which stands for a record's name in a subject. */
   readonly title?: string
+  /** The states of a JSON Schema's patterns. They can take far more memory than its text. */
+  readonly patternStates?: number
   /** Throws PayloadError unless the payload is valid. */
   check(payload: Uint8Array): void
   /** Returns a value of `shape`, which may hold views of the payload. Throws PayloadError. */

@@ -37,9 +37,11 @@ function unionJson(
   const text = valueToJson(shape, value as Value, spend)
   const type = jsonTypeOf(shape)
   spend((name.length >> 2) + (branches.length >> 2))
-  // A NaN is a string and a distant date a number. A map could pass for a wrapper.
+  const only = shape.kind === 'record' && shape.fields.length === 1 && shape.fields[0]?.name
+  // A NaN is a string and a distant date a number. A map or a lone field could pass for a wrapper.
   const isPlain =
     shape.kind !== 'map' &&
+    branches.every((other) => other.name !== only) &&
     text.startsWith('"') === (type === 'string') &&
     branches.every((other, at) => at === index || jsonTypeOf(other.shape) !== type)
   return isPlain ? text : `{${JSON.stringify(name)}:${text}}`

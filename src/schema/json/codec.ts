@@ -102,7 +102,7 @@ class Shapes {
 
 /** Returns the codec of a parsed schema. Throws SchemaError. */
 export function jsonCodec(schema: JsonSchema): Codec {
-  const validate = compileValidator(schema)
+  const { validate, patternStates } = compileValidator(schema)
   const shape = new Shapes(schema).of(schema.root)
   const checked = budgeted((text: string) => {
     validate(parseRounded(text))
@@ -123,6 +123,7 @@ export function jsonCodec(schema: JsonSchema): Codec {
     toJson,
     check: toJson,
     fromJson,
+    patternStates,
     ...(typeof title === 'string' && { title }),
   }
 }

@@ -41,7 +41,11 @@ const CHECKS: readonly (readonly [string, string, (value: unknown) => boolean])[
   ['enum allOf anyOf oneOf prefixItems', 'an array', Array.isArray],
   [MAPS.join(' '), 'an object', isObject],
   ['required', 'an array of strings', isTexts],
-  ['dependentRequired', 'an object of arrays', (v) => isObject(v) && Object.values(v).every(isTexts)],
+  [
+    'dependentRequired',
+    'an object of arrays',
+    (v) => isObject(v) && Object.values(v).every(isTexts),
+  ],
   ['minimum maximum', 'a number', isNumber],
   ['exclusiveMinimum exclusiveMaximum', 'a number', (v) => isNumber(v) || typeof v === 'boolean'],
   ['multipleOf', 'a positive number', (value) => isNumber(value) && (value as number) > 0],

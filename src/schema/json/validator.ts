@@ -26,6 +26,7 @@ const NAMED_SUBSCHEMAS = words('properties patternProperties dependencies depend
 /** The keywords that look at every character, item or member. */
 const SCANNING = /(Length|Properties|[iI]tems|^propertyNames|^contains)$/
 const SUBSCHEMA_STEPS = 4
+const PATTERN_STATES_MAX = 200_000
 
 function canonical(json: unknown): string {
   const text = stringify(json, true)
@@ -69,12 +70,34 @@ const KEYWORDS: KeywordDefinition[] = [
   },
 ]
 
-function search(source: string): { test(text: string): boolean; toString(): string } {
-  try {
-    return { test: compileSearch(source, spend), toString: () => source }
-  } catch (cause) {
-    if (!(cause instanceof FormatError)) throw cause
-    throw new SchemaError(`the pattern ${source.slice(0, 100)} is not supported: ${cause.message}`)
+interface Pattern {
+  test(text: string): boolean
+  toString(): string
+}
+
+/** The patterns of one schema. Seven characters, as in `a{4000}`, can take thousands of states. */
+class Patterns {
+  states = 0
+  readonly #known = new Map<string, Pattern>()
+
+  compile(source: string): Pattern {
+    const pattern = this.#known.get(source) ?? {
+      test: this.#search(source),
+      toString: () => source,
+    }
+    this.#known.set(source, pattern)
+    if (this.states > PATTERN_STATES_MAX) throw new SchemaError('its patterns repeat too much')
+    return pattern
+  }
+
+  #search(source: string): Pattern['test'] {
+    try {
+      return compileSearch(source, spend, (states) => (this.states += states))
+    } catch (cause) {
+      if (!(cause instanceof FormatError)) throw cause
+      const start = source.slice(0, 100)
+      throw new SchemaError(`the pattern ${start} is not supported: ${cause.message}`)
+    }
   }
 }
 
@@ -172,8 +195,17 @@ function payloadError(errors: readonly ErrorObject[]): PayloadError {
   return result
 }
 
-/** Returns a function that throws PayloadError for invalid JSON. Throws SchemaError. */
-export function compileValidator(schema: JsonSchema): (json: unknown) => void {
+/** A compiled schema. */
+export interface Validator {
+  /** Throws PayloadError for invalid JSON. */
+  readonly validate: (json: unknown) => void
+  readonly patternStates: number
+}
+
+/** Throws SchemaError. */
+export function compileValidator(schema: JsonSchema): Validator {
+  const patterns = new Patterns()
+  const search = (source: string): Pattern => patterns.compile(source)
   const ajv = new Ajv2020({
     ...{ strict: false, meta: false, validateSchema: false, logger: false, inlineRefs: false },
     ...{ strictNumbers: true, ownProperties: true, multipleOfPrecision: 9, keywords: KEYWORDS },
@@ -182,10 +214,11 @@ export function compileValidator(schema: JsonSchema): (json: unknown) => void {
     code: { optimize: false, regExp: Object.assign(search, { code: 'search' }) },
   })
   try {
-    const validate = ajv.compile(new Translator(schema).translate())
-    return (json) => {
-      if (!validate(json)) throw payloadError(validate.errors ?? [])
+    const isValid = ajv.compile(new Translator(schema).translate())
+    const validate = (json: unknown): void => {
+      if (!isValid(json)) throw payloadError(isValid.errors ?? [])
     }
+    return { validate, patternStates: patterns.states }
   } catch (cause) {
     if (cause instanceof SchemaError || cause instanceof RangeError) throw cause
     throw new SchemaError((cause as Error).message.slice(0, 200), { cause })

@@ -92,8 +92,9 @@ class Message {
   write(out: Writer, values: readonly Value[]): void {
     for (const slot of this.slots) {
       const value = values[slot.index] as Value
+      const absent = this.absent[slot.index]
       const isEmpty = value instanceof Uint8Array && value.length === 0
-      if (Object.is(isEmpty ? slot.wire.zero : value, this.absent[slot.index])) continue
+      if (Object.is(value, absent) || (isEmpty && absent !== null)) continue
       try {
         const rival = slot.rivals?.find((index) => index < slot.index && values[index] !== null)
         if (rival !== undefined) {

@@ -186,3 +186,19 @@ describe('the Avro codec', () => {
     expect(faultOf(() => again(schema, '['.repeat(10_000)))).toBe('is nested over 100 deep')
   })
 })
+
+test('a default takes the first branch of a union that it fits', () => {
+  const filled = (type: unknown, value: unknown): string =>
+    again({ type: 'record', name: 'T', fields: [{ name: 'a', type, default: value }] }, '{}')
+  const records = [record({ f: { type: 'array', items: 'int' } }, 'A'), record({ f: 'null' }, 'B')]
+  expect(filled(records, { f: null })).toBe('{"a":{"B":{"f":null}}}')
+  expect(filled(['null', 'double'], 'NaN')).toBe('{"a":"NaN"}')
+  const fixed = { type: 'fixed', name: 'F', size: 1 }
+  expect(faultOf(() => filled(fixed, 'ab'))).toContain('its default is not 1 bytes')
+})
+
+test('a record whose only field is named like a branch keeps its branch', () => {
+  const codec = codecOf('AVRO', ['string', record({ string: 'string' })])
+  const bytes = Uint8Array.of(2, 2, 97)
+  expect(codec.fromJson(codec.toJson(bytes))).toEqual(bytes)
+})

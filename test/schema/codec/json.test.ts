@@ -109,6 +109,15 @@ describe('the JSON Schema codec', () => {
     expect(() => codecOf('JSON', { pattern: '(a)\\1' })).toThrow('is not supported')
   })
 
+  test('limits the memory of all patterns together', () => {
+    const schemaOf = (pattern: (n: number) => string): object => ({
+      allOf: Array.from({ length: 60 }, (_, n) => ({ pattern: pattern(n) })),
+    })
+    const [distinct, equal] = [schemaOf((n) => `a{4000}${n}`), schemaOf(() => 'a{4000}')]
+    expect(() => codecOf('JSON', distinct)).toThrow('its patterns repeat too much')
+    expect(codecOf('JSON', equal).patternStates).toBeLessThan(5000)
+  })
+
   test('ends references that double 40 times or never end', () => {
     const twice = (n: number): object => ({ $ref: `#/definitions/${n + 1}` })
     const definitions = {

@@ -164,3 +164,12 @@ describe('the framing', () => {
     expect(faultOf(() => schemaKeyOf(Uint8Array.of(0, 0), null))).toContain('does not start')
   })
 })
+
+test('empty bytes stay present where a field has presence', () => {
+  const codec = codecOf(
+    'PROTOBUF',
+    `syntax = "proto3"; import "google/protobuf/wrappers.proto";
+    message M { google.protobuf.BytesValue a = 1; optional bytes b = 2; bytes c = 3; }`,
+  )
+  expect([...codec.fromJson('{"a":"","b":"","c":""}')]).toEqual([10, 0, 18, 0])
+})
