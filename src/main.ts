@@ -196,6 +196,7 @@ async function assemble(
       icebergJobs: icebergJobs(ports.clock, telemetry, cleanups),
       readUrl,
       payloadTasks: payloadTasks(ports.clock, telemetry, cleanups),
+      schemaJobs: schemaJobs(ports.clock, telemetry, cleanups),
       inspectMachine: () =>
         inspectMachine(values, options.memory === true ? null : dataDirectory, tls),
       network: createNetwork(),
@@ -262,13 +263,27 @@ function tableEngine(
 
 /** Creates the threads that apply schemas. None starts before a record needs one. */
 function payloadTasks(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): { run: RunTasks } {
-  const threads = new ThreadPool<readonly Task[], Outcome[]>(
+  const threads = new ThreadPool<readonly Task[], (Outcome | string)[]>(
     { name: 'payloads', entry: threadEntry('payload-thread'), clock, telemetry, isOnlyWay: true },
     // Even one core gets several threads, so that a costly topic shares it with the others.
     { ...THREAD_LIMITS, threadsMax: WORKERS_MAX },
   )
   cleanups.push(() => threads.close())
   return { run: (tasks, views) => threads.run(tasks, views) }
+}
+
+/** Creates the thread that parses schemas for the registry. It starts with the first one. */
+function schemaJobs(
+  clock: Clock,
+  telemetry: Telemetry,
+  cleanups: Cleanup[],
+): NonNullable<BrokerPorts['schemaJobs']> {
+  const threads = new ThreadPool<unknown, never>(
+    { name: 'schemas', entry: threadEntry('schema-thread'), clock, telemetry, isOnlyWay: true },
+    { ...THREAD_LIMITS, threadsMax: 1 },
+  )
+  cleanups.push(() => threads.close())
+  return { run: (job) => threads.run(job, []) }
 }
 
 /** Creates the threads that validate large batches. None starts before such a batch arrives. */

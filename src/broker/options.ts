@@ -7,6 +7,7 @@ import type { Crypto } from '../ports/crypto.ts'
 import type { Disk } from '../ports/disk.ts'
 import type { Hashing } from '../ports/hashing.ts'
 import type { MachineFacts } from '../ports/machine.ts'
+import type { Analysed, Analysis } from '../schema/registry/analysis.ts'
 import type { InitialCredential } from '../security/sasl/initial-credentials.ts'
 import type { Address, Network } from '../ports/network.ts'
 import type { NamedStore } from '../tier/tier-store.ts'
@@ -39,6 +40,10 @@ export interface BrokerPorts {
   readonly validation?: ValidationPorts
   /** Applies schemas on other threads. Without it, all such work fails with `retry`. */
   readonly payloadTasks?: { readonly run: RunTasks }
+  /** Likewise for the registry. Null, at once or later, means that no thread could run the job. */
+  readonly schemaJobs?: {
+    readonly run: (job: Analysis) => Promise<{ readonly result: Analysed } | null> | null
+  }
   readonly telemetry: Telemetry
   /** Without it, log levels cannot change at runtime. */
   readonly logLevels?: LogLevels

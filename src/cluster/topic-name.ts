@@ -24,6 +24,9 @@ export const SCHEMAS_TOPIC = '_schemas'
 /** See `SCHEMAS_TOPIC`. */
 export const REGISTRY_SETTING = 'schema.registry.enable'
 
+/** The property that counts a cluster's restores. Each may have lost schema ids. */
+export const RESTORES_PROPERTY = 'restores'
+
 interface Configured {
   readonly name: string
   readonly configs: ReadonlyMap<string, string>

@@ -1,5 +1,5 @@
-// The limits on users' schemas, and the error of a schema that is refused. Parsers run on a
-// broker's main thread, so these limits bound their time and their stack.
+// The limits on users' schemas, and the error of a schema that is refused. They bound the time
+// and the stack of the parsers.
 
 /** Maximum length of one schema's text. Its record must fit in a batch of 1 MB. */
 export const SCHEMA_LENGTH_MAX = 900_000

@@ -72,7 +72,13 @@ for (const [type, text] of Object.entries(TEXTS) as [SchemaType, string][]) {
   }))
   const batch = buildBatch(records, {}, tools)
   const plans = { key: { isChecked: false, json: null }, value: { isChecked: true, json: null } }
-  const task: Task = { kind: 'admit', plans, decompressedMax: 0, schemas: new Map([[1, source]]) }
+  const task: Task = {
+    kind: 'admit',
+    era: 0,
+    plans,
+    decompressedMax: 0,
+    schemas: new Map([[1, source]]),
+  }
   const worker = new PayloadWorker(tools)
   console.log(type, 'in thousands of records a CPU second:', {
     decode: rate(() => payloads.map((payload) => codec.decode(payload))),

@@ -125,6 +125,36 @@ test('the fields of JSON values are columns, and every record is a row', async (
   expect(await cli(['query', 'SELEC 1'])).toMatchObject({ code: 2 })
 })
 
+test('no JSON value breaks a query or becomes SQL', async () => {
+  await create('odd', {})
+  const name = `a'b"c\\/~0); --`
+  const deep = '['.repeat(300_000) + ']'.repeat(300_000)
+  const values = [
+    `{"deep":${deep},"empty":{},"ids":[\t18446744073709551615]}`,
+    JSON.stringify({ [name]: { [name]: '[[' }, '': 1, '\0': 2, deep: [1], ['__proto__']: 3 }),
+  ]
+  await post(
+    'odd',
+    values.map((value) => ({ value })),
+  )
+  const column = `"${name.replaceAll('"', '""')}"`
+  const select = `max(length(deep)), max(empty), max(ids[1]), max(${column}.${column})`
+  expect(await csv(`SELECT ${select} FROM (FROM odd)`)).toEqual([
+    '600000,{},18446744073709551615,[[',
+  ])
+})
+
+test('a large schema is registered and compared without the main thread', async () => {
+  const fields = Array.from({ length: 30_000 }, (_, n) => `string f${n} = ${n + 20_000};`)
+  const proto = (count: number) =>
+    `syntax = "proto3"; message M { ${fields.slice(0, count).join(' ')} }`
+  await register(http, 'wide', proto(29_999), 'PROTOBUF')
+  const [main, all] = [process.threadCpuUsage(), process.cpuUsage()]
+  await register(http, 'wide', proto(30_000), 'PROTOBUF')
+  const share = process.threadCpuUsage(main).user / process.cpuUsage(all).user
+  expect(share).toBeLessThan(0.3)
+})
+
 test('an export in Parquet holds every record', async () => {
   const file = join(folder, 'export.parquet')
   const exported = async (path: string, select: string): Promise<string[]> => {
@@ -145,6 +175,29 @@ test('an export in Parquet holds every record', async () => {
     Array.from({ length: 100 }, (_, n) => ({ value: String(n).padEnd(100_000, ' ') })),
   )
   expect(await exported('large?', 'count(*), sum(value::INT)')).toEqual(['100,4950'])
+})
+
+test('a query sees each record once while its table grows', async () => {
+  const iceberg = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+  const id = await create('steps', { ...iceberg, 'retention.ms': '-1' })
+  const bucket = await (await services.tier()).openStore(store)
+  const sql = `SELECT count(*), count(DISTINCT n) FROM steps WHERE kafka_timestamp >= '2020-01-02'`
+  for (let round = 1; round <= 3; round++) {
+    // Times go back and forth, and transactions leave markers between the records.
+    const steps = [2, 1, 3, 1].map((day, at) => ({
+      ...{ partition: at >> 1, timestamp: `2020-01-0${day}T00:00:00Z` },
+      value: { n: 4 * round + at },
+    }))
+    expect(await send(http, '/v1/transactions', { records: { steps } })).toMatchObject({
+      status: 200,
+    })
+    const expected = [`${2 * round},${2 * round}`]
+    await expect.poll(() => csv(sql), PATIENT).toEqual(expected)
+    expect(await csv(sql, ['--store', store, ...brokers()])).toEqual(expected)
+    if (round > 1) continue
+    await expect.poll(async () => (await readTable(bucket, id))?.files[0], PATIENT).toBeDefined()
+  }
+  await bucket.close()
 })
 
 test('a query joins an Iceberg table to the later records, and then needs no broker', async () => {

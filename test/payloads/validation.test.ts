@@ -111,6 +111,51 @@ test('the rules follow the settings and the subjects', () =>
     expect(await configure(cluster, '_schemas', VALIDATED)).toContain('cannot validate')
   }))
 
+test('the setting counts in any spelling', () =>
+  Stage.run(
+    async (stage, cluster) => {
+      const code = ErrorCode.INVALID_RECORD
+      expect(await produce(cluster, batchOf([utf8('text')]))).toMatchObject({ errorCode: code })
+      const intake = send(stage.standalone(), `${ORDERS}/records?mode=intake`, { value: 'text' })
+      expect((await intake)['detail']).toContain('cannot wait in the intake')
+    },
+    { 'confluent.value.schema.validation': ' True' },
+  ))
+
+test('a GUID stays valid when its schema returns under another id', () =>
+  Stage.run(async (stage, cluster) => {
+    const http = stage.builtIn(1)
+    const { id, guid } = await send(http, '/subjects/orders-value/versions', {
+      schema: JSON.stringify(order()),
+    })
+    const value = Uint8Array.of(1, ...uuidBytes(guid as string))
+    const headers = [{ key: utf8('__value_schema_id'), value }]
+    const batch = batchOf([{ value: Uint8Array.of(2), headers }])
+    expect(await produce(cluster, batch)).toMatchObject({ errorCode: 0 })
+    for (const query of ['', '?permanent=true'])
+      await http(`/subjects/orders-value${query}`, { method: 'DELETE' })
+    await cluster.sleep(5001)
+    expect(await produce(cluster, batch)).toMatchObject({ errorCode: ErrorCode.INVALID_RECORD })
+    expect(await register(http, 'orders-value', order())).not.toBe(id)
+    expect(await produce(cluster, batch)).toMatchObject({ errorCode: 0 })
+  }, VALIDATED))
+
+test('brokers forget the ids of a registry whose topic was deleted', () =>
+  Stage.run(async (stage, cluster) => {
+    const http = stage.builtIn(2)
+    const id = await register(http, 'orders-value', 'int')
+    expect(await produce(cluster, batchOf([framed(id, 2)]))).toMatchObject({ errorCode: 0 })
+    await configure(cluster, '_schemas', { 'schema.registry.enable': 'false' })
+    const { controller } = cluster.machine(1).broker.member
+    await controller.deleteTopics([{ name: '_schemas', topicId: null }])
+    await cluster.sleep(200)
+    expect(await register(http, 'orders-value', 'string')).toBe(id)
+    expect(await produce(cluster, batchOf([framed(id, 2)]))).toMatchObject({
+      errorCode: ErrorCode.INVALID_RECORD,
+    })
+    expect(await produce(cluster, batchOf([framed(id, 2, 97)]))).toMatchObject({ errorCode: 0 })
+  }, VALIDATED))
+
 test('known schemas outlast the registry, and unknown ones wait for it', () =>
   Stage.run(async (stage, cluster) => {
     const http = stage.builtIn(1)

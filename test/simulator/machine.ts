@@ -22,7 +22,7 @@ import type { SimDiskOptions } from '../sim/disk.ts'
 import { inProcessJobs } from '../sim/iceberg-jobs.ts'
 import type { SimNetwork } from '../sim/network.ts'
 import type { SimBucket, SimObjectStore } from '../sim/object-store.ts'
-import { inProcessTasks } from '../sim/payload-tasks.ts'
+import { IN_PROCESS_SCHEMAS, inProcessTasks } from '../sim/payload-tasks.ts'
 import { inProcessEngine } from '../sim/table-engine.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
 import { Files } from './files.ts'
@@ -236,6 +236,7 @@ export class Machine {
       compression: TOOLS.compression,
       telemetry,
       payloadTasks: this.#guard(process, inProcessTasks(TOOLS)),
+      schemaJobs: this.#guard(process, IN_PROCESS_SCHEMAS),
       watchAssertions: (watcher) => this.#world.watchAssertions(this.id, watcher),
       openStores: stores.length === 0 ? null : () => Promise.resolve(stores),
       icebergJobs: this.#guard(process, inProcessJobs),

@@ -31,6 +31,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/broker': 8,
   'src/main.ts': 9,
   'src/payload-thread.ts': 9,
+  'src/schema-thread.ts': 9,
   'src/validator-thread.ts': 9,
   'src/table-thread.ts': 9,
   'src/iceberg-thread.ts': 9,
@@ -71,6 +72,7 @@ const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
   'src/platform': [
     'src/main.ts',
     'src/payload-thread.ts',
+    'src/schema-thread.ts',
     'src/validator-thread.ts',
     'src/table-thread.ts',
     'src/iceberg-thread.ts',
@@ -149,7 +151,7 @@ const GLOBALS: ReadonlySet<string> = new Set([
 
 /** Returns the layer table key for a path, or null if it has none. */
 export function partOf(path: string): string | null {
-  if (/^src\/(main|(payload|validator|table|iceberg)-thread)\.ts$/.test(path)) return path
+  if (/^src\/(main|(payload|schema|validator|table|iceberg)-thread)\.ts$/.test(path)) return path
   const [first, second] = path.split('/')
   if (first === 'src' && second !== undefined && path.split('/').length > 2) return `src/${second}`
   if (first === 'edge' && (second === 'entry' || second === 'client')) return `edge/${second}`

@@ -4,8 +4,9 @@ import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { TopicImage } from '../../cluster/image.ts'
+import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
 import { NO_SCHEMA_RULES } from '../../config/resources/schema-rules.ts'
-import { validates } from '../../ports/gateway/payloads.ts'
+import { isTrue, validates } from '../../ports/gateway/payloads.ts'
 import type { Encoding, Incoming, Payloads } from '../../ports/gateway/payloads.ts'
 import type { Schemas } from '../../ports/gateway/schemas.ts'
 import type { Upstream } from '../../ports/upstream.ts'
@@ -51,7 +52,8 @@ export function payloads(deps: PayloadsDeps): Service & BrokerPayloads {
     const { PayloadService, Verdicts } = await PAYLOADS.load()
     const run = ports.payloadTasks?.run ?? (() => null)
     const background = (work: Promise<void>): void => supervisor.watch('schema tasks', work)
-    const service = new PayloadService({ ...deps, clock: ports.clock, run, background })
+    const registryId = (): string | undefined => member.image().topicByName(SCHEMAS_TOPIC)?.id
+    const service = new PayloadService({ ...deps, clock: ports.clock, run, background, registryId })
     return (parts ??= { service, verdicts: new Verdicts(ports) })
   }
   const ruled = (topic: TopicImage | undefined): loaded.Ruled | null => {
@@ -140,7 +142,7 @@ export function payloads(deps: PayloadsDeps): Service & BrokerPayloads {
         },
         async drain(topicId, batch, append) {
           const topic = member.image().topicById(topicId)
-          const rules = topic?.configs.get('table.enable') === 'true' ? validated(topic) : null
+          const rules = isTrue(topic?.configs.get('table.enable')) ? validated(topic) : null
           if (rules !== null) await admitOrThrow(rules, batch, null)
           return tables.drain(topicId, batch, append)
         },

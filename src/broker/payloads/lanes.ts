@@ -15,7 +15,7 @@ const JOB_BYTES_MAX = MiB
 interface Waiting {
   readonly task: Task
   readonly bytes: Uint8Array
-  readonly settle: (outcome: Outcome | undefined) => void
+  readonly settle: (outcome: Outcome | string | undefined) => void
 }
 
 interface Lane {
@@ -48,7 +48,7 @@ export class Lanes {
     if (lane.bytes > LANE_BYTES_MAX || this.#bytes > TOTAL_BYTES_MAX) {
       throw new OperatingError('retry', 'Too many records wait for their schemas: retry later')
     }
-    const done = new Promise<Outcome | undefined>((settle) =>
+    const done = new Promise<Outcome | string | undefined>((settle) =>
       lane.waiting.push({ task, bytes, settle }),
     )
     lane.bytes += sizeOf(bytes)
@@ -60,7 +60,8 @@ export class Lanes {
     const outcome = await done
     lane.bytes -= sizeOf(bytes)
     this.#bytes -= sizeOf(bytes)
-    if (outcome !== undefined) return outcome
+    if (typeof outcome === 'object') return outcome
+    if (outcome !== undefined) throw new OperatingError('retry', `A codec failed: ${outcome}`)
     throw new OperatingError('retry', 'No thread for schemas is available: retry later')
   }
 

@@ -5,16 +5,17 @@ import { KafkaError } from '../../base/errors.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { MiB } from '../../base/units.ts'
 import type { SchemaRules, SubjectStrategy } from '../../config/resources/schema-rules.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { Encoding } from '../../ports/gateway/payloads.ts'
-import type { RegisteredSchema, Schemas } from '../../ports/gateway/schemas.ts'
+import type { RegisteredSchema } from '../../ports/gateway/schemas.ts'
 import type { Batches, ReadRequest } from '../../ports/upstream.ts'
 import { nextOffset } from '../../record/header.ts'
 import type { Refusal } from '../../replication/partition.ts'
 import type { Part, SchemaKey } from '../../schema/codec/framing.ts'
+import { Known, type KnownDeps } from './known.ts'
 import { Lanes } from './lanes.ts'
-import { Recent } from './recent.ts'
 import {
+  TASK_SCHEMAS_LENGTH_MAX,
+  lengthOf,
   recordRefusal,
   type Outcome,
   type Plan,
@@ -25,18 +26,11 @@ import {
 
 export { Verdicts } from './verdicts.ts'
 
-/** The time until a deleted version is refused, and until a new one is the latest. */
-const SUBJECTS_FRESH_MS = 5_000
-const LATEST_FRESH_MS = 1_000
 const DECOMPRESSED_BYTES_MAX = 64 * MiB
-/** The registry's replies that workers may need again, by the length of their texts. */
-const SOURCES_LENGTH_MAX = 16_000_000
 const STRATEGIES: readonly SubjectStrategy[] = ['topic', 'record', 'topic-record']
 
 /** Dependencies of PayloadService. */
-export interface PayloadDeps {
-  readonly schemas: Schemas
-  readonly clock: Clock
+export interface PayloadDeps extends KnownDeps {
   readonly run: RunTasks
   /** Whether subjects have ACLs. A reader may then decode only with its topic's schemas. */
   readonly isGuarded: boolean
@@ -62,19 +56,19 @@ const subjectOf = (strategy: SubjectStrategy, topic: string, part: Part, name: s
 export class PayloadService {
   readonly #deps: PayloadDeps
   readonly #lanes: Lanes
-  readonly #subjects: Recent<number, readonly string[]>
-  readonly #latest: Recent<string, number | null>
-  readonly #sources = new Map<SchemaKey, RegisteredSchema>()
-  #sourcesLength = 0
+  #known: Known
 
   constructor(deps: PayloadDeps) {
-    const { schemas, clock } = deps
     this.#deps = deps
     this.#lanes = new Lanes(deps.run, deps.background)
-    this.#subjects = new Recent(clock, SUBJECTS_FRESH_MS, (id) => schemas.subjectsOf(id))
-    const latestId = async (subject: string): Promise<number | null> =>
-      (await schemas.bySubject(subject))?.id ?? null
-    this.#latest = new Recent(clock, LATEST_FRESH_MS, latestId)
+    this.#known = new Known(deps, 0)
+  }
+
+  /** Drops all that is cached if the registry's topic was deleted, because ids then start again. */
+  #current(): Known {
+    const { registryId, era } = this.#known
+    if (registryId !== this.#deps.registryId()) this.#known = new Known(this.#deps, era + 1)
+    return this.#known
   }
 
   /** Validates a batch of any form. With `encoding`, it encodes the batch's JSON first. */
@@ -106,8 +100,8 @@ export class PayloadService {
     const isImplied = isChecked && strategy === 'topic' && (isEncoded || rules.allowsPlainJson)
     if (choice === null && !isImplied) return { isChecked, json: null }
     const subject = subjectOf(strategy, name, part, message ?? '')
-    const known = isFresh ? null : await this.#latest.get(subject)
-    const id = known ?? (await this.#latest.refresh(subject))
+    const { latest } = this.#current()
+    const id = (isFresh ? null : await latest.get(subject)) ?? (await latest.refresh(subject))
     if (id !== null) return { isChecked, json: { id, message, isEncoded } }
     if (choice === null) return { isChecked, json: null }
     const text = `The subject '${subject}' has no schema: register one first.`
@@ -119,16 +113,17 @@ export class PayloadService {
     batch: Uint8Array,
     plans: Record<Part, Plan>,
   ): Promise<Admitted> {
-    const task = { kind: 'admit', plans, decompressedMax: DECOMPRESSED_BYTES_MAX } as const
+    const { era } = this.#current()
+    const task = { kind: 'admit', era, plans, decompressedMax: DECOMPRESSED_BYTES_MAX } as const
     const { uses, refusal, batches } = await this.#run(name, { ...task, schemas: new Map() }, batch)
     // These come first, because the other refusals reveal the fields of a foreign schema.
-    for (const { id, part, record, name: type } of uses) {
+    for (const { key, part, record, name: type } of uses) {
       const subject = subjectOf(rules[part].strategy, name, part, type)
-      if ((await this.#subjects.get(id)).includes(subject)) continue
-      if ((await this.#subjects.refresh(id)).includes(subject)) continue
+      if (await this.#current().hasOwner(key, (at) => at.subject === subject && !at.isDeleted))
+        continue
       const wanted =
         rules[part].strategy === 'topic' ? `the subject ${subject}` : "its type's subject"
-      const reason = `names the schema ${id}, which is not a version of ${wanted}`
+      const reason = `names the schema ${key}, which is not a version of ${wanted}`
       return { refusal: recordRefusal({ part, record, field: '' }, reason), batch }
     }
     return { refusal, batch: batches[0] ?? batch }
@@ -143,6 +138,7 @@ export class PayloadService {
     const { from, bytesMax } = request
     const task = {
       kind: 'decode',
+      era: this.#current().era,
       from,
       bytesMax,
       decompressedMax: DECOMPRESSED_BYTES_MAX,
@@ -169,12 +165,10 @@ export class PayloadService {
     }
   }
 
-  /** A schema whose versions are all deleted has no ACLs left, and old records need it. */
-  async #mayDecode(topic: string, { id, part, name }: Use): Promise<boolean> {
+  /** Old records need the schemas of soft-deleted versions. */
+  #mayDecode(topic: string, { key, part, name }: Use): Promise<boolean> {
     const own = STRATEGIES.map((strategy) => subjectOf(strategy, topic, part, name))
-    const allows = (subjects: readonly string[]): boolean =>
-      subjects.length === 0 || subjects.some((subject) => own.includes(subject))
-    return allows(await this.#subjects.get(id)) || allows(await this.#subjects.refresh(id))
+    return this.#current().hasOwner(key, ({ subject }) => own.includes(subject))
   }
 
   /** Repeats a task until it has its schemas. Each round adds one at least. */
@@ -183,28 +177,14 @@ export class PayloadService {
     for (;;) {
       const outcome = await this.#lanes.run(topic, { ...task, schemas }, bytes)
       if (outcome.missing.length === 0) return outcome
+      let length = 0
       for (const key of outcome.missing) {
-        schemas.set(key, this.#sources.get(key) ?? (await this.#fetch(key)))
+        const source = await this.#current().source(key)
+        schemas.set(key, source)
+        if (source !== null && (length += lengthOf(source)) > TASK_SCHEMAS_LENGTH_MAX) break
         // An unknown schema ends a validation.
-        if (schemas.get(key) === null && task.kind === 'admit') break
+        if (source === null && task.kind === 'admit') break
       }
     }
-  }
-
-  async #fetch(key: SchemaKey): Promise<RegisteredSchema | null> {
-    const { schemas } = this.#deps
-    const source = await (typeof key === 'number' ? schemas.byId(key) : schemas.byGuid(key))
-    if (source === null) return null
-    const length = source.references.reduce(
-      (sum, { text }) => sum + text.length,
-      source.text.length + 1000,
-    )
-    if (this.#sourcesLength + length > SOURCES_LENGTH_MAX) {
-      this.#sources.clear()
-      this.#sourcesLength = 0
-    }
-    this.#sources.set(key, source)
-    this.#sourcesLength += length
-    return source
   }
 }

@@ -20,6 +20,8 @@ export interface Plan {
 
 /** The work on one batch, or for `decode` on consecutive batches. */
 export type Task = {
+  /** Changes when ids may have changed their schemas. A worker then compiles them again. */
+  readonly era: number
   readonly decompressedMax: number
   /** The schemas that the worker has asked for. Null is one that is unknown or forbidden. */
   readonly schemas: ReadonlyMap<SchemaKey, RegisteredSchema | null>
@@ -31,7 +33,6 @@ export type Task = {
 /** The first use of a schema's type in a task. */
 export interface Use {
   readonly key: SchemaKey
-  readonly id: number
   /** The name of the record or message, or ''. */
   readonly name: string
   readonly part: Part
@@ -52,7 +53,14 @@ export interface Outcome {
 export type RunTasks = (
   tasks: readonly Task[],
   views: readonly Uint8Array[],
-) => Promise<{ readonly result: readonly Outcome[] } | null> | null
+) => Promise<{ readonly result: readonly (Outcome | string)[] } | null> | null
+
+/** A task takes no further schemas once theirs have this length. */
+export const TASK_SCHEMAS_LENGTH_MAX = 8_000_000
+
+/** Returns the length of a schema with its references. */
+export const lengthOf = ({ text, references }: RegisteredSchema): number =>
+  references.reduce((sum, reference) => sum + reference.text.length, text.length)
 
 /** The number of workers. A topic occupies at most one for each kind of task. */
 export const WORKERS_MAX = 4

@@ -17,13 +17,16 @@ import { unframe, type Part, type SchemaKey } from '../../schema/codec/framing.t
 import { JsonEncoder, PARTS, decodeRecord, framingHeader } from '../../schema/codec/records.ts'
 import { namedSchema, unknownSchema } from '../../schema/codec/records.ts'
 import { SchemaError } from '../../schema/limits.ts'
-import { recordRefusal, type Outcome, type Task, type Use } from './tasks.ts'
+import { TASK_SCHEMAS_LENGTH_MAX, lengthOf, recordRefusal } from './tasks.ts'
+import type { Outcome, Task, Use } from './tasks.ts'
 
 /** The distinct schemas of one task. Each may cost a request to the registry. */
 const SCHEMAS_MAX = 128
 /** The compiled schemas of a worker, by number and by the length of their texts. */
 const CACHED_MAX = 1000
 const CACHED_LENGTH_MAX = 8_000_000
+/** A state of a pattern counts as this many characters. */
+const STATE_LENGTH = 8
 /** Small records could each spend their minimum budget, so a batch has a budget too. */
 const batchStepsMax = (bytes: number): number => Math.min(2_000_000 + 64 * bytes, 256_000_000)
 /** The leader applies the topic's own rules later. */
@@ -33,8 +36,8 @@ const ANY_BATCH = {
 }
 
 interface Compiled {
-  readonly id: number
   readonly codecs: Codecs | SchemaError
+  readonly length: number
 }
 
 const nameOf = (codec: Codec): string =>
@@ -49,6 +52,7 @@ class Run {
   readonly #find: (key: SchemaKey) => Compiled | null | undefined
   readonly #startSteps = stepsSpent()
   #bytes = 0
+  #schemasLength = 0
 
   constructor(find: (key: SchemaKey) => Compiled | null | undefined) {
     this.#find = find
@@ -57,17 +61,20 @@ class Run {
   /** Returns whether the schema is at hand, and otherwise adds it to `missing`. */
   has(key: SchemaKey | null | undefined): boolean {
     if (key === null || key === undefined) return true
-    if (!this.#schemas.has(key) && this.#schemas.size < SCHEMAS_MAX) {
+    const hasRoom =
+      this.#schemas.size < SCHEMAS_MAX && this.#schemasLength <= TASK_SCHEMAS_LENGTH_MAX
+    if (hasRoom && !this.#schemas.has(key)) {
       const found = this.#find(key)
       if (found === undefined) this.missing.add(key)
       this.#schemas.set(key, found ?? null)
+      this.#schemasLength += found?.length ?? 0
     }
     return this.missing.size === 0
   }
 
   codecsOf(key: SchemaKey): Codecs {
     const found = this.#schemas.get(key)
-    if (found === undefined) throw new PayloadError(`exceeds the ${SCHEMAS_MAX} schemas of a batch`)
+    if (found === undefined) throw new PayloadError('exceeds the limit on the schemas of a batch')
     if (found === null) throw unknownSchema(key)
     if (!(found.codecs instanceof SchemaError)) return found.codecs
     throw new PayloadError(`names the schema ${key}, which cannot be used: ${found.codecs.message}`)
@@ -76,7 +83,7 @@ class Run {
   use(key: SchemaKey, codec: Codec, part: Part, record: number): void {
     if (this.#used[part].has(codec)) return
     this.#used[part].add(codec)
-    this.uses.push({ key, id: this.#schemas.get(key)?.id ?? -1, name: nameOf(codec), part, record })
+    this.uses.push({ key, name: nameOf(codec), part, record })
   }
 
   /** Counts a record's bytes, and returns whether the task's budget has room for it. */
@@ -91,46 +98,62 @@ export class PayloadWorker {
   readonly #tools: RecordTools
   readonly #cache = new Map<SchemaKey, Compiled>()
   #cachedLength = 0
+  #era = 0
 
   constructor(tools: RecordTools) {
     this.#tools = tools
   }
 
-  /** Runs each task on the bytes at the same index. */
-  runEach(tasks: readonly Task[], views: readonly Uint8Array[]): Outcome[] {
+  /**
+   * Runs each task on the bytes at the same index. A task that throws yields the error's text: its
+   * client would retry, and so end every thread that other topics need.
+   */
+  runEach(tasks: readonly Task[], views: readonly Uint8Array[]): (Outcome | string)[] {
     return tasks.map((task, index) => {
-      const run = new Run((key) => this.#compiled(task, key))
-      const view = views[index] as Uint8Array
-      const batches: Uint8Array[] = []
-      const refusal = task.kind === 'admit' ? this.#admit(task, view, run, batches) : null
-      if (task.kind === 'decode') this.#decode(task, view, run, batches)
-      return { missing: [...run.missing], uses: run.uses, refusal, batches }
+      try {
+        return this.#run(task, views[index] as Uint8Array)
+      } catch (error) {
+        this.#forget()
+        return String(error)
+      }
     })
   }
 
-  #compiled({ schemas }: Task, key: SchemaKey): Compiled | null | undefined {
+  #run(task: Task, view: Uint8Array): Outcome {
+    const run = new Run((key) => this.#compiled(task, key))
+    const batches: Uint8Array[] = []
+    const refusal = task.kind === 'admit' ? this.#admit(task, view, run, batches) : null
+    if (task.kind === 'decode') this.#decode(task, view, run, batches)
+    return { missing: [...run.missing], uses: run.uses, refusal, batches }
+  }
+
+  #compiled({ schemas, era }: Task, key: SchemaKey): Compiled | null | undefined {
+    if (era !== this.#era) this.#forget()
+    this.#era = era
     const source = schemas.get(key)
     if (source === null || source === undefined || this.#cache.has(key)) {
       return source === null ? null : this.#cache.get(key)
     }
-    const length = source.references.reduce(
-      (sum, { text }) => sum + text.length,
-      source.text.length,
-    )
-    if (this.#cache.size >= CACHED_MAX || this.#cachedLength + length > CACHED_LENGTH_MAX) {
-      this.#cache.clear()
-      this.#cachedLength = 0
-    }
     let codecs: Compiled['codecs']
+    let length = lengthOf(source)
     try {
       codecs = compileCodecs(source)
+      if (source.type === 'JSON') length += STATE_LENGTH * (codecs.codec().patternStates ?? 0)
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error
       codecs = error
     }
-    this.#cache.set(key, { id: source.id, codecs })
+    if (this.#cache.size >= CACHED_MAX || this.#cachedLength + length > CACHED_LENGTH_MAX) {
+      this.#forget()
+    }
+    this.#cache.set(key, { codecs, length })
     this.#cachedLength += length
-    return this.#cache.get(key)
+    return { codecs, length }
+  }
+
+  #forget(): void {
+    this.#cache.clear()
+    this.#cachedLength = 0
   }
 
   #admit(

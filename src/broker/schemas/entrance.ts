@@ -2,7 +2,7 @@
 // registry's topic exists, so a cluster without schemas pays nothing for them.
 import { REGISTRY_OWNED } from '../../cluster/decide/internal-topics.ts'
 import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
-import type { SchemaRegistry, Schemas } from '../../ports/gateway/schemas.ts'
+import type { Owner, SchemaRegistry, Schemas } from '../../ports/gateway/schemas.ts'
 import type { AppendCheck } from '../append/admission.ts'
 import type { Service } from '../services/services.ts'
 import { CALL_REGISTRY } from './methods.ts'
@@ -59,9 +59,9 @@ export function schemaRegistry(deps: loaded.SchemaServiceDeps): BrokerSchemas {
     byGuid: async (guid) => (await service()).find('SOURCE {guid}', { item: guid }),
     bySubject: async (subject, version) =>
       (await service()).find('SOURCE {subject}', { subject, item: String(version ?? 'latest') }),
-    subjectsOf: async (id) =>
-      (await (
-        await service()
-      ).find<string[]>('GET /schemas/ids/{id}/subjects', { item: String(id) })) ?? [],
+    async ownersOf(key) {
+      const route = `SOURCE {${typeof key === 'number' ? 'id' : 'guid'}}/owners`
+      return (await (await service()).find<Owner[]>(route, { item: String(key) })) ?? []
+    },
   }
 }

@@ -6,7 +6,8 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import { REGISTRY_SETTING, SCHEMAS_TOPIC, isRegistryTopic } from '../../cluster/topic-name.ts'
+import { REGISTRY_SETTING, RESTORES_PROPERTY, SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
+import { isRegistryTopic } from '../../cluster/topic-name.ts'
 import { COORDINATOR_LIMITS, type StateMachine } from '../../coordinator/options.ts'
 import { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import type { Writer } from '../../coordinator/writer.ts'
@@ -37,6 +38,9 @@ const FOREIGN: Reply = {
   isChange: false,
 }
 
+/** Ends a change of the empty registry before it is applied. */
+const NO_TOPIC = new OperatingError('absent', `There is no topic ${SCHEMAS_TOPIC}`)
+
 const encode = (value: unknown): { json: Uint8Array } => ({
   json: new TextEncoder().encode(JSON.stringify(value)),
 })
@@ -49,9 +53,13 @@ const unavailable = (code: number): KafkaError =>
 export class SchemaService {
   readonly #deps: SchemaServiceDeps
   readonly #runtime: CoordinatorRuntime<Leading>
+  readonly #empty: Registry
 
   constructor(deps: SchemaServiceDeps) {
     this.#deps = deps
+    this.#empty = this.#registry(() => {
+      throw NO_TOPIC
+    })
     this.#runtime = new CoordinatorRuntime(
       { ...deps.ports, log: deps.log.forCoordinator(SCHEMAS_TOPIC) },
       COORDINATOR_LIMITS,
@@ -91,11 +99,16 @@ export class SchemaService {
   }
 
   #registry(append: RegistryPorts['append']): Registry {
-    const { crypto, clock } = this.#deps.ports
+    const { crypto, clock, schemaJobs } = this.#deps.ports
     return new Registry({
       crypto,
       append,
       pause: () => new Promise((resolve) => clock.turn(resolve)),
+      async analyse(job) {
+        const finished = await schemaJobs?.run(job)
+        if (finished) return finished.result
+        throw new OperatingError('retry', 'No thread for schemas is available: try again later')
+      },
     })
   }
 
@@ -105,11 +118,12 @@ export class SchemaService {
       writer.append([record])
     })
     const leader = () => this.#deps.partitions.byName(SCHEMAS_TOPIC)?.leaders[0]
+    const restores = () => Number(this.#deps.member.image().property(RESTORES_PROPERTY) ?? 0)
     return {
       registry,
       writer,
       replay: (record) => registry.state.apply(record),
-      open: () => registry.open(leader()?.offsets.logEnd ?? 0),
+      open: () => registry.open(leader()?.offsets.logEnd ?? 0, restores()),
       // The runtime never rewrites this log, because it would drop other registries' records.
       liveRecords: Infinity,
       records: () => [].values(),
@@ -121,8 +135,11 @@ export class SchemaService {
     const topic = () => member.image().topicByName(SCHEMAS_TOPIC)
     if (!isRegistryTopic(topic())) await log.fresh.catchUp()
     if (topic() === undefined) {
-      const trial = await this.#registry(() => undefined).run(request)
-      if (!trial.isChange) return trial
+      try {
+        return await this.#empty.run(request)
+      } catch (error) {
+        if (error !== NO_TOPIC) throw error
+      }
       await this.#createTopic()
     }
     if (!isRegistryTopic(topic())) return FOREIGN

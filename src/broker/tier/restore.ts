@@ -25,6 +25,7 @@ import { isUserNote, notedUsers, type NotedUsers } from '../../cluster/security/
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import {
   OFFSETS_TOPIC,
+  RESTORES_PROPERTY,
   SHARE_STATE_TOPIC,
   TOPIC_ROLES,
   isRegistryTopic,
@@ -156,6 +157,11 @@ export async function restoreCluster(
     })
     try {
       const emptyTopics = await writeMetadata(node, image, found, { nodeId, crypto, warn })
+      // The snapshot may predate the registry's topic, which then has no gap to show the loss.
+      const restores = { name: RESTORES_PROPERTY, value: String(generation) }
+      await node.propose(
+        encodeEntry([{ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, ...restores }]),
+      )
       const restored = node.image()
       const topics: RestoredTopics = {
         idOf: (oldId) => restored.topicByName(image.topicById(oldId)?.name ?? '')?.id,

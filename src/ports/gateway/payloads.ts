@@ -11,9 +11,12 @@ export const VALIDATION_SETTINGS = {
   value: 'confluent.value.schema.validation',
 } as const
 
+/** Whether an override is true. It is stored as its user spelled it. */
+export const isTrue = (value: string | undefined): boolean => value?.trim().toLowerCase() === 'true'
+
 /** Whether a topic with these overrides validates keys or values. */
 export const validates = (setting: (name: string) => string | undefined): boolean =>
-  setting(VALIDATION_SETTINGS.key) === 'true' || setting(VALIDATION_SETTINGS.value) === 'true'
+  isTrue(setting(VALIDATION_SETTINGS.key)) || isTrue(setting(VALIDATION_SETTINGS.value))
 
 /** The first record of a batch or request that fails validation. */
 export interface Fault {

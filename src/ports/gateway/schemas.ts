@@ -36,6 +36,12 @@ export interface SubjectVersion extends RegisteredSchema {
   readonly version: number
 }
 
+/** The subject of a version, and whether the version is soft-deleted. */
+export interface Owner {
+  readonly subject: string
+  readonly isDeleted: boolean
+}
+
 /** Looks up schemas on any broker. Each call asks the registry's leader, so callers cache. */
 export interface Schemas {
   /** Returns null for an unknown id. A soft-deleted schema is still found. */
@@ -43,8 +49,8 @@ export interface Schemas {
   byGuid(guid: string): Promise<RegisteredSchema | null>
   /** Returns a version that is not deleted, by default the latest, or null. */
   bySubject(subject: string, version?: number): Promise<SubjectVersion | null>
-  /** Returns the subjects that have this schema in a version that is not deleted. */
-  subjectsOf(id: number): Promise<readonly string[]>
+  /** Returns the versions that have the schema with this id or GUID. */
+  ownersOf(key: number | string): Promise<readonly Owner[]>
 }
 
 /** A request of Confluent's REST API. */

@@ -86,7 +86,8 @@ export class Options {
   /** Returns null if the value is not of the field's type. */
   #raw(field: ProtoField, value: OptionValue, scope: string): Raw | null {
     const { type, typeName } = field
-    if (typeof value !== 'string') return type === 'message' ? this.encode(value, typeName, scope) : null
+    if (typeof value !== 'string')
+      return type === 'message' ? this.encode(value, typeName, scope) : null
     if (type === 'string' || type === 'bytes') return isQuoted(value) ? unquote(value) : null
     if (type === 'bool') return /^(t|1)/i.test(value) ? 1n : 0n
     const bytes = new Uint8Array(8)
@@ -114,7 +115,8 @@ export class Options {
       const value = raw.reduceRight((sum, byte) => (sum << 8n) | BigInt(byte), 0n)
       return String(type.startsWith('s') ? BigInt.asIntN(8 * raw.length, value) : value)
     }
-    const float = type === 'float' ? viewOf(raw).getFloat32(0, true) : viewOf(raw).getFloat64(0, true)
+    const float =
+      type === 'float' ? viewOf(raw).getFloat32(0, true) : viewOf(raw).getFloat64(0, true)
     const short = Number(float.toPrecision(7))
     const text = String(type === 'float' && Math.fround(short) === float ? short : float)
     return text.replace('Infinity', 'inf').replace('NaN', 'nan')

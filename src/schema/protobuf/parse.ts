@@ -8,7 +8,7 @@ import { DescriptorReader, encodeDescriptor } from './descriptor.ts'
 import { Linker } from './link.ts'
 import { Options } from './options.ts'
 import { parseText } from './text.ts'
-import type { ProtoSchema } from './types.ts'
+import { isDescriptor, type ProtoSchema } from './types.ts'
 import { DESCRIPTOR_PATH, wellKnown } from './well-known.ts'
 
 let standard: ProtoSchema | undefined
@@ -21,9 +21,6 @@ function optionsOf(schema: ProtoSchema): () => Options {
     return (options ??= new Options(standard, schema))
   }
 }
-
-/** Whether a schema's text is a descriptor in base64. A .proto file has spaces or punctuation. */
-export const isDescriptor = (text: string): boolean => /^[\w+/]+={0,2}$/.test(text)
 
 /** Parses and links a schema. Throws SchemaError. */
 export function parseProtobuf({ text, references }: Omit<SchemaSource, 'type'>): ProtoSchema {

@@ -112,3 +112,6 @@ export interface ProtoSchema {
   /** The extensions of all these files, by full name. */
   readonly extensions: ReadonlyMap<string, ProtoField>
 }
+
+/** Whether a schema's text is a descriptor in base64. A .proto file has spaces or punctuation. */
+export const isDescriptor = (text: string): boolean => /^[\w+/]+={0,2}$/.test(text)

@@ -32,18 +32,30 @@ const fromJson = (json: Declaration, label = ''): string =>
 
 /** Declares a message whose fields are numbered from 1. */
 const message = (name: string, fields: string): string =>
-  `message ${name} { ${fields.split(', ').map((field, at) => `${field} = ${at + 1};`).join(' ')} }`
+  `message ${name} { ${fields
+    .split(', ')
+    .map((field, at) => `${field} = ${at + 1};`)
+    .join(' ')} }`
 
 /** Declares an enum whose values are numbered from 0. */
 const symbols = (name: string, values: string): string =>
-  `enum ${name} { ${values.split(' ').map((value, at) => `${value} = ${at};`).join(' ')} }`
+  `enum ${name} { ${values
+    .split(' ')
+    .map((value, at) => `${value} = ${at};`)
+    .join(' ')} }`
 
 const int32s = (names: string): string => names.replace(/\w+/g, 'int32 $&')
 const strings = (names: string): string => names.replace(/\w+/g, 'string $&')
 const uses = (name: string): string => `import "google/protobuf/${name}.proto";`
 
 const WRAPPED = ['Double', 'Float', 'Int64', 'UInt64', 'Int32', 'UInt32', 'Bool', 'String', 'Bytes']
-const METAS = { file: 'File', message: 'Message', field: 'Field', enum: 'Enum', enum_value: 'EnumValue' }
+const METAS = {
+  file: 'File',
+  message: 'Message',
+  field: 'Field',
+  enum: 'Enum',
+  enum_value: 'EnumValue',
+}
 
 const FILES: Readonly<Record<string, string>> = {
   'google/protobuf/any': message('Any', 'string type_url, bytes value'),
@@ -114,7 +126,8 @@ const FILES: Readonly<Record<string, string>> = {
 
 /** Returns the text of a well-known file, or null. */
 export function wellKnown(path: string): string | null {
-  if (path === DESCRIPTOR_PATH) return `package google.protobuf; ${fromJson(descriptor, 'optional')}`
+  if (path === DESCRIPTOR_PATH)
+    return `package google.protobuf; ${fromJson(descriptor, 'optional')}`
   // Confluent's Python and Go clients have the decimal in the folder `types`.
   const name = path.replace('confluent/types/', 'confluent/type/').replace(/\.proto$/, '')
   if (!path.endsWith('.proto') || !Object.hasOwn(FILES, name)) return null

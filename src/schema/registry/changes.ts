@@ -2,6 +2,7 @@
 // writes its records in an order of which every prefix is a valid state.
 import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
 import { shown } from '../json-text.ts'
+import type { Analysis } from './analysis.ts'
 import { refuse } from './errors.ts'
 import type { Config, Key } from './records.ts'
 import { bodyOf, configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'
@@ -23,6 +24,8 @@ export interface Editor {
   write(key: Key, value: object | null): void
   /** Lets other work run. The state does not change meanwhile. */
   pause(): Promise<void>
+  /** Returns the texts of a job, and lets other work run meanwhile. Throws SchemaError. */
+  analyse(job: Analysis): Promise<string[]>
 }
 
 /** Returns the JSON of the response, or its promise. Throws RegistryError or SchemaError. */

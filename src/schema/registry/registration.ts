@@ -1,12 +1,11 @@
 // The routes that take a schema: register, import, look up and test. They may parse every version
-// of a subject, so they pause between versions.
-import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
+// of a subject, which another thread does for them.
+import type { RegistryRequest, SchemaSource } from '../../ports/gateway/schemas.ts'
 import { byText, keyOf, shown } from '../json-text.ts'
 import { REFERENCES_MAX, SCHEMA_LENGTH_MAX, SchemaError } from '../limits.ts'
-import { isDescriptor } from '../protobuf/parse.ts'
+import { isDescriptor } from '../protobuf/types.ts'
 import { checkRoom, checkWritable, writeVersion, type Change, type Editor } from './changes.ts'
 import { refuse } from './errors.ts'
-import { compareSchemas, parseSchema, printSchema, type Parsed } from './formats.ts'
 import { versionJson } from './reads.ts'
 import { contentOf, isPositive, type Content } from './records.ts'
 import { bodyOf, configOf, flag, modeOf, subjectOf, versionOf, versionsOf } from './request.ts'
@@ -14,40 +13,48 @@ import type { State, Stored, Version } from './state.ts'
 
 /** Maximum size of a schema's JSON. Its record must fit in a batch. */
 const CONTENT_BYTES_MAX = 1_000_000
+/** Maximum length of the metadata and the rules, which the main thread normalizes. */
+const EXTRAS_LENGTH_MAX = 64_000
 const GUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/
 
 /** The schema of a request, in the form that the registry would store. */
 interface Candidate {
   readonly content: Content
-  readonly parsed: Parsed
+  readonly source: SchemaSource
   readonly isNormal: boolean
   readonly body: Readonly<Record<string, unknown>>
 }
 
 /** The digests of stored schemas without their metadata: as printed, and normalized. */
-const DIGESTS = new WeakMap<Stored, readonly string[]>()
+const DIGESTS = [new WeakMap<Stored, string>(), new WeakMap<Stored, string>()] as const
 
-function printed(content: Content, parsed: Parsed, isNormal: boolean): Content {
+async function printed(editor: Editor, content: Content, isNormal: boolean): Promise<Content> {
   const { references } = content
   const order = isNormal ? references.toSorted((a, b) => byText(a.name, b.name)) : references
-  return { ...content, references: order, schema: printSchema(parsed, isNormal) }
+  const source = editor.state.sourceOf(content)
+  const [schema = ''] = await editor.analyse({ kind: 'print', source, isNormal })
+  return { ...content, references: order, schema }
 }
 
-function bareDigest(state: State, content: Content, parsed: Parsed, isNormal: boolean): string {
-  const { schemaType, references, schema } = printed(content, parsed, isNormal)
-  return state.digestOf({ schemaType, references, schema })
+async function bareDigest(editor: Editor, content: Content, isNormal: boolean): Promise<string> {
+  const { schemaType, references, schema } = await printed(editor, content, isNormal)
+  return editor.state.digestOf({ schemaType, references, schema })
 }
 
 const tooLarge = (): never =>
   refuse('TOO_LARGE', `The schema is too large: the limit is ${SCHEMA_LENGTH_MAX} characters.`)
 
-function candidateOf(state: State, request: RegistryRequest): Candidate {
+async function candidateOf(editor: Editor, request: RegistryRequest): Promise<Candidate> {
+  const { state } = editor
   const body = bodyOf(request)
   const given = contentOf(body)
   if (typeof given === 'string')
     throw new SchemaError(`the member "${given}" is missing or invalid`)
   if (given.schema.length > SCHEMA_LENGTH_MAX) tooLarge()
   if (given.references.length > REFERENCES_MAX) throw new SchemaError('it has too many references')
+  if (JSON.stringify([given.metadata, given.ruleSet]).length > EXTRAS_LENGTH_MAX) {
+    refuse('TOO_LARGE', `The metadata and the rules exceed ${EXTRAS_LENGTH_MAX} characters.`)
+  }
   const isImport = modeOf(state, request.subject) === 'IMPORT'
   const references = given.references.map(({ name, ...wanted }) => {
     const subject = subjectOf(wanted.subject)
@@ -61,58 +68,49 @@ function candidateOf(state: State, request: RegistryRequest): Candidate {
       `it refers to version ${wanted.version} of ${shown(subject)}, which does not exist`,
     )
   })
-  const parsed = parseSchema(state.sourceOf({ ...given, references }))
+  const verbatim = { ...given, references }
+  const source = state.sourceOf(verbatim)
   const isNormal =
     !isImport && (flag(request, 'normalize') || configOf(state, request.subject).normalize === true)
   // An import keeps its text. Printing could change what the other registry's clients compare.
-  const isVerbatim = isImport && !(parsed.type === 'PROTOBUF' && isDescriptor(given.schema))
-  const content = isVerbatim
-    ? { ...given, references }
-    : printed({ ...given, references }, parsed, isNormal)
-  return { content, parsed, isNormal, body }
+  const isVerbatim = isImport && !(source.type === 'PROTOBUF' && isDescriptor(given.schema))
+  const form = await printed(editor, verbatim, isNormal)
+  return { content: isVerbatim ? verbatim : form, source, isNormal, body }
 }
 
 /** Returns the newest of `versions` that has the candidate's schema, in whatever spelling. */
 async function find(
   editor: Editor,
   versions: readonly Version[],
-  candidate: Candidate,
+  { content, isNormal }: Candidate,
 ): Promise<Version | undefined> {
-  const { state } = editor
-  const { content, parsed, isNormal } = candidate
   // A request without metadata or rules matches a version with any.
   const given = (['metadata', 'ruleSet'] as const).filter((name) => name in content)
   const extras = (from: Content): string =>
     keyOf([from.schemaType, given.map((name) => from[name])])
   const wantedExtras = extras(content)
-  const similar = versions.filter(({ stored }) => extras(stored.content) === wantedExtras)
-  const digest = state.digestOf(content)
-  const exact = similar.findLast(({ stored }) => stored.digest === digest)
-  if (exact !== undefined || similar.length === 0) return exact
-  const wanted = bareDigest(state, content, parsed, isNormal)
-  for (const at of similar.toReversed()) {
+  const digest = editor.state.digestOf(content)
+  const exact = versions.findLast(({ stored }) => stored.digest === digest)
+  if (exact !== undefined) return exact
+  const digests = DIGESTS[isNormal ? 1 : 0]
+  let wanted: string | undefined
+  for (const at of versions.toReversed()) {
     const { stored } = at
-    if (!DIGESTS.has(stored)) {
-      await editor.pause()
-      const digests = orReason(() => {
-        const own = parseSchema(state.sourceOf(stored.content))
-        return [false, true].map((normal) => bareDigest(state, stored.content, own, normal))
-      })
-      DIGESTS.set(stored, digests)
-    }
-    if (DIGESTS.get(stored)?.[Number(isNormal)] === wanted) return at
+    if (given.length > 0) await editor.pause()
+    if (extras(stored.content) !== wantedExtras) continue
+    wanted ??= await bareDigest(editor, content, isNormal)
+    const own =
+      digests.get(stored) ?? (await bareDigest(editor, stored.content, isNormal).catch(reasonOf))
+    digests.set(stored, own)
+    if (own === wanted) return at
   }
   return undefined
 }
 
 /** Another registry may have stored a schema that does not parse here. */
-function orReason(work: () => string[], about = ''): string[] {
-  try {
-    return work()
-  } catch (error) {
-    if (!(error instanceof SchemaError)) throw error
-    return [`the comparison with ${about} failed: ${error.message}`]
-  }
+function reasonOf(error: unknown): string {
+  if (error instanceof SchemaError) return error.message
+  throw error
 }
 
 /** Returns the reasons against the newest of `versions` that the level rejects. */
@@ -120,7 +118,7 @@ async function conflicts(
   editor: Editor,
   subject: string,
   versions: readonly Version[],
-  { content, parsed }: Candidate,
+  { content, source }: Candidate,
 ): Promise<string[]> {
   const { state } = editor
   const {
@@ -133,24 +131,15 @@ async function conflicts(
     compatibilityGroup === undefined ? null : metadata?.properties?.[compatibilityGroup]
   const peers = versions.filter(({ stored }) => groupOf(stored.content) === groupOf(content))
   for (const { version, stored } of peers.slice(level.endsWith('TRANSITIVE') ? 0 : -1).reverse()) {
-    await editor.pause()
-    const [own, other, isStrict] = [
-      'the new schema',
-      `version ${version}`,
-      compatibilityPolicy === 'STRICT',
-    ]
-    const reasons = orReason(() => {
-      const old = parseSchema(state.sourceOf(stored.content))
-      return [
-        ...(level.startsWith('FORWARD')
-          ? []
-          : compareSchemas(parsed, old, { reader: own, writer: other }, isStrict)),
-        ...(level.startsWith('BACKWARD')
-          ? []
-          : compareSchemas(old, parsed, { reader: other, writer: own }, isStrict)),
-      ]
-    }, other)
-    if (reasons.length > 0) return reasons
+    try {
+      const old = state.sourceOf(stored.content)
+      const isStrict = compatibilityPolicy === 'STRICT'
+      const job = { kind: 'compare', source, old, version, level, isStrict } as const
+      const reasons = await editor.analyse(job)
+      if (reasons.length > 0) return reasons
+    } catch (error) {
+      return [`the comparison with version ${version} failed: ${reasonOf(error)}`]
+    }
   }
   return []
 }
@@ -189,11 +178,11 @@ const nextVersion = (state: State, subject: string): number =>
   (state.versions(subject, true).at(-1)?.version ?? 0) + 1
 
 /** Stores a schema under the id and version that it has elsewhere. A repetition changes nothing. */
-function importVersion(
+async function importVersion(
   editor: Editor,
   { subject, id }: { subject: string; id: number },
-  { content, parsed, body }: Candidate,
-): Version {
+  { content, body }: Candidate,
+): Promise<Version> {
   const { state } = editor
   const { guid } = body
   const same = state.versions(subject).findLast(({ stored }) => stored.id === id)
@@ -201,7 +190,7 @@ function importVersion(
     ? body['version']
     : (same?.version ?? nextVersion(state, subject))
   const holder = state.ids.get(id)?.digest ?? state.retired.get(id)
-  const spellings = [content, printed(content, parsed, false)]
+  const spellings = [content, await printed(editor, content, false)]
   const own =
     holder === undefined ? content : spellings.find((form) => state.digestOf(form) === holder)
   if (own === undefined)
@@ -227,7 +216,7 @@ function importVersion(
 async function register(editor: Editor, request: RegistryRequest): Promise<Version> {
   const { state } = editor
   const { subject } = request
-  const given = candidateOf(state, request)
+  const given = await candidateOf(editor, request)
   const { id, version: wanted } = given.body
   const isImport = modeOf(state, subject) === 'IMPORT'
   if (isImport && isPositive(id)) return importVersion(editor, { subject, id }, given)
@@ -262,14 +251,14 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
 const lookUp: Change = async (editor, request) => {
   const { state } = editor
   const versions = versionsOf(state, request.subject, flag(request, 'deleted'))
-  const candidate = candidateOf(state, request)
+  const candidate = await candidateOf(editor, request)
   // Code generators reorder the declarations of a .proto file.
   const found =
     (await find(editor, versions, candidate)) ??
-    (candidate.parsed.type === 'PROTOBUF'
+    (candidate.source.type === 'PROTOBUF'
       ? await find(editor, versions, { ...candidate, isNormal: true })
       : undefined)
-  return versionJson(state, found ?? refuse('NO_SCHEMA', 'Schema not found'), request)
+  return versionJson(state, found ?? refuse('NO_SCHEMA', 'Schema not found'), request, editor)
 }
 
 const test: Change = async (editor, request) => {
@@ -278,14 +267,14 @@ const test: Change = async (editor, request) => {
   const all = state.versions(subject)
   const isAll = item === '' || (item === 'latest' && all.length === 0)
   const versions = isAll ? all : [versionOf(state, request, false)]
-  const messages = await conflicts(editor, subject, versions, candidateOf(state, request))
+  const messages = await conflicts(editor, subject, versions, await candidateOf(editor, request))
   return { is_compatible: messages.length === 0, ...(flag(request, 'verbose') && { messages }) }
 }
 
 /** The routes that take a schema. */
 export const REGISTRATIONS: Readonly<Record<string, Change>> = {
   'POST /subjects/{subject}/versions': async (editor, request) =>
-    versionJson(editor.state, await register(editor, request), request),
+    versionJson(editor.state, await register(editor, request), request, editor),
   'POST /subjects/{subject}': lookUp,
   'POST /compatibility/subjects/{subject}/versions': test,
   'POST /compatibility/subjects/{subject}/versions/{version}': test,

@@ -5,9 +5,10 @@ import { OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
 import { SchemaError } from '../limits.ts'
+import type { Analysed, Analysis } from './analysis.ts'
 import { CHANGES, retire, type Editor } from './changes.ts'
 import { Code, RegistryError, refuse } from './errors.ts'
-import { READS, storedAt } from './reads.ts'
+import { READS, versionsAt } from './reads.ts'
 import { encodeRecord, keyText, type Encoded, type Key } from './records.ts'
 import { REGISTRATIONS } from './registration.ts'
 import { State } from './state.ts'
@@ -38,6 +39,8 @@ export interface RegistryPorts {
   append(record: Encoded): void
   /** Resolves in a later turn. */
   pause(): Promise<void>
+  /** Runs `analyse` on another thread. Throws an OperatingError of kind `retry` if it cannot. */
+  analyse(job: Analysis): Promise<Analysed>
 }
 
 /** See the top of this file. */
@@ -53,11 +56,11 @@ export class Registry implements Editor {
     this.state = new State(ports.crypto)
   }
 
-  /** Call this after the replay. A log with an offset gap may have lost ids, so it skips some. */
-  open(endOffset: number): void {
+  /** Call this after the replay. An offset gap or a restore may have lost ids, so it skips some. */
+  open(endOffset: number, restores = 0): void {
     const { state } = this
     for (const id of [...state.unrecorded]) retire(this, id, state.retired.get(id) ?? '')
-    const gaps = Math.floor(endOffset / GAP_OFFSETS)
+    const gaps = Math.floor(endOffset / GAP_OFFSETS) + restores
     if (gaps <= state.gaps) return
     const id = Math.min(state.lastId + (gaps - state.gaps) * GAP_IDS, 2 ** 31 - 1)
     this.write({ keytype: 'NOOP', subject: 'ids' }, { id, gaps })
@@ -79,12 +82,18 @@ export class Registry implements Editor {
     return this.#ports.pause()
   }
 
+  async analyse(job: Analysis): Promise<string[]> {
+    const result = await this.#ports.analyse(job)
+    if ('error' in result) throw new SchemaError(result.error)
+    return result.texts
+  }
+
   /** Throws an OperatingError of kind `retry` if too many requests wait. */
   async run(request: RegistryRequest): Promise<Reply> {
     const { route, body, query } = request
     const read = READS[route]
-    if (read !== undefined && query['format'] === undefined) {
-      return this.#reply(request, () => read(this.state, request))
+    if (read !== undefined && query['format']?.[0] !== 'serialized') {
+      return this.#reply(request, () => read(this.state, request, this))
     }
     const change = REGISTRATIONS[route] ?? CHANGES[route]
     if (this.#queuedBytes > QUEUED_BYTES_MAX) {
@@ -95,7 +104,7 @@ export class Registry implements Editor {
       await this.pause()
       const before = this.#written
       const reply = await this.#reply(request, () => {
-        if (read !== undefined) return read(this.state, request)
+        if (read !== undefined) return read(this.state, request, this)
         return change ? change(this, request) : refuse('BAD_REQUEST', 'The route is unknown.')
       })
       return { ...reply, isChange: this.#written > before }
@@ -105,8 +114,8 @@ export class Registry implements Editor {
   }
 
   async #reply(request: RegistryRequest, work: () => unknown): Promise<Reply> {
-    const stored = /\{(id|guid)\}/.test(request.route) ? storedAt(this.state, request) : undefined
-    const owners = [...new Set([...(stored?.versions ?? [])].map(({ subject }) => subject))]
+    const versions = /\{(id|guid)\}/.test(request.route) ? versionsAt(this.state, request) : []
+    const owners = [...new Set(versions.map(({ subject }) => subject))]
     const rest = { owners, isChange: false }
     try {
       return { code: 0, text: JSON.stringify(await work()), ...rest }

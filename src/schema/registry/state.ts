@@ -59,7 +59,7 @@ export class State {
   readonly unrecorded = new Set<number>()
   /** The highest id that may have been issued. */
   lastId = 0
-  /** The billions of offsets for which ids have been skipped. */
+  /** The billions of offsets and the restores for which ids have been skipped. */
   gaps = 0
   readonly #crypto: Pick<Crypto, 'sha256'>
   /** Schemas by digest and by GUID. An import can give equal schemas several ids. */
@@ -88,6 +88,11 @@ export class State {
   /** Returns the first schema with this digest or GUID. */
   named(name: string): Stored | undefined {
     return this.#named.get(name)?.values().next().value
+  }
+
+  /** Returns all schemas with this digest or GUID. */
+  allNamed(name: string): ReadonlySet<Stored> {
+    return this.#named.get(name) ?? NONE
   }
 
   /** Returns the versions of a subject in ascending order. */

@@ -3,15 +3,21 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { startBroker } from '../../../src/main.ts'
 import { Operation, Permission } from '../../../src/security/acl/acl.ts'
+import { services } from '../../../src/cli/wiring.ts'
+import { runCli } from '../../cli/harness.ts'
 import { avro } from '../../schema/registry/support.ts'
 import { jsonOf } from '../support.ts'
-import { ADMIN, authWith, basic, key, openStage, statusOf, type Door, type Stage } from './stage.ts'
+import { ADMIN, authWith, basic, key, openStage, passwordOf, statusOf } from './stage.ts'
+import type { Door, Stage } from './stage.ts'
 
 const { READ, WRITE, ALL } = Operation
 let stage: Stage
 
 beforeAll(async () => {
-  stage = await openStage({ users: ['near', 'far'], settings: { 'audit.log.enable': 'true' } })
+  stage = await openStage({
+    users: ['near', 'far', 'most'],
+    settings: { 'audit.log.enable': 'true' },
+  })
 }, 120_000)
 afterAll(() => stage.close(), 60_000)
 
@@ -73,6 +79,40 @@ describe.each<[string, string, () => Door]>([
     const entry = new RegExp(`/subjects/${own}[^}]*version:1,id:\\d`)
     await expect.poll(log, { timeout: 50_000 }).toMatch(entry)
   })
+})
+
+test("a topic's denial also holds for its subjects", { timeout: 60_000 }, async () => {
+  const principal = 'User:most'
+  await stage.add(
+    { principal, resourceName: '*', operation: ALL },
+    { principal, resourceName: 'salaries', operation: ALL, permission: Permission.DENY },
+  )
+  const send = (request: string, body?: unknown) => stage.builtIn(basic('most'), request, body)
+  const secret = avro([{ name: 'bonus', type: 'int' }], 'Salary')
+  const register = 'POST /subjects/salaries-value/versions'
+  const { id } = await jsonOf<{ id: number }>(await stage.builtIn(ADMIN, register, secret))
+  expect(await statusOf(send('POST /subjects/open-value/versions', avro()))).toBe(200)
+  expect(await statusOf(send(register, secret))).toBe(403)
+  expect(await statusOf(send(`GET /schemas/ids/${id}`))).toBe(403)
+
+  // Nor does decoding reveal the schema, even after its soft deletion.
+  await statusOf(stage.builtIn(ADMIN, 'DELETE /subjects/salaries-value'))
+  await statusOf(send('PUT /v1/topics/open', { partitions: 1 }))
+  const base64 = Buffer.of(0, 0, 0, 0, id, 2).toString('base64')
+  expect(await statusOf(send('POST /v1/topics/open/records', { value: { base64 } }))).toBe(200)
+  const read = await send('GET /v1/topics/open/partitions/0/records?offset=0&decode=true')
+  expect(await read.text()).toContain(`names the schema ${id}, which is not registered`)
+})
+
+test('a query needs rights on its topics, not on other names', { timeout: 180_000 }, async () => {
+  const password = stage.write('password', passwordOf('near'))
+  const flags = [
+    ...['--bootstrap', `127.0.0.1:${stage.broker.kafka.port}`, '--mechanism', 'PLAIN'],
+    ...['--user', 'near', '--password-file', password, '--format', 'csv'],
+  ]
+  const query = (sql: string) => runCli(['query', sql, ...flags], { services })
+  expect(await query('WITH own AS (SELECT 1 AS n) FROM own')).toMatchObject({ out: 'n\n1\n' })
+  expect((await query('FROM salaries')).err).toContain('TOPIC_AUTHORIZATION_FAILED')
 })
 
 test("a gateway's own keys limit its users at an open broker", { timeout: 60_000 }, async () => {

@@ -139,12 +139,12 @@ test("another registry's topic stays its own until an operator hands it over", (
     expect(await c.client.produce(topic, batch())).toBe(2)
   }))
 
-test.each([true, false])('a restore skips the lost ids; archived: %s', (isArchived) =>
+test.each(['archive', 'snapshot', 'none'])('a restore skips the lost ids; saved: %s', (saved) =>
   SimCluster.run(
-    { settings: { ...STORE, 'tier.upload.max.lag.ms': isArchived ? '1000' : '600000' } },
+    { settings: { ...STORE, 'tier.upload.max.lag.ms': saved === 'archive' ? '1000' : '600000' } },
     async (c) => {
       await c.client.createTopic('tiered', { configs: { 'remote.storage.enable': 'true' } })
-      await at(c, 1)('POST /subjects/a/versions', avro([], 'A'))
+      if (saved !== 'none') await at(c, 1)('POST /subjects/a/versions', avro([], 'A'))
       await c.sleep(5000)
       const lost = await at(c, 1)('POST /subjects/b/versions', avro([], 'B'))
       for (const machine of c.machines) machine.wipe()
@@ -164,7 +164,7 @@ test.each([true, false])('a restore skips the lost ids; archived: %s', (isArchiv
       )
       await machine.start()
       const api = at(c, machine.id)
-      if (isArchived) expect(await api('GET /schemas/ids/1')).toMatchObject(avro([], 'A'))
+      if (saved === 'archive') expect(await api('GET /schemas/ids/1')).toMatchObject(avro([], 'A'))
       expect((await api('POST /subjects/c/versions', avro([], 'C'))).id).toBeGreaterThan(
         lost.id + 1000,
       )

@@ -119,6 +119,8 @@ test('a huge schema, a cycle of references and a bad subject are refused', async
   for (const length of [1e6, 1e7]) {
     expect(await api(REGISTER, { schema: ' '.repeat(length) })).toMatchObject({ code: 42209 })
   }
+  const metadata = { properties: { a: ' '.repeat(64_000) } }
+  expect(await api(REGISTER, { ...avro(), metadata })).toMatchObject({ code: 42209 })
   expect(await api('POST /subjects/:.other:s/versions', avro())).toMatchObject({ code: 42208 })
 })
 

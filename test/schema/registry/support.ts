@@ -2,6 +2,7 @@
 import { serveClient } from '../../../src/broker/schemas/access.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import type { SchemaRegistry } from '../../../src/ports/gateway/schemas.ts'
+import { analyse } from '../../../src/schema/registry/analysis.ts'
 import type { Encoded } from '../../../src/schema/registry/records.ts'
 import { Registry } from '../../../src/schema/registry/registry.ts'
 
@@ -45,7 +46,12 @@ export const apiOf =
 /** Replays `log` and returns a client. New records are added to `log`. */
 export function openRegistry(log: Encoded[] = [], endOffset = 0): Api {
   const append = (record: Encoded): void => void log.push(record)
-  const registry = new Registry({ crypto, append, pause: () => Promise.resolve() })
+  const registry = new Registry({
+    crypto,
+    append,
+    pause: () => Promise.resolve(),
+    analyse: (job) => Promise.resolve(analyse(job)),
+  })
   for (const record of log) registry.state.apply(record)
   registry.open(endOffset)
   return apiOf({ serve: (...request) => serveClient(...request, (at) => registry.run(at)) })
