@@ -7,6 +7,7 @@
 // only as much of a window as it outputs.
 import { Buffer } from 'node:buffer'
 import {
+  constants,
   crc32,
   gunzipSync,
   gzipSync,
@@ -55,7 +56,7 @@ export function createCompression(): Compression {
   }
 }
 
-function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
+function compress(codec: Codec, bytes: Uint8Array, zstdLevel = 3): Uint8Array {
   switch (codec) {
     case 'none':
       return bytes
@@ -68,7 +69,9 @@ function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
         ? new Uint8Array(LZ4_EMPTY)
         : asUint8Array(lz4Compress(asBuffer(bytes)))
     case 'zstd':
-      return asUint8Array(zstdCompressSync(bytes))
+      return asUint8Array(
+        zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: zstdLevel } }),
+      )
   }
 }
 

@@ -23,5 +23,5 @@ export interface Compression {
    */
   decompressProduced(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array
   /** Compresses `bytes`. Snappy output is xerial-framed, like that of Java clients. */
-  compress(codec: Codec, bytes: Uint8Array): Uint8Array
+  compress(codec: Codec, bytes: Uint8Array, zstdLevel?: number): Uint8Array
 }

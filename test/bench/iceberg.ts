@@ -9,9 +9,8 @@ import { avro, serializer } from '../iceberg/support.ts'
 import { JOB_TOOLS } from '../sim/iceberg-jobs.ts'
 
 const PASSES = Number(process.argv[2] ?? 5)
-const [BATCHES, RECORDS] = [10, 1000]
-/** A job has ten copies of the batches, which is about one pass of a broker. */
-const COPIES = 10
+/** About one pass of a broker. No batch repeats, because that would flatter the compression. */
+const [BATCHES, RECORDS] = [100, 1000]
 const SCHEMA = avro(
   ...['page', 'agent', 'country'].map((name) => [name, 'string'] as const),
   ['user', 'long'],
@@ -35,7 +34,7 @@ function measure<T>(name: string, bytes: number, work: () => T): T {
   for (let pass = 0; pass < PASSES; pass++) work()
   const { user, system } = process.cpuUsage(before)
   const seconds = (user + system) / 1e6 / PASSES
-  const records = Math.round((COPIES * BATCHES * RECORDS) / seconds)
+  const records = Math.round((BATCHES * RECORDS) / seconds)
   console.log(`${name}: ${records} records/s, ${(bytes / 2 ** 20 / seconds).toFixed(1)} MiB/s`)
   return result
 }
@@ -49,20 +48,20 @@ for (const [name, encode] of [['Avro', serializer(1, SCHEMA)] as const, ['text',
       value: encode(event()),
     }
   }
-  const batches = Array.from({ length: BATCHES }, (_, at) =>
+  const views = Array.from({ length: BATCHES }, (_, at) =>
     buildBatch(Array.from({ length: RECORDS }, record), { baseOffset: at * RECORDS }, JOB_TOOLS),
   )
-  const views = Array.from({ length: COPIES }, () => batches).flat()
   const bytes = views.reduce((sum, { length }) => sum + length, 0)
   const job: ConvertJob = {
     kind: 'convert',
-    slices: views.map((_, at) => ({ partition: Math.floor(at / BATCHES), from: 0 })),
+    slices: views.map((_, at) => ({ partition: at % 10, from: 0 })),
     columns: FIRST_COLUMNS,
     schemas: new Map([[1, SCHEMA]]),
     hasSubject: false,
   }
   const { files } = measure(`convert ${name}`, bytes, () => convert(job, views, JOB_TOOLS))
-  if (files[0]?.rows !== COPIES * BATCHES * RECORDS) throw new Error('Rows are missing')
+  if (files[0]?.rows !== BATCHES * RECORDS) throw new Error('Rows are missing')
+  console.log(`size ${name}: ${((100 * files[0].bytes) / bytes).toFixed(1)} % of the batches`)
   const checksums = files.map(({ origin }) => origin.crc32c)
   const contents = files.map(({ content }) => content)
   const merge = { kind: 'rewrite', day: 0, checksums, starts: [] } as const

@@ -11,6 +11,8 @@ import type { Leaf } from './leaf.ts'
 
 /** A page ends at the first row after this many bytes of values and levels. */
 const PAGE_BYTES = MiB
+/** As in Arrow's writer. */
+const ZSTD_LEVEL = 1
 
 /** Holds one page until it is compressed. */
 const page = new ByteWriter()
@@ -53,7 +55,7 @@ export function writePages(
     writeLevels(definitions.subarray(first, entry), definitionMax)
     const values = leaf.values.subarray(from, at)
     page.appendBytes(element.type === 'BOOLEAN' ? packed(values) : values)
-    const compressed = compression.compress('zstd', page.getBytes())
+    const compressed = compression.compress('zstd', page.getBytes(), ZSTD_LEVEL)
     const headerAt = out.offset
     writePageHeader(out, {
       type: 'DATA_PAGE',

@@ -5,6 +5,7 @@ import { equalBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { MiB, offset as offsetOf } from '../../base/units.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
+import type { RecordHeader } from '../../record/cursor.ts'
 import * as header from '../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'
@@ -44,6 +45,8 @@ const DEAD_LETTER: Shape = {
     { name: 'reason', shape: TEXT },
   ],
 }
+
+const isSchemaHeader = ({ key }: RecordHeader): boolean => equalBytes(key, SCHEMA_HEADER)
 
 /** Whether the column `value` holds values without a schema. */
 export const holdsText = ({ aliases }: Columns): boolean => HAS_TEXT in aliases
@@ -171,7 +174,7 @@ class Conversion {
 
   #convert(partition: number, record: BatchRecord): void {
     const { value, headers } = record
-    const framing = headers.findLast(({ key }) => equalBytes(key, SCHEMA_HEADER))?.value ?? null
+    const framing = headers.findLast(isSchemaHeader)?.value ?? null
     const isFramed = framing !== null || (value?.[0] ?? 2) <= 1 || !this.#takesText
     const key = value !== null && isFramed ? schemaKeyOf(value, framing) : null
     if (key !== null && !this.#job.schemas.has(key)) this.wanted.add(key)

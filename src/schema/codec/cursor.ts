@@ -9,7 +9,7 @@ const encoder = new TextEncoder()
 export const SCRATCH: DataView = new DataView(new ArrayBuffer(8))
 const scratchBytes = new Uint8Array(SCRATCH.buffer)
 /** Up to this length, building an ASCII string is faster than TextDecoder. */
-const SHORT_BYTES = 32
+const SHORT_BYTES = 64
 const CODES = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => Array<number>(length).fill(0))
 
 /** Decodes UTF-8. Throws PayloadError if it is malformed. */
