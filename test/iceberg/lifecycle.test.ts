@@ -421,7 +421,8 @@ test.each([
   ['s3://bucket/prefix', 's3://bucket/prefix'],
   ['az://account/container/prefix', 'abfss://container@account.dfs.core.windows.net/prefix'],
 ])('engineUrl() of %s', (url, expected) =>
-  SimCluster.run({ brokers: 1, start: false, bucket: { traits: { url } } }, ({ bucket }) =>
-    Promise.resolve(expect(engineUrl(bucket)).toBe(expected)),
-  ),
+  SimCluster.run({ brokers: 1, start: false, bucket: { traits: { url } } }, ({ bucket }) => {
+    expect(engineUrl(bucket)).toBe(expected)
+    return Promise.resolve()
+  }),
 )

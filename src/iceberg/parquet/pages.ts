@@ -75,7 +75,7 @@ export function writePages(
 }
 
 /** The Thrift fields of a page header: both sizes, and the number of entries. */
-type PageHeader = { field_2: number; field_3: number; field_5: { field_1: number } }
+type PageHeader = Record<'field_2' | 'field_3', number> & { field_5: { field_1: number } }
 
 /** Appends the entries of a column chunk to `leaf`. The caller has verified the file's checksum. */
 export function readPages(chunk: Uint8Array, leaf: Leaf, compression: Compression): void {

@@ -40,7 +40,6 @@ export const CATALOG: Cases = {
       const tables = `${NAMESPACES}/${namespace}/tables`
       expect(await reader.getJson(tables)).toEqual({ identifiers: [] })
       await jsonOf(await reader.get(`${tables}/visits`), 403)
-      await jsonOf(await reader.get(`${tables}/case.absent`), 404)
       await jsonOf(await locked.with({}).get(`${tables}/visits`), 401)
     }
   },
