@@ -66,20 +66,23 @@ const SAMPLE_VALUES: Partial<Record<Setting['type'], readonly string[]>> = {
 /** Returns the fields of `build`'s result that depend on the value of the setting. */
 function dependentFields({ type, oneOf }: Setting, build: (value: string) => object): string[] {
   const [first = '1', second = '2'] = oneOf ?? SAMPLE_VALUES[type] ?? []
-  const before = new Map(Object.entries(build(first)))
-  return Object.entries(build(second))
-    .filter(([field, value]) => !isDeepStrictEqual(value, before.get(field)))
-    .map(([field]) => field)
+  const [before, after] = [build(first), build(second)]
+  // An optional field can be absent on either side.
+  return Object.keys({ ...before, ...after }).filter(
+    (field) => !isDeepStrictEqual(Reflect.get(before, field), Reflect.get(after, field)),
+  )
 }
 
 function topicFields(setting: Setting): string[] {
-  // Tiering and tables are on because other settings depend on them.
+  // Tiering, tables and validation are on because other settings depend on them.
   const base = (name: string): string =>
-    /^(remote\.storage|table|iceberg)\.enable$/.test(name)
+    /^(remote\.storage|table|iceberg)\.enable$|\.validation$/.test(name)
       ? 'true'
       : (topicSetting(name)?.default ?? '')
   const isSet = (name: string): boolean => name === setting.name
-  return dependentFields(setting, (value) =>
+  const oneOf = ['TopicNameStrategy', 'RecordNameStrategy']
+  const isStrategy = setting.name.endsWith('.name.strategy')
+  return dependentFields(isStrategy ? { ...setting, oneOf } : setting, (value) =>
     topicValues((name) => (isSet(name) ? value : base(name)), isSet),
   ).map((field) => `TopicSettings.${field}`)
 }
