@@ -77,7 +77,6 @@ export const services: Services = {
     const { createClock } = await import('../platform/clock.ts')
     const { createCompression } = await import('../platform/compression.ts')
     const { createCrypto } = await import('../platform/crypto.ts')
-    const { restoreInto } = await import('../main.ts')
     return {
       crypto: createCrypto(),
       compression: createCompression(),
@@ -86,7 +85,8 @@ export const services: Services = {
         await checkStoreExists(url)
         return openObjectStore(url, process.env)
       },
-      restore: restoreInto,
+      // This loads the whole broker, which takes longer than a query.
+      restore: async (...call) => (await import('../main.ts')).restoreInto(...call),
     }
   },
 

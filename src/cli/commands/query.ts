@@ -62,10 +62,10 @@ async function withOrigin(
   flags: Flags,
   work: (origin: Origin) => Promise<void>,
 ): Promise<void> {
-  const { archiveLogs, archivedSchemas, brokerLogs } = await import('../sql/logs.ts')
   const { resolveTarget } = await import('../profile.ts')
   const target = await resolveTarget(flags)
   const withBrokers = async (store: Origin['store']): Promise<void> => {
+    const { brokerLogs } = await import('../sql/broker-logs.ts')
     const tools = await services.recordTools()
     const schemaOf: Origin['schemaOf'] = async (key) => {
       const { RegistryClient } = await import('../client/schemas.ts')
@@ -81,6 +81,7 @@ async function withOrigin(
     const { store } = tools
     await readArchiveOwner(store)
     if (target.hasBootstrap === true) return withBrokers(store)
+    const { archiveLogs, archivedSchemas } = await import('../sql/logs.ts')
     const logs = archiveLogs(tools, io.stopped)
     await work({ logs, store, tools, schemaOf: archivedSchemas(logs, tools) })
   })

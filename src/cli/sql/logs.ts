@@ -1,20 +1,14 @@
-// The two places from which a query reads records: the brokers, which serve the archive and the
-// newest records, or the archive alone. Both hide open and aborted transactions.
+// The source of a query's records, and its form for the archive alone. The other form is in
+// broker-logs.ts. Both hide open and aborted transactions.
 import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
-import { ErrorCode } from '../../base/error-codes.ts'
 import { MiB } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import { batchLength, isControl } from '../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../record/reader.ts'
-import type { RecordTools } from '../../record/section.ts'
 import type { SchemaKey } from '../../schema/codec/framing.ts'
 import type { State } from '../../schema/registry/state.ts'
-import type { Client } from '../client/client.ts'
-import { fetchRecords } from '../client/fetcher.ts'
-import { resolvePosition } from '../client/offsets.ts'
 import type { OpenTools } from '../commands/tier/archives.ts'
-import type { Position } from '../values.ts'
 
 /** A topic that a query names. */
 export interface Topic {
@@ -49,31 +43,6 @@ const READ_BYTES = 4 * MiB
 const DECOMPRESSED_BYTES_MAX = 512 * MiB
 /** A command can wait longer for a store than a gateway's client. */
 const CALL_MS = 60_000
-
-/** Reads through the brokers. */
-export const brokerLogs = (client: Client, tools: RecordTools): Logs => ({
-  async topic(name) {
-    const [found] = (await client.metadata([name])).topics
-    if (found === undefined || found.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return null
-    return { id: found.topicId, name, partitions: (await client.layout(name)).leaders.length }
-  },
-  async range({ name: topic }, partition, fromMs) {
-    const offsetOf = (position: Position): Promise<number> =>
-      resolvePosition(client, { topic, partition }, position, 'committed')
-    const to = await offsetOf({ kind: 'end' })
-    const from = await offsetOf(
-      fromMs === null ? { kind: 'start' } : { kind: 'time', timeMs: fromMs },
-    )
-    return { partition, from, to }
-  },
-  async *read({ name: topic }, ranges) {
-    const starts = new Map(ranges.map(({ partition, from }) => [partition, from]))
-    const ends = new Map(ranges.map(({ partition, to }) => [partition, to]))
-    yield* fetchRecords(client, tools, { topic, starts, ends, isolation: 'committed' })
-    // The fetcher ends quietly after an interrupt, and a part must not pass for the whole.
-    client.stopped.throwIfAborted()
-  },
-})
 
 /** Reads the archive in a bucket. */
 export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
