@@ -55,7 +55,7 @@ export class LogRecord {
    * Parses the value as JSON. Returns null without a value. With `exact`, an integer beyond 2^53
    * becomes a bigint instead of being rounded. Throws SyntaxError.
    */
-  json<T>({ exact = false } = {}): T {
+  json<T>({ exact = false }: { readonly exact?: boolean } = {}): T {
     return JSON.parse(
       this.value === null ? 'null' : this.text(),
       exact ? keepExact : undefined,

@@ -85,7 +85,7 @@ test('the client encodes keys and Protobuf messages, with bigints', () =>
       'syntax = "proto3"; message A {} message B { uint64 id = 1; }',
       'PROTOBUF',
     )
-    const log = connect({ url: 'http://b1:8080', fetch: stage.fetch as typeof fetch })
+    const log = connect({ url: 'http://b1:8080', fetch: stage.fetch })
     const value = { id: 2n ** 64n - 1n }
     await log.produce('orders', [{ key: 'ada', value }], {
       partition: 0,

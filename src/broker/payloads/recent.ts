@@ -34,7 +34,10 @@ export class Recent<Key, Reply> {
     entry.freshUntilMs = this.#clock.monotonicMs() + this.#freshMs
     await new Promise<void>((resolve) => {
       const cancel = this.#clock.after(PATIENCE_MS, resolve)
-      const done = (): void => (cancel(), resolve())
+      const done = (): void => {
+        cancel()
+        resolve()
+      }
       void (entry.loading ?? this.refresh(key)).then(done, done)
     })
     return entry.known.reply

@@ -31,9 +31,14 @@ const STATE_LENGTH = 8
 const batchStepsMax = (bytes: number): number => Math.min(2_000_000 + 64 * bytes, 256_000_000)
 /** The leader applies the topic's own rules later. */
 const ANY_BATCH = {
-  ...{ maxBytes: Infinity, compacted: false, beforeMaxMs: Infinity, afterMaxMs: Infinity },
-  ...({ timestampType: 'append', nowMs: 0, produceVersion: Infinity } as const),
-}
+  maxBytes: Infinity,
+  compacted: false,
+  beforeMaxMs: Infinity,
+  afterMaxMs: Infinity,
+  timestampType: 'append',
+  nowMs: 0,
+  produceVersion: Infinity,
+} as const
 
 interface Compiled {
   readonly codecs: Codecs | SchemaError

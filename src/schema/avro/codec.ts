@@ -228,7 +228,10 @@ function unionWire(types: readonly AvroType[], wires: readonly Wire[]): Wire {
     },
     write(out, value: Value) {
       if (wires.length === 0) throw new PayloadError('has a union without branches')
-      if (value === null) return out.varint(nullAt)
+      if (value === null) {
+        out.varint(nullAt)
+        return
+      }
       const [index, inner] = isTagged ? (value as [number, Value]) : [0, value]
       const at = nullAt >= 0 && index >= nullAt ? index + 1 : index
       out.varint(at)
@@ -335,7 +338,9 @@ class Compiler {
       }
       wires.push(wire)
       fields.push({
-        ...{ name, shape: wire.shape, aliases },
+        name,
+        shape: wire.shape,
+        aliases,
         ...(doc !== undefined && { doc }),
         ...('default' in field && { fallback }),
       })

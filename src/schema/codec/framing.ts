@@ -74,12 +74,12 @@ export function unframe(codecs: Codecs, bytes: Uint8Array, header: Uint8Array | 
 /** Returns the prefix for a schema id. `indexes` is null unless the schema is Protobuf. */
 export function prefixOf(id: number, indexes: readonly number[] | null): Uint8Array {
   const bytes = [0, id >>> 24, id >>> 16, id >>> 8, id]
-  if (indexes === null) return Uint8Array.from(bytes)
+  if (indexes === null) return new Uint8Array(bytes)
   const isFirst = indexes.length === 1 && indexes[0] === 0
   for (const index of isFirst ? [0] : [indexes.length, ...indexes]) {
     let rest = index * 2
     for (; rest >= 0x80; rest >>>= 7) bytes.push(rest | 0x80)
     bytes.push(rest)
   }
-  return Uint8Array.from(bytes)
+  return new Uint8Array(bytes)
 }

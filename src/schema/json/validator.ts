@@ -207,8 +207,15 @@ export function compileValidator(schema: JsonSchema): Validator {
   const patterns = new Patterns()
   const search = (source: string): Pattern => patterns.compile(source)
   const ajv = new Ajv2020({
-    ...{ strict: false, meta: false, validateSchema: false, logger: false, inlineRefs: false },
-    ...{ strictNumbers: true, ownProperties: true, multipleOfPrecision: 9, keywords: KEYWORDS },
+    strict: false,
+    meta: false,
+    validateSchema: false,
+    logger: false,
+    inlineRefs: false,
+    strictNumbers: true,
+    ownProperties: true,
+    multipleOfPrecision: 9,
+    keywords: KEYWORDS,
     // The default syntax of paths scans each member's name again for every item below it.
     jsPropertySyntax: true,
     code: { optimize: false, regExp: Object.assign(search, { code: 'search' }) },

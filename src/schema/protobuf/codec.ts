@@ -304,7 +304,12 @@ class Compiler {
       if (entry) shape = this.#mapShape(entry)
       const isRecord = target?.kind === 'message' && wire.shape.kind === 'record'
       const slot: Slot = {
-        ...{ name, number, index, wire, isRequired, rivals },
+        name,
+        number,
+        index,
+        wire,
+        isRequired,
+        rivals,
         form,
         message: isRecord ? this.#message(target) : null,
         isPacked: form === 'list' && packs(field, wire, file),
@@ -314,7 +319,9 @@ class Compiler {
       message.absent.push(absent)
       if (isRequired) message.required.push(slot)
       message.fields.push({
-        ...{ name, number, shape },
+        name,
+        number,
+        shape,
         ...(field.jsonName !== null && { jsonName: field.jsonName }),
         ...(!isRequired && { fallback: () => absent }),
       })

@@ -209,7 +209,10 @@ class Parser {
       ...reserved,
     }
     this.#block(type.options, () => {
-      if (tokens.skip('reserved')) return this.#reserved(type, 2 ** 31 - 1)
+      if (tokens.skip('reserved')) {
+        this.#reserved(type, 2 ** 31 - 1)
+        return
+      }
       const symbol = tokens.word()
       tokens.expect('=')
       type.values.push({ name: symbol, number: tokens.integer(), options: this.#fieldOptions() })

@@ -120,10 +120,9 @@ describe('the JSON Schema codec', () => {
 
   test('ends references that double 40 times or never end', () => {
     const twice = (n: number): object => ({ $ref: `#/definitions/${n + 1}` })
-    const definitions = {
-      ...Array.from({ length: 40 }, (_, n) => ({ anyOf: [twice(n), twice(n)] })),
-      40: false,
-    }
+    const definitions = Object.fromEntries(
+      Array.from({ length: 41 }, (_, n) => [n, n < 40 && { anyOf: [twice(n), twice(n)] }]),
+    )
     expect(fault({ ...twice(-1), definitions }, 1)).toBe(TOO_COSTLY)
     expect(fault({ allOf: [{ $ref: '#' }] }, 1)).toMatch(/without an end|too long/)
   })
