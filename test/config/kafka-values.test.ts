@@ -57,7 +57,7 @@ describe('setting validation matches Kafka', () => {
   test('the table has every topic setting of Kafka', () => {
     const covered = new Set(rows.filter(({ kind }) => kind === 'topic').map(({ name }) => name))
     const own =
-      /^(tier\.|table\.|ack\.after|flush\.bytes|replication\.mode|write\.caching|remote\.storage)|quorum$/
+      /^(tier|table|ack|remote\.storage)\.|^(flush\.bytes|replication\.mode|write\.caching)|quorum$/
     // The table comes from Kafka 4.3, and this setting from 4.4.
     covered.add('errors.deadletterqueue.group.enable')
     const missing = TOPIC_SETTINGS.filter(({ name }) => !covered.has(name) && !own.test(name))
