@@ -2,6 +2,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
+import type { Clock } from '../../ports/clock.ts'
 import { ABSENT } from '../../ports/gateway/tables.ts'
 import type { Entry, Lookup, Page, Paging, TableCall } from '../../ports/gateway/tables.ts'
 import type { Row } from '../../ports/tables/table-index.ts'
@@ -55,10 +56,12 @@ const FOUND: readonly Field[] = [
 
 /** Reads tables by key. */
 export class Reads {
+  readonly #clock: Clock
   readonly #get: Invoke<GetRequest, Found>
   readonly #history: Invoke<HistoryRequest, Found>
 
-  constructor(router: TableRouter, metrics: TableMetrics) {
+  constructor(router: TableRouter, metrics: TableMetrics, clock: Clock) {
+    this.#clock = clock
     this.#get = router.define<GetRequest, Found>({
       method: 'GetFromTable',
       kind: 'query',
@@ -165,14 +168,19 @@ export class Reads {
 
   /** Returns the version that was current at a revision. Versions are dropped oldest first. */
   async #rowAt(replica: TableReplica, key: Uint8Array, revision: number): Promise<Row | null> {
-    const span = { from: 0, to: revision + 1 }
-    const limits = { rowsMax: 1, bytesMax: 0, isDescending: true, nowMs: 0 }
-    const [row] = (await replica.applier.read((index) => index.history(key, span, limits))).rows
-    if (row !== undefined) return row
+    const { applier, table } = replica
+    const nearest = async (from: number, to: number): Promise<Row | undefined> => {
+      const limits = { rowsMax: 1, bytesMax: 0, isDescending: from === 0, nowMs: 0 }
+      return (await applier.read((index) => index.history(key, { from, to }, limits))).rows[0]
+    }
+    const [row, next] = await Promise.all([nearest(0, revision + 1), nearest(revision + 1, END)])
+    // Compaction may have removed versions below an old one before this index got them.
+    const isKept = next === undefined || next.timestampMs + table.historyMs > this.#clock.wallMs()
+    if (row !== undefined && (isKept || row.revision === revision)) return row
     // The key was absent only if no version of that time has been dropped.
-    const { historyFrom } = await replica.applier.read((index) => index.status())
-    if (revision >= Math.max(historyFrom, replica.replica.log.purgeOffset.cleanedTo - 1))
-      return null
+    const { historyFrom } = await applier.read((index) => index.status())
+    const { cleanedTo } = replica.replica.log.purgeOffset
+    if (isKept && revision >= Math.max(historyFrom, cleanedTo - 1)) return null
     const text = `Revision ${revision} is older than the kept history: see table.history.ms`
     throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text)
   }

@@ -42,7 +42,7 @@ export class TableService implements port.Tables {
     this.rules = new ProducerRules(deps, this.replicas)
     registerGauges(telemetry, this.replicas)
     this.#statuses = new Statuses(deps, this.router)
-    this.#reads = new Reads(this.router, metrics)
+    this.#reads = new Reads(this.router, metrics, clock)
   }
 
   start(): void {

@@ -138,6 +138,22 @@ test('an index that has missed a purged tombstone is built again, and files go w
     await c.until(() => c.machines.every(({ indexes }) => indexes.list().length === 0))
   }))
 
+test('a replica that has missed a compacted version does not return an older one for it', () => {
+  const configs = { ...COMPACTING.configs, 'table.history.ms': '2000' }
+  return withTable({ ...COMPACTING, configs }, async (table, c) => {
+    await table.put('key', 'first')
+    await c.until(async () => (await keysOn(table, 3)) === 1)
+    await c.machine(3).stop()
+    const atRevision = (await table.put('key', 'second')) ?? 0
+    const minRevision = (await table.put('key', 'third')) ?? 0
+    for (let i = 0; i < 5; i++) await Promise.all([table.put('other', 'x'), c.sleep(1000)])
+    await c.machine(3).start()
+    await c.until(async () => (await keysOn(table, 3)) === 2)
+    const reading = table.get('key', { via: 3, consistency: 'any', atRevision, minRevision })
+    await expect(reading).rejects.toThrow('older than the kept history')
+  })
+})
+
 test('a failing index gives up the leadership, holds back a purge and is reported', () =>
   withTable(COMPACTING, async (table, c) => {
     await c.machine(1).stop()
