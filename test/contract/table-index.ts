@@ -173,7 +173,9 @@ function predict(model: Model, { range: { from, to }, limits }: Step): unknown[]
     .filter((row) => model.dueMs(row) > limits.nowMs)
     .filter((row) => from === null || compareBytes(row.key, from) >= 0)
     .filter((row) => to === null || compareBytes(row.key, to) < 0)
-  const expired = present.filter((row) => model.dueMs(row) <= limits.nowMs)
+  const expired = present
+    .filter((row) => model.dueMs(row) <= limits.nowMs)
+    .filter((row) => model.lockedBy(row.key) < 0)
   expired.sort((a, b) => model.dueMs(a) - model.dueMs(b))
   const versions = model.versions.map(({ row }) => row).sort((a, b) => a.revision - b.revision)
   return [

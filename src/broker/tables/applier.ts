@@ -9,7 +9,7 @@ import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed, isDamage } from '../../base/errors.ts'
 import { KiB, offset } from '../../base/units.ts'
 import type { Cancel } from '../../ports/clock.ts'
-import type { Applied, IndexSettings, TableIndex } from '../../ports/tables/table-index.ts'
+import type { Applied, Found, IndexSettings, TableIndex } from '../../ports/tables/table-index.ts'
 import type { Replica } from '../../replication/replica.ts'
 import { Waiters } from '../../replication/waiters.ts'
 import type { TablesDeps } from './context.ts'
@@ -143,6 +143,16 @@ export class Applier {
       if (isDamage(error) && generation === this.generation) this.rebuild(error.message)
     }
     throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, 'The index is being built: retry later')
+  }
+
+  /** Like `read`, for `TableIndex.get`. Throws MESSAGE_TOO_LARGE if no retry could succeed. */
+  async get(keys: readonly Uint8Array[]): Promise<readonly Found[]> {
+    try {
+      return await this.read((index) => index.get(keys))
+    } catch (error) {
+      if (!(error instanceof OperatingError) || error.kind !== 'refused') throw error
+      throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, error.message)
+    }
   }
 
   async close(): Promise<void> {

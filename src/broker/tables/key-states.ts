@@ -51,7 +51,7 @@ export class KeyStates {
 
   /** Call it once, in the turn of the constructor. */
   async readIndex(): Promise<void> {
-    const found = await this.#applier.read((index) => index.get(this.#keys))
+    const found = await this.#applier.get(this.#keys)
     let at = 0
     for (const state of this.#states.values()) Object.assign(state, found[at++])
     // The next group has less to read from the log.

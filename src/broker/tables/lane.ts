@@ -22,6 +22,7 @@ import type { Replica } from '../../replication/replica.ts'
 import { expiryTombstoneOf, type Decision, type Situation } from '../../table/decide.ts'
 import type { Table } from '../../table/entry.ts'
 import { expiryOf, keyId, recordOf, type NewRow } from '../../table/record.ts'
+import { hasCode } from '../cluster-log/partition-lookup.ts'
 import type { Applier, ApplierDeps } from './applier.ts'
 import { notLeading, openLeader, type Barrier } from './barrier.ts'
 import { timeUp, type Attempt } from './context.ts'
@@ -122,16 +123,21 @@ export class Lane {
     await new Promise<void>((resolve) => this.#deps.ports.clock.turn(resolve))
     while (this.#queue.length > 0) {
       const writes = this.#take()
-      try {
-        await this.#serve(writes)
-      } catch (error) {
-        for (const write of writes) write.reject(error)
-        if (!(error instanceof KafkaError || error instanceof OperatingError)) {
-          this.#deps.supervisor.halt(asError(error))
-        }
-      }
+      await this.#serve(writes).catch((error: unknown) => this.#fail(writes, error))
     }
     this.#isRunning = false
+  }
+
+  /** Rejects a group, or serves its writes one by one if their rows are too large together. */
+  async #fail(writes: readonly Write[], error: unknown): Promise<void> {
+    const isShared = writes.length > 1 && hasCode(error, ErrorCode.MESSAGE_TOO_LARGE)
+    for (const write of writes) {
+      if (isShared) await this.#serve([write]).catch((own: unknown) => this.#fail([write], own))
+      else write.reject(error)
+    }
+    if (!(error instanceof KafkaError || error instanceof OperatingError)) {
+      this.#deps.supervisor.halt(asError(error))
+    }
   }
 
   /** Removes the next group from the queue. */
@@ -235,7 +241,8 @@ export class Lane {
       const expired = ids.flatMap((id) => expiredRow(states.row(id), table, nowMs) ?? [])
       if (!expired.every((row) => add([expiryTombstoneOf(row, table, nowMs)]))) break
       this.#deps.metrics.expired.value += expired.length
-      if (proposal.batch !== undefined && group.rows.length > 0) break
+      // The refusal of its batch must not reach other writes, even those without rows.
+      if (proposal.batch !== undefined && group.rows.length + group.outcomes.length > 0) break
       const rows = ids.map((id) => states.row(id))
       const revision = base + group.rows.length
       const lastRows = ids.map((id) => states.lastRow(id))

@@ -97,7 +97,7 @@ export class TableReplica {
     const isLinearizable = attempt.consistency === 'linearizable'
     for (;;) {
       const { offset } = this.applier
-      const found = await this.applier.read((index) => index.get(keys))
+      const found = await this.applier.get(keys)
       const nowMs = this.#deps.ports.clock.wallMs()
       const isExpired = ({ row }: Found): boolean =>
         row !== null && (expiryOf(row, this.table.ttlMs) ?? Infinity) <= nowMs
@@ -115,8 +115,8 @@ export class TableReplica {
   }
 
   /**
-   * Deletes all expired keys, on the leader. Returns the time up to which none is left, which a
-   * linearizable scan should take as its `nowMs`.
+   * Deletes all expired keys without a lock, on the leader. Returns the time up to which none is
+   * left, which a linearizable scan should take as its `nowMs`.
    */
   async sweep(attempt: Attempt): Promise<number> {
     const { clock } = this.#deps.ports

@@ -153,7 +153,7 @@ export interface TableIndex {
   count(nowMs: number): Promise<number>
   /** Verifies the index while updates go on. Throws `refused` if it has dropped the inspection. */
   inspect(step: InspectionStep): Promise<Inspected>
-  /** Returns the keys that have expired, earliest first. */
+  /** Returns expired keys that have no lock, earliest first. Large values shorten the list. */
   expired(nowMs: number, keysMax: number): Promise<readonly Uint8Array[]>
   /** Removes old versions and old deletions. */
   prune(nowMs: number): Promise<void>

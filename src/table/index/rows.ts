@@ -23,6 +23,8 @@ export type Steps<Result> = Generator<void, Result, void>
 /** The most rows, and about the most bytes, of one step. */
 export const STEP_ROWS = 256
 const STEP_BYTES = MiB
+/** About the most bytes of the rows that expire together. The leader reads them in one get. */
+const EXPIRED_BYTES = 4 * MiB
 
 type Stored = [key: Uint8Array, body: Uint8Array | null]
 
@@ -285,12 +287,18 @@ export class RowStore {
 
   *expired(nowMs: number, keysMax: number): Steps<Uint8Array[]> {
     while (this.retime()) yield
-    const text = 'SELECT key FROM rows WHERE due_ms <= ? ORDER BY due_ms, key LIMIT ?'
-    return this.sql.all<[Uint8Array]>(text, nowMs, keysMax).map(([key]) => {
+    const text =
+      'SELECT key FROM rows WHERE due_ms <= ? ' +
+      'AND NOT EXISTS (SELECT 1 FROM pending WHERE key = rows.key) ORDER BY due_ms, key LIMIT ?'
+    const keys: Uint8Array[] = []
+    let bytes = 0
+    for (const [key] of this.sql.all<[Uint8Array]>(text, nowMs, keysMax)) {
       const row = this.row(key)
-      if (row !== null && row.value !== null && !this.isLive(row, nowMs)) return key
-      throw damaged('a row has a wrong expiry')
-    })
+      if (!row?.value || this.isLive(row, nowMs)) throw damaged('a row has a wrong expiry')
+      keys.push(key)
+      if ((bytes += row.value.length) > EXPIRED_BYTES) break
+    }
+    return keys
   }
 
   /** Counts the keys that have not expired. */

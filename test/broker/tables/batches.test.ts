@@ -1,10 +1,12 @@
 // Atomic batches across partitions. BATCH_SEEDS=50 runs more seeds and faults.
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
 import { ABSENT, type Change, type Entry } from '../../../src/ports/gateway/tables.ts'
 import { committedBatches } from '../../../src/record/committed.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
+import { decide } from '../../../src/table/decide.ts'
 import { succeeded } from '../../simulator/client.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { decodeBatches } from '../../simulator/records.ts'
@@ -112,6 +114,34 @@ describe('a batch across partitions', () => {
         return submit(proposal, attempt)
       }
       expect((await t.write([check(a, ABSENT), check(b, ABSENT)])).isApplied).toBe(false)
+    }))
+
+  test('keeps the refusal of its transaction from the writes beside it', () =>
+    withTable({ partitions: 3, cluster: { brokers: 1 } }, async (t, c) => {
+      const [a, b] = spread(t, 'k')
+      await t.write([put(a, 'old'), put(b, 'old')])
+      const { transactions } = c.machine(1).broker.partitions.admission
+      const verifier = must(transactions, 'Transactions have started')
+      const refusal = verifier.refusal.bind(verifier)
+      verifier.refusal = () => {
+        verifier.refusal = refusal
+        return { code: ErrorCode.INVALID_PRODUCER_EPOCH, message: null }
+      }
+      // A failed condition has no rows, and arrives in the turn of the lock.
+      const { lane } = must(t.replica(1), 'A replica')
+      const submit = lane.submit.bind(lane)
+      let create: Promise<unknown> = Promise.resolve()
+      lane.submit = (proposal, attempt) => {
+        const changes = [put(a, 'x', { ifRevision: ABSENT })]
+        const decided = { keys: [bytes(a)], isBlind: false, bytes: 0 }
+        create = submit({ ...decided, decide: (state) => decide(changes, state) }, attempt)
+        lane.submit = submit
+        return submit(proposal, attempt)
+      }
+      const writing = t.write([put(a, 'new'), put(b, 'new')])
+      await c.until(() => verifier.refusal === refusal)
+      expect(await create).toMatchObject({ isApplied: false })
+      expect((await writing).isApplied).toBe(true)
     }))
 
   test("keeps its locks through a failover, and loses them soon after its runner's death", () =>

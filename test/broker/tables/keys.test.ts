@@ -1,6 +1,8 @@
 // Reads and writes by key on a simulated cluster: conditions, counters, history and expiry.
 import { expect, test } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
+import { OperatingError } from '../../../src/base/errors.ts'
 import { WRITES_MAX } from '../../../src/broker/tables/lane.ts'
 import { ABSENT, PRESENT, type Change } from '../../../src/ports/gateway/tables.ts'
 import { alter } from '../../simulator/directed/support.ts'
@@ -159,4 +161,22 @@ test('an expired key stays away when the clock goes back or another broker leads
     await c.sleep(62_000)
     expect(await table.at().describe(table.call)).toMatchObject({ keys: 1 })
     expect(await table.entry('kept')).toMatchObject({ expiresMs: null })
+  }))
+
+test('large values neither stop the expiry nor fail the other writes of a group', () =>
+  withTable({ cluster: ALONE, configs: { 'max.message.bytes': '2000000' } }, async (table, c) => {
+    const keys = Array.from({ length: 5 }, (_, n) => `key${n}`)
+    for (const key of keys) await table.put(key, 'x'.repeat(1_100_000), { ttlMs: 5000 })
+    // The real limit of a get is too large for a quick test.
+    const { applier } = must(table.replica(1), 'The replica is open')
+    const index = await applier.read((open) => Promise.resolve(open))
+    const get = index.get.bind(index)
+    index.get = (some) =>
+      some.length > 4 ? Promise.reject(new OperatingError('refused', 'Too large')) : get(some)
+    const creates = keys.map((key) => table.put(key, 'y', { ifRevision: ABSENT }))
+    expect(await Promise.all(creates)).toEqual(keys.map(() => null))
+    const batch = table.write(keys.map((key) => put(key, 'y', { ifRevision: ABSENT })))
+    await expect(batch).rejects.toMatchObject({ code: ErrorCode.MESSAGE_TOO_LARGE })
+    c.machine(1).clock.jumpWall(6000)
+    expect(await table.at().count(table.call, null)).toBe(0)
   }))

@@ -251,18 +251,19 @@ export class Searches {
     const { applier } = replica
     const isLinearizable = attempt.consistency === 'linearizable'
     await replica.catchUp(attempt)
-    const search: Search = {
+    const search = {
       ...limits,
       ...(JSON.parse(decoder.decode(json)) as Pick<Search, 'query' | 'indexes'>),
       range: { from, to },
       after: sortKeyOf(after),
       // Later transactions cannot have completed before the call, and might never leave a gap.
       lockedBelow: isLinearizable && awaitsLocks ? applier.offset : 0,
-      nowMs: isLinearizable ? await replica.sweep(attempt) : this.#clock.wallMs(),
     }
     for (let pauses = 0; ;) {
+      // The end of a lock may leave an expired row.
+      const nowMs = isLinearizable ? await replica.sweep(attempt) : this.#clock.wallMs()
       const { offset } = applier
-      const found = await applier.read((index) => index.search(search))
+      const found = await applier.read((index) => index.search({ ...search, nowMs }))
       if (found.unbuilt !== null) {
         if (pauses++ === BUILD_WAIT.pausesMax) {
           throw timeUp({ ...attempt, isLast: true }, await unbuilt(replica, found.unbuilt))
