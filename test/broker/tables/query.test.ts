@@ -83,6 +83,25 @@ test('an open transaction delays only the linearizable reads that it could chang
     })
   }))
 
+test('a locked key that has expired delays neither other expiries nor other pages', () =>
+  withTable({ cluster: { brokers: 1 } }, async (table, cluster) => {
+    const [port, { call }] = [table.at(), table]
+    await table.put('a', '1')
+    for (const key of 'km') await table.put(key, '1', { ttlMs: 2000 })
+    const producer = new Producer(cluster, 'writer', 2)
+    await producer.init()
+    await producer.send(table.topic, '2')
+    await cluster.sleep(4000)
+    expect(await port.describe(call)).toMatchObject({ keys: 2 })
+    expect(keysOf(await port.scan(call, { from: null, to: bytes('k') }, FIRST))).toEqual(['a'])
+    const scanning = port.scan(call, ALL, FIRST)
+    await cluster.sleep(500)
+    await producer.end(false)
+    expect(keysOf(await scanning)).toEqual(['a'])
+    cluster.machine(1).clock.jumpWall(-60_000)
+    expect(await table.get('k')).toBeNull()
+  }))
+
 test('a watch that resumes on other brokers, beside writes and a failover, misses nothing', () =>
   withTable({ partitions: 3 }, async (table, cluster) => {
     await fill(table, 1100)
@@ -168,6 +187,24 @@ test('a watch fails clearly after a purge, and after its table is deleted', () =
     await failing
     await SimTable.create(cluster)
     await expect(open(cursor).next()).rejects.toThrow(/deleted table/)
+  }))
+
+test('a watch fails after a declared loss, because it may hold lost values', () =>
+  withTable({ configs: { 'ack.after': 'memory', 'flush.ms': '60000' } }, async (table, cluster) => {
+    const open = (cursor: string | null) =>
+      table.at().watch(table.call, ALL, cursor)[Symbol.asyncIterator]()
+    await table.put('lost', 'x')
+    const { cursor } = (await open(null).next()).value as WatchStep
+    await cluster.sleep(3000)
+    for (const machine of cluster.machines) machine.kill()
+    await cluster.startAll()
+    await cluster.client.produce(table.topic, ['later'])
+    expect(await table.get('lost')).toBeNull()
+    const resumed = open(cursor)
+    await expect(resumed.next().then(() => resumed.next())).rejects.toThrow(/lost records/)
+    const fresh = open(null)
+    expect(keysOf((await fresh.next()).value as WatchStep)).toEqual(['later'])
+    expect((await fresh.next()).value).toMatchObject({ isCurrent: true })
   }))
 
 test('healthy indexes agree under writes, expiries and uneven compaction', () => {

@@ -3,6 +3,7 @@
 // not to the watchers, so a watcher that does not read holds none of them.
 //
 // The leader refuses an offset below its purge offset, because a deletion may be missing there.
+// No read crosses the offset gap of a restore or a loss, because a watcher may hold lost values.
 import { must } from '../../../base/assert.ts'
 import { concatBytes } from '../../../base/bytes.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
@@ -13,6 +14,7 @@ import * as header from '../../../record/header.ts'
 import type { Table } from '../../../table/entry.ts'
 import { rowBytes } from '../../../table/query/order.ts'
 import { recordsOf, rowOf } from '../../../table/record.ts'
+import { GAP_OFFSETS_MIN } from '../../../tier/bucket/offset-gap.ts'
 import { hasCode } from '../../cluster-log/partition-lookup.ts'
 import { notLeading, openLeader } from '../barrier.ts'
 import { tableOf, type TablesDeps } from '../context.ts'
@@ -166,11 +168,7 @@ export class Feeds {
     const leader = openLeader(replica)
     const checkKept = (): void => {
       if (from >= Math.max(replica.log.purgeOffset.value, replica.log.logStart)) return
-      throw new KafkaError(
-        ErrorCode.OFFSET_OUT_OF_RANGE,
-        'The watch is older than delete.retention.ms and may have missed deletions: ' +
-          'discard its values, and begin again without a cursor',
-      )
+      throw outdated('The watch is older than delete.retention.ms and may have missed deletions')
     }
     checkKept()
     const target = { topicId: table.id, partition }
@@ -180,9 +178,17 @@ export class Feeds {
     // Otherwise the batches may come from another log, which has another purge offset.
     if (openLeader(replica) !== leader) throw notLeading()
     checkKept()
+    // The lost records have had the first offsets of the gap.
+    if (read.nextOffset - from > GAP_OFFSETS_MIN / 2) throw outdated('The table has lost records')
     return { batches, to: read.nextOffset }
   }
 }
+
+const outdated = (why: string): KafkaError =>
+  new KafkaError(
+    ErrorCode.OFFSET_OUT_OF_RANGE,
+    `${why}: discard the values of the watch, and begin again without a cursor`,
+  )
 
 const isPassing = (error: unknown): boolean =>
   error instanceof OperatingError
