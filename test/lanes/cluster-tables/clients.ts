@@ -202,7 +202,8 @@ export class Clients {
     const completedAt = now()
     this.counts[`${kind} ${outcome}`] = (this.counts[`${kind} ${outcome}`] ?? 0) + 1
     // The value of a failed write is in no history, so a later read of it is illegal.
-    if (outcome === 'failed' || (outcome === 'unknown' && kind === 'get')) return outcome
+    if (outcome === 'down' || outcome === 'unavailable') return outcome
+    if (outcome === 'unknown' && kind === 'get') return outcome
     if (outcome === 'unknown') group.unknowns++
     const conditions = this.#valuesAt(ifRevisions)
     // A refusal names the current revision, so it is a read too.

@@ -15,9 +15,9 @@ export interface Request {
   readonly ifRevisions?: Readonly<Record<string, number>>
 }
 
-/** The outcome of a request. After `failed` it has certainly had no effect. */
+/** The outcome of a request. It has had no effect if its broker is `down` or `unavailable`. */
 export interface Answer {
-  readonly outcome: Operation['outcome'] | 'failed'
+  readonly outcome: Operation['outcome'] | 'down' | 'unavailable'
   readonly reads?: Values
   /** The revisions that were read or written, or the one that made a condition fail. */
   readonly revisions?: Readonly<Record<string, number>>
@@ -50,11 +50,10 @@ function encode(request: Request, consistency: string): [path: string, init: Req
 function decode(request: Request, { status, headers }: Response, text: string): Answer {
   const keys = keysOf(request)
   const [key = ''] = keys
-  // A broker that has just started may not know the table.
-  if (status === 503 || (status === 404 && !text.includes('unknown-key')))
-    return { outcome: 'failed' }
+  if (status === 503) return { outcome: 'unavailable' }
   if (status === 504 || (status === 500 && text.includes('halted'))) return { outcome: 'unknown' }
-  if (![200, 404, 412].includes(status)) throw new Error(`A ${request.kind} got ${text}`)
+  const isExpected = status === 200 || status === 412 || text.includes('unknown-key')
+  if (!isExpected) throw new Error(`A ${request.kind} got ${text}`)
   const outcome = status === 412 ? 'refused' : 'ok'
   if (request.kind === 'batch') {
     if (outcome === 'refused') return { outcome }
@@ -81,7 +80,7 @@ export async function send(
     exchange = [response, await response.text()]
   } catch (error) {
     const { syscall } = ((error as Error).cause ?? {}) as { syscall?: string }
-    return { outcome: syscall === 'connect' ? 'failed' : 'unknown' }
+    return { outcome: syscall === 'connect' ? 'down' : 'unknown' }
   }
   return decode(request, ...exchange)
 }
