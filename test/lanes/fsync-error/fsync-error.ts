@@ -2,10 +2,11 @@
 // keep every acknowledged record. It must not retry, because a second fsync succeeds without
 // writing anything.
 //   node test/lanes/fsync-error/fsync-error.ts [--rounds N]
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { until } from '../cluster/brokers.ts'
 import { BrokerProcess, Load, cli, freePort } from '../support/durability.ts'
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } })
@@ -22,16 +23,8 @@ for (let round = 0; round < rounds && broken === 0; round++) {
   const error = round % 2 === 0 ? 'EIO' : 'ENOSPC'
   const when = 60 + round * 37
   const inject = `inject=fdatasync:error=${error}:when=${when}`
-  const options = [
-    '-f',
-    '-qq',
-    '-o',
-    join(directory, 'trace'),
-    '-e',
-    'trace=fdatasync',
-    '-e',
-    inject,
-  ]
+  const trace = join(directory, 'trace')
+  const options = ['-f', '--seccomp-bpf', '-qq', '-o', trace, '-e', 'trace=fdatasync', '-e', inject]
   const failing = new BrokerProcess(data, port, ['strace', ...options])
   const load = new Load('failing')
   try {
@@ -41,6 +34,9 @@ for (let round = 0; round < rounds && broken === 0; round++) {
     await healthy.stop('SIGTERM')
     await failing.start()
     await load.start(failing.bootstrap, 2)
+    await until('the failed sync', () =>
+      readFileSync(trace, 'utf8').includes('(INJECTED)') ? [] : [inject],
+    )
     const code = await failing.ended(STOP_WITHIN_MS)
     if (code === null || code === 0) throw new Error(`After a failed sync: exit ${String(code)}`)
     if (failing.errors.trim() === '') throw new Error('The broker exited without an error message')

@@ -7,4 +7,4 @@ if ! apt_tool strace; then
   echo 'skip  fsync-error: cannot install strace'
   exit 77
 fi
-exec node test/lanes/fsync-error/fsync-error.ts "$@"
+exec node --disable-warning=TimeoutNegativeWarning test/lanes/fsync-error/fsync-error.ts "$@"

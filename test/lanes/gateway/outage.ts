@@ -143,6 +143,7 @@ try {
 
   const names = Array.from({ length: PRODUCERS }, (_, i) => `p${String(i)}`)
   const working = [...names.map(produce), readArchive(), readArchive()]
+  await until('an append', () => Promise.resolve(responses.appended > 0))
   for (let round = 0; round < ROUNDS; round++) {
     await pause(1_500 + Math.random() * 1_500)
     await broker.stop('SIGKILL')

@@ -18,5 +18,6 @@ for file_system in ext4 xfs; do
   # The mounts are private. A namespace of another lane would otherwise keep the file system alive.
   # shellcheck disable=SC2016
   unshare --mount sh -c 'mount --bind "$LANE_BOOT_ID" /proc/sys/kernel/random/boot_id && exec "$@"' - \
-    node test/lanes/powercut/powercut.ts --file-system "$file_system" "$@"
+    node --disable-warning=TimeoutNegativeWarning test/lanes/powercut/powercut.ts \
+    --file-system "$file_system" "$@"
 done

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import kafkajs from 'kafkajs'
 
 const RATE = 500_000
-const WARM_UP_MS = 6000
+const WARM_UP_MS = 5000
 const PERIOD_MS = 30_000
 const TOLERANCE = 0.1
 const VALUE = 'x'.repeat(5000)
@@ -93,6 +93,7 @@ const CLIENTS: Readonly<Record<string, Start>> = {
 await Promise.all(
   Object.entries(CLIENTS).map(async ([name, start]) => {
     const progress = await start(name)
+    while ((await progress()) === 0) await sleep(200)
     await sleep(WARM_UP_MS)
     const before = await progress()
     const startMs = performance.now()

@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { openRedis, type RedisCache } from '../../../adapters/cache/redis.ts'
+import type { LinkPorts } from '../../../adapters/cache/redis-link.ts'
 import { Quotas } from '../../../edge/auth/quota.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import type { SharedBlocks } from '../../../src/ports/shared-cache.ts'
@@ -17,6 +18,12 @@ import { freePort } from '../support/durability.ts'
 import { startRedis, type RedisServer } from './server.ts'
 
 const clock = createClock()
+/** A late reply counts as a miss. These tests are about the replies, so the link waits longer. */
+const patient: LinkPorts['clock'] = {
+  monotonicMs: () => clock.monotonicMs(),
+  turn: (task) => clock.turn(task),
+  after: (ms, task) => clock.after(100 * ms, task),
+}
 let server: RedisServer
 let lines: string[] = []
 const caches: RedisCache[] = []
@@ -33,15 +40,6 @@ afterAll(() => server.stop())
 const log = (level: string, event: string, fields?: object): void =>
   void lines.push(`${level} ${event} ${JSON.stringify(fields)}`)
 
-/** Retries a get, which may time out on a busy machine. */
-async function getWithRetry(blocks: SharedBlocks, key: string): Promise<Uint8Array | null> {
-  for (let i = 0; i < 5; i++) {
-    const found = await blocks.get(key)
-    if (found !== null) return found
-  }
-  return null
-}
-
 /** Resolves once all earlier puts are stored in Redis. */
 async function settled(blocks: SharedBlocks): Promise<void> {
   await until(
@@ -54,7 +52,7 @@ async function settled(blocks: SharedBlocks): Promise<void> {
 }
 
 async function open(url = `redis://127.0.0.1:${server.port}`): Promise<RedisCache> {
-  const cache = openRedis(url, { clock, log })
+  const cache = openRedis(url, { clock: patient, log })
   caches.push(cache)
   await settled(cache.blocks)
   return cache
@@ -63,7 +61,7 @@ async function open(url = `redis://127.0.0.1:${server.port}`): Promise<RedisCach
 keptBlocksContract('Redis', async () => {
   const { blocks } = await open()
   return {
-    cache: { get: (key) => getWithRetry(blocks, key), put: blocks.put },
+    cache: blocks,
     run: (promise) => promise,
     idle: () => settled(blocks),
     close: () => Promise.resolve(),
@@ -113,10 +111,10 @@ it('quotas are shared by gateways and separate per realm', async () => {
 
 it('quotas refill, and a large request delays later ones', async () => {
   const quotas = await quotasOf('a')
-  await quotas.spend('ada', 2_300)
+  await quotas.spend('ada', 2_999)
   const refused = { problem: { status: 429, headers: { 'retry-after': '1' } } }
   await expect(quotas.spend('ada', 1)).rejects.toMatchObject(refused)
-  await pause(350)
+  await pause(1_050)
   await quotas.spend('ada', 1)
   expect(Number(server.cli('ttl', 'stratalog:quota:a|ada'))).toBeLessThanOrEqual(4)
 })
@@ -129,7 +127,7 @@ it('a full Redis still serves reads, and rejected writes are logged once', async
   for (let i = 1; i < 9; i++) blocks.put(`k#${i}`, blockOf(i))
   const shared = quotas('a')
   for (let i = 0; i < 9; i++) expect(await shared.spend('ada', 1, LIMITS)).toBe(null)
-  expect(same(await getWithRetry(blocks, 'k#0'), blockOf(1))).toBe(true)
+  expect(same(await blocks.get('k#0'), blockOf(1))).toBe(true)
   expect(await blocks.get('k#1')).toBe(null)
   server.cli('config', 'set', 'maxmemory', '0')
   expect(lines.filter((line) => line.includes('"use":"blocks"'))).toEqual([
@@ -173,7 +171,7 @@ it('rediss: and passwords work, and a wrong password or certificate fails', asyn
     const { blocks } = await open(url)
     blocks.put('k#0', blockOf(1))
     await settled(blocks)
-    expect(same(await getWithRetry(blocks, 'k#0'), blockOf(1))).toBe(true)
+    expect(same(await blocks.get('k#0'), blockOf(1))).toBe(true)
     lines = []
     caches.push(openRedis(url.replace('2%2F', '1'), { clock, log }))
     await until(
