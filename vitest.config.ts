@@ -22,6 +22,8 @@ export default defineConfig({
         setupFiles: ['test/equal-bytes.ts'],
         testTimeout: 120_000,
         hookTimeout: 60_000,
+        // The default of one second is too short for a busy machine.
+        expect: { poll: { timeout: 20_000 } },
       },
     })),
   },

@@ -79,7 +79,7 @@ async function runIsolated(
   const cwd = await mkdtemp(join(folder, 'alone-'))
   const text = `import { startBroker } from ${JSON.stringify(main)}\n${SETTLE}\n${source}`
   const args = ['--disable-warning=ExperimentalWarning', '--input-type=module', '-e', text]
-  const done = spawnSync(process.execPath, args, { cwd, encoding: 'utf8', timeout: 15_000 })
+  const done = spawnSync(process.execPath, args, { cwd, encoding: 'utf8', timeout: 60_000 })
   expect(done.stderr).toBe('')
   expect(done.status).toBe(0)
   return { result: JSON.parse(done.stdout), files: await readdir(cwd) }

@@ -8,7 +8,7 @@ const PROCESSES =
 /** Changes state that other files in the same process would see. */
 const GLOBAL_MOCKS = /\bvi\.(mock|stub|useFake|spyOn)|process\.env\[.*\] = /
 /** Measures time, which the garbage of other files would distort. */
-const MEASURES = /performance\.now|cpuUsage/
+const MEASURES = /performance\.now|[cC]puUsage/
 /** Measures the memory of its own process, and so needs the default garbage collector. */
 const MEMORY = /memoryUsage|resourceUsage|node:v8|WeakRef|FinalizationRegistry/
 const SIMULATION = /\bSimCluster\b/

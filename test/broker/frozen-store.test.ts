@@ -42,8 +42,9 @@ describe('while the store is frozen', () => {
     const stop = new AbortController()
     const { host, port } = cold.broker.address
     const words = ['consume', 'orders', '--bootstrap', `${host}:${port}`]
-    setTimeout(() => stop.abort(), 6_000)
-    const { err } = await runCli(words, { stopped: stop.signal })
+    // A repeated notice would come within this time.
+    const onErr = (): void => void setTimeout(() => stop.abort(), 5_000)
+    const { err } = await runCli(words, { stopped: stop.signal, onErr })
     expect(err).toBe(
       'waiting for the object store: it has orders-0 from offset 0 on, the broker has not\n',
     )

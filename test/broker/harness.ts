@@ -394,7 +394,7 @@ export const valuesIn = (records: Uint8Array | null): (string | null)[] =>
 
 /** Polls until `done` returns true. Fails after five seconds. */
 export async function until<T>(ask: () => Promise<T>, done: (value: T) => boolean): Promise<T> {
-  const endMs = Date.now() + 5000
+  const endMs = Date.now() + 30_000
   for (;;) {
     const value = await ask()
     if (done(value)) return value

@@ -20,6 +20,8 @@ export interface RunOptions {
   readonly isTerminal?: boolean
   /** Called with each write to standard output. */
   readonly onOut?: (text: string) => void
+  /** Called with each write to standard error. */
+  readonly onErr?: (text: string) => void
 }
 
 export async function runCli(argv: readonly string[], options: RunOptions = {}): Promise<Outcome> {
@@ -27,7 +29,7 @@ export async function runCli(argv: readonly string[], options: RunOptions = {}):
   const err: Uint8Array[] = []
   const io: Io = {
     out: memorySink(out, options.onOut),
-    err: { ...memorySink(err), isTerminal: options.isTerminal === true },
+    err: { ...memorySink(err, options.onErr), isTerminal: options.isTerminal === true },
     input: chunksOf(options.input ?? []),
     stopped: options.stopped ?? new AbortController().signal,
   }

@@ -1,6 +1,7 @@
 // Tests table layout and the display width of Unicode text.
 import { describe, expect, test } from 'vitest'
 import { tableLines, widthOf } from '../../src/cli/table.ts'
+import { cpuNow } from '../cpu-time.ts'
 
 const columns = [
   { title: 'NAME', align: 'left' },
@@ -41,9 +42,9 @@ describe('tableLines()', () => {
       Array.from({ length: count }, (_, i) => [`topic-${i}`, String(i), 'é日本'])
     const time = (count: number): number => {
       const input = rows(count)
-      const startMs = performance.now()
+      const startMs = cpuNow()
       expect(tableLines(columns, input)).toHaveLength(count + 1)
-      return performance.now() - startMs
+      return cpuNow() - startMs
     }
     time(1000)
     expect(time(50_000)).toBeLessThan(2000)

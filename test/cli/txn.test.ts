@@ -106,8 +106,10 @@ test('an operator finds the producer that blocks a reader, and aborts it', async
     { partition: 1, from: 0, id: 'stuck', state: 'Ongoing' },
   ])
   expect(await rows('txn list --hanging')).toEqual([])
+  const stop = new AbortController()
   const { out, err } = await cli('consume orders --isolation committed', {
-    stopped: AbortSignal.timeout(3000),
+    stopped: stop.signal,
+    onErr: () => stop.abort(),
   })
   expect(out).toBe('')
   expect(err).toContain("an open transaction in orders-0; see 'stratalog txn list --topic orders'")

@@ -4,6 +4,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { ConfigOperation } from '../../src/cluster/decide/configs.ts'
 import type { NewTopic } from '../../src/cluster/decide/topics.ts'
 import { PARTITIONS_PER_REQUEST_MAX } from '../../src/cluster/decide/topics.ts'
+import { cpuNow } from '../cpu-time.ts'
 import { start, topic, uuid } from './support.ts'
 
 const create = async (changes: Partial<NewTopic>, name = 't', brokers = 1) => {
@@ -306,7 +307,7 @@ describe('decisions on hostile requests', () => {
   it('take linear time in the number of names', async () => {
     const { controller } = start()
     const names = Array.from({ length: 100_000 }, (_, i) => `n.${i}`)
-    const began = performance.now()
+    const began = cpuNow()
     const made = await controller.createTopics(
       names.map((name) => topic(name, { partitions: 1 })),
       true,
@@ -321,6 +322,6 @@ describe('decisions on hostile requests', () => {
     const changes = names.map((resourceName) => ({ resourceType: 2, resourceName, replace: [] }))
     await controller.alterConfigs(changes, true)
     // A quadratic check would need 10^10 comparisons and take at least a minute.
-    expect(performance.now() - began).toBeLessThan(5000)
+    expect(cpuNow() - began).toBeLessThan(5000)
   })
 })

@@ -6,6 +6,7 @@ import { createTopics } from '../../src/cluster/decide/topics.ts'
 import { applyEntry } from '../../src/cluster/image-apply.ts'
 import type { ClusterImage } from '../../src/cluster/image.ts'
 import type { MetadataRecord } from '../../src/cluster/records.ts'
+import { cpuNow } from '../cpu-time.ts'
 import { cluster, decided, fold, testPolicy, uuid } from './support.ts'
 
 const shared = testPolicy()
@@ -61,7 +62,7 @@ describe('applyEntry()', () => {
   })
 
   it('applies ten thousand partitions and as many single changes in little time', () => {
-    const began = performance.now()
+    const began = cpuNow()
     let image = withTopic(cluster(1), 'big', 10_000)
     const topicId = image.topicByName('big')?.id ?? ''
     for (let index = 0; index < 10_000; index++) {
@@ -76,7 +77,7 @@ describe('applyEntry()', () => {
       image = fold(image, [[{ kind: 'openEpoch', topicId, index, ...change }]])
     }
     // Copying 10,000 partitions for each change would take minutes.
-    expect(performance.now() - began).toBeLessThan(5000)
+    expect(cpuNow() - began).toBeLessThan(5000)
     expect(image.partition(topicId, 9999)?.leaderEpoch).toBe(1)
   })
 

@@ -2,6 +2,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { PersistentMap } from '../../src/cluster/persistent-map.ts'
+import { cpuNow } from '../cpu-time.ts'
 
 type Step =
   | { readonly op: 'set'; readonly key: string; readonly value: number }
@@ -70,14 +71,14 @@ describe('PersistentMap', () => {
     const size = 200_000
     for (let i = 0; i < size; i++) draft.set(i, i)
     let map = draft.freeze()
-    const began = performance.now()
+    const began = cpuNow()
     for (let i = 0; i < 1000; i++) {
       const next = map.draft()
       next.set(i, -1)
       map = next.freeze()
     }
     // A thousand copies of 200,000 entries take tens of seconds.
-    expect(performance.now() - began).toBeLessThan(2000)
+    expect(cpuNow() - began).toBeLessThan(2000)
     expect(map.get(999)).toBe(-1)
     expect(map.get(size - 1)).toBe(size - 1)
   })

@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { CODECS, type Codec, type Compression } from '../../src/ports/compression.ts'
+import { cpuNow } from '../cpu-time.ts'
 
 const text = new TextEncoder()
 const hex = (digits: string): Uint8Array =>
@@ -162,11 +163,11 @@ export function compressionContract(name: string, make: () => Compression): void
       test('rejects a 64 MiB bomb quickly without allocating it', () => {
         const bomb = compression.compress(codec, new Uint8Array(64 * 1024 * 1024))
         const before = process.memoryUsage()
-        const start = performance.now()
+        const start = cpuNow()
         for (let i = 0; i < 20; i++) {
           expect(isFormatError(() => compression.decompress(codec, bomb, 1024 * 1024))).toBe(true)
         }
-        expect((performance.now() - start) / 20).toBeLessThan(100)
+        expect((cpuNow() - start) / 20).toBeLessThan(100)
         const after = process.memoryUsage()
         expect(after.arrayBuffers - before.arrayBuffers).toBeLessThan(48 * 1024 * 1024)
       })

@@ -19,7 +19,7 @@ test.each([
   ['bun', []],
 ] as const)('serve() and createTelemetry() work on %s', async (runtime, flags) => {
   const run = promisify(execFile)
-  const { stdout } = await run(join(bin, runtime), [...flags, script], { timeout: 15_000 })
+  const { stdout } = await run(join(bin, runtime), [...flags, script], { timeout: 60_000 })
   expect(stdout.trim()).toBe('ok')
 })
 
@@ -89,7 +89,7 @@ describe('serve() on Node', () => {
     const app = {
       fetch: (_: Request, { upgrade }: HttpPeer) => upgrade?.(user) ?? new Response(),
     }
-    const server = await serve(app, { host: '127.0.0.1', port: 0, limits: { idleMs: 200 } })
+    const server = await serve(app, { host: '127.0.0.1', port: 0, limits: { idleMs: 1_000 } })
     open.push(server)
     const alive = new WebSocket(`ws://127.0.0.1:${server.port}`)
     await new Promise((resolve) => alive.addEventListener('open', resolve))

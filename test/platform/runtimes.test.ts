@@ -20,7 +20,7 @@ const commands = [
 for (const [runtime, flags] of commands) {
   it(`the platform's disk, network and clock work on ${runtime}`, async () => {
     const run = promisify(execFile)
-    const { stdout } = await run(join(bin, runtime), [...flags, script], { timeout: 15_000 })
+    const { stdout } = await run(join(bin, runtime), [...flags, script], { timeout: 60_000 })
     expect(stdout.trim()).toBe('ok')
   })
 

@@ -5,6 +5,7 @@ import type { ProgramTelemetry, TelemetryOptions } from '../../src/platform/tele
 import { SERIES_MAX } from '../../src/platform/metrics/family.ts'
 import { textLine } from '../../src/platform/logger.ts'
 import { telemetryContract } from '../contract/telemetry.ts'
+import { cpuNow } from '../cpu-time.ts'
 import { parseMetrics } from './exposition-parser.ts'
 
 const make = (lines: string[] = [], options: Partial<TelemetryOptions> = {}): ProgramTelemetry =>
@@ -159,11 +160,11 @@ describe('createTelemetry().log()', () => {
   })
 
   test('stays fast on pathological text', () => {
-    const started = performance.now()
+    const started = cpuNow()
     for (const part of ['a.', 'x://', 'sig=', 'bearer ', '-', '\\"', 'password:']) {
       lineOf({ text: part.repeat(100_000) })
     }
-    expect(performance.now() - started).toBeLessThan(2_000)
+    expect(cpuNow() - started).toBeLessThan(2_000)
   })
 
   test('escapes control characters in text format', () => {

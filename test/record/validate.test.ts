@@ -6,6 +6,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { CODECS } from '../../src/ports/compression.ts'
 import { Attribute, Field, HEADER_BYTES } from '../../src/record/header.ts'
 import { BAD_INDEXES_MAX, BatchVerdict, validateBatch } from '../../src/record/validate.ts'
+import { cpuNow } from '../cpu-time.ts'
 import {
   NOW,
   RULES,
@@ -207,10 +208,10 @@ describe('validateBatch() looks at every record [P7]', () => {
   test.each(CODECS.slice(1))('a %s bomb, within the limit and quickly', (codec) => {
     const value = new Uint8Array(32 * 1024 * 1024)
     const bomb = build([{ timestampMs: NOW, key: null, value }], { codec })
-    const start = performance.now()
+    const start = cpuNow()
     const verdict = verdictOf(bomb, { maxBytes: 1 << 26, decompressedMax: 1 << 20 })
     expect(verdict.code).toBe(INVALID_RECORD)
-    expect(performance.now() - start).toBeLessThan(200)
+    expect(cpuNow() - start).toBeLessThan(200)
   })
 
   test('every flipped bit is refused or leaves well-formed records', () => {

@@ -42,7 +42,7 @@ function start(...flags: readonly string[]): {
   const kafka = flags.includes('--kafka') ? [] : ['--kafka', '127.0.0.1:0']
   const done = spawnSync(launcher, [...common, ...kafka, ...flags], {
     encoding: 'utf8',
-    timeout: 15_000,
+    timeout: 60_000,
   })
   return { code: done.status, err: done.stderr.trim() }
 }

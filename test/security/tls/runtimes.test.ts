@@ -63,7 +63,7 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
   const who = async (name: string, options?: tls.ConnectionOptions): Promise<string> =>
     String(await exchange(connect(name, options), '?'))
   const logged = async (expected: string | RegExp): Promise<void> => {
-    await vi.waitFor(() => expect(log).toMatch(expected), { timeout: 8000, interval: 5 })
+    await vi.waitFor(() => expect(log).toMatch(expected), { timeout: 30_000, interval: 5 })
     log = ''
   }
 

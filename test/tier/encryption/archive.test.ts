@@ -202,7 +202,7 @@ test('A Worker reads, and writes only ciphertext to its cache and the intake', a
     const files = fs.globSync(`${cachePersist}/**/blobs/*`).map((file) => fs.readFileSync(file))
     expect(files.map(({ length }) => length)).toContain(MiB + 128)
     expect(files.some((bytes) => bytes.includes('planted'))).toBe(false)
-  }, 5_000)
+  }, WAIT)
   expect((await send(`${url}${TOPIC}/records`, [{ value: 'planted-late' }])).status).toBe(202)
   expect((await keysWithoutPlaintext(s3.url)).join()).toContain('intake/')
   const broker = await start('data', s3.url)

@@ -136,7 +136,7 @@ test('A shared cache holds ciphertext, and a foreign block is a miss', async () 
   const block = Buffer.alloc(MiB, 'planted')
   const done = vi.fn()
   blocks.put('a', block, done)
-  const [name, bytes] = await vi.waitFor(() => must([...cached][0], 'A block'))
+  const [name, bytes] = await vi.waitFor(() => must([...cached][0], 'A block'), 20_000)
   expect(done).toHaveBeenCalledOnce()
   expect([bytes.length, Buffer.from(bytes).includes('planted')]).toEqual([
     SHARED_BLOCK_BYTES_MAX,

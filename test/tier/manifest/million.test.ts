@@ -13,6 +13,7 @@ import type { Page, PageRef } from '../../../src/tier/manifest/page.ts'
 import { locateOffset, locateTime } from '../../../src/tier/read/locate.ts'
 import { crypto } from '../../log/batches.ts'
 import { bare, entryAt } from '../support.ts'
+import { cpuNow } from '../../cpu-time.ts'
 import { Book } from './book.ts'
 
 const OFFSETS = 1_000
@@ -40,13 +41,13 @@ async function history(count: number, template: SegmentEntry): Promise<Measureme
   for (let i = 0; i < count; i += PER_CHANGE) {
     const added = Array.from({ length: PER_CHANGE }, (_, at) => segment(template, i + at))
     const { manifest: last, spills } = book
-    const began = performance.now()
+    const began = cpuNow()
     book.change((now) => withSegments(now, added))
     // The head is largest just before a spill.
     const largest = book.spills > spills ? encodeHead(crypto, last).length : 0
     headBytesMax = Math.max(headBytesMax, largest)
     const quarter = Math.floor((4 * i) / count)
-    quarterMs[quarter] = must(quarterMs[quarter], 'a quarter') + performance.now() - began
+    quarterMs[quarter] = must(quarterMs[quarter], 'a quarter') + cpuNow() - began
   }
   const { manifest } = book
   const memoryMiB = (process.memoryUsage().rss - before) / MiB
@@ -58,18 +59,18 @@ async function history(count: number, template: SegmentEntry): Promise<Measureme
   const prng = new Prng(3)
   const looks = 2_000
   const wanted = Array.from({ length: looks }, () => prng.below(count * OFFSETS))
-  let began = performance.now()
+  let began = cpuNow()
   for (const at of wanted) {
     const found = await locateOffset(manifest, offset(at), loadPage)
     if (found?.base !== at - (at % OFFSETS)) expect.unreachable(`offset ${at}`)
   }
-  const byOffsetMs = (performance.now() - began) / looks
-  began = performance.now()
+  const byOffsetMs = (cpuNow() - began) / looks
+  began = cpuNow()
   for (const at of wanted) {
     const found = await locateTime(manifest, FIRST_MS + at, offset(0), loadPage)
     if (found?.base !== at - (at % OFFSETS)) expect.unreachable(`time ${at}`)
   }
-  const byTimeMs = (performance.now() - began) / looks
+  const byTimeMs = (cpuNow() - began) / looks
   const pagesBytes = manifest.pages.reduce((sum, { pageBytes }) => sum + pageBytes, 0)
   const measured = {
     segments: count,
