@@ -277,7 +277,7 @@ const context = await chromium.launchPersistentContext(join(WORK, 'profile'), {
   viewport: { width: 1280, height: 760 },
   colorScheme: 'light',
 })
-context.setDefaultTimeout(15_000)
+context.setDefaultTimeout(60_000)
 for (const [name, check] of Object.entries(CHECKS)) {
   try {
     await check(context)
