@@ -3,11 +3,12 @@
 // so any instance can serve any request. All I/O goes through ports, which the entry points supply.
 import { Hono } from 'hono'
 import { cors } from 'hono/cors'
+import type { DirectRouter } from '../src/ports/web-socket.ts'
 import { keepPrivate } from './auth/guard.ts'
 import { checkOrigin, onlyOwnHosts, ownOrigins } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
 import { ProduceHandler } from './produce/produce.ts'
-import { problemResponse, problemOf } from './problems.ts'
+import { failureResponse, problemResponse } from './problems.ts'
 import { ReadHandler } from './read/read.ts'
 import { checkEscapes } from './query.ts'
 import { mount } from './route.ts'
@@ -26,6 +27,7 @@ import { topicRoutes } from './routes/topics.ts'
 import { transactionRoutes } from './routes/transactions.ts'
 import { STREAM_OPERATIONS } from './streams/description.ts'
 import { streamRoutes } from './streams/routes.ts'
+import { directRouter } from './tables/direct.ts'
 import { isSocketUpgrade } from './tail/socket.ts'
 import { Tail } from './tail/tail.ts'
 import { TopicCache } from './topic-cache.ts'
@@ -53,20 +55,13 @@ const PROBES = [
   ['/readyz', 'ready'],
 ] as const
 
+/** The app, and a shorter way to some of its routes for a broker's server. */
+export type Gateway = Hono & { readonly direct: DirectRouter }
+
 /** Creates the app. Serve it directly or mount it in another Hono app. */
-export function createGateway(deps: GatewayDeps): Hono {
+export function createGateway(deps: GatewayDeps): Gateway {
   const app = new Hono()
-  app.onError((error, context) => {
-    const problem = problemOf(error)
-    if (problem !== null) return problemResponse(context, problem)
-    deps.failed(error, context.req.method, context.req.path)
-    return problemResponse(context, {
-      status: 500,
-      type: 'internal',
-      title: 'The request failed',
-      detail: 'See the gateway log for the cause.',
-    })
-  })
+  app.onError((error, context) => failureResponse(context, error, deps))
   app.notFound((context) =>
     problemResponse(context, {
       status: 404,
@@ -96,6 +91,7 @@ export function createGateway(deps: GatewayDeps): Hono {
   const { relay } = deps
   // If a relayed request finds no broker, read only the archive instead of retrying the brokers.
   const fallbackDeps = relay?.archived ? { ...deps, upstream: relay.archived } : deps
+  const tables = tableRoutes(deps, topics, tail)
   const routes = [
     ...topicRoutes(deps, topics),
     ...produceRoutes(new ProduceHandler(deps, topics)),
@@ -104,7 +100,7 @@ export function createGateway(deps: GatewayDeps): Hono {
     ...groupRoutes(deps),
     ...transactionRoutes(deps, topics),
     ...queueRoutes(deps),
-    ...tableRoutes(deps, topics, tail),
+    ...tables,
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
     ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),
@@ -116,7 +112,7 @@ export function createGateway(deps: GatewayDeps): Hono {
   const operations = [...routes, ...STREAM_OPERATIONS]
   mountOpenapi(app, operations)
   mountPages(app, operations, crypto)
-  return app
+  return Object.assign(app, { direct: directRouter(deps, tables) })
 }
 
 /** Hono's CORS middleware accepts the wildcard only as a string, not in a list. */

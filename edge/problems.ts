@@ -155,3 +155,20 @@ export function problemResponse(context: Context, problem: Problem): Response {
     'content-type': 'application/problem+json',
   })
 }
+
+/** Responds to an exception of a route. One that is no problem is a bug, and is reported. */
+export function failureResponse(
+  context: Context,
+  error: unknown,
+  deps: { failed(error: unknown, method: string, path: string): void },
+): Response {
+  const problem = problemOf(error)
+  if (problem !== null) return problemResponse(context, problem)
+  deps.failed(error, context.req.method, context.req.path)
+  return problemResponse(context, {
+    status: 500,
+    type: 'internal',
+    title: 'The request failed',
+    detail: 'See the gateway log for the cause.',
+  })
+}

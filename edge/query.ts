@@ -63,6 +63,9 @@ export function checkEscapes(url: string): void {
   }
 }
 
+/** Whether each % starts an escape, and the escapes are UTF-8. */
+export const hasValidEscapes = (url: string): boolean => !url.includes('%') || isUtf8(url)
+
 function isUtf8(escapes: string): boolean {
   try {
     // Use the result, or bundlers remove the call as dead code.

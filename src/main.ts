@@ -12,7 +12,7 @@ import { openObjectStore } from '../adapters/object-store/open.ts'
 import { StoreThread } from '../adapters/object-store/threaded/store-thread.ts'
 import type { BrokerGuard } from '../edge/policy/broker-guard.ts'
 import { Archive } from '../edge/bucket/archive.ts'
-import { onlyOwnHosts } from '../edge/auth/origin.ts'
+import { isOwnHost, onlyOwnHosts } from '../edge/auth/origin.ts'
 import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
 import { problemResponse, type Problem } from '../edge/problems.ts'
 import { sweepStreams } from '../edge/streams/routes.ts'
@@ -26,6 +26,7 @@ import { hostPortText, readConfig, resolveSettings } from './broker/start-option
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
 import { haltingClock } from './flow/halting.ts'
+import { ROUTING } from './cluster/gateway-routing.ts'
 import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
 import { Rounds } from './log/retention/rounds.ts'
 import { authenticatesHttp, httpAccess } from './config/security/http.ts'
@@ -62,6 +63,7 @@ import { readClusterKey, readSecretFile } from './platform/process/secret-files.
 import { createTelemetry } from './platform/telemetry.ts'
 import { ThreadPool } from './platform/process/threads.ts'
 import type { Clock } from './ports/clock.ts'
+import type { DirectRouter } from './ports/web-socket.ts'
 import type { BatchRules, BatchVerdict } from './record/validate.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
@@ -173,10 +175,11 @@ async function assemble(
   cleanups.push(reserveDescriptors(descriptors?.reserved ?? 0))
   const guardFor = await loadHttpGuard(settings, ports, telemetry)
   const deps = httpDeps(settings, telemetry)
-  let app = startingApp(deps)
+  let app: ServedApp = startingApp(deps)
   const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
   const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax, connectionsMax, ...tls?.httpLimits }
-  const served = { ...values.httpListen, limits, tls: tls?.http }
+  const direct: DirectRouter = (head) => app.direct?.(head) ?? null
+  const served = { ...values.httpListen, limits, tls: tls?.http, direct }
   const listen = (): Promise<HttpServer> =>
     serve({ fetch: (request, peer) => app.fetch(request, peer) }, served)
   // The broker registers its HTTP port, so a free one must be chosen first. Otherwise a lone broker
@@ -267,6 +270,8 @@ function validationPorts(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]
   return { threads, decompressFast }
 }
 
+type ServedApp = HttpApp & { readonly direct?: DirectRouter }
+
 /** The dependencies of the HTTP app that exist before the broker does. */
 type EarlyHttpDeps = Omit<HttpDeps, 'health'>
 
@@ -337,7 +342,7 @@ function servingApp(
     readonly guard: BrokerGuard | undefined
   },
   cleanups: Cleanup[],
-): HttpApp {
+): ServedApp {
   const { stores, deps, guard } = parts
   const { supervisor } = broker
   const ports = { ...parts.ports, clock: haltingClock(parts.ports.clock, supervisor) }
@@ -372,7 +377,18 @@ function servingApp(
   })
   // The gateway handles all other routes.
   app.notFound((context) => gateway.fetch(context.req.raw, context.env))
-  return app
+  const unlessHalted = (response: Response): Response => {
+    if (supervisor.bug === null) return response
+    throw supervisor.bug
+  }
+  // A direct request skips the middleware of `app`, which must have nothing to do for it.
+  const direct: DirectRouter = (head) => {
+    const { headers } = head
+    const isForeign = deps.before !== undefined && !isOwnHost(headers.get('host'), [])
+    const handler = isForeign || headers.has(ROUTING.route) ? null : gateway.direct(head)
+    return handler && ((body, peer) => handler(body, peer).then(unlessHalted))
+  }
+  return Object.assign(app, { direct })
 }
 
 const withHostName = <T extends HostPort>(address: T): T =>

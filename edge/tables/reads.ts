@@ -10,7 +10,7 @@ import { parseCount, parseLookups, parseQuery } from './json-in.ts'
 import { entriesMember, entryJson, pageJson } from './json-out.ts'
 import { REVISION, keyOf, pagingOf, rangeOf, readOf, tagOf } from './parameters.ts'
 import { CONDITION_FAILED, HEADERS, JSON_HEADERS, NO_KEY } from './responses.ts'
-import { readResponse, resultProblem } from './responses.ts'
+import { readResponse, responseOf, resultProblem } from './responses.ts'
 
 /** Enough for the longest keys of a full request in base64. */
 const KEYS_BYTES_MAX = 6 * 1024 * 1024
@@ -41,9 +41,7 @@ export async function get(services: TableDeps, context: Context): Promise<Respon
   headers['content-type'] = value.contentType ?? BYTES_TYPE
   // A stored page or script must not run with the gateway's origin.
   headers['content-security-policy'] = "default-src 'none'; sandbox"
-  headers['x-content-type-options'] = 'nosniff'
-  // The cast is safe because values are never backed by a SharedArrayBuffer.
-  return new Response(value.bytes as Uint8Array<ArrayBuffer>, { headers })
+  return responseOf(value.bytes, headers)
 }
 
 const contextOf = ({ context }: Entry): Record<string, string> =>

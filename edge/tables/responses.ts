@@ -3,6 +3,7 @@
 import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import { PARTS, type ResponseParts } from '../../src/ports/web-socket.ts'
 import { callerOf } from '../auth/guard.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import { ProblemError, badRequest, problemOf, type Problem } from '../problems.ts'
@@ -11,6 +12,7 @@ import { TABLE_HEADER } from './forward.ts'
 /** The headers of every response. */
 export const HEADERS: Readonly<Record<string, string>> = {
   'cache-control': 'no-store',
+  'x-content-type-options': 'nosniff',
   [TABLE_HEADER]: '1',
 }
 
@@ -22,15 +24,30 @@ export const JSON_HEADERS: Readonly<Record<string, string>> = {
 
 const encoder = new TextEncoder()
 
+/** Creates a response that a broker can send without a stream. */
+export function responseOf(
+  body: ResponseParts['body'],
+  headers: ResponseParts['headers'],
+  status = 200,
+): Response {
+  // The cast is safe because values are never backed by a SharedArrayBuffer.
+  const response: Response & { [PARTS]?: ResponseParts } = new Response(
+    body as string | Uint8Array<ArrayBuffer>,
+    { status, headers },
+  )
+  response[PARTS] = { status, headers, body }
+  return response
+}
+
 /** Confirms the reader's access, charges its quota and responds with JSON. */
 export async function readResponse(
   context: Context,
   json: string,
-  init: ResponseInit = { headers: JSON_HEADERS },
+  { headers, status }: Omit<ResponseParts, 'body'> = { headers: JSON_HEADERS, status: 200 },
 ): Promise<Response> {
   const body = encoder.encode(json)
   await callerOf(context)?.respond(body.length)
-  return new Response(body, init)
+  return responseOf(body, headers, status)
 }
 
 /** Serializes a problem that is an ordinary result, without the cost of an exception. */
@@ -39,10 +56,8 @@ export function resultProblem(
   members = '',
 ): Response {
   const json = JSON.stringify({ type: `urn:stratalog:problem:${type}`, title, status, detail })
-  return new Response(members === '' ? json : `${json.slice(0, -1)},${members}}`, {
-    status,
-    headers: { ...HEADERS, ...headers, 'content-type': 'application/problem+json' },
-  })
+  const all = { ...HEADERS, ...headers, 'content-type': 'application/problem+json' }
+  return responseOf(members === '' ? json : `${json.slice(0, -1)},${members}}`, all, status)
 }
 
 /** The problem of a key that does not exist. */

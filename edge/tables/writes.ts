@@ -10,7 +10,7 @@ import { forwardWrite, type TableDeps } from './forward.ts'
 import { writeOrStore } from './intake.ts'
 import { checkedType, parseChanges } from './json-in.ts'
 import { TTL, checkedStep, conditionOf, keyOf, tableOf } from './parameters.ts'
-import { CONDITION_FAILED, JSON_HEADERS, resultProblem } from './responses.ts'
+import { CONDITION_FAILED, JSON_HEADERS, responseOf, resultProblem } from './responses.ts'
 
 type Result = Written['results'][number]
 
@@ -57,7 +57,7 @@ async function change(
   const result = results[0] as Result
   const etag = result.revision === ABSENT ? {} : { etag: `"${result.revision}"` }
   if (!isApplied) return resultProblem({ ...CONDITION_FAILED, headers: etag }, resultJson(result))
-  return new Response(`{${resultJson(result)}}`, { headers: { ...JSON_HEADERS, ...etag } })
+  return responseOf(`{${resultJson(result)}}`, { ...JSON_HEADERS, ...etag })
 }
 
 /** Handles `PUT …/keys/{key}`. */
@@ -90,5 +90,5 @@ export async function batch(services: TableDeps, context: Context): Promise<Resp
   const { isApplied, results } = written
   const member = `"results":[{${results.map(resultJson).join('},{')}}]`
   if (!isApplied) return resultProblem(CONDITION_FAILED, member)
-  return new Response(`{${member}}`, { headers: JSON_HEADERS })
+  return responseOf(`{${member}}`, JSON_HEADERS)
 }

@@ -8,6 +8,7 @@
 // must do so. On Deno, responding before the request body is read keeps the process alive even
 // after `close`.
 import { assert } from '../base/assert.ts'
+import type { DirectRouter } from '../ports/web-socket.ts'
 import { serveOnBun } from './http/bun.ts'
 import { serveOnDeno } from './http/deno.ts'
 import { guard } from './http/guard.ts'
@@ -27,6 +28,8 @@ export interface HttpServeOptions {
   readonly limits?: Partial<HttpLimits>
   /** Serves HTTPS with these certificates. */
   readonly tls?: TlsEndpoint | undefined
+  /** Serves some requests without `fetch`. Only Node uses it. */
+  readonly direct?: DirectRouter
   /** Releases the app's resources after the server has closed or failed to start. */
   readonly release?: () => Promise<void>
 }
@@ -45,11 +48,12 @@ export async function serve(
   // Only Node enforces the body timeout itself.
   const guarded = guard(app.fetch, limits, RUNTIME !== 'node')
   const start = { node: serveOnNode, deno: serveOnDeno, bun: serveOnBun }[RUNTIME]
+  const direct = RUNTIME === 'node' ? options.direct : undefined
   try {
     const address = { host, port }
     const server = await (tls === undefined
-      ? start(guarded, address, limits)
-      : (await import('./http/https.ts')).serveHttps(guarded, address, limits, tls))
+      ? start(guarded, address, limits, direct)
+      : (await import('./http/https.ts')).serveHttps(guarded, address, limits, tls, direct))
     let closed: Promise<void> | null = null
     return { ...server, close: () => (closed ??= server.close().finally(release)) }
   } catch (error) {

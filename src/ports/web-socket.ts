@@ -53,6 +53,31 @@ export interface ServerHooks {
   readonly readLargeBody?: ((length: number) => Promise<Uint8Array>) | undefined
 }
 
+/** The head of a request that the server has read straight from its socket. */
+export interface DirectHead {
+  readonly method: string
+  /** The path and query. It has no dot segments. */
+  readonly target: string
+  /** By lower-case name. */
+  readonly headers: ReadonlyMap<string, string>
+}
+
+/** Serves such a request, without a stream. A rejection closes the connection. */
+export type DirectHandler = (body: Uint8Array<ArrayBuffer>, peer: object) => Promise<Response>
+
+/** Returns the handler of a request, or null if the app's `fetch` must serve it. */
+export type DirectRouter = (head: DirectHead) => DirectHandler | null
+
+/** A whole response in plain values. Header names are in lower case. */
+export interface ResponseParts {
+  readonly status: number
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: Uint8Array | string
+}
+
+/** The key of a Response's ResponseParts. With them, a direct request needs no stream. */
+export const PARTS: unique symbol = Symbol('parts')
+
 /** The maximum size of a client message. The runtime closes a connection that exceeds it. */
 export const SOCKET_MESSAGE_BYTES_MAX = 1_024
 

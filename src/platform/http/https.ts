@@ -2,6 +2,7 @@
 // neither replace a certificate nor report a client's, so they serve only plain HTTP.
 import type { Socket } from 'node:net'
 import type { Address } from '../../ports/network.ts'
+import type { DirectRouter } from '../../ports/web-socket.ts'
 import { RUNTIME } from '../process/runtime.ts'
 import { listenTls } from '../tls/acceptor.ts'
 import type { TlsEndpoint } from '../tls/certificates.ts'
@@ -19,9 +20,10 @@ export async function serveHttps(
   address: Address,
   limits: HttpLimits,
   endpoint: TlsEndpoint,
+  route?: DirectRouter,
 ): Promise<HttpServer> {
   const certificates = new WeakMap<Socket, Uint8Array | undefined>()
-  const http = createNodeServer(fetch, limits, (socket) => certificates.get(socket))
+  const http = createNodeServer(fetch, limits, route, (socket) => certificates.get(socket))
   const listener = await listenTls(address, endpoint, {
     handshakesMax: limits.handshakesMax,
     plaintextAdvice: 'change its URL to https://',

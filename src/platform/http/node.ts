@@ -5,11 +5,12 @@ import { createServer } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Address } from '../../ports/network.ts'
-import type { SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
+import type { DirectRouter, SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import { RUNTIME } from '../process/runtime.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
 import { readNodeBody } from './node-body.ts'
+import { DirectConnections, type DirectOptions } from './node-direct.ts'
 import { NodeSockets, isWebSocketUpgrade } from './node-sockets.ts'
 import { startStreaming } from './node-streaming.ts'
 
@@ -23,8 +24,9 @@ export async function serveOnNode(
   fetch: Fetch,
   address: Address,
   limits: HttpLimits,
+  route?: DirectRouter,
 ): Promise<HttpServer> {
-  const http = createNodeServer(fetch, limits)
+  const http = createNodeServer(fetch, limits, route)
   return { host: address.host, port: await listen(http.server, address), close: http.close }
 }
 
@@ -39,6 +41,7 @@ export interface NodeServer {
 export function createNodeServer(
   fetch: Fetch,
   limits: HttpLimits,
+  route: DirectRouter | undefined,
   certificateOf?: (socket: Socket) => Uint8Array | undefined,
 ): NodeServer {
   const listener = (hooks: ServerHooks): ReturnType<typeof getRequestListener> =>
@@ -82,14 +85,29 @@ export function createNodeServer(
   })
   server.maxConnections = limits.connectionsMax
   server.timeout = limits.idleMs
+  const direct = route && divert(server, { route, limits, certificateOf })
   const connections = new Set<Socket>()
   server.on('connection', (connection) => {
     connections.add(connection)
     connection.on('close', () => connections.delete(connection))
   })
   let closing: Promise<void> | null = null
-  const end = (): Promise<void> => close(server, connections, sockets, limits)
+  const end = (): Promise<void> => {
+    direct?.close()
+    return close(server, connections, sockets, limits)
+  }
   return { server, connections, close: () => (closing ??= end()) }
+}
+
+/** Takes new connections before the listener of node:http sees them. */
+function divert(server: Server, options: Omit<DirectOptions, 'handOver'>): DirectConnections {
+  const listeners = server.listeners('connection')
+  const handOver = (socket: Socket): void => {
+    for (const listener of listeners) Reflect.apply(listener, server, [socket])
+  }
+  const direct = new DirectConnections({ ...options, handOver })
+  server.removeAllListeners('connection').on('connection', (socket) => direct.accept(socket))
+  return direct
 }
 
 function listen(server: Server, { host, port }: Address): Promise<number> {

@@ -170,24 +170,26 @@ const adopt = (accepted: net.Socket): PreparedSocket => {
 }
 
 /**
- * Enables `onread` on a TLS socket, which saves an allocation for each record. Node offers the
- * option only to TLS clients, so this sets the fields that the option would set.
+ * Enables `onread` on an open socket, which saves an allocation for each read. Node offers the
+ * option only to clients, so this sets the fields that it would set. Returns false if it cannot.
  */
-const adoptTls = (socket: net.Socket): PreparedSocket => {
+export const readInto = (socket: net.Socket, { buffer, callback }: net.OnReadOpts): boolean => {
   const { _handle: handle } = socket as { _handle?: { useUserBuffer?(memory: Uint8Array): void } }
   const symbols = Object.getOwnPropertySymbols(socket)
   const [memory, onBytes, next] = ['kBuffer', 'kBufferCb', 'kBufferGen'].map((name) =>
     symbols.find(({ description }) => description === name),
   )
   const isUnread = RUNTIME === 'node' && socket.readableLength === 0
-  if (!isUnread || handle?.useUserBuffer === undefined || !memory || !onBytes || !next) {
-    return { socket, receiver: null }
-  }
+  if (!isUnread || handle?.useUserBuffer === undefined || !memory || !onBytes || !next) return false
+  const [first, more] = typeof buffer === 'function' ? [buffer(), buffer] : [buffer, null]
+  Object.assign(socket, { [memory]: first, [onBytes]: callback, [next]: more })
+  handle.useUserBuffer(first)
+  return true
+}
+
+const adoptTls = (socket: net.Socket): PreparedSocket => {
   const receiver: Receiver = { connection: null }
-  const { buffer, callback } = onread(receiver)
-  Object.assign(socket, { [memory]: sharedMemory(), [onBytes]: callback, [next]: buffer })
-  handle.useUserBuffer(sharedMemory())
-  return { socket, receiver }
+  return { socket, receiver: readInto(socket, onread(receiver)) ? receiver : null }
 }
 
 class SocketConnection implements Connection {

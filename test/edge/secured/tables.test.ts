@@ -1,5 +1,8 @@
 // Checks the rights, quotas and audit entries of tables on three secured brokers, at a broker and
 // at a gateway.
+import { once } from 'node:events'
+import { Agent, request, type IncomingMessage } from 'node:http'
+import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import { Operation } from '../../../src/security/acl/acl.ts'
@@ -92,4 +95,54 @@ describe.each<[string, string, () => Door]>([
       expect(await status(`GET ${TABLE}/keys/large`)).toBe(expected)
     }
   })
+})
+
+test('a request that skips node:http gets the same response', { timeout: 60_000 }, async () => {
+  const TABLE = '/v1/tables/direct'
+  await statusOf(stage.builtIn(ADMIN, `PUT ${TABLE}`, { partitions: 1, indexes: { n: '$.n' } }))
+  const put = () => statusOf(stage.builtIn(ADMIN, `PUT ${TABLE}/keys/a/%C3%A4+%2525`, { n: 1 }))
+  await expect.poll(put, { timeout: 30_000 }).toBe(200)
+  const send = async (line: string, headers: Record<string, string>, keepAlive: boolean) => {
+    const [method, path, body] = line.split(' ')
+    const agent = new Agent({ keepAlive })
+    const options = { ...stage.broker.http, method, path: `${TABLE}${path}`, headers, agent }
+    const [response] = (await once(request(options).end(body), 'response')) as [IncomingMessage]
+    const { connection, ...rest } = response.headers
+    // An error of the other way is only private.
+    if (connection === undefined) expect(rest['cache-control']).toBe('no-store')
+    const varying = /^(date|keep-alive|cache-control|vary)$/
+    const kept = Object.entries(rest).filter(([name]) => !varying.test(name))
+    const result = [response.statusCode, Object.fromEntries(kept), await text(response)]
+    agent.destroy()
+    return { result, isDirect: connection === undefined }
+  }
+  const KEY = '/keys/a%2F%C3%A4%2B%2525'
+  for (const [status, line, headers] of [
+    [200, `GET ${KEY}`, ADMIN],
+    [304, `GET ${KEY}`, { ...ADMIN, 'If-None-Match': '*' }],
+    [404, 'GET /keys/YQ?encoding=base64url&encoding=utf8', ADMIN],
+    [400, `GET ${KEY}?consistency`, ADMIN],
+    [200, 'GET /keys?prefix=a%2F&to=b+c', ADMIN],
+    [200, `GET /history${KEY.slice(5)}`, ADMIN],
+    [200, 'POST /query {"where":{"n":1}}', ADMIN],
+    [200, 'POST /get {"keys":["a"]}', ADMIN],
+    [412, `PUT ${KEY} x`, { ...ADMIN, 'If-None-Match': '*' }],
+    [415, `PUT ${KEY} x`, { ...ADMIN, 'Content-Encoding': 'br' }],
+    [412, `DELETE ${KEY}`, { ...ADMIN, 'If-Match': '"99"' }],
+    [400, 'POST /batch {', ADMIN],
+    [401, `GET ${KEY}`, {}],
+    [403, `PUT ${KEY} x`, basic('near')],
+  ] as const) {
+    const [direct, other] = [await send(line, headers, true), await send(line, headers, false)]
+    expect([line, direct.isDirect, other.isDirect]).toEqual([line, true, false])
+    expect([line, direct.result[0]]).toEqual([line, status])
+    expect(direct.result).toEqual(other.result)
+  }
+  for (const [line, headers] of [
+    [`GET ${KEY}`, { ...ADMIN, origin: 'https://example.com' }],
+    ['GET /keys/%FF', ADMIN],
+    ['GET /keys/', ADMIN],
+  ] as const) {
+    expect((await send(line, headers, true)).isDirect).toBe(false)
+  }
 })
