@@ -28,6 +28,7 @@ export class Database {
       secondary.replace(before, after)
       inspections.replace(before, after)
     }
+    rows.isObserved = () => rows.state.secondary.length > 0 || inspections.isRunning
     this.reads = {
       status: (): IndexStatus => {
         const { applied, keys, historyFrom } = rows.state

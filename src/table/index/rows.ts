@@ -35,6 +35,10 @@ const INSERT =
   'INSERT OR FAIL INTO rows (revision, due_ms, deleted_ms, body, key) VALUES (?, ?, ?, ?, ?)'
 const UPDATE =
   'UPDATE OR FAIL rows SET revision = ?, due_ms = ?, deleted_ms = ?, body = ? WHERE key = ?'
+const INSERT_NEW = 'INSERT OR IGNORE INTO rows (revision, due_ms, body, key) VALUES (?, ?, ?, ?)'
+const REPLACE_VALUE =
+  'UPDATE OR FAIL rows SET revision = ?, due_ms = ?, body = ? ' +
+  'WHERE key = ? AND revision < ? AND deleted_ms IS NULL AND body IS NOT NULL'
 const NEXT = `SELECT key, ${BODY} FROM rows WHERE key >= ? ORDER BY key LIMIT 1`
 const PREVIOUS = `SELECT key, ${BODY} FROM rows WHERE key < ? ORDER BY key DESC LIMIT 1`
 const OLDEST =
@@ -69,6 +73,8 @@ export class RowStore {
   readonly state: State
   /** Called when the newest row of a key changes. Both rows are borrowed, and may be deletions. */
   onReplaced: (before: Row | null, after: Row | null) => void = () => undefined
+  /** Whether `onReplaced` must also hear of a value that replaces another. */
+  isObserved: () => boolean = () => true
   /** Counts the written rows, so that the owner can limit a transaction. */
   written = 0
   /** The offset of the record or marker that `apply` is at. */
@@ -76,6 +82,8 @@ export class RowStore {
   readonly #tools: RecordTools
   readonly #checksum: Checksum
   #hasPending: boolean
+  /** Whether the last key was new. */
+  #expectsNew = true
 
   constructor(sql: Sql, tools: RecordTools) {
     this.sql = sql
@@ -126,8 +134,10 @@ export class RowStore {
 
   #put(row: Row): void {
     const { sql, state } = this
-    const before = this.row(row.key)
     this.written++
+    if (row.value !== null && !isLarge(row) && this.#putUnread(row)) return
+    const before = this.row(row.key)
+    this.#expectsNew = before === null
     // A transaction commits after a later record has replaced its row.
     if (before !== null && before.revision > row.revision) return this.#keep(row, before)
     if (before !== null) {
@@ -148,6 +158,24 @@ export class RowStore {
       row.key,
     )
     this.onReplaced(before, row)
+  }
+
+  /** Stores a small value with one statement. Returns false if the old row must be read first. */
+  #putUnread(row: Row): boolean {
+    const { sql, state } = this
+    const { key, revision } = row
+    if (!this.#expectsNew && (state.settings.historyMs > 0 || this.isObserved())) return false
+    const dueMs = expiryOf(row, state.settings.ttlMs)
+    const body = encodeBody(row, this.#checksum)
+    if (this.#expectsNew) {
+      if (sql.run(INSERT_NEW, revision, dueMs, body, key) === 0) return false
+      state.keys++
+      this.onReplaced(null, row)
+    } else {
+      if (sql.run(REPLACE_VALUE, revision, dueMs, body, key, revision) === 0) return false
+      this.#dropped(revision)
+    }
+    return true
   }
 
   #keep(row: Row, successor: Row): void {

@@ -58,8 +58,12 @@ export class Inspections {
 
   /** Follows a change of a key's newest row. */
   replace(before: Row | null, after: Row | null): void {
-    if (this.#running.size === 0) return
+    if (!this.isRunning) return
     for (const inspection of this.#running.values()) inspection.replace(before, after)
+  }
+
+  get isRunning(): boolean {
+    return this.#running.size > 0
   }
 }
 
