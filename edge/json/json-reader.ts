@@ -101,7 +101,7 @@ export class JsonReader {
 
   /** Reads a string. */
   string(): string {
-    return utf8.decode(this.stringBytes())
+    return textOf(this.stringBytes())
   }
 
   /** Reads a string as UTF-8. Returns a borrowed view of the body if it has no escapes. */
@@ -119,7 +119,7 @@ export class JsonReader {
   /** Reads a number, rounded to double precision. */
   number(): number {
     if (this.kind() !== 'number') throw this.problem('A number is expected')
-    return Number(ascii.decode(this.raw()))
+    return Number(textOf(this.raw()))
   }
 
   /** Reads the next value and returns its source text as a borrowed view. */
@@ -204,7 +204,7 @@ export class JsonReader {
     let at = from
     // Numbers are short, so scan the whole token and validate it in one step.
     while (at < this.#end && isNumberByte(bytes[at] as number)) at++
-    const text = ascii.decode(bytes.subarray(from, at))
+    const text = textOf(bytes.subarray(from, at))
     if (!NUMBER.test(text)) throw this.problem('A number is malformed')
     this.#at = at
   }
@@ -216,6 +216,18 @@ export class JsonReader {
     }
     this.#at += word.length
   }
+}
+
+/** Decodes UTF-8. For a short name or number, a loop is faster than the call of a decoder. */
+function textOf(bytes: Uint8Array): string {
+  if (bytes.length > 12) return utf8.decode(bytes)
+  let text = ''
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at] as number
+    if (byte >= 0x80) return utf8.decode(bytes)
+    text += String.fromCharCode(byte)
+  }
+  return text
 }
 
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/

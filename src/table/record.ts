@@ -32,6 +32,9 @@ const CONTENT_TYPE = encoder.encode('content-type')
 const EXPIRES = encoder.encode('stratalog-expires')
 const CAUSAL = encoder.encode('stratalog-causal')
 
+/** Most records have the media type of the one before them, and converting it is slow. */
+let lastType = { text: '', bytes: new Uint8Array(0) }
+
 /** A row before it has an offset. */
 export type NewRow = Omit<Row, 'revision'>
 
@@ -55,7 +58,7 @@ export function expiryOf(row: NewRow, ttlMs: number): number | null {
 export function recordOf(row: NewRow): NewRecord {
   const { key, value, timestampMs, contentType, expiresMs, causal } = row
   const headers: RecordHeader[] = []
-  if (contentType !== null) headers.push({ key: CONTENT_TYPE, value: encoder.encode(contentType) })
+  if (contentType !== null) headers.push({ key: CONTENT_TYPE, value: typeBytes(contentType) })
   if (expiresMs !== null) {
     const text = expiresMs === NEVER ? 'never' : String(expiresMs)
     headers.push({ key: EXPIRES, value: encoder.encode(text) })
@@ -112,8 +115,19 @@ export function headersFault(headers: readonly RecordHeader[]): string | null {
 /** Omits a media type that an HTTP header cannot carry. */
 function mediaTypeOf(bytes: Uint8Array | null): string | null {
   if (bytes === null || bytes.length > CONTENT_TYPE_BYTES_MAX) return null
+  if (bytes.length > 0 && equalBytes(bytes, lastType.bytes)) return lastType.text
   const text = keyId(bytes)
-  return contentTypeFault(text) === null ? text : null
+  if (contentTypeFault(text) !== null) return null
+  typeBytes(text)
+  return text
+}
+
+/** Encodes a media type. The result is shared, and must not be changed. */
+function typeBytes(text: string): Uint8Array {
+  if (text === lastType.text) return lastType.bytes
+  const bytes = encoder.encode(text)
+  if (contentTypeFault(text) === null) lastType = { text, bytes }
+  return bytes
 }
 
 function timeOf(bytes: Uint8Array | null): number | null {
