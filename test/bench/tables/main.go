@@ -1,8 +1,10 @@
 // The load generator of the table rows. Each client has its own connection to one member, and one
-// request in flight. It prints one line of JSON. An error or a wrong value ends the run.
+// request in flight. It prints one line of JSON. An error or a wrong value ends the run. Each client
+// writes its own keys, and reads its last write back once the clock has stopped.
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -46,9 +48,14 @@ func must[T any](value T, err error) T {
 // Multiplying by an odd number scatters the keys and keeps them distinct.
 func keyOf(n int) string { return fmt.Sprintf("k%08x", uint32(n)*2654435761) }
 
-// A JSON object, whose field `group` has the same value in one key of 10,000.
+// The start of each value of a key. One key of 10,000 has the same `group`.
+func prefixOf(n int) []byte {
+	return fmt.Appendf(make([]byte, 0, valueBytes), `{"group":%d,"text":"%d-`, n%10_000, n)
+}
+
+// A JSON object that ends with random letters.
 func valueOf(n int) []byte {
-	value := fmt.Appendf(make([]byte, 0, valueBytes), `{"group":%d,"text":"`, n%10_000)
+	value := prefixOf(n)
 	for bits := rand.Uint64(); len(value) < valueBytes-2; bits = bits*6364136223846793005 + 1 {
 		value = append(value, 'a'+byte(bits>>60))
 	}
@@ -57,30 +64,58 @@ func valueOf(n int) []byte {
 
 var filled atomic.Int64
 
+// One client, its keys [from, from+span), and its last write.
+type worker struct {
+	client
+	from, span int
+	names      []string
+	values     [][]byte
+}
+
 // Makes one request and returns the number of its keys, which is 0 at the end of a fill.
-func request(c client) (int, error) {
-	first, count := rand.IntN(*keys), *batch
+func (w *worker) request() (int, error) {
+	from, span, first, count := w.from, w.span, rand.IntN(w.span), *batch
 	switch *mode {
 	case "put":
-		return 1, c.put(keyOf(first), valueOf(first))
+		count = 1
 	case "get":
-		value, err := c.get(keyOf(first))
-		if err == nil && len(value) != valueBytes {
-			err = fmt.Errorf("%s has the value %q", keyOf(first), value)
+		n := rand.IntN(*keys)
+		value, err := w.get(keyOf(n))
+		if err == nil && (len(value) != valueBytes || !bytes.HasPrefix(value, prefixOf(n))) {
+			err = fmt.Errorf("%s has the value %q", keyOf(n), value)
 		}
 		return 1, err
 	case "fill":
-		first = int(filled.Add(int64(count))) - count
+		from, span, first = 0, *keys, int(filled.Add(int64(count)))-count
 		if count = min(count, *keys-first); count <= 0 {
 			return 0, nil
 		}
 	}
-	names, values := make([]string, count), make([][]byte, count)
+	w.names, w.values = make([]string, count), make([][]byte, count)
 	for i := range count {
-		n := (first + i) % *keys
-		names[i], values[i] = keyOf(n), valueOf(n)
+		n := from + (first+i)%span
+		w.names[i], w.values[i] = keyOf(n), valueOf(n)
 	}
-	return count, c.putAll(names, values)
+	if *mode == "put" {
+		return 1, w.put(w.names[0], w.values[0])
+	}
+	return count, w.putAll(w.names, w.values)
+}
+
+// Reads one key of the last write. Only NATS may need another try, because its replicas lag.
+func (w *worker) verify() {
+	if len(w.names) == 0 {
+		return
+	}
+	at := rand.IntN(len(w.names))
+	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		value, err := w.get(w.names[at])
+		if err == nil && bytes.Equal(value, w.values[at]) {
+			return
+		} else if *system != "nats" || time.Since(began) > timeout {
+			log.Fatalf("%s has the value %q instead of %q: %v", w.names[at], value, w.values[at], err)
+		}
+	}
 }
 
 func cpuSeconds() float64 {
@@ -92,9 +127,9 @@ func cpuSeconds() float64 {
 func main() {
 	flag.Parse()
 	addresses := strings.Split(*members, ",")
-	all := make([]client, *clients)
+	all, span := make([]*worker, *clients), *keys / *clients
 	for i := range all {
-		all[i] = connect[*system](addresses[i%len(addresses)])
+		all[i] = &worker{client: connect[*system](addresses[i%len(addresses)]), from: i * span, span: span}
 	}
 	var group sync.WaitGroup
 	var operations atomic.Int64
@@ -104,7 +139,7 @@ func main() {
 		group.Go(func() {
 			for *mode == "fill" || time.Since(began).Seconds() < *seconds {
 				sent := time.Now()
-				count := must(request(c))
+				count := must(c.request())
 				if count == 0 {
 					return
 				}
@@ -114,13 +149,16 @@ func main() {
 		})
 	}
 	group.Wait()
-	elapsed := time.Since(began)
+	elapsed, cpu := time.Since(began), cpuSeconds()-cpu
+	for _, c := range all {
+		c.verify()
+	}
 	sorted := slices.Concat(latencies...)
 	slices.Sort(sorted)
 	must(0, json.NewEncoder(os.Stdout).Encode(map[string]any{
 		"operations": operations.Load(),
 		"seconds":    elapsed.Seconds(),
-		"cpuSeconds": cpuSeconds() - cpu,
+		"cpuSeconds": cpu,
 		"p99Us":      sorted[len(sorted)*99/100].Microseconds(),
 	}))
 }
