@@ -216,6 +216,9 @@ function putField(out: Writer, field: Uint8Array | null): void {
 
 function sizeHint(records: readonly NewRecord[]): number {
   let size = 0
-  for (const { key, value } of records) size += 24 + (key?.length ?? 0) + (value?.length ?? 0)
+  for (const { key, value, headers = [] } of records) {
+    size += 24 + (key?.length ?? 0) + (value?.length ?? 0)
+    for (const field of headers) size += 4 + field.key.length + (field.value?.length ?? 0)
+  }
   return size
 }

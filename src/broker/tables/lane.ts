@@ -33,8 +33,8 @@ export const WRITES_MAX = 4096
 const WRITE_BYTES_MAX = 32 * MiB
 /** A group reads at most this many keys, or those of its first write. */
 const GROUP_KEYS_MAX = 1000
-/** Writes wait while the index lacks more offsets than this. */
-export const LAG_MAX = 50_000
+/** Writes wait while the index lacks more offsets than this, because reads wait for it too. */
+export const LAG_MAX = 20_000
 /** The time limit of a commit. */
 const COMMIT_MS = 10_000
 /** An upper bound of a record's lengths, deltas and header names. */

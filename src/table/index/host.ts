@@ -151,6 +151,7 @@ export class IndexHost {
     if (update === null) throw retry('too many calls are waiting')
     if (this.#appliedBytes >= this.#limits.uncommittedBytesMax / 2) this.#limitUncommitted()
     slot.session.change(update.batches.length + 1, ({ rows }) => rows.apply(update))
+    slot.session.own(update.batches)
     this.#appliedBytes += update.batches.length + CHANGE_BYTES
     this.#wrote(slot)
     return update.to.offset

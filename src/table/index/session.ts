@@ -30,6 +30,7 @@ export class Session {
   readonly #name: string
   #database: Database | null = null
   #changes: Change[] = []
+  #buffers: ArrayBuffer[] = []
   #isDirty = false
   #hasWal = false
   /** Set from a failed commit until the next one succeeds. */
@@ -92,6 +93,11 @@ export class Session {
     this.uncommittedBytes += bytes + CHANGE_BYTES
   }
 
+  /** Takes the batches of a change, and frees them once it cannot be repeated. */
+  own({ buffer }: Uint8Array): void {
+    this.#buffers.push(buffer as ArrayBuffer)
+  }
+
   commit(): void {
     if (!this.#isDirty) return
     this.#mustCommit = true
@@ -134,6 +140,8 @@ export class Session {
 
   #forget(): void {
     this.#changes = []
+    // They have grown old, so the collector would let 64 MiB of them pile up.
+    for (const buffer of this.#buffers.splice(0)) buffer.transfer(0)
     this.uncommittedBytes = 0
     this.#isDirty = this.#mustCommit = false
   }
