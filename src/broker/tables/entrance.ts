@@ -95,8 +95,8 @@ export function tables(deps: TablesDeps): Service & BrokerTables {
       return (service ?? (await load())).drain(topicId, batch) ?? append()
     },
     describe: async (...call) => (service ?? (await load())).describe(...call),
-    get: async (...call) => (service ?? (await load())).get(...call),
-    write: async (...call) => (service ?? (await load())).write(...call),
+    get: (...call) => service?.get(...call) ?? load().then((own) => own.get(...call)),
+    write: (...call) => service?.write(...call) ?? load().then((own) => own.write(...call)),
     history: async (...call) => (service ?? (await load())).history(...call),
     scan: async (...call) => (service ?? (await load())).scan(...call),
     query: async (...call) => (service ?? (await load())).query(...call),

@@ -23,11 +23,16 @@ export const ROW: readonly Field[] = [
 ]
 
 /** Prepares a row for the codec. */
-export const packRow = (row: Row): WireRow => ({ ...row, expiresMs: row.expiresMs ?? UNSET })
+export const packRow = (row: Row): WireRow => withExpiry(row, row.expiresMs ?? UNSET)
 
 /** The inverse of `packRow`. */
-export const unpackRow = (row: WireRow): Row => {
-  return { ...row, expiresMs: row.expiresMs === UNSET ? null : row.expiresMs }
+export const unpackRow = (row: WireRow): Row =>
+  withExpiry(row, row.expiresMs === UNSET ? null : row.expiresMs)
+
+/** A literal is faster than a spread. */
+function withExpiry<T>(row: Row, expiresMs: T): Omit<Row, 'expiresMs'> & { expiresMs: T } {
+  const { key, revision, timestampMs, contentType, causal, value } = row
+  return { key, revision, timestampMs, expiresMs, contentType, causal, value }
 }
 
 /** The approximate size of rows or changes. */

@@ -50,6 +50,8 @@ export interface Proposal<T> {
   readonly isBlind: boolean
   /** The memory that the proposal holds. */
   readonly bytes: number
+  /** The number of writes that it joins, for the metrics. Defaults to 1. */
+  readonly count?: number
   /** Pure, and may run more than once. A thrown KafkaError is a result, like a failed condition. */
   decide(situation: Situation): Decision<T>
   /** Gives the rows a batch of their own, such as that of a transaction. */
@@ -279,7 +281,7 @@ export class Lane {
 
   #commit(leader: Partition, { rows, outcomes }: Group): void {
     if (outcomes.length === 0) return
-    this.#deps.metrics.writes.value += outcomes.length
+    for (const { write } of outcomes) this.#deps.metrics.writes.value += write.proposal.count ?? 1
     const finish = (isSure: boolean): void => {
       const error = isSure ? null : notLeading()
       const unknown = isSure ? null : new OperatingError('fenced', UNKNOWN)

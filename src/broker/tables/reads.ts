@@ -12,9 +12,10 @@ import { partitionOf } from '../../table/record.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { Attempt } from './context.ts'
 import { ROW, bytesOf, packRow, unpackRow, type WireRow } from './fields.ts'
+import { Gathering } from './gathering.ts'
 import type { TableMetrics } from './metrics.ts'
 import type { TableReplica } from './replica.ts'
-import type { Invoke, TableRouter } from './router.ts'
+import type { Destination, Invoke, TableRouter } from './router.ts'
 
 /** The values that one read may return from one partition. */
 const READ_BYTES_MAX = 16 * MiB
@@ -25,8 +26,13 @@ const PAGE_ROWS_MAX = 1000
 const PAGE_BYTES_MAX = 4 * MiB
 const END = Number.MAX_SAFE_INTEGER
 const NO_ROW = packRow({ ...tombstoneOf(new Uint8Array(0), 0), revision: ABSENT })
+/** The revision of a row that a joint get leaves open. */
+const OPEN = -2
+const OPEN_ROW = { ...NO_ROW, revision: OPEN }
 
 interface GetRequest {
+  /** Whether the lookups are current values for several callers. See `Gathering`. */
+  readonly isJoint: boolean
   readonly minRevision: number
   /** `atRevision` is -1 for the current version. */
   readonly lookups: readonly { readonly key: Uint8Array; readonly atRevision: number }[]
@@ -59,6 +65,7 @@ export class Reads {
   readonly #clock: Clock
   readonly #get: Invoke<GetRequest, Found>
   readonly #history: Invoke<HistoryRequest, Found>
+  readonly #gathering: Gathering<Lookup, (Entry | null)[]>
 
   constructor(router: TableRouter, metrics: TableMetrics, clock: Clock) {
     this.#clock = clock
@@ -66,6 +73,7 @@ export class Reads {
       method: 'GetFromTable',
       kind: 'query',
       request: [
+        ['isJoint', 'bool'],
         ['minRevision', 'int64'],
         ['lookups', '[]struct', { fields: LOOKUP }],
       ],
@@ -73,8 +81,14 @@ export class Reads {
       sizes: { request: ({ lookups }) => bytesOf(lookups), response: ({ rows }) => bytesOf(rows) },
       run: (replica, request, attempt) => {
         metrics.reads.value += request.lookups.length
+        if (request.isJoint) return lookUpSettled(replica, request, attempt)
         return this.#lookUp(replica, request, attempt)
       },
+    })
+    this.#gathering = new Gathering(clock, {
+      together: (to, lookups) => this.#getJointly(to, lookups),
+      alone: (to, lookup) => this.#getFrom(to, {}, [lookup]),
+      isWrite: false,
     })
     this.#history = router.define<HistoryRequest, Found>({
       method: 'ReadTableHistory',
@@ -100,28 +114,53 @@ export class Reads {
     })
   }
 
-  /** See `Tables.get`. */
-  async get(table: Table, call: TableCall, lookups: readonly Lookup[]): Promise<(Entry | null)[]> {
+  /** See `Tables.get`. It may throw instead of rejecting. */
+  get(table: Table, call: TableCall, lookups: readonly Lookup[]): Promise<(Entry | null)[]> {
     checkKeys(lookups)
-    const entries = lookups.map((): Entry | null => null)
-    const groups = Map.groupBy(lookups.entries(), ([, { key }]) =>
-      partitionOf(key, table.partitions),
-    )
+    const only = lookups.length === 1 ? lookups[0] : undefined
+    if (only === undefined) return this.#getMany(table, call, lookups)
+    const partition = partitionOf(only.key, table.partitions)
+    const isCurrent = only.atRevision === undefined && only.minRevision === undefined
+    return isCurrent && call.consistency !== 'any' && call.signal === undefined
+      ? this.#gathering.add(table, partition, only)
+      : this.#getFrom({ table, partition }, call, lookups)
+  }
+
+  async #getMany(table: Table, call: TableCall, all: readonly Lookup[]): Promise<(Entry | null)[]> {
+    const entries = all.map((): Entry | null => null)
+    const groups = Map.groupBy(all.entries(), ([, { key }]) => partitionOf(key, table.partitions))
     const read = async ([partition, group]: [number, [number, Lookup][]]): Promise<void> => {
-      let minRevision = -1
-      const wanted = group.map(([, lookup]) => {
-        const atRevision = revisionOf(lookup.atRevision)
-        minRevision = Math.max(minRevision, atRevision, revisionOf(lookup.minRevision))
-        return { key: lookup.key, atRevision }
-      })
-      const { rows } = await this.#get({ table, partition }, { minRevision, lookups: wanted }, call)
-      for (const [at, [place]] of group.entries()) {
-        const row = rows[at] ?? NO_ROW
-        if (row.value !== null) entries[place] = entryOf(unpackRow(row), table)
-      }
+      const lookups = group.map(([, lookup]) => lookup)
+      const found = await this.#getFrom({ table, partition }, call, lookups)
+      for (const [at, [place]] of group.entries()) entries[place] = found[at] ?? null
     }
     await Promise.all(Array.from(groups, read))
     return entries
+  }
+
+  async #getFrom(
+    to: Destination,
+    call: Omit<TableCall, 'table'>,
+    wanted: readonly Lookup[],
+  ): Promise<(Entry | null)[]> {
+    let minRevision = -1
+    const lookups = wanted.map((lookup) => {
+      const atRevision = revisionOf(lookup.atRevision)
+      minRevision = Math.max(minRevision, atRevision, revisionOf(lookup.minRevision))
+      return { key: lookup.key, atRevision }
+    })
+    const { rows } = await this.#get(to, { isJoint: false, minRevision, lookups }, call)
+    return rows.map((row) => liveEntry(row, to.table))
+  }
+
+  async #getJointly(
+    to: Destination,
+    wanted: readonly Lookup[],
+  ): Promise<([Entry | null] | undefined)[]> {
+    const lookups = wanted.map(({ key }) => ({ key, atRevision: -1 }))
+    const request = { isJoint: true, minRevision: -1, lookups }
+    const { rows } = await this.#get(to, request, { isOnce: true })
+    return rows.map((row) => (row.revision === OPEN ? undefined : [liveEntry(row, to.table)]))
   }
 
   /** See `Tables.history`. The cursor is the last revision of the previous page. */
@@ -185,6 +224,24 @@ export class Reads {
     throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text)
   }
 }
+
+/** Leaves the keys open that would need a wait, or would make the response too large. */
+async function lookUpSettled(
+  replica: TableReplica,
+  { lookups }: GetRequest,
+  attempt: Attempt,
+): Promise<Found> {
+  await replica.catchUp(attempt)
+  let bytes = 0
+  const rows = (await replica.settledRows(lookups.map(({ key }) => key))).map((row) => {
+    if (row === undefined || (bytes += row?.value?.length ?? 0) > READ_BYTES_MAX) return OPEN_ROW
+    return row === null ? NO_ROW : packRow(row)
+  })
+  return { rows, hasMore: false }
+}
+
+const liveEntry = (row: WireRow, table: Table): Entry | null =>
+  row.value === null ? null : entryOf(unpackRow(row), table)
 
 function revisionOf(given: number | undefined): number {
   if (given === undefined) return -1

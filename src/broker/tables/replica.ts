@@ -114,6 +114,17 @@ export class TableReplica {
     }
   }
 
+  /** Like `liveRows`, but returns undefined for a key that is locked or has expired. */
+  async settledRows(keys: readonly Uint8Array[]): Promise<(Row | null | undefined)[]> {
+    const found = await this.applier.get(keys)
+    const nowMs = this.#deps.ports.clock.wallMs()
+    return found.map(({ row, lockedBy }) => {
+      if (lockedBy !== -1) return undefined
+      if (row === null || row.value === null) return null
+      return (expiryOf(row, this.table.ttlMs) ?? Infinity) <= nowMs ? undefined : row
+    })
+  }
+
   /**
    * Deletes all expired keys without a lock, on the leader. Returns the time up to which none is
    * left, which a linearizable scan should take as its `nowMs`.

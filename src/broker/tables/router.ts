@@ -44,12 +44,19 @@ export interface TableOperation<Q, R> {
   run(replica: TableReplica, request: Q, attempt: Attempt): Promise<R>
 }
 
+/** One partition of a table. */
+export interface Destination {
+  readonly table: Table
+  readonly partition: number
+}
+
+interface Options extends Pick<TableCall, 'consistency' | 'signal'> {
+  /** Fails with `retry` in place of the last attempt. */
+  readonly isOnce?: boolean
+}
+
 /** Runs an operation. Errors are those of the Tables port. */
-export type Invoke<Q, R> = (
-  to: { readonly table: Table; readonly partition: number },
-  request: Q,
-  call: Pick<TableCall, 'consistency' | 'signal'>,
-) => Promise<R>
+export type Invoke<Q, R> = (to: Destination, request: Q, call: Options) => Promise<R>
 
 interface Item<Q> extends Target {
   readonly isAny: boolean
@@ -97,15 +104,18 @@ export class TableRouter {
     for (const check of [...this.#watchers]) check()
   }
 
+  /** Returns a table by name, if this broker's image has it. */
+  known(name: string): Table | undefined {
+    return this.#replicas.table(this.#deps.member.image().topicByName(name)?.id ?? '')
+  }
+
   /** Returns a table by name. Throws UNKNOWN_TOPIC_OR_PARTITION. */
   async table(name: string): Promise<Table> {
     const { member, log } = this.#deps
-    const find = (): Table | undefined =>
-      this.#replicas.table(member.image().topicByName(name)?.id ?? '')
-    const known = find()
+    const known = this.known(name)
     if (known !== undefined) return known
     await log.fresh.catchUp()
-    const table = find()
+    const table = this.known(name)
     if (table === undefined) throw noTable(member.image().topicByName(name) !== undefined)
     return table
   }
@@ -130,17 +140,17 @@ export class TableRouter {
     )
     this.#deps.member.peers.handle(method, ({ items }) => this.#serve(operation, items))
     const route = { operation, method, outboxes: new Map() }
-    return ({ table, partition }, request, { consistency, signal }) => {
-      const isAny = operation.kind === 'query' && consistency === 'any'
+    return ({ table, partition }, request, call) => {
+      const isAny = operation.kind === 'query' && call.consistency === 'any'
       const first = { topicId: table.id, partition, isAny, isLast: false, request }
-      return this.#invoke<Q, R>(route, first, signal).catch((error: unknown) => {
+      return this.#invoke<Q, R>(route, first, call).catch((error: unknown) => {
         const isBusy = error instanceof OperatingError && error.kind === 'full'
         throw isBusy ? new OperatingError('retry', error.message) : error
       })
     }
   }
 
-  async #invoke<Q, R>(route: Route<Q, R>, item: Item<Q>, signal?: AbortSignal): Promise<R> {
+  async #invoke<Q, R>(route: Route<Q, R>, item: Item<Q>, { signal, isOnce }: Options): Promise<R> {
     const { operation, method } = route
     const { log, member } = this.#deps
     log.waits.check(signal)
@@ -160,6 +170,8 @@ export class TableRouter {
         if (isUnknown && operation.kind !== 'query') unknownOutcome = error
       }
     }
+    if (isOnce === true)
+      throw unknownOutcome ?? new OperatingError('retry', 'The attempt has failed')
     const last = { ...item, isLast: true }
     const { clock } = this.#deps.ports
     const call = { ...(signal && { signal }), deadlineMs: clock.monotonicMs() + CALL_MS }

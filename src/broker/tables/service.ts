@@ -66,16 +66,22 @@ export class TableService implements port.Tables {
     return table
   }
 
+  /** The usual case of `table`, which needs no promise. */
+  #ready(call: port.TableCall): Table | undefined {
+    const table = this.router.known(call.table)
+    return table && this.#statuses.isChecked(table) ? table : undefined
+  }
+
   async describe(call: port.TableCall): Promise<port.TableInfo> {
     return this.#statuses.describe(await this.router.table(call.table), call)
   }
 
   async get(call: port.TableCall, lookups: readonly port.Lookup[]): Promise<(port.Entry | null)[]> {
-    return this.#reads.get(await this.table(call), call, lookups)
+    return await this.#reads.get(this.#ready(call) ?? (await this.table(call)), call, lookups)
   }
 
   async write(call: port.TableCall, changes: readonly port.Change[]): Promise<port.Written> {
-    return this.#writes.write(await this.table(call), call, changes)
+    return await this.#writes.write(this.#ready(call) ?? (await this.table(call)), call, changes)
   }
 
   /** Merges a put or delete from the intake. Returns null for any other batch. */

@@ -57,6 +57,8 @@ export class Statuses {
   readonly #checks = new WeakMap<TableReplica, Check>()
   /** The descriptions that requests to unchecked tables share. */
   readonly #shared = new Map<string, Promise<TableInfo>>()
+  /** The last image in which each table was found checked. Every request asks. */
+  readonly #checkedIn = new WeakMap<Table, object>()
 
   constructor(deps: TablesDeps, router: TableRouter) {
     this.#deps = deps
@@ -76,8 +78,12 @@ export class Statuses {
   }
 
   /** Whether a table may serve. */
-  isChecked({ id }: Table): boolean {
-    return this.#deps.member.image().property(uncheckedMark(id)) === undefined
+  isChecked(table: Table): boolean {
+    const image = this.#deps.member.image()
+    if (this.#checkedIn.get(table) === image) return true
+    if (image.property(uncheckedMark(table.id)) !== undefined) return false
+    this.#checkedIn.set(table, image)
+    return true
   }
 
   /** Resolves if the check of a table has ended well, and else throws the reason. */

@@ -8,11 +8,17 @@ import type { Table } from '../../table/entry.ts'
 import { partitionOf } from '../../table/record.ts'
 import type { TablesDeps } from './context.ts'
 import * as fields from './fields.ts'
-import type { Invoke, TableRouter } from './router.ts'
+import { Gathering } from './gathering.ts'
+import type { Destination, Invoke, TableRouter } from './router.ts'
 import { Batches } from './writers/batches.ts'
 import { OnceWrites } from './writers/once.ts'
 
+/** A larger change goes alone, so that a joint write fits a shared call. */
+const JOINT_BYTES_MAX = 1000
+
 interface WriteRequest {
+  /** Whether the changes are blind, and come from several callers. See `Gathering`. */
+  readonly isJoint: boolean
   readonly changes: readonly fields.WireChange[]
 }
 
@@ -22,6 +28,7 @@ export class Writes {
   readonly #deps: TablesDeps
   readonly #batches: Batches
   readonly #once: OnceWrites
+  readonly #gathering: Gathering<fields.WireChange, Written>
 
   constructor(deps: TablesDeps, router: TableRouter) {
     this.#deps = deps
@@ -30,7 +37,10 @@ export class Writes {
     this.#write = router.define<WriteRequest, Written>({
       method: 'WriteTable',
       kind: 'write',
-      request: [['changes', '[]struct', { fields: fields.CHANGE }]],
+      request: [
+        ['isJoint', 'bool'],
+        ['changes', '[]struct', { fields: fields.CHANGE }],
+      ],
       response: fields.WRITTEN,
       sizes: { request: ({ changes }) => fields.bytesOf(changes), response: fields.writtenBytes },
       run({ lane, table }, request, attempt) {
@@ -40,26 +50,48 @@ export class Writes {
             keys: changes.map(({ key }) => key),
             isBlind: isBlind(changes, table),
             bytes: fields.bytesOf(request.changes),
+            count: request.isJoint ? changes.length : 1,
             decide: (situation) => decide(changes, situation),
           },
-          attempt,
+          request.isJoint ? { ...attempt, deadlineMs: -Infinity } : attempt,
         )
       },
     })
+    this.#gathering = new Gathering(deps.ports.clock, {
+      together: (to, changes) => this.#writeJointly(to, changes),
+      alone: (to, change) => this.#write(to, { isJoint: false, changes: [change] }, {}),
+      isWrite: true,
+    })
   }
 
-  /** See `Tables.write`. */
-  async write(table: Table, call: TableCall, changes: readonly Change[]): Promise<Written> {
+  /** See `Tables.write`. It may throw instead of rejecting. */
+  write(table: Table, call: TableCall, changes: readonly Change[]): Promise<Written> {
     checkChanges(changes, table)
     const [only] = changes
     if (call.requestId !== undefined && changes.length === 1 && only && isUnconditional(only)) {
       const producerId = producerOf(this.#deps.ports.crypto, call.requestId, only)
       return this.#once.write(table, call, only, producerId)
     }
+    if (only && changes.length === 1 && call.signal === undefined && isBlind(changes, table)) {
+      const change = fields.packChange(only)
+      if (fields.bytesOf([change]) <= JOINT_BYTES_MAX) {
+        return this.#gathering.add(table, partitionOf(only.key, table.partitions), change)
+      }
+    }
     const [partition, other] = new Set(changes.map(({ key }) => partitionOf(key, table.partitions)))
-    if (partition === undefined) return { isApplied: true, results: [] }
+    if (partition === undefined) return Promise.resolve({ isApplied: true, results: [] })
     if (other !== undefined) return this.#batches.write(table, call, changes)
-    return this.#write({ table, partition }, { changes: changes.map(fields.packChange) }, call)
+    const request = { isJoint: false, changes: changes.map(fields.packChange) }
+    return this.#write({ table, partition }, request, call)
+  }
+
+  async #writeJointly(to: Destination, changes: readonly fields.WireChange[]): Promise<Written[]> {
+    const { isApplied, results } = await this.#write(
+      to,
+      { isJoint: true, changes },
+      { isOnce: true },
+    )
+    return results.map((result) => ({ isApplied, results: [result] }))
   }
 
   /** Merges a put or delete from the intake. Returns null for a batch of produced records. */

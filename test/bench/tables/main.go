@@ -28,6 +28,7 @@ var (
 	clients = flag.Int("clients", 64, "concurrent clients")
 	keys    = flag.Int("keys", 30_000, "distinct keys")
 	batch   = flag.Int("batch", 100, "keys of one batch")
+	ordered = flag.Bool("ordered", false, "whether the keys ascend, which makes a fill faster")
 	seconds = flag.Float64("seconds", 5, "the time in which clients start requests")
 )
 
@@ -46,7 +47,12 @@ func must[T any](value T, err error) T {
 }
 
 // Multiplying by an odd number scatters the keys and keeps them distinct.
-func keyOf(n int) string { return fmt.Sprintf("k%08x", uint32(n)*2654435761) }
+func keyOf(n int) string {
+	if *ordered {
+		return fmt.Sprintf("k%08x", n)
+	}
+	return fmt.Sprintf("k%08x", uint32(n)*2654435761)
+}
 
 // The start of each value of a key. One key of 10,000 has the same `group`.
 func prefixOf(n int) []byte {

@@ -34,6 +34,7 @@ export interface StoreLoad {
   readonly keys?: number
   readonly clients?: number
   readonly batch?: number
+  readonly ordered?: boolean
 }
 
 const programs = new Map<string, Promise<string | null>>()

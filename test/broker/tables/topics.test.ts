@@ -76,12 +76,20 @@ test('Kafka producers write to a table, and an open transaction locks its keys',
 
     const producer = new Producer(c, 'app', 2)
     await producer.init()
+    const locked = table.partitionOf('k')
     for (const commits of [false, true]) {
-      await producer.send(table.topic, 'locked', [table.partitionOf('k')])
+      await producer.send(table.topic, 'locked', [locked])
       expect(await table.get('k', { consistency: 'any' })).toBeNull()
       expect(await table.get('key')).toBe('zipped')
       await expect(table.get('k')).rejects.toThrow('An open transaction has locked a key')
       await expect(table.put('k', 'x')).rejects.toMatchObject({ kind: 'retry' })
+      // Requests of the same turn share an operation with those for the locked key.
+      const near = ['n1', 'n2', 'n3', 'n4'].find((key) => table.partitionOf(key) === locked) ?? ''
+      const startMs = c.clock.monotonicMs()
+      const stuck = Promise.allSettled([table.get('k'), table.put('k', 'x')])
+      await Promise.all([table.put(near, 'free'), table.get(near)])
+      expect(c.clock.monotonicMs() - startMs).toBeLessThan(100)
+      expect((await stuck).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
       const waiting = commits ? table.put('k', 'x', { ifRevision: ABSENT }) : table.get('k')
       await c.sleep(500)
       await producer.end(commits)
