@@ -25,6 +25,7 @@ import { consumerTool, producerTool } from './measures/tools.ts'
 import { partitionsRow } from './measures/partitions.ts'
 import { produceRow } from './measures/produce.ts'
 import type { ProduceRow } from './measures/produce.ts'
+import { tableFailoverRow } from './tables/failover.ts'
 import { tableSizeRows } from './tables/size.ts'
 import { tableSpeedRows } from './tables/speed.ts'
 import type { AckAfter } from './targets/target.ts'
@@ -132,5 +133,6 @@ export const ROWS: readonly Row[] = [
   ...clusterStabilityRows,
   ...clusterScaleRows,
   ...tableSpeedRows,
+  tableFailoverRow,
   ...tableSizeRows,
 ]

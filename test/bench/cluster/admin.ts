@@ -54,7 +54,8 @@ export async function createAssigned(
   // The client repeats a request that an overloaded cluster answers too late.
   if (errorCode !== 0 && errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS)
     throw new Error(`Cannot create ${name}: ${errorMessage ?? errorCode}`)
-  await writeToAll(client, name, layout.length)
+  // A table refuses records without a key.
+  if (!('table.enable' in settings)) await writeToAll(client, name, layout.length)
 }
 
 const COORDINATORS = {

@@ -57,7 +57,7 @@ const memoryAndRestart: Measure = async ({ plan: { parent } }, first) => {
 
 const row = (
   { name, title }: Pick<Row, 'name' | 'title'>,
-  table: { readonly keys: number; readonly settings?: Record<string, string> },
+  table: { readonly keys: number; readonly ordered: boolean; settings?: Record<string, string> },
   measure: Measure,
 ): Row => ({
   name,
@@ -69,9 +69,14 @@ const row = (
     const broker = await startOurs({ parent: bench.plan.parent, settings: OUR_SETTINGS })
     await makeTable(broker.port, table.settings)
     const store = { name: 'ours', ports: [broker.httpPort], pids: [broker.pid] } as const
-    const fill = await loadStore(program, store, { mode: 'fill', keys, clients: 8, batch: 1000 })
+    const load = { keys, ordered: table.ordered }
+    const fill = await loadStore(program, store, { ...load, mode: 'fill', clients: 8, batch: 1000 })
     bench.say(`  wrote ${formatNumber(keys)} keys at ${formatNumber(fill.perSecond)}/s`)
     await served(broker)
+    // Random keys fill the caches that an ordered fill has not needed.
+    for (const mode of table.ordered ? (['put', 'get'] as const) : []) {
+      await loadStore(program, store, { ...load, mode, seconds: 5 })
+    }
     const checks = await measure(bench, broker, keys)
     await broker.remove()
     return { figures: {}, checks }
@@ -82,12 +87,12 @@ const row = (
 export const tableSizeRows: readonly Row[] = [
   row(
     { name: 'table-query', title: '100 of a million keys by a secondary index' },
-    { keys: 1_000_000, settings: { 'table.indexes': 'group:$.group' } },
+    { keys: 1_000_000, ordered: false, settings: { 'table.indexes': 'group:$.group' } },
     query,
   ),
   row(
     { name: 'table-size', title: 'memory and restart with 10 million keys' },
-    { keys: 10_000_000 },
+    { keys: 10_000_000, ordered: true },
     memoryAndRestart,
   ),
 ]

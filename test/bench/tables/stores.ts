@@ -12,6 +12,8 @@ import { makeTopic } from '../targets/ours.ts'
 
 /** The name of the table in clients.go. */
 export const TABLE = 'bench'
+/** The settings that make a topic a table. */
+export const TABLE_SETTINGS = { 'cleanup.policy': 'compact', 'table.enable': 'true' }
 const PACKAGES = {
   load: '.',
   etcd: 'go.etcd.io/etcd/server/v3',
@@ -55,7 +57,7 @@ export function programOf(bench: Bench, name: keyof typeof PACKAGES): Promise<st
 
 /** Creates the table. Like a cluster of etcd and a bucket of NATS, it has one log. */
 export function makeTable(port: number, settings: Record<string, string> = {}): Promise<void> {
-  const table = { 'cleanup.policy': 'compact', 'table.enable': 'true', ...settings }
+  const table = { ...TABLE_SETTINGS, ...settings }
   return makeTopic(port, { name: TABLE, partitions: 1, ackAfter: 'fsync' }, table)
 }
 
