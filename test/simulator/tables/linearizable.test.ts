@@ -1,28 +1,38 @@
-// Clients read and write a few keys of a table through all brokers, under outages, lost disks and
-// clock jumps. TABLE_SEEDS=200 runs more seeds, from TABLE_SEED on.
+// Clients read and write a few keys of a table through all brokers, under outages, lost disks,
+// clock jumps, moves and changed settings. TABLE_SEEDS=200 runs more seeds with more faults, from
+// TABLE_SEED on.
 import { expect, test } from 'vitest'
-import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
 import { ABSENT, type Change, type Consistency } from '../../../src/ports/gateway/tables.ts'
-import { SimCluster } from '../cluster.ts'
+import { Api } from '../../broker/requests.ts'
+import { SimTable } from '../../broker/tables/support.ts'
+import { SimCluster, type SimClusterOptions } from '../cluster.ts'
+import { alter } from '../directed/support.ts'
 import type { Machine } from '../machine.ts'
 import { pick, sample } from '../plan.ts'
 import { type Step, violationOf } from './revisions.ts'
+import { counters, outcomeOf, sets, transactions, watcher, type Workload } from './workloads.ts'
 
 const TABLE = 'registers'
 const KEYS = ['plain-a', 'plain-b', 'deleted-a', 'deleted-b', 'leased-a', 'leased-b']
 const CONFIGS = {
-  'cleanup.policy': 'compact',
-  'table.enable': 'true',
   'segment.ms': '2000',
   'min.cleanable.dirty.ratio': '0.01',
   'delete.retention.ms': '3000',
 }
+const FAULTS = ['kill', 'stop', 'pause', 'powerCut', 'wipe', 'blackout', 'inbound', 'outbound']
+/** The settings that change while the clients run. */
+const CHANGES = {
+  'table.indexes': ['', 'value:$'],
+  'table.history.ms': ['0', '2000'],
+  'table.ttl.ms': ['0', '3000000000000'],
+  'write.quorum': ['-1', '2', '3'],
+  'compression.type': ['producer', 'gzip'],
+}
 /** Each broker's clock is off by at most this much. */
 const SKEW_MS = 1000
-const TIMEOUT_MS = 4000
-const ROUNDS = 6
 const FIRST_SEED = Number(process.env['TABLE_SEED'] ?? 1)
-const SEEDS = Number(process.env['TABLE_SEEDS'] ?? 2)
+const SEEDS = Number(process.env['TABLE_SEEDS'] ?? 1)
+const ROUNDS = 'TABLE_SEEDS' in process.env ? 7 : 2
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text)
 
@@ -54,7 +64,7 @@ class Clients {
   async read({ broker }: Machine, key: string): Promise<number | null> {
     const invokedAt = this.#cluster.nowMs
     const call = { table: TABLE, consistency: this.#consistency }
-    const found = await this.#outcomeOf(broker.tables.get(call, [{ key: encode(key) }]))
+    const found = await outcomeOf(this.#cluster, broker.tables.get(call, [{ key: encode(key) }]))
     if (typeof found === 'string') return null
     const { revision = ABSENT, values: [first] = [] } = found[0] ?? {}
     const value = first && new TextDecoder().decode(first.bytes)
@@ -80,7 +90,7 @@ class Clients {
       const stored = value === undefined ? undefined : { bytes: encode(value), contentType: null }
       return { kind, key: encode(key), value: stored, ifRevision, ttlMs }
     })
-    const written = await this.#outcomeOf(broker.tables.write({ table: TABLE }, changes))
+    const written = await outcomeOf(this.#cluster, broker.tables.write({ table: TABLE }, changes))
     if (written === 'failed') return false
     for (const [at, step] of steps.entries()) {
       const result = written === 'unknown' ? undefined : written.results[at]
@@ -93,15 +103,6 @@ class Clients {
 
   #add(key: string, step: Omit<Step, 'completedAt'>): void {
     this.histories.get(key)?.push({ ...step, completedAt: this.#cluster.nowMs })
-  }
-
-  #outcomeOf<T>(call: Promise<T>): Promise<T | 'failed' | 'unknown'> {
-    const settled = call.catch((error: unknown) => {
-      if (error instanceof OperatingError) return error.kind === 'fenced' ? 'unknown' : 'failed'
-      if (error instanceof KafkaError) return 'failed'
-      throw error
-    })
-    return Promise.race([settled, this.#cluster.sleep(TIMEOUT_MS).then(() => 'unknown' as const)])
   }
 }
 
@@ -123,19 +124,53 @@ async function strike(cluster: SimCluster, victim: Machine, fault: string): Prom
   await cluster.startAll()
 }
 
+/** Changes a setting, the replicas of a partition, or an index. */
+async function disturb(table: SimTable): Promise<void> {
+  const { cluster, topic } = table
+  const { prng, client, machines } = cluster
+  const [name, values] = pick(prng, Object.entries(CHANGES))
+  await alter(cluster, TABLE, { [name]: pick(prng, values) })
+  table.replica(pick(prng, machines).id, prng.below(2))?.applier.rebuild('a test')
+  const replicas = sample(prng, machines, 3).map(({ id }) => id)
+  const topics = [{ name: topic.name, partitions: [{ partitionIndex: prng.below(2), replicas }] }]
+  const body = { timeoutMs: 5000, topics }
+  await client.retry(() =>
+    client.call(client.anyBroker(), Api.alterPartitionReassignments, 0, body),
+  )
+}
+
+const optionsOf = (seed: number): SimClusterOptions => {
+  return { seed, brokers: 4 - (seed % 2), settings: { 'log.cleaner.backoff.ms': '1000' } }
+}
+
 const simulate = (seed: number, consistency: Consistency, rounds: number): Promise<string[]> =>
-  SimCluster.run({ seed, settings: { 'log.cleaner.backoff.ms': '1000' } }, async (cluster) => {
-    const { prng, client, machines } = cluster
-    const topic = await client.createTopic(TABLE, { partitions: 2, replicas: 3, configs: CONFIGS })
+  SimCluster.run(optionsOf(seed), async (cluster) => {
+    const { prng, machines } = cluster
+    const table = await SimTable.create(cluster, { name: TABLE, partitions: 2, configs: CONFIGS })
+    const configs = { ...CONFIGS, 'table.conflicts': 'siblings' }
+    const carts = await SimTable.create(cluster, { name: 'carts', configs })
     const clients = new Clients(cluster, consistency)
-    const running = machines.flatMap((one) => [false, true].map((is) => clients.run(one, is)))
-    const faults = ['kill', 'stop', 'pause', 'powerCut', 'wipe', 'blackout', 'inbound', 'outbound']
-    for (const fault of ['both', ...sample(prng, faults, rounds - 1)]) {
-      await cluster.sleep(3000)
-      await strike(cluster, cluster.machine(await client.leaderOf(topic, prng.below(2))), fault)
+    const others =
+      consistency === 'any'
+        ? []
+        : [counters(table), sets(carts), transactions(table), watcher(table)]
+    const repeat = async (workload: Workload): Promise<void> => {
+      while (!clients.isStopping) {
+        if (cluster.running.length > 0) await workload.step(pick(prng, cluster.running).id)
+        await cluster.sleep(prng.below(400))
+      }
     }
-    clients.isStopping = true
-    await Promise.all(running)
+    const strikes = async (): Promise<void> => {
+      for (const fault of ['both', ...sample(prng, FAULTS, rounds - 1)]) {
+        await cluster.sleep(3000)
+        if (fault !== 'both') await disturb(table)
+        await cluster.sleep(prng.below(300))
+        await strike(cluster, cluster.machine(await table.leader(prng.below(2))), fault)
+      }
+      clients.isStopping = true
+    }
+    const running = machines.flatMap((one) => [false, true].map((is) => clients.run(one, is)))
+    await Promise.all([strikes(), ...running, ...others.map(repeat)])
     for (const key of KEYS) await cluster.until(() => clients.write(pick(prng, machines), [key]))
     await cluster.sleep(6 * SKEW_MS)
     for (const machine of machines) {
@@ -144,6 +179,8 @@ const simulate = (seed: number, consistency: Consistency, rounds: number): Promi
         if (key.startsWith('leased')) expect(await clients.read(machine, key)).toBe(ABSENT)
       }
     }
+    for (const workload of others) await workload.finish()
+    expect(cluster.logged('background work failed').concat(cluster.logged('by a bug'))).toEqual([])
     return [...clients.histories].flatMap(([key, history]) => {
       expect(history.filter(({ kind }) => kind === 'put').length).toBeGreaterThan(rounds)
       const violation = violationOf(history)
