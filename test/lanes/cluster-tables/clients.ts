@@ -8,7 +8,7 @@ import { partitionOf } from '../../../src/table/record.ts'
 import { pick, sample } from '../../simulator/plan.ts'
 import { type Brokers, kafkaOf, until } from '../cluster/brokers.ts'
 import { now } from '../cluster/load.ts'
-import { type History, NONE, type Values } from './history.ts'
+import { type History, NONE, type Values, withStaleRead } from './history.ts'
 import { type Answer, type Request, send, TABLE } from './requests.ts'
 
 /** The partitions of the table. */
@@ -16,6 +16,8 @@ export const PARTITIONS = 3
 /** Each unknown outcome can double the checker's search, so a group then gets only reads. */
 const UNKNOWN_MAX = 6
 const OPERATIONS_MAX = 3000
+/** Clients slow down between faults and at a stopped broker, so a slow start costs little CPU. */
+const CALM_FACTOR = 10
 const PAUSE_MS_MAX = 100
 const PROBE_MS = 10
 
@@ -36,6 +38,8 @@ function keyIn(partition: number, prefix: string): string {
 export class Clients {
   /** How often each kind of request has had each outcome. */
   readonly counts: Record<string, number> = {}
+  /** Whether the lane is waiting for a healthy cluster. */
+  isCalm = false
   readonly #brokers: Brokers
   readonly #prng: Prng
   readonly #consistency: string
@@ -123,6 +127,7 @@ export class Clients {
 
   /** Stops the clients, and reads every key through every broker. */
   async finish(): Promise<readonly History[]> {
+    await until('a history for a stale read', () => (this.#groups.some(withStaleRead) ? [] : [0]))
     this.#isStopping = true
     await Promise.all(this.#loops)
     for (const group of this.#groups) {
@@ -141,8 +146,8 @@ export class Clients {
     const client = this.#loops.length
     const loop = async (): Promise<void> => {
       while (!this.#isStopping) {
-        await step(client)
-        await pause(this.#prng.below(PAUSE_MS_MAX))
+        const isSlow = (await step(client)) === 'down' || this.isCalm
+        await pause(this.#prng.below(PAUSE_MS_MAX * (isSlow ? CALM_FACTOR : 1)))
       }
     }
     this.#loops.push(loop())

@@ -5,7 +5,7 @@ import { NONE, type Operation, type Values } from './history.ts'
 
 /** The name of the table. */
 export const TABLE = 'registers'
-const TIMEOUT_MS = 3000
+const TIMEOUT_MS = 6000
 
 /** A read of `key`, or a write. The revision -1 means that a key is absent. */
 export interface Request {

@@ -23,7 +23,7 @@ const { values } = parseArgs({
   },
 })
 const HEAL_MS_MAX = 90_000
-/** The faults of the first rounds. The later ones are random. */
+/** The faults of the first rounds, from a place that the seed picks. The later ones are random. */
 const OPENING = ['failover', 'partition', 'pause', 'index-damage', 'damage']
 
 const prng = new Prng(Number(values.seed))
@@ -33,9 +33,14 @@ const outages = outagesOf(brokers, prng)
 const clients = new Clients(brokers, prng.fork(), values.consistency)
 const failovers: { readMs: number; writeMs: number }[] = []
 
+function healthy(): ReturnType<Brokers['healthy']> {
+  clients.isCalm = true
+  return brokers.healthy().finally(() => (clients.isCalm = false))
+}
+
 /** Applies a fault to the leader of a partition, and undoes it. */
 async function strike(fault: string): Promise<void> {
-  const { image } = await brokers.healthy()
+  const { image } = await healthy()
   const partition = prng.below(PARTITIONS)
   const { leader } = must(image.topicByName(TABLE)?.partitions.get(partition), 'The table exists')
   const others = brokers.ids.filter((id) => id !== leader)
@@ -100,11 +105,12 @@ await brokers.run(async () => {
   const later = [...OPENING, ...OPENING, ...Object.keys(outages)]
   for (let round = 0; round < Number(values.rounds); round++) {
     if (process.uptime() > Number(values.seconds)) break
-    const fault = OPENING[round] ?? pick(prng, later)
+    const opening = OPENING[(round + Number(values.seed) - 1) % OPENING.length]
+    const fault = (round < OPENING.length && opening) || pick(prng, later)
     await strike(fault)
     faults[fault] = (faults[fault] ?? 0) + 1
   }
-  await brokers.healthy()
+  await healthy()
   const histories = await clients.finish()
   const staleReadsFound = check(histories)
   brokers.expectNoDeclaredLoss()
