@@ -2,6 +2,7 @@
 // A condition or an increment reveals what a key holds, so it needs the right to read as well.
 import type { Context } from 'hono'
 import { ABSENT, type Change, type Written } from '../../src/ports/gateway/tables.ts'
+import { isUnconditional } from '../../src/table/conflicts/modes.ts'
 import { callerOf } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import { badRequest } from '../problems.ts'
@@ -26,6 +27,13 @@ function commit(
   const table = tableOf(context)
   const caller = callerOf(context)
   if (caller !== undefined && changes.some(reveals)) caller.check('read', table)
+  // A client that relies on the key would double an increment.
+  if (requestId !== undefined && (changes.length > 1 || !changes.every(isUnconditional))) {
+    throw badRequest(
+      'An Idempotency-Key covers only one put or delete without a condition: omit it, and make ' +
+        'the write safe to repeat with a revision as its condition.',
+    )
+  }
   const call = { table, requestId }
   return services.deps.tables?.write(call, changes) ?? forwardWrite(services, call, changes)
 }
