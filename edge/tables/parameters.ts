@@ -21,6 +21,8 @@ export const REVISION: IntegerRange = { min: 0, max: Number.MAX_SAFE_INTEGER }
 const CONSISTENCIES = ['linearizable', 'any'] as const
 const ETAG = /^(?:W\/)?"(\d+)"$/
 const STEP = /^(?:0|-?[1-9]\d{0,18})$/
+/** Deno leaves these in a path. A URL parser resolves them, and may end up in another table. */
+const UNRESOLVED = /^[^?]*(?:\\|\/(?:\.|%2e){1,2}(?:[/?#]|$))/i
 const encoder = new TextEncoder()
 
 /** Returns the table's name. Throws KafkaError if it is invalid. */
@@ -41,6 +43,9 @@ export function keyOf(context: Context): Uint8Array {
   const text = context.req.param('key') ?? ''
   if (text.includes('%') && /^[^?]*%(?![0-9a-f]{2})/i.test(context.req.url)) {
     throw badRequest('The key has a % that starts no escape: write it as %25.')
+  }
+  if (UNRESOLVED.test(context.req.url)) {
+    throw badRequest('The key has a dot segment or a backslash: send it with ?encoding=base64url.')
   }
   if (text === '') {
     throw badRequest('The key is missing. Send the keys "." and ".." with ?encoding=base64url.')

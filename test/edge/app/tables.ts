@@ -105,9 +105,6 @@ export const TABLES: Cases = {
       results: [{ revision: 0 }, { revision: 1, failed: true }],
     })
     await expect(table.increment('json')).rejects.toMatchObject({ name: 'StratalogError' })
-    const once = { 'idempotency-key': 'request-1' }
-    const unsafe = await open.send('POST', `${path}/increment/n`, once, '')
-    expect((await jsonOf(unsafe, 400))['detail']).toContain('Idempotency-Key')
     const misspelled = '{"changes": [{"key": "a", "value": 1, "ifrevision": 1}]}'
     await jsonOf(await open.post(`${path}/batch`, misspelled), 400)
   },

@@ -32,7 +32,7 @@ it('repeats a write that a gateway has refused', async () => {
   expect(await connect({ url: stage.proxy.url, fetch: send }).table('t').increment('again')).toBe(1)
 })
 
-it('a gateway sends a write of unknown outcome to no second broker', async () => {
+function forwardingGateway(): ReturnType<typeof createGateway> {
   const deps = standaloneDeps({
     clock: createClock(),
     crypto: createCrypto(),
@@ -47,7 +47,29 @@ it('a gateway sends a write of unknown outcome to no second broker', async () =>
     background: () => undefined,
     failed: (error) => expect.unreachable(String(error)),
   })
-  const app = createGateway(deps)
+  return createGateway(deps)
+}
+
+it('a gateway refuses an Idempotency-Key that would not make a repeat safe', async () => {
+  const init = { method: 'POST', headers: { 'idempotency-key': 'request-1' } }
+  const response = await forwardingGateway().request('/v1/tables/t/increment/twice', init)
+  expect((await jsonOf(response, 400))['detail']).toContain('Idempotency-Key')
+})
+
+it.each(['../..', '%2e%2E/.%2e', 'a\\..\\..\\..'])(
+  'a key cannot leave the table whose rights were checked, with %s',
+  async (up) => {
+    await stage.direct.table('secret').define({ partitions: 1 })
+    await stage.direct.table('secret').put('k', 1)
+    // Deno passes the path on as the client has sent it.
+    const value = `http://gateway/v1/tables/t/keys/${up}/secret/keys/k`
+    const request = Object.defineProperty(new Request(value), 'url', { value })
+    await jsonOf(await forwardingGateway().fetch(request), 400)
+  },
+)
+
+it('a gateway sends a write of unknown outcome to no second broker', async () => {
+  const app = forwardingGateway()
   stage.proxy.faults.set('batch', ['lose'])
   const response = await app.request('/v1/tables/t/increment/far', { method: 'POST' })
   expect((await jsonOf(response, 504))['detail']).toContain('read the key')
