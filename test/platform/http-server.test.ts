@@ -65,6 +65,11 @@ describe('serve() on Node', () => {
     expect(got).toContain(' 431 ')
   })
 
+  test('answers 400 to a URL that it cannot parse', async () => {
+    const request = 'GET /a\\b HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n'
+    expect((await talk(await start({}), request)).got).toMatch(/ 400 .*Backslash/s)
+  })
+
   test('ends a connection whose header never ends', async () => {
     const server = await start({ headersMs: 200 })
     const { got, ms } = await talk(server, 'GET / HTTP/1.1\r\nHost: x\r\n')

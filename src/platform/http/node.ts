@@ -1,6 +1,6 @@
 // The HTTP server on Node. node:http enforces the timeouts and the header and connection limits.
 // @hono/node-server converts requests and responses, without replacing the global classes.
-import { getRequestListener } from '@hono/node-server'
+import { RequestError, getRequestListener } from '@hono/node-server'
 import { createServer } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -66,7 +66,7 @@ export function createNodeServer(
           peerCertificate: certificateOf?.(incoming.socket),
         })
       },
-      { overrideGlobalObjects: false, errorHandler: () => new Response(null, { status: 500 }) },
+      { overrideGlobalObjects: false, errorHandler: failureResponse },
     )
   const plain = listener({})
   const server = createServer(
@@ -109,6 +109,12 @@ function divert(server: Server, options: Omit<DirectOptions, 'handOver'>): Direc
   server.removeAllListeners('connection').on('connection', (socket) => direct.accept(socket))
   return direct
 }
+
+/** A RequestError reports a URL or Host header that cannot be parsed. */
+const failureResponse = (error: unknown): Response =>
+  error instanceof RequestError
+    ? new Response(`${error.message}\n`, { status: 400 })
+    : new Response(null, { status: 500 })
 
 function listen(server: Server, { host, port }: Address): Promise<number> {
   return new Promise((resolve, reject) => {
