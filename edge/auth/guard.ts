@@ -104,8 +104,8 @@ async function identify(guard: Guard, context: Context, route: GuardedRoute): Pr
   const { req } = context
   const action = `${route.method} ${route.path}`
   const callerFor = ({ principal, host, clientId }: Assertion, listener: string): Caller => {
-    const { user, mechanism } = principal
-    const identity: Identity = { principal: user, host, listener, mechanism, tokenId: null }
+    const { user, mechanism, tokenId = null } = principal
+    const identity: Identity = { principal: user, host, listener, mechanism, tokenId }
     return new Caller({ cluster, clock, principal, identity, action, clientId })
   }
   const credentials = credentialsOf(context)

@@ -39,6 +39,8 @@ export interface Principal {
   /** Identifies it in ACLs, cluster quotas and the audit log, such as `User:alice`. */
   readonly user: string
   readonly mechanism: string
+  /** The delegation token that has logged in for the user. */
+  readonly tokenId?: string
   /** Null for a cluster user, who has the same rights as over the Kafka protocol. */
   readonly grants: readonly Grant[] | null
   /** Limits the holder of a gateway-issued token or link, who cannot create further ones. */

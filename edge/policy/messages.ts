@@ -33,6 +33,7 @@ const code = z.int()
 const flag = z.boolean()
 const entityName = z.exactOptional(z.nullable(text))
 const grants = z.array(z.object({ action: z.enum(ACTIONS), topics: text }))
+const tokenId = z.exactOptional(text)
 const ends = { stamp: z.nullable(text), expiresAtMs: z.nullable(z.number()) }
 
 /** The response of `policy`. */
@@ -71,7 +72,7 @@ export const LOGIN_REQUEST: z.ZodMiniType<LoginRequest> = z.object({
 
 /** The response of `logins`. */
 export const LOGIN_RESULT: z.ZodMiniType<{ readonly login: Login | null }> = z.object({
-  login: z.nullable(z.object({ principal: text, mechanism: text, ...ends })),
+  login: z.nullable(z.object({ principal: text, mechanism: text, tokenId, ...ends })),
 })
 
 /** The request of `events`. */
@@ -100,6 +101,7 @@ const ASSERTION: z.ZodMiniType<Assertion> = z.object({
     name: text,
     user: text.check(z.startsWith('User:')),
     mechanism: text,
+    tokenId,
     grants: z.nullable(grants),
     scope: z.exactOptional(grants),
     stamp: z.exactOptional(ends.stamp),

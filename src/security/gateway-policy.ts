@@ -27,7 +27,7 @@ export interface PolicyDocument {
   readonly acls: readonly Acl[]
   readonly roleMembers: readonly Membership[]
   readonly quotas: readonly Quota[]
-  /** The stamps of all passwords. */
+  /** The stamps of all passwords and delegation tokens. */
   readonly stamps: readonly string[]
 }
 
@@ -50,6 +50,8 @@ export interface Login {
   /** Type and name, such as `User:alice`. */
   readonly principal: string
   readonly mechanism: string
+  /** The delegation token that has logged in for its owner. */
+  readonly tokenId?: string
   /** Null if the metadata does not hold the credential. */
   readonly stamp: string | null
   /** Wall time, or null if the credential does not expire. */

@@ -115,7 +115,9 @@ export class Authentication implements Authenticator {
   }
 
   password(user: string, password: string, from: Origin): Promise<ExpiringIdentity | null> {
-    return this.#identify(from, 'PLAIN', () => this.#users.checkPassword(user, password, from.host))
+    const check = async (): Promise<Verdict> =>
+      this.tokens.check(user, password) ?? this.#users.checkPassword(user, password, from.host)
+    return this.#identify(from, 'PLAIN', check)
   }
 
   bearer(token: string, from: Origin): Promise<ExpiringIdentity | null> {

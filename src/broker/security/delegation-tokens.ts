@@ -1,6 +1,6 @@
 // Issues and checks delegation tokens (KIP-48). A token's password is the HMAC of its id under
-// `delegation.token.secret.key`, so the metadata holds no secret. Clients present it through SCRAM.
-// An unknown id goes through the same derivation as a known one.
+// `delegation.token.secret.key`, so the metadata holds no secret. Kafka clients present it through
+// SCRAM, where an unknown id goes through the same derivation as a known one.
 import { assert } from '../../base/assert.ts'
 import { toBase64 } from '../../base/base64.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
@@ -143,6 +143,16 @@ export class DelegationTokens {
       },
       verdict: (isValid) => this.#verdict(tokenId, isValid),
     }
+  }
+
+  /** Checks the base64 HMAC that an HTTP client sends. Returns null if no token has this id. */
+  check(tokenId: string, password: string): Verdict | null {
+    const { hashing, security } = this.#deps
+    const token = security().tokens.get(tokenId)
+    if (token === undefined || !this.isEnabled) return null
+    const digestOf = (text: string): Uint8Array => hashing.hash('sha256', utf8(text))
+    const isValid = hashing.equal(digestOf(password), digestOf(toBase64(this.hmacOf(token))))
+    return this.#verdict(tokenId, isValid)
   }
 
   #verdict(tokenId: string, isValid: boolean): Verdict {

@@ -3,6 +3,7 @@
 import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { SecurityImage } from '../../cluster/security/security-image.ts'
+import type { StoredToken } from '../../cluster/security/security-records.ts'
 import { httpAccess, type HttpAccess } from '../../config/security/http.ts'
 import type { SettingReader } from '../../config/security/table.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -42,6 +43,10 @@ interface Stamps {
   readonly all: ReadonlySet<string>
 }
 
+/** The stamp of a delegation token changes with its expiry, which can be shortened. */
+const tokenStamp = ({ tokenId, expiryMs }: Pick<StoredToken, 'tokenId' | 'expiryMs'>): string =>
+  `${tokenId}@${expiryMs}`
+
 /** Returns null if the broker has neither authentication nor ACLs. */
 export function httpSecurity(read: SettingReader, deps: HttpSecurityDeps): BrokerSecurity | null {
   const access = httpAccess(read)
@@ -72,7 +77,7 @@ class HttpSecurity implements BrokerSecurity {
       audit: deps.audit,
       quotas: deps.quotas,
       allowsAnonymous: access.allowsAnonymous,
-      hasStamp: (stamp) => this.#currentStamps().all.has(stamp),
+      hasStamp: (stamp) => this.#currentStamps().all.has(stamp) || this.#hasTokenStamp(stamp),
     }
   }
 
@@ -105,7 +110,11 @@ class HttpSecurity implements BrokerSecurity {
     const before = this.#currentStamps()
     const identity = await authentication.password(credentials.user, credentials.password, from)
     if (identity === null) return null
-    const { principal, mechanism } = identity
+    const { principal, mechanism, tokenId, expiresAtMs } = identity
+    if (tokenId !== null) {
+      const stamp = tokenStamp({ tokenId, expiryMs: expiresAtMs })
+      return { principal, mechanism, tokenId, stamp, expiresAtMs }
+    }
     const stamp = before.byUser.get(principalName(principal))
     if (stamp !== this.#currentStamps().byUser.get(principalName(principal))) {
       throw new OperatingError('retry', 'The password changed during the check: try again')
@@ -133,7 +142,10 @@ class HttpSecurity implements BrokerSecurity {
       acls: [...security.acls.values()],
       roleMembers: [...security.roleMembers.values()],
       quotas: [...security.quotas.values()],
-      stamps: [...this.#currentStamps().all].sort(),
+      stamps: [
+        ...this.#currentStamps().all,
+        ...Array.from(security.tokens.values(), tokenStamp),
+      ].sort(),
     }
     const bytes = encoder.encode(JSON.stringify(document))
     this.#document = { of: security, bytes, tag: this.#fingerprint(bytes) }
@@ -151,6 +163,11 @@ class HttpSecurity implements BrokerSecurity {
     }
     this.#stamps = { of: credentials, byUser, all: new Set(byUser.values()) }
     return this.#stamps
+  }
+
+  #hasTokenStamp(stamp: string): boolean {
+    const token = this.#deps.member.image().security.tokens.get(stamp.split('@')[0] ?? '')
+    return token !== undefined && tokenStamp(token) === stamp
   }
 
   #fingerprint(bytes: Uint8Array): string {

@@ -12,7 +12,7 @@ export interface ExpiringIdentity extends Identity {
 
 /** Checks credentials outside SASL. Both methods throw `retry` if they cannot decide now. */
 export interface Authenticator {
-  /** Returns the user's identity, or null if the user is unknown or the password is wrong. */
+  /** Returns the identity of a user or of a delegation token's id. Null if the check fails. */
   password(user: string, password: string, from: Origin): Promise<ExpiringIdentity | null>
   /** Returns the identity of an OAuth bearer token, or null if the token is invalid. */
   bearer(token: string, from: Origin): Promise<ExpiringIdentity | null>

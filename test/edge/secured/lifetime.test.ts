@@ -7,6 +7,8 @@ import { StreamTokens } from '../../../edge/auth/stream-tokens.ts'
 import { connect } from '../../../edge/client/client.ts'
 import { encodeAssertion } from '../../../edge/policy/messages.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
+import * as m38 from '../../../src/wire/messages/38-create-delegation-token.ts'
+import * as m40 from '../../../src/wire/messages/40-expire-delegation-token.ts'
 import { NOW } from '../../security/sasl/issuer.ts'
 import {
   ADMIN,
@@ -35,7 +37,8 @@ beforeAll(async () => {
     ...PLACES.flatMap((place) => [`${place}-tail`, `${place}-quota`]),
   ]
   const keys = { robot: ['read:*', 'write:*'] }
-  stage = await openStage({ users, keys, settings: { 'audit.log.enable': 'true' } })
+  const settings = { 'audit.log.enable': 'true', 'delegation.token.secret.key': 't'.repeat(32) }
+  stage = await openStage({ users, keys, settings })
   await stage.add(
     ...users.map((user) => ({ principal: `User:${user}`, resourceName: '*', operation: 2 })),
   )
@@ -120,6 +123,59 @@ describe.each(PLACES)('at a %s', { timeout: 60_000 }, (place) => {
       const wanted = { ...entry, listener, host: '127.0.0.1', resource: `Topic:${place}` }
       await expect.poll(audited, POLL).toContainEqual(expect.objectContaining(wanted))
     }
+  })
+
+  it('the audit log has the use of a table, but no key or value', async () => {
+    const [door, name] = [doors[place], `${place}-table`]
+    const [table, user, robot] = [`/v1/tables/${name}`, basic('alice'), key('robot')]
+    expect(await statusOf(door(user, `PUT ${table}`, { partitions: 1 }))).toBe(201)
+    expect(await statusOf(door(user, `PUT ${table}`, { ttlMs: 1 }))).toBe(200)
+    expect(await statusOf(door(robot, `PUT ${table}/keys/private`, 'private'))).toBe(200)
+    expect(await statusOf(door(robot, `POST ${table}/count`))).toBe(200)
+    expect(await statusOf(door(robot, `DELETE ${table}`))).toBe(403)
+    expect(await statusOf(door(user, `DELETE ${table}`))).toBe(204)
+    const listener = place === 'broker' ? 'HTTP' : 'HTTP via User:gateway'
+    for (const [who, method, path, outcome, detail] of [
+      ['alice', 'PUT', '', 'allowed', expect.stringMatching(/^created .*"table.enable"/) as string],
+      ['alice', 'PUT', '', 'allowed', 'changed {"table.ttl.ms":"1"}'],
+      ['robot', 'PUT', '/keys/{key}', 'allowed', 'Write'],
+      ['robot', 'POST', '/count', 'allowed', 'Read'],
+      ['robot', 'DELETE', '', 'refused', 'Delete'],
+      ['alice', 'DELETE', '', 'allowed', 'deleted'],
+    ]) {
+      const wanted = { principal: `User:${who}`, action: `${method} /v1/tables/{table}${path}` }
+      const rest = { listener, resource: `Topic:${name}`, outcome, detail }
+      await expect
+        .poll(audited, POLL)
+        .toContainEqual(expect.objectContaining({ ...wanted, ...rest }))
+    }
+    expect(JSON.stringify(await audited())).not.toContain('private')
+  })
+
+  it('a delegation token logs in as its owner, until it is expired', async () => {
+    const [door, client] = [doors[place], await stage.kafka('alice')]
+    const create = {
+      request: m38.createDelegationTokenRequest,
+      response: m38.createDelegationTokenResponse,
+    }
+    const { tokenId, hmac } = await client.call(create, 2, { renewers: [], maxLifetimeMs: -1 })
+    const as = basic(tokenId, Buffer.from(hmac).toString('base64'))
+    expect(await statusOf(door(basic(tokenId, 'wrong'), READ))).toBe(401)
+    const use = await delegate(door, as)
+    expect(await use()).toEqual([200, 200])
+    expect(await statusOf(door(as, `PUT /v1/topics/${place}-token`))).toBe(201)
+    const entry = { principal: 'User:alice', tokenId, resource: `Topic:${place}-token` }
+    await expect.poll(audited, POLL).toContainEqual(expect.objectContaining(entry))
+    const tail = await door(as, 'GET /v1/topics/orders/tail')
+    const expire = {
+      request: m40.expireDelegationTokenRequest,
+      response: m40.expireDelegationTokenResponse,
+    }
+    await client.call(expire, 2, { hmac, expiryTimePeriodMs: -1 })
+    stage.advance()
+    expect(await tail.text()).toContain('problem:unauthenticated')
+    await expect.poll(() => statusOf(door(as, READ)), POLL).toBe(401)
+    expect(await use()).toEqual([401, 401])
   })
 })
 
