@@ -42,7 +42,17 @@ it('manages a table and its keys', async () => {
   const watching = { stopped: stop.signal, onOut: () => stop.abort() }
   expect(await out('watch t --prefix c', watching)).toBe('c\t2\t9007199254740993\n')
   await out('drop t')
-  expect(await run('get t a')).toMatchObject({ code: 1 })
+  const advice = expect.stringContaining('stratalog table create t') as string
+  expect(await run('get t a')).toMatchObject({ code: 1, err: advice })
+}, 60_000)
+
+it('create fails for a topic whose keys are in the wrong partitions', async () => {
+  const kafka = (line: string, options?: RunOptions) =>
+    runCli([...line.split(' '), '--bootstrap', `127.0.0.1:${broker.kafka.port}`], options)
+  await kafka('topic create old --partitions 2 --config cleanup.policy=compact')
+  for (const n of [0, 1]) await kafka(`produce old --key k --partition ${n}`, { input: ['v\n'] })
+  const problem = expect.stringContaining('key "k" is in partition') as string
+  expect(await run('create old')).toMatchObject({ code: 3, out: '', err: problem })
 }, 60_000)
 
 it('asks for --url instead of guessing the HTTP port of other brokers', async () => {

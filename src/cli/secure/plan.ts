@@ -147,8 +147,9 @@ ${lines.join('\n')}
 ssl.keystore.location: broker.pem
 http.tls.enable: true
 
-# Clients of the SSL listener need a certificate. Its common name is the user.
+# Clients of the SSL listener need a certificate, and HTTP accepts one. Its common name is the user.
 listener.name.ssl.ssl.client.auth: required
+listener.name.http.ssl.client.auth: requested
 ssl.truststore.location: client-ca.crt
 ssl.principal.mapping.rules: 'RULE:^CN=([^,]+)$/$1/'
 

@@ -185,9 +185,17 @@ test('a token logs in until it is expired', async () => {
   expect(listed).toEqual([expect.stringContaining(`${id} User:admin`)])
   expect(created + listed.join()).not.toContain(stage.read('hmac').trim())
   expect(await stage.ok(`consume orders --until-end ${login}`)).toBe('one\n')
+  expect(await stage.ok(`table list --json ${login}`)).toBe('[]\n')
   expect(await stage.fails(`token create ${login}`)).toContain('log in with a password')
   await stage.ok(`token renew ${id} --period 10m`)
   expect(await rows('token list')).not.toEqual(listed)
   await stage.ok(`token expire ${id}`)
   expect(await stage.fails(`topic list ${login}`)).toContain('token is invalid')
+})
+
+test('the profile of a certificate serves the table commands too', async () => {
+  await stage.ok('secure client app --dir ~/secure')
+  const profile = '--profile ~/secure/clients/app/profile.yaml'
+  expect(await stage.ok(`table list --json ${profile}`)).toBe('[]\n')
+  expect(await stage.fails(`table create t ${profile}`)).toContain('do not allow')
 })

@@ -66,7 +66,6 @@ async function loginOf({ security }: Target, url: string): Promise<Partial<Conne
   if (login === undefined) return {}
   if (!isConfidential(url)) throw new UsageError('A login needs a --url that starts with https://')
   if ('token' in login) return { token: login.token }
-  if ('isToken' in login) throw new UsageError('HTTP takes no delegation token: use --user')
   return { login }
 }
 
@@ -108,6 +107,10 @@ export async function withTable<Result>(
   } catch (error) {
     if (error instanceof StratalogError && error.status === 401) {
       throw new OperatingError('refused', `Cannot log in at ${url}: ${LOGINS}`, error)
+    }
+    if (error instanceof StratalogError && error.type.endsWith(':unknown-table')) {
+      const remedy = `create it with: stratalog table create ${name}`
+      throw new OperatingError('refused', `Table ${name} does not exist; ${remedy}`, error)
     }
     if (!(error instanceof UnknownOutcomeError)) throw error
     throw new OperatingError('fenced', `The write may have happened. ${error.detail}`, error)

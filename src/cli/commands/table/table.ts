@@ -1,16 +1,19 @@
 // `table create | list | describe | index | drop` manage tables. The commands for keys are in
 // keys.ts. All of them use HTTP, because Kafka's protocol cannot read by key.
 import { Command } from 'commander'
-import type { TableDefinition } from '../../../../edge/client/table/table.ts'
+import type { TableDefinition, TableInfo } from '../../../../edge/client/table/table.ts'
+import { backOff } from '../../../../edge/client/transport.ts'
 import { UsageError } from '../../../base/errors.ts'
-import type { Io } from '../../io.ts'
+import { CheckFailedError, type Io } from '../../io.ts'
 import { printFields, printRows, printStatus } from '../../output.ts'
 import { duration, keyValue, oneOf, wholeNumber } from '../../values.ts'
 import { collect } from '../common.ts'
-import { withTable, withUrl, type TableFlags } from './connection.ts'
+import { withTable, withUrl, type Connection, type TableFlags } from './connection.ts'
 import { keyCommands } from './keys.ts'
 
 const COUNT = { min: 1, max: 1_000_000 }
+/** Limits the backoff between polls to about a second. */
+const POLL_STEPS_MAX = 3
 const CONFLICTS = ['ordered', 'siblings', 'last-write-wins'] as const
 
 /** The `table` command with its subcommands. */
@@ -42,7 +45,12 @@ function createCommand(io: Io): Command {
     .option('--conflicts <mode>', `${CONFLICTS.join(', ')} (default: ordered)`)
     .option('--ttl <duration>', 'time to live of the keys, such as 30m')
     .option('--history <duration>', 'how long replaced values stay readable')
-    .option('--index <name=path>', 'an index such as city=$.address.city; repeatable', collect, [])
+    .option(
+      '--index <name=path>',
+      'such as city=$.city; repeatable; replaces all indexes',
+      collect,
+      [],
+    )
     .option('--config <key=value>', 'a topic setting; repeatable', collect, [])
     .action(async (name: string, flags: CreateFlags) => {
       const { partitions, replicas, conflicts, ttl, history, index } = flags
@@ -55,10 +63,27 @@ function createCommand(io: Io): Command {
         ...(index.length > 0 && { indexes: pairsOf(index, '--index') }),
         settings: pairsOf(flags.config, '--config'),
       }
-      const made = await withTable(name, flags, io, ({ table }) => table.define(definition))
+      const made = await withTable(name, flags, io, async (connection) => {
+        const defined = await connection.table.define(definition)
+        await awaitBuild(io, connection)
+        return defined
+      })
       if (flags.json === true) await printJson(io, made)
-      else await printStatus(io, false, `table ${name} is ready`)
+      else await printStatus(io, false, `defined table ${name}`)
     })
+}
+
+/** Waits until the brokers have checked the keys of a former topic, as far as they tell. */
+async function awaitBuild(io: Io, { transport, path }: Connection): Promise<void> {
+  for (let polls = 0; !io.stopped.aborted; polls++) {
+    const info = await transport
+      .json<TableInfo>(path, { retriesMax: 0, signal: io.stopped })
+      // The definition is stored, even if this user may not describe it or a partition is down.
+      .catch(() => null)
+    if (info?.problem !== undefined) throw new CheckFailedError(info.problem)
+    if (info === null || info.progress === 1) return
+    await backOff(Math.min(polls, POLL_STEPS_MAX), io.stopped)
+  }
 }
 
 function listCommand(io: Io): Command {
