@@ -1,5 +1,5 @@
-// Converts a table's keys, values and entries to and from the gateway's JSON. A Uint8Array is
-// stored as it is, and any other value as JSON.
+// Converts a table's keys, values and entries to and from the gateway's JSON. Bytes are stored as
+// they are, and any other value as JSON.
 import { bytesOf, toJson } from '../records.ts'
 
 /** A key of 1 to 4,096 bytes. A key that is read is a string unless it is not UTF-8. */
@@ -70,7 +70,8 @@ export interface EntryJson extends ValueJson {
 /** Encodes a change. */
 export function changeJson(change: Change<unknown>): object {
   const { key, value, ...rest } = change as Change<unknown> & { readonly value?: unknown }
-  const stored = value instanceof Uint8Array ? (toJson(value) as object) : { value }
+  const isBytes = value instanceof ArrayBuffer || ArrayBuffer.isView(value)
+  const stored = isBytes ? (toJson(value) as object) : { value }
   return { ...rest, key: toJson(key), ...stored }
 }
 

@@ -112,6 +112,13 @@ const BACKOFF_SHIFT = 5
 const isUnapplied = ({ status, type }: StratalogError): boolean =>
   status === 503 ? type.startsWith('urn:stratalog') : status === 429
 
+/** Throws a TypeError for `undefined`, which JSON would omit. The condition would always hold. */
+function defined<C>(condition: C): C {
+  if (condition === undefined) throw new TypeError('A condition cannot be undefined')
+  if (typeof condition === 'object') Object.values(condition ?? {}).forEach(defined)
+  return condition
+}
+
 function base64Of(key: Key | undefined): string | undefined {
   const bytes = typeof key === 'string' ? new TextEncoder().encode(key) : key
   return bytes && btoa(String.fromCharCode(...bytes)).replaceAll('/', '_')
@@ -137,7 +144,7 @@ export class Table<T> {
     this.#options = options
   }
 
-  /** Creates the table or changes its settings. `settings` are those of its topic. */
+  /** Creates or changes the table. `indexes` replaces all indexes. `settings` are its topic's. */
   define(
     definition: Partial<TableDefinition> & { readonly settings?: Record<string, string> } = {},
   ): Promise<TableDefinition> {
@@ -177,7 +184,8 @@ export class Table<T> {
     value: T,
     options?: WriteOptions,
   ): Promise<number | null> {
-    return (await this.#write({ ...options, key, value, ifRevision }))?.revision ?? null
+    const change = { ...options, key, value, ifRevision: defined(ifRevision) }
+    return (await this.#write(change))?.revision ?? null
   }
 
   /** Reads, calls `next` and swaps, until no other writer comes between. Returns the new value. */
@@ -240,11 +248,13 @@ export class Table<T> {
     where: Where,
     { limit, ...rest }: ListOptions & { readonly orderBy?: string | undefined } = {},
   ): AsyncGenerator<Entry<T>> {
-    return this.#list(limit, (paging) => this.#send('/query', {}, { where, ...rest, ...paging }))
+    return this.#list(limit, (paging) =>
+      this.#send('/query', {}, { where: defined(where), ...rest, ...paging }),
+    )
   }
 
   async count(where: Where = {}): Promise<number> {
-    return (await this.#send<{ count: number }>('/count', {}, { where })).count
+    return (await this.#send<{ count: number }>('/count', {}, { where: defined(where) })).count
   }
 
   /** Yields the kept versions of a key. */
