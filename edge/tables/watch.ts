@@ -9,7 +9,7 @@ import { callerOf } from '../auth/guard.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE } from '../media-types.ts'
 import { encode, eventOf, type Framing } from '../tail/frames.ts'
-import { relayedStream } from '../tail/relayed.ts'
+import { relayOpener, relayedStream } from '../tail/relayed.ts'
 import { endWith, type Outlet, type PushStream } from '../tail/stream.ts'
 import type { Tail } from '../tail/tail.ts'
 import { Relay, type RelayRule } from '../upstream/relay.ts'
@@ -34,8 +34,18 @@ export async function watch(
   if (tables === undefined) {
     if (forwarder === undefined) throw noBroker()
     const response = await new Relay(forwarder, null).get(context, RELAY_RULE)
-    if (response !== null) return relayedStream(context, response)
-    throw new OperatingError('retry', 'No broker can serve the watch now: try again later')
+    if (response === null) {
+      throw new OperatingError('retry', 'No broker can serve the watch now: try again later')
+    }
+    const { ok, body } = response
+    // A Worker passes the body on without running code for each event.
+    if (!ok || body === null || deps.isolated === true) return relayedStream(context, response)
+    try {
+      return tail.serve(context, relayOpener(body))
+    } catch (error) {
+      await body.cancel()
+      throw error
+    }
   }
   const cursor = context.req.header('last-event-id') || context.req.query('cursor') || null
   // An unknown table gets a status. The port reports other failures only once it is read.

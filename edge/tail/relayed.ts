@@ -1,10 +1,11 @@
-// Bridges a broker's server-sent events to a WebSocket. Each event is read only after the previous
-// message has been sent, so a slow client's backpressure reaches the broker.
+// Passes a broker's server-sent events on, also to a WebSocket. Each is read only after the previous
+// one has been sent, so a slow client's backpressure reaches the broker.
 import type { Context } from 'hono'
-import { GOING_AWAY } from '../../src/ports/web-socket.ts'
-import type { Socket, SocketHandler } from '../../src/ports/web-socket.ts'
+import type { SocketHandler } from '../../src/ports/web-socket.ts'
 import { SOCKET_FRAMING, encode, eventOf } from './frames.ts'
-import { CLOSE_FAILED, CLOSE_UNSUPPORTED, isSocketUpgrade, upgradeToSocket } from './socket.ts'
+import { isSocketUpgrade, socketHandler, upgradeToSocket } from './socket.ts'
+import type { PushStream } from './stream.ts'
+import type { Opener } from './tail.ts'
 
 /** Returns a broker's response, as a WebSocket if the client has asked for one. */
 export function relayedStream(context: Context, response: Response): Response {
@@ -14,36 +15,45 @@ export function relayedStream(context: Context, response: Response): Response {
 }
 
 /** Returns a socket handler that forwards `events`, a text/event-stream body, as messages. */
-export function relayEvents(events: ReadableStream<Uint8Array>): SocketHandler {
-  const reader = events.getReader()
-  const messages = messagesOf(reader)
-  let problem: string | null = null
-  let socket: Socket | null = null
-  const cancel = (): void => void reader.cancel().catch(() => undefined)
-  const sendNext = async (): Promise<void> => {
-    const { done, value } = await messages.next()
-    if (done === true) {
-      if (problem === null) socket?.close(...GOING_AWAY)
-      else socket?.close(CLOSE_FAILED, problem)
-      return
+const relayEvents = (events: ReadableStream<Uint8Array>): SocketHandler =>
+  socketHandler((outlet) => relayOpener(events)(outlet, SOCKET_FRAMING, () => undefined))
+
+/** Opens a stream of `events`. If the broker's connection fails, it ends as if it had expired. */
+export const relayOpener =
+  (events: ReadableStream<Uint8Array>): Opener =>
+  (outlet, framing, closed) => {
+    const reader = events.getReader()
+    const messages = framing === SOCKET_FRAMING ? messagesOf(reader) : null
+    let problem: string | undefined
+    let isOpen = true
+    const sendNext = async (): Promise<void> => {
+      const { value } = await (messages?.next() ?? reader.read())
+      if (value === undefined) stream.finish()
+      else if (!isOpen) return
+      else if (value instanceof Uint8Array) outlet.enqueue(value)
+      else {
+        problem = value.problem ?? problem
+        outlet.enqueue(value.text)
+      }
     }
-    if (value.problem !== null) problem = value.problem
-    socket?.send(value.text, pull)
+    const stream: PushStream = {
+      sentMs: 0,
+      // The broker sends the heartbeats and checks the rights.
+      heartbeat: () => undefined,
+      review: () => undefined,
+      pull: () => void sendNext().catch(() => stream.finish()),
+      finish: () => {
+        if (isOpen) outlet.close(problem)
+        stream.close()
+      },
+      close: () => {
+        isOpen = false
+        reader.cancel().catch(() => undefined)
+        closed(stream)
+      },
+    }
+    return stream
   }
-  // If the broker connection fails, close with 1001 so that the client reconnects.
-  const pull = (): void => void sendNext().catch(() => socket?.close(...GOING_AWAY))
-  return {
-    opened: (opened) => {
-      socket = opened
-      pull()
-    },
-    received: () => {
-      socket?.close(...CLOSE_UNSUPPORTED)
-      cancel()
-    },
-    closed: cancel,
-  }
-}
 
 interface Message {
   readonly text: Uint8Array

@@ -9,9 +9,9 @@ import { badRequest } from '../problems.ts'
 import type { Outlet, PushStream } from './stream.ts'
 
 /** Close code after a `problem` message (RFC 6455, section 7.4.1). */
-export const CLOSE_FAILED = 1011
+const CLOSE_FAILED = 1011
 /** Close code and reason for a client that sends a message. */
-export const CLOSE_UNSUPPORTED: readonly [number, string] = [
+const CLOSE_UNSUPPORTED: readonly [number, string] = [
   1003,
   'This socket accepts no messages: POST records to /v1/topics/{topic}/records',
 ]

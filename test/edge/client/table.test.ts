@@ -32,14 +32,14 @@ it('repeats a write that a gateway has refused', async () => {
   expect(await connect({ url: stage.proxy.url, fetch: send }).table('t').increment('again')).toBe(1)
 })
 
-function forwardingGateway(): ReturnType<typeof createGateway> {
+function forwardingGateway(limits = GATEWAY_LIMITS): ReturnType<typeof createGateway> {
   const deps = standaloneDeps({
     clock: createClock(),
     crypto: createCrypto(),
     compression: createCompression(),
     fetch,
     brokers: [stage.proxy.url, stage.proxy.url.replace('127.0.0.1', 'localhost')],
-    limits: GATEWAY_LIMITS,
+    limits,
     store: null,
     auth: null,
     cacheBytes: 0,
@@ -83,6 +83,25 @@ it('update() loses no concurrent update', async () => {
   expect((await table.get('list'))?.value.toSorted()).toEqual(numbers)
   expect(await table.create('list', [])).toBeNull()
   expect(await table.delete('list', { ifRevision: 'absent' })).toBe(false)
+})
+
+it('an undefined condition is an error, and does not match everything', async () => {
+  const table = stage.direct.table<number>('t')
+  const lost = undefined as never
+  await table.put('kept', 1)
+  await expect(table.swap('kept', lost, 2)).rejects.toThrow(TypeError)
+  await expect(listOf(table.query({ user: lost }))).rejects.toThrow(TypeError)
+  await expect(table.count({ $not: { n: { gt: 1, lt: lost } } })).rejects.toThrow(TypeError)
+  expect(await table.get('kept')).toMatchObject({ value: 1 })
+})
+
+it('stores an ArrayBuffer and its views as bytes', async () => {
+  const table = stage.direct.table('t')
+  const { buffer } = Uint8Array.of(255)
+  for (const value of [buffer, new DataView(buffer)]) {
+    await table.put('bytes', value)
+    expect((await table.get('bytes'))?.value).toEqual(Uint8Array.of(255))
+  }
 })
 
 it('scan() follows its cursor over several pages', async () => {
@@ -139,4 +158,16 @@ it('a watcher that never reads holds no backlog, and counts as a tail', async ()
   await reader?.cancel()
   expect((await app.request('/v1/tables/t/watch', { method: 'HEAD' })).status).toBe(200)
   expect(watched.isOpen).toBe(false)
+})
+
+it('a gateway counts the watches that it relays, and ends them cleanly', async () => {
+  const app = forwardingGateway({ ...GATEWAY_LIMITS, tailsMax: 1 })
+  const watch = async (): Promise<Response> => app.request('/v1/tables/t/watch')
+  const first = await watch()
+  expect((await watch()).status).toBe(503)
+  await first.body?.cancel()
+  const second = await watch()
+  expect(second.status).toBe(200)
+  stage.proxy.cut()
+  await second.text()
 })
