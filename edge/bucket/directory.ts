@@ -155,7 +155,9 @@ export class TopicDirectory {
       const topic = image.topicByName(name)
       if (topic === undefined || isHiddenTopic(name)) continue
       const settings = Object.fromEntries(topic.configs)
-      topics.set(name, { id: topic.id, name, partitions: topic.partitions.size, settings })
+      const info = { id: topic.id, name, partitions: topic.partitions.size, settings }
+      const replicas = topic.partitions.get(0)?.replicas.length ?? 1
+      topics.set(name, replicas > 1 ? { ...info, replicas } : info)
     }
     const ids = new Set(Array.from(topics.values(), ({ id }) => id))
     return { clusterId, topics, ids, damaged, policy: { bytes, madeMs } }

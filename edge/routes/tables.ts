@@ -3,6 +3,7 @@
 import type { Context } from 'hono'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE, JSON_TYPE } from '../media-types.ts'
+import { badRequest } from '../problems.ts'
 import type { Parameter, ResponseSpec, Route, Schema } from '../route.ts'
 import { INTAKE_ACCEPTED } from '../schemas.ts'
 import type * as Handlers from '../tables/handlers.ts'
@@ -15,6 +16,8 @@ type Name = Exclude<keyof typeof Handlers, 'tableError'>
 
 const TABLE = '/v1/tables/{table}'
 const KEY = `${TABLE}/keys/{key}`
+/** A client may send these parameters with every request. */
+const HARMLESS = /^(consistency|intake|mode)$/
 const UNSIGNED = { type: 'integer', minimum: 0 }
 
 const query = (name: string, description: string, schema?: Schema): Parameter => {
@@ -238,6 +241,17 @@ const ROUTES: Readonly<Record<Name, Described>> = {
   },
 }
 
+/** Throws a 400 problem for a parameter that would be ignored, such as a misspelled condition. */
+function checkParameters({ req }: Context, { parameters = [] }: Described): void {
+  const at = req.url.indexOf('?')
+  if (at < 0) return
+  const names = [...new URLSearchParams(req.url.slice(at)).keys()]
+  const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name)
+  const other = names.find((name) => !known.includes(name) && !HARMLESS.test(name))
+  if (other === undefined) return
+  throw badRequest(`Unknown parameter '${other}'. This route takes: ${known.join(', ') || 'none'}.`)
+}
+
 /** Returns the table routes. Watches count as streams of `tail`. */
 export function tableRoutes(deps: GatewayDeps, topics: TopicCache, tail: Tail): Route[] {
   const services = { deps, topics, tail }
@@ -247,6 +261,7 @@ export function tableRoutes(deps: GatewayDeps, topics: TopicCache, tail: Tail): 
     handle: async (context: Context): Promise<Response> => {
       handlers ??= await import('../tables/handlers.ts')
       try {
+        if (route.method !== 'GET') checkParameters(context, route)
         return await handlers[name as Name](services, context)
       } catch (error) {
         throw handlers.tableError(error, route.needs === 'write')

@@ -160,7 +160,7 @@ function checkFixed(topic: TopicInfo, wanted: NewTopicInfo): void {
       `It has ${partitions} partitions, and keys cannot move to others. ` +
       "Omit 'partitions', or copy the keys to a new table."
   } else if (replicas !== (wanted.replicas ?? replicas)) {
-    detail = `It has ${replicas} replicas. Omit 'replicas', or reassign its partitions.`
+    detail = `Its replication factor is ${replicas}. Omit 'replicas', or reassign its partitions.`
   } else return
   throw new ProblemError({
     status: 409,
@@ -182,7 +182,13 @@ function parseDefinition(name: string, body: Uint8Array): NewTopicInfo {
     historyMs: () => settings.set('table.history.ms', String(readInteger(reader, TTL))),
     indexes: () => {
       const items: string[] = []
-      reader.object((index) => items.push(`${index}:${reader.string()}`))
+      reader.object((index) => {
+        const item = `${index}:${reader.string()}`
+        if (indexesFault([item]) === null) return items.push(item)
+        throw badRequest(
+          `The index "${index}" needs a name such as sku and a path such as $.a[*].b`,
+        )
+      })
       const fault = indexesFault(items)
       if (fault !== null) throw badRequest(`'indexes' is invalid: ${fault}.`)
       settings.set('table.indexes', items.join(','))

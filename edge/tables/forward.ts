@@ -93,7 +93,10 @@ export async function forwardRead(
   }
   const response = await send(services.deps, request, [404, 412])
   await callerOf(context)?.respond(response.body.length)
-  return toResponse(response.status === 304 ? { ...response, stream: null } : response)
+  if (response.status === 304) return toResponse({ ...response, stream: null })
+  const passed = toResponse(response)
+  if (context.req.method === 'HEAD') passed.headers.set('content-length', `${response.body.length}`)
+  return passed
 }
 
 /** Forwards a write as a batch. Throws like `Tables.write`, or the broker's problem. */

@@ -39,6 +39,7 @@ export async function get(services: TableDeps, context: Context): Promise<Respon
     return readResponse(context, entryJson(entry), init)
   }
   headers['content-type'] = value.contentType ?? BYTES_TYPE
+  if (context.req.method === 'HEAD') headers['content-length'] = String(value.bytes.length)
   // A stored page or script must not run with the gateway's origin.
   headers['content-security-policy'] = "default-src 'none'; sandbox"
   return responseOf(value.bytes, headers)

@@ -22,6 +22,8 @@ export const JSON_HEADERS: Readonly<Record<string, string>> = {
   'content-type': JSON_TYPE,
 }
 
+const TOO_LARGE =
+  "The write exceeds the table's max.message.bytes or the limit of a request: write smaller values."
 const encoder = new TextEncoder()
 
 /** Creates a response that a broker can send without a stream. */
@@ -88,9 +90,9 @@ export function tableError(error: unknown, isWrite: boolean): unknown {
   const problem = problemOf(error)
   if (problem === null) return error
   const { status, type, detail } = problem
-  if (error instanceof KafkaError && error.code === ErrorCode.INVALID_REQUEST) {
-    return badRequest(detail)
-  }
+  const isInvalid = error instanceof KafkaError && error.code === ErrorCode.INVALID_REQUEST
+  if (isInvalid || (type === 'invalid-record' && !isWrite)) return badRequest(detail)
+  if (status === 413 && isWrite) return new ProblemError({ ...problem, detail: TOO_LARGE }, error)
   if (type === 'unknown-topic') {
     const named = { type: 'unknown-table', title: 'No such table', detail: unknownTable().message }
     return new ProblemError({ ...problem, ...named, headers: HEADERS }, error)

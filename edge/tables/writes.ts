@@ -91,6 +91,9 @@ export async function increment(services: TableDeps, context: Context): Promise<
 
 /** Handles `POST …/batch`. */
 export async function batch(services: TableDeps, context: Context): Promise<Response> {
+  if (conditionOf(context) !== undefined || context.req.header('stratalog-context') !== undefined) {
+    throw badRequest("A batch takes 'ifRevision' and 'context' in its changes, not in headers.")
+  }
   const changes = parseChanges(await bodyOf(services, context))
   const write = (id: string | undefined): Promise<Written> => commit(services, context, changes, id)
   const written = await writeOrStore(services, context, changes, write)

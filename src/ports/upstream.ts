@@ -75,9 +75,9 @@ export interface TopicInfo {
   readonly partitions: number
   /** Settings that override the defaults, keyed by their Kafka names. */
   readonly settings: Readonly<Record<string, string>>
-  /** The replication factor. A single broker and the archive omit it. */
+  /** The replication factor. A single broker omits it, and the archive omits a factor of 1. */
   readonly replicas?: number
-  /** One entry per partition. Omitted like `replicas`, and in lists of topics. */
+  /** One entry per partition. A single broker, the archive and lists of topics omit it. */
   readonly placement?: readonly Placement[]
 }
 

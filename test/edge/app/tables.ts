@@ -42,6 +42,17 @@ export const TABLES: Cases = {
       })
       expect(await response.text()).toBe(method === 'GET' ? '<p>' : '')
     }
+    const head = await open.send('HEAD', key, { 'accept-encoding': 'identity' })
+    expect(head.headers.get('content-length')).toBe('3')
+    const change = '{"changes": [{"op": "delete", "key": "page"}]}'
+    for (const ignoring of [
+      open.send('PUT', `${key}?ttl=100`, {}, 'v'),
+      open.send('DELETE', `${key}?ifRevision=0`),
+      open.send('DELETE', `${path}?prefix=a`),
+      open.post(`${path}/batch`, change, { 'if-match': '"0"' }),
+    ]) {
+      expect(await typeOf(ignoring, 400)).toBe('bad-request')
+    }
     expect((await open.get(key, { 'if-none-match': '"1"' })).status).toBe(304)
     await jsonOf(await open.send('DELETE', key, { 'if-match': '"0"' }), 412)
     await jsonOf(await open.send('DELETE', key, { 'if-match': '"1"' }))
@@ -105,6 +116,7 @@ export const TABLES: Cases = {
       results: [{ revision: 0 }, { revision: 1, failed: true }],
     })
     await expect(table.increment('json')).rejects.toMatchObject({ name: 'StratalogError' })
+    await expect(table.put('large', 'v'.repeat(1_100_000))).rejects.toThrow('smaller values')
     const misspelled = '{"changes": [{"key": "a", "value": 1, "ifrevision": 1}]}'
     await jsonOf(await open.post(`${path}/batch`, misspelled), 400)
   },
@@ -124,7 +136,8 @@ export const TABLES: Cases = {
       .toMatchObject({ ...expected, keys: 1 })
     expect(await open.getJson('/v1/tables')).toContainEqual(await jsonOf(await define({})))
     expect(await typeOf(define({ partitions: 4 }), 409)).toBe('table-differs')
-    await jsonOf(await define({ indexes: { n: "$.n' --" } }), 400)
+    const invalid = await jsonOf(await define({ indexes: { n: '$.n', m: "$.n' --" } }), 400)
+    expect(invalid['detail']).toContain('The index "m"')
     await jsonOf(await define({ conflicts: 'siblings' }), 400)
     await jsonOf(await define({}, (await open.topic()).replace('topics', 'tables')), 409)
   },
@@ -141,7 +154,8 @@ export const TABLES: Cases = {
     const where = { $or: [{ n: 0 }, { n: { gt: 1, lte: 3 } }], $not: { n: 2 } }
     expect(await keysOf(table.query(where, { orderBy: 'n', descending: true }))).toBe('c,a')
     expect(await table.count(where)).toBe(2)
-    await expect(table.count({ other: 1 })).rejects.toMatchObject({ status: 400 })
+    const unindexed = { status: 400, type: 'urn:stratalog:problem:bad-request' }
+    await expect(table.count({ other: 1 })).rejects.toMatchObject(unindexed)
 
     const watch = table.watch({ prefix: 'a' })
     expect((await watch.next()).value).toMatchObject({ key: 'a', value: { n: 0 } })

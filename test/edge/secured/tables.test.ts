@@ -1,5 +1,4 @@
-// Checks the rights, quotas and audit entries of tables on three secured brokers, at a broker and
-// at a gateway.
+// Checks the rights and quotas of tables on three secured brokers, at a broker and at a gateway.
 import { once } from 'node:events'
 import { Agent, request, type IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
@@ -7,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import { Operation } from '../../../src/security/acl/acl.ts'
 import { jsonOf } from '../support.ts'
-import { ADMIN, basic, openStage, statusOf, type Door, type Stage } from './stage.ts'
+import { ADMIN, basic, bearer, keyOf, openStage, statusOf, type Door, type Stage } from './stage.ts'
 
 const { READ, WRITE, CREATE, ALTER_CONFIGS } = Operation
 let stage: Stage
@@ -16,6 +15,7 @@ const others: RunningBroker[] = []
 beforeAll(async () => {
   stage = await openStage({
     users: ['near', 'far'],
+    keys: { reader: ['read:*'] },
     settings: { 'internal.listen': '127.0.0.1:0' },
   })
   const options = { memory: true, join: [stage.broker.internal], settings: stage.settings }
@@ -130,6 +130,8 @@ test('a request that skips node:http gets the same response', { timeout: 60_000 
     [415, `PUT ${KEY} x`, { ...ADMIN, 'Content-Encoding': 'br' }],
     [412, `DELETE ${KEY}`, { ...ADMIN, 'If-Match': '"99"' }],
     [400, 'POST /batch {', ADMIN],
+    [400, `PUT ${KEY}?ttl=1 x`, ADMIN],
+    [200, 'POST /get?consistency=any {"keys":["a"]}', ADMIN],
     [401, `GET ${KEY}`, {}],
     [403, `PUT ${KEY} x`, basic('near')],
   ] as const) {
@@ -145,4 +147,15 @@ test('a request that skips node:http gets the same response', { timeout: 60_000 
   ] as const) {
     expect((await send(line, headers, true)).isDirect).toBe(false)
   }
+})
+
+test('a gateway without brokers knows the replicas of a table', { timeout: 90_000 }, async () => {
+  const door = stage.gateway({ brokers: [] })
+  const list = async (): Promise<unknown> => {
+    stage.advance(60_000)
+    return (await door(bearer(keyOf('reader')), 'GET /v1/tables')).json()
+  }
+  await expect
+    .poll(list, { timeout: 60_000, interval: 500 })
+    .toContainEqual(expect.objectContaining({ name: 'near', replicas: 3 }))
 })
