@@ -1,5 +1,5 @@
-// Passes a broker's server-sent events on, also to a WebSocket. Each is read only after the previous
-// one has been sent, so a slow client's backpressure reaches the broker.
+// Passes a broker's server-sent events on, also to a WebSocket. Each is read only after the
+// previous one has been sent, so a slow client's backpressure reaches the broker.
 import type { Context } from 'hono'
 import type { SocketHandler } from '../../src/ports/web-socket.ts'
 import { SOCKET_FRAMING, encode, eventOf } from './frames.ts'
