@@ -85,6 +85,7 @@ describe('help', () => {
       ...[
         'start',
         'topic',
+        'table',
         'cluster',
         'doctor',
         'group',
