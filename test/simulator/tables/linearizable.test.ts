@@ -53,10 +53,14 @@ class Clients {
   async run(machine: Machine, isWriter: boolean): Promise<void> {
     const { prng } = this.#cluster
     while (!this.isStopping) {
-      await this.#cluster.sleep(prng.below(200))
+      await this.#cluster.sleep(prng.below(300))
       if (machine.state !== 'running') continue
-      const keys = sample(prng, KEYS, prng.chance(0.2) ? 2 : 1)
-      await (isWriter ? this.write(machine, keys) : this.read(machine, pick(prng, keys)))
+      // A broker joins the requests of one turn.
+      const burst = Array.from({ length: prng.chance(0.15) ? 5 : 1 }, () => {
+        const keys = sample(prng, KEYS, prng.chance(0.2) ? 2 : 1)
+        return isWriter ? this.write(machine, keys) : this.read(machine, pick(prng, keys))
+      })
+      await Promise.all(burst)
     }
   }
 
