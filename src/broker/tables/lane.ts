@@ -167,7 +167,8 @@ export class Lane {
     // A build delays only the writes that need the index.
     const isBehind = applier.offset < end || !applier.isSound
     if (isBehind && (needsIndex || applier.progress === 1)) {
-      return this.#defer(writes, end, 'The index is catching up with the log')
+      this.#defer(writes, end, 'The index is catching up with the log')
+      return
     }
     const keys = needsIndex ? writes.flatMap(({ proposal }) => proposal.keys) : []
     const states = new KeyStates(this.#parts, this.#deps.ports.compression, keys)

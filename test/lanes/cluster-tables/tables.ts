@@ -97,7 +97,7 @@ await brokers.run(async () => {
   brokers.start(brokers.ids)
   await brokers.healthy()
   await brokers.createTopic(TABLE, { partitions: PARTITIONS, replicas: 3 }, [
-    ...['cleanup.policy=compact', 'table.enable=true', 'table.history.ms=0', 'segment.ms=2000'],
+    ...['cleanup.policy=compact', 'table.enable=true', 'table.history.ms=0', 'segment.ms=3000'],
     ...['min.cleanable.dirty.ratio=0.01', 'delete.retention.ms=5000'],
   ])
   await clients.start()

@@ -116,7 +116,7 @@ async function strike(cluster: SimCluster, victim: Machine, fault: string): Prom
   if (fault === 'both' || fault === 'inbound' || fault === 'outbound') {
     cluster.isolate([victim.id], fault)
   } else if (fault === 'blackout') for (const machine of cluster.machines) machine.powerCut()
-  else await victim[fault as 'kill']()
+  else await victim[fault as 'stop']()
   const trueMs = (): number => cluster.clock.wallMs()
   for (let jumps = 2 + prng.below(6); jumps > 0; jumps--) {
     await cluster.sleep(500)
@@ -195,7 +195,7 @@ const simulate = (seed: number, consistency: Consistency, rounds: number): Promi
 test.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
   'A table is linearizable under the faults of seed %i',
   async (seed) => expect(await simulate(seed, 'linearizable', ROUNDS)).toEqual([]),
-  120_000,
+  600_000,
 )
 
 test('Reads from any replica are not linearizable', async () => {

@@ -139,7 +139,10 @@ export function watcher(t: SimTable): Workload {
       const next = await outcomeOf(cluster, pull(steps))
       if (typeof next === 'string') return next === 'unknown'
       cursor = next?.cursor ?? null
-      if (next === null) return copy.clear() ?? false
+      if (next === null) {
+        copy.clear()
+        return false
+      }
       for (const entry of next.entries) {
         expect(entry.revision).toBeGreaterThan(copy.get(text(entry.key))?.revision ?? -1)
         copy.set(text(entry.key), entry)
