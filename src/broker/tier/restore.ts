@@ -24,8 +24,8 @@ import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import {
   OFFSETS_TOPIC,
   SHARE_STATE_TOPIC,
-  TOPIC_ROLES,
   TRANSACTIONS_TOPIC,
+  isHiddenTopic,
 } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -316,7 +316,7 @@ async function writeMetadata(
     )
     if (isKept) continue
     ids.set(topic.id, crypto.uuid())
-    if (TOPIC_ROLES.get(topic.name) !== 'coordinator') empty.push(topic.name)
+    if (!isHiddenTopic(topic.name)) empty.push(topic.name)
   }
   const records: MetadataRecord[] = []
   const wasCluster = !image.isAlone

@@ -7,6 +7,8 @@
 // Compaction has removed records because of later ones. The new archive reaches the end that the
 // log had after that, so it has those later records and the markers of their transactions.
 // Compaction pauses meanwhile. A retry reuses the finished uploads.
+//
+// A topic may have been tiered before it was compacted. Its evicted segments then stay archived.
 import { must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/units.ts'
@@ -21,7 +23,7 @@ import { allEntries, type LoadPage } from '../read/locate.ts'
 import { unlessDamaged } from '../read/page-cache.ts'
 import type { PartitionArchive } from '../upload/partition-archive.ts'
 import type { SegmentObject } from '../upload/segment-object.ts'
-import { isWorthReplacing, mayAppend, withMark } from './rules.ts'
+import { cleanedToOf, evictedOf, inheritedFrom, isWorthReplacing, mayAppend, withMark } from './rules.ts'
 
 /** The uploader, as a Replacer uses it. */
 export interface ReplacerDeps {
@@ -32,6 +34,15 @@ export interface ReplacerDeps {
   open<T>(segment: Segment, use: (object: SegmentObject) => Promise<T>): Promise<T | null>
   /** Uploads an object under a new key, which it adds to `pending`. */
   put(object: SegmentObject, base: Offset, pending: Set<string>): Promise<SegmentEntry>
+}
+
+/** The contents of the next manifest. */
+interface Replacement extends Pick<Manifest, 'pages'> {
+  /** The entries that stay after `pages`. Empty unless the log lacks its start. */
+  readonly evicted: readonly SegmentEntry[]
+  /** The local segments that follow them, and the entries of those that are still in the log. */
+  readonly segments: readonly Segment[]
+  readonly entries: readonly SegmentEntry[]
 }
 
 /** Maximum concurrent uploads per partition. */
@@ -49,6 +60,8 @@ export class Replacer {
   readonly #damaged = new Set<string>()
   /** The end to reach. It holds while `first` is in the log, which every compaction replaces. */
   #goal: { readonly first: Segment; readonly end: Offset } | null = null
+  /** The end of the compaction at the last replacement. Evicted segments keep it from the head. */
+  #cleanedTo = 0
 
   constructor(deps: ReplacerDeps, log: PartitionLog, archive: PartitionArchive) {
     this.#deps = deps
@@ -56,11 +69,13 @@ export class Replacer {
     this.#archive = archive
   }
 
-  /** Whether the log is or was compacted, and is all on this disk. */
-  #applies({ compacted }: Manifest): boolean {
+  /** Whether the log may have been compacted, and the archive has what this disk lacks. */
+  #applies(manifest: Manifest): boolean {
     const { settings, logStart, localStart, purgeOffset } = this.#log
-    if (logStart < localStart) return false
-    return settings.compaction !== null || compacted !== undefined || purgeOffset.cleanedTo > 0
+    if (Math.max(logStart, archiveEnd(manifest)) < localStart) return false
+    if (settings.compaction !== null || manifest.compacted !== undefined) return true
+    // Only its holes show that a log has copied compacted records.
+    return purgeOffset.cleanedTo > 0 || inheritedFrom(this.#log, manifest) !== null
   }
 
   /** Whether the log cannot continue the archive. */
@@ -76,7 +91,9 @@ export class Replacer {
     if (compaction === null || !this.#applies(manifest)) return false
     const at = { cleanedTo: compactedEnd(log), nowMs: log.host.clock.wallMs() }
     const { lagMaxMs } = compaction
-    return this.#damaged.size > 0 || isWorthReplacing(log, manifest, { ...at, lagMaxMs })
+    if (this.#damaged.size > 0) return true
+    const isRepeated = log.logStart < log.localStart && at.cleanedTo <= this.#cleanedTo
+    return !isRepeated && isWorthReplacing(log, manifest, { ...at, lagMaxMs })
   }
 
   /** Has the next replacement upload the records of the object `key` again. */
@@ -111,10 +128,10 @@ export class Replacer {
     }
     log.compacting = turn
     try {
-      const entries = await this.#upload(manifest, segments)
-      const isSwapped = await this.#swap(manifest, segments, entries, () => log.compacting === turn)
-      if (!isSwapped) return null
-      const added = entries.filter((entry) => this.pending.has(entryKey(manifest, entry)))
+      const next = await this.#prepare(manifest, segments)
+      if (!(await this.#swap(manifest, next, () => log.compacting === turn))) return null
+      this.#cleanedTo = compactedEnd(log)
+      const added = next.entries.filter((entry) => this.pending.has(entryKey(manifest, entry)))
       this.forget()
       this.#damaged.clear()
       return added
@@ -141,10 +158,29 @@ export class Replacer {
     return (ready.at(-1)?.end ?? 0) >= this.#goal.end ? ready : null
   }
 
+  /** Uploads the segments of `ready` that follow the evicted ones. */
+  async #prepare(manifest: Manifest, ready: readonly Segment[]): Promise<Replacement> {
+    const log = this.#log
+    const isWhole = log.logStart === log.localStart
+    const pages = isWhole ? [] : manifest.pages.filter(({ end }) => end < log.localStart)
+    const rest = { ...manifest, pages: manifest.pages.slice(pages.length) }
+    const loading = allEntries(rest, this.#deps.loadPage)
+    const archived = await (isWhole ? unlessDamaged(loading, []) : loading)
+    const evicted = evictedOf(log, archived)
+    const from = evicted.at(-1)?.end ?? offset(0)
+    const segments = ready.filter(({ end }) => end > from)
+    const uploaded = await this.#upload(manifest, archived, segments)
+    const entries = uploaded.map((entry) => (entry.base < from ? { ...entry, base: from } : entry))
+    return { pages, evicted, segments, entries }
+  }
+
   /** Returns an entry for each segment that is still in the log. */
-  async #upload(manifest: Manifest, segments: readonly Segment[]): Promise<SegmentEntry[]> {
+  async #upload(
+    manifest: Manifest,
+    archived: readonly SegmentEntry[],
+    segments: readonly Segment[],
+  ): Promise<SegmentEntry[]> {
     const deps = this.#deps
-    const archived = await unlessDamaged(allEntries(manifest, deps.loadPage), [])
     const intact = archived.filter((entry) => !this.#damaged.has(entryKey(manifest, entry)))
     const byEnd = new Map(intact.map((entry) => [entry.end, entry]))
     const found = new Map(this.#uploaded)
@@ -170,12 +206,11 @@ export class Replacer {
 
   async #swap(
     planned: Manifest,
-    segments: readonly Segment[],
-    entries: readonly SegmentEntry[],
+    { pages, evicted, segments, entries }: Replacement,
     hasTurn: () => boolean,
   ): Promise<boolean> {
     const log = this.#log
-    const { end } = must(segments.at(-1), 'A replacement has a segment')
+    const { end } = must(segments.at(-1) ?? evicted.at(-1), 'A replacement has a segment')
     let isSwapped = false
     await this.#archive.change((current) => {
       this.#deps.check()
@@ -186,8 +221,9 @@ export class Replacer {
       const isIntact = kept.length === live.length && live.every(({ removed }) => !removed)
       isSwapped = isIntact && hasTurn() && !current.isCopy && hasSameObjects(current, planned)
       if (!isSwapped) return null
-      const compacted = this.#compacted(current, end)
-      const next = { ...current, pages: [], entries: kept, ...(compacted && { compacted }) }
+      const compacted = this.#compacted(current, end, evicted.at(-1)?.end)
+      const all = [...evicted, ...kept]
+      const next = { ...current, pages, entries: all, ...(compacted && { compacted }) }
       const lineage = log.state.lineage.slice(kept[0]?.base ?? logStart, end).entries()
       return withLineage(trimmed(next, logStart).manifest, lineage)
     })
@@ -195,13 +231,18 @@ export class Replacer {
   }
 
   /** A topic that is no longer compacted gets no marks, because older brokers may archive it. */
-  #compacted({ compacted }: Manifest, end: Offset): Compacted | undefined {
+  #compacted(current: Manifest, end: Offset, evictedEnd?: Offset): Compacted | undefined {
     const log = this.#log
+    const { compacted } = current
     const { compaction } = log.settings
     if (compaction === null && compacted === undefined) return undefined
-    const mark = { cleanedTo: compactedEnd(log), atMs: Math.floor(log.host.clock.wallMs()) }
+    // Evicted segments keep their values, so the archive becomes no cleaner.
+    const isWhole = evictedEnd === undefined
+    const cleanedTo = isWhole ? compactedEnd(log) : Math.min(cleanedToOf(current), evictedEnd)
+    const purgedTo = isWhole ? log.purgeOffset.cleanedTo : (compacted?.purgedTo ?? 0)
+    const mark = { cleanedTo, atMs: Math.floor(log.host.clock.wallMs()) }
     const marks = withMark(compacted?.marks ?? [], mark, compaction?.deleteRetentionMs ?? 0)
-    return { end, purgedTo: Math.min(log.purgeOffset.cleanedTo, end), marks }
+    return { end, purgedTo: Math.min(purgedTo, end), marks }
   }
 }
 

@@ -9,6 +9,8 @@
 // All functions are pure. docs/tier.md gives the reasons.
 import type { Offset } from '../../base/units.ts'
 import { GAP_OFFSETS_MIN } from '../bucket/offset-gap.ts'
+import { trimmed } from '../manifest/change.ts'
+import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, archiveSize, type CleanMark, type Manifest } from '../manifest/manifest.ts'
 
 /** The segment fields that the rules need. */
@@ -24,6 +26,7 @@ export interface RuledSegment {
 export interface RuledLog {
   readonly segments: readonly RuledSegment[]
   readonly logStart: Offset
+  readonly localStart: Offset
   readonly epoch: number
   readonly purgeOffset: { readonly value: number }
 }
@@ -37,16 +40,35 @@ function mayHaveHoles({ base, end, recordCount, isCompacted }: RuledSegment): bo
   return isCompacted || (missing > 0 && missing < GAP_OFFSETS_MIN)
 }
 
+/** The start of the oldest transaction that an earlier leader has left open in the archive. */
+export function inheritedFrom({ epoch }: RuledLog, { entries }: Manifest): Offset | null {
+  const last = entries.at(-1)
+  return last !== undefined && last.epoch !== epoch && last.stable < last.end ? last.stable : null
+}
+
 /** Whether `log` has every record that follows the archive, so that it may continue it. */
 export function mayAppend(log: RuledLog, manifest: Manifest): boolean {
   const end = Math.max(archiveEnd(manifest), log.logStart)
   if (log.purgeOffset.value > end) return false
   // A log that never had the records of an open transaction does not list it as aborted.
-  const last = manifest.entries.at(-1)
-  const isInherited = last !== undefined && last.epoch !== log.epoch
-  const from = isInherited ? Math.max(last.stable, log.logStart) : end
+  const from = Math.max(inheritedFrom(log, manifest) ?? end, log.logStart)
   const before = log.segments.findLast((segment) => segment.end <= from || mayHaveHoles(segment))
   return before === undefined || before.end <= from
+}
+
+/**
+ * The entries that a replacement keeps, because local retention has removed their records. They end
+ * at the local start or outside all transactions, so the log knows those that are open there.
+ */
+export function evictedOf(
+  { logStart, localStart }: RuledLog,
+  entries: readonly SegmentEntry[],
+): readonly SegmentEntry[] {
+  if (localStart <= logStart) return []
+  const last = entries.findIndex(
+    ({ end, stable }) => end === localStart || (end > localStart && stable === end),
+  )
+  return last < 0 ? entries : entries.slice(0, last + 1)
 }
 
 /** The offset below which the archive has no record that a later one below it cancels. */
@@ -58,7 +80,7 @@ export const cleanedToOf = ({ compacted }: Manifest): number =>
  * log's compaction. Each replacement halves the archive or comes `lagMaxMs` after the last one.
  */
 export function isWorthReplacing(
-  { segments }: RuledLog,
+  { segments, localStart }: RuledLog,
   manifest: Manifest,
   at: { readonly cleanedTo: number; readonly nowMs: number; readonly lagMaxMs: number },
 ): boolean {
@@ -69,7 +91,7 @@ export function isWorthReplacing(
   const end = archiveEnd(manifest)
   let bytes = 0
   for (const { base, dataLength } of segments) if (base < end) bytes += dataLength
-  return archiveSize(manifest).dataBytes >= GROWTH_MAX * bytes
+  return archiveSize(trimmed(manifest, localStart).manifest).dataBytes >= GROWTH_MAX * bytes
 }
 
 /**
