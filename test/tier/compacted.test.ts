@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
+import { leaderEpoch } from '../../src/base/units.ts'
 import { restoreCluster } from '../../src/broker/tier/restore.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { auditPartition } from '../../src/tier/audit/audit-partition.ts'
@@ -12,6 +13,7 @@ import { entryKey } from '../../src/tier/manifest/entry.ts'
 import { decodeHead } from '../../src/tier/manifest/head.ts'
 import { archiveEnd, archiveSize } from '../../src/tier/manifest/manifest.ts'
 import type { CleanMark, Manifest } from '../../src/tier/manifest/manifest.ts'
+import { ManifestRecovery } from '../../src/tier/repair/recover.ts'
 import { bytes, withTable } from '../broker/tables/support.ts'
 import { Scenario, scenario, type ScenarioOptions } from '../replication/scenario.ts'
 import { logOf } from '../replication/segment-damage.ts'
@@ -423,6 +425,41 @@ test(
       const key = entryKey(keys.identity, must(keys.manifest()?.entries[0], 'A segment'))
       it.cluster.bucket.flip(key, 100)
       await it.cluster.until(() => it.cluster.bucket.peek(key) === null)
+      await keys.checkBucket()
+    },
+  ),
+)
+
+test(
+  'A recovery revives no key although the replaced objects have outlived its tombstone',
+  compacted(
+    { ...ALONE, settings: { ...SETTINGS, 'tier.delete.grace.ms': '3600000' } },
+    async (keys, it) => {
+      const { bucket } = it.cluster
+      const key = headKey(keys.identity)
+      await alter(it.cluster, it.topic.name, { 'max.compaction.lag.ms': '2000' })
+      await keys.fill(20)
+      await keys.churn(2)
+      const older = must(bucket.peek(key), 'A head')
+      await keys.delete('key-1')
+      await keys.churn(4)
+      expect(logOf(it, 1).purgeOffset.value).toBeGreaterThan(20)
+      await it.cluster.machine(1).stop()
+      const store = bucket.connect()
+      const ports = { ...TOOLS, crypto: simCrypto(new Prng(1), TOOLS.crypto), store }
+      const recovery = new ManifestRecovery(ports, 0)
+      const owner = { ...keys.identity, topicName: it.topic.name, epoch: leaderEpoch(0) }
+      expect(await recovery.plan(owner, () => 0)).toBeNull()
+      for (const harm of [() => store.put(key, older), () => store.delete([key])]) {
+        await harm()
+        const plan = must(await recovery.plan(owner, () => 0), 'A plan')
+        await recovery.write(plan, Math.floor(it.cluster.clock.wallMs()))
+        await keys.checkBucket()
+        expect(plan.hasVersions).toBe(true)
+      }
+      await it.cluster.machine(1).start()
+      await keys.churn(1)
+      expect(keys.manifest()?.compacted?.marks).toHaveLength(1)
       await keys.checkBucket()
     },
   ),

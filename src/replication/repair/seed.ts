@@ -37,6 +37,8 @@ export function isUsableSeed(manifest: Manifest, base: number, begin: Begin): bo
   // A log may have replaced the archive while its topic was not compacted. Its purges are unknown.
   const isRaw = archiveSize(manifest).records >= end - archiveBase(manifest)
   if (manifest.compacted === undefined && !isRaw) return false
+  // `tier recover` leaves no marks, because it may have taken an unfinished replacement.
+  if (manifest.compacted?.marks.length === 0) return false
   return commonPrefix({ lineage: manifest.lineage, end }, begin)?.end === end
 }
 

@@ -23,7 +23,14 @@ import { allEntries, type LoadPage } from '../read/locate.ts'
 import { unlessDamaged } from '../read/page-cache.ts'
 import type { PartitionArchive } from '../upload/partition-archive.ts'
 import type { SegmentObject } from '../upload/segment-object.ts'
-import { cleanedToOf, evictedOf, inheritedFrom, isWorthReplacing, mayAppend, withMark } from './rules.ts'
+import {
+  cleanedToOf,
+  evictedOf,
+  inheritedFrom,
+  isWorthReplacing,
+  mayAppend,
+  withMark,
+} from './rules.ts'
 
 /** The uploader, as a Replacer uses it. */
 export interface ReplacerDeps {

@@ -6,6 +6,9 @@
 // leader. A referenced segment wins. Otherwise the newest epoch wins, and within it the segment
 // with records that has the highest end offset.
 //
+// The objects of a compacted archive may belong to several versions, and an old one can have a value
+// whose tombstone the newest lacks. The newest object then wins everywhere, referenced or not.
+//
 // Only the last request changes the archive. It replaces the head if that is unchanged since
 // planning. An interrupted recovery leaves only orphans.
 import { must } from '../../base/assert.ts'
@@ -43,6 +46,8 @@ export interface RecoveryPlan {
   readonly adopted: readonly SegmentEntry[]
   /** Offsets that no object contains, although they are referenced or fall between segments. */
   readonly lost: readonly OffsetRange[]
+  /** Whether the newest of several compacted versions was taken. It may be unfinished. */
+  readonly hasVersions: boolean
 }
 
 /** A listed segment object. `entry` and `end` are null until read, or if it is corrupt. */
@@ -52,8 +57,19 @@ interface Candidate {
   entry: SegmentEntry | null
   end: Offset | null
   recordCount: number
+  isCompacted: boolean
   /** Whether a manifest of the current life references it. */
   readonly isReferenced: boolean
+}
+
+/** The ranking criteria of a segment, most significant first. Higher values win. */
+type Rank = (candidate: Candidate) => readonly number[]
+
+interface ChainOptions {
+  readonly logStart: Offset
+  readonly rankOf: Rank
+  /** Called for each segment that has been read and verified. */
+  readonly onSegment: (entry: SegmentEntry) => void
 }
 
 /** Rebuilds manifests from a bucket's segment objects. */
@@ -71,7 +87,7 @@ export class ManifestRecovery {
 
   /**
    * Plans a recovery without writing. Returns null if the manifest is complete or the partition has
-   * no objects. Calls `onSegment` for each adopted segment.
+   * no objects. Calls `onSegment` for each segment that it reads.
    */
   async plan(
     owner: ArchiveOwner,
@@ -90,18 +106,28 @@ export class ManifestRecovery {
       if (entry !== null && entry.objectBytes !== size) continue
       const isReferenced = entry !== null && before?.generation === this.#generation
       const { end = null, recordCount = 0 } = entry ?? {}
-      candidates.push({ key, name: parsed.name, entry, end, recordCount, isReferenced })
+      const { name } = parsed
+      candidates.push({ key, name, entry, end, recordCount, isReferenced, isCompacted: false })
     }
     if (object === null && candidates.length === 0) return null
-    const adopted: SegmentEntry[] = []
     const logStart = before?.logStart ?? offset(0)
-    const { entries, lost } = await this.#chain(owner, candidates, logStart, (entry) => {
-      adopted.push(entry)
-      onSegment(entry)
-    })
+    const isAdopted = (entry: SegmentEntry): boolean => !known.has(entryKey(owner, entry))
+    let chain = await this.#chain(owner, candidates, { logStart, rankOf, onSegment })
+    // Only segments that have all their records can continue a compacted archive.
+    const isForeign = ({ base, end, objectBase, recordCount }: SegmentEntry): boolean =>
+      before === null || base < archiveEnd(before) || recordCount < end - objectBase
+    const isCompacted = before?.compacted !== undefined || candidates.some((c) => c.isCompacted)
+    const takesNewest = isCompacted && chain.entries.filter(isAdopted).some(isForeign)
+    if (takesNewest) {
+      for (const one of candidates) if (known.has(one.key)) await this.#readExtent(one)
+      chain = await this.#chain(owner, candidates, { logStart, rankOf: ageRankOf, onSegment })
+    }
+    const { entries, lost } = chain
+    const adopted = entries.filter(isAdopted)
+    const hasVersions = takesNewest && entries.length < candidates.length
     if (before !== null) lost.push(...lostAround(before, entries, adopted))
     if (before !== null && adopted.length + lost.length === 0) return null
-    return { owner, before, head: object, entries, adopted, lost }
+    return { owner, before, head: object, entries, adopted, lost, hasVersions }
   }
 
   /**
@@ -146,7 +172,7 @@ export class ManifestRecovery {
       pages: [],
       entries,
       // Adopted segments may hold replaced values. The leader then replaces the archive again.
-      compacted: old.compacted && { ...old.compacted, marks: [] },
+      compacted: old.compacted && { end, purgedTo: end, marks: [] },
       writerEpoch,
       generation: this.#generation,
       // A running leader rejects a sequence below the last one it saw. Writes increment the
@@ -189,8 +215,7 @@ export class ManifestRecovery {
   async #chain(
     owner: ArchiveOwner,
     candidates: readonly Candidate[],
-    logStart: Offset,
-    onAdopted: (entry: SegmentEntry) => void,
+    { logStart, rankOf, onSegment }: ChainOptions,
   ): Promise<{ readonly entries: SegmentEntry[]; readonly lost: OffsetRange[] }> {
     const entries: SegmentEntry[] = []
     const lost: OffsetRange[] = []
@@ -209,7 +234,7 @@ export class ManifestRecovery {
         next++
       }
       overlapping = overlapping.filter(({ end }) => end !== null && end > at)
-      const best = overlapping.reduce<Candidate | null>(better, null)
+      const best = overlapping.reduce<Candidate | null>((a, b) => better(a, b, rankOf), null)
       if (best !== null) {
         const isNew = best.entry === null
         best.entry ??= await this.#adopt(owner, best)
@@ -218,7 +243,7 @@ export class ManifestRecovery {
           best.end = null
           continue
         }
-        if (isNew) onAdopted(entry)
+        if (isNew) onSegment(entry)
         // The first segment keeps its base, which may be below the log start.
         entries.push(entries.length === 0 ? entry : { ...entry, base: at })
         at = entry.end
@@ -235,12 +260,13 @@ export class ManifestRecovery {
   async #readExtent(candidate: Candidate): Promise<void> {
     const { crypto, store } = this.#ports
     try {
-      const { endOffset, recordCount } = await readFooter(
+      const { endOffset, recordCount, compacted } = await readFooter(
         crypto,
         new ObjectFile(store, candidate.key),
       )
       candidate.end = endOffset
       candidate.recordCount = recordCount
+      candidate.isCompacted = compacted
     } catch (error) {
       if (!isDamage(error)) throw error
     }
@@ -277,7 +303,7 @@ export class ManifestRecovery {
 }
 
 /** Returns the higher-ranked of two overlapping segments. */
-function better(best: Candidate | null, other: Candidate): Candidate {
+function better(best: Candidate | null, other: Candidate, rankOf: Rank): Candidate {
   if (best === null) return other
   const ranks = [rankOf(best), rankOf(other)] as const
   const first = ranks[0].findIndex((rank, i) => rank !== ranks[1][i])
@@ -286,14 +312,21 @@ function better(best: Candidate | null, other: Candidate): Candidate {
     : other
 }
 
-/** The ranking criteria, most significant first. Higher values win. */
-const rankOf = ({ isReferenced, name, recordCount, end, entry }: Candidate): readonly number[] => [
+const rankOf: Rank = ({ isReferenced, name, recordCount, end, entry }) => [
   Number(isReferenced),
   name.epoch,
   Number(recordCount > 0),
   must(end, 'An end'),
   recordCount,
   Number(entry !== null),
+]
+
+/** Prefers the latest upload. One leader's compactions only join segments and remove records. */
+const ageRankOf: Rank = ({ name, isCompacted, end, recordCount }) => [
+  name.epoch,
+  Number(isCompacted),
+  must(end, 'An end'),
+  isCompacted ? -recordCount : recordCount,
 ]
 
 /**

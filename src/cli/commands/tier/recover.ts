@@ -30,7 +30,7 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
     .option(...KEY_FILE_OPTION)
     .option('--dry-run', 'show the recoverable segments without changing anything')
-    .option('--skip-lost', 'let consumers skip offsets that are in no segment')
+    .option('--skip-lost', 'accept offsets that are in no segment, and unfinished compactions')
     .option('--json', 'print JSON')
     .action(async (topic: string | undefined, flags: RecoverFlags) => {
       await withTier(services, flags, async (tools) => {
@@ -58,6 +58,16 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
             'refused',
             `Nothing was changed: no segment has offsets ${gaps.map(rangeText).join(' and ')}; ` +
               'restore their objects, or use --skip-lost to let consumers skip them',
+          )
+        }
+        const mixed = found.filter(({ hasVersions }) => hasVersions)
+        if (mixed.length > 0 && flags.skipLost !== true) {
+          const names = mixed.map(({ owner }) => `${owner.topicName}-${owner.partition}`)
+          throw new OperatingError(
+            'refused',
+            `Nothing was changed: the newest compacted version of ${names.join(' and ')} may be ` +
+              'unfinished and lack keys; use --skip-lost to take it, which loses nothing if a ' +
+              'broker still has the partition',
           )
         }
         const { clock } = tools
