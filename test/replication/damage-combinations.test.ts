@@ -185,8 +185,7 @@ test.each([
   })(),
 )
 
-// docs/damage.md names this limit.
-test.fails(
+test(
   'A deleted key stays deleted although a compacted segment is an old copy',
   scenario(
     {

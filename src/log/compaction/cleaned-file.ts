@@ -2,7 +2,7 @@
 // format of a sealed segment. It is synced before it is renamed over the group's first segment. An
 // unfinished file is always safe to delete.
 import { assert, must } from '../../base/assert.ts'
-import { MiB, leaderEpoch } from '../../base/units.ts'
+import { MiB, leaderEpoch, offset } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import * as header from '../../record/header.ts'
@@ -95,8 +95,12 @@ export class CleanedFile {
     await must(this.#file, 'The cleaned file is open').writeBehind(at, bytes)
   }
 
-  /** Seals and syncs the file. The returned segment is readable after the rename to `target`. */
-  async finish(cleanedTo: Offset): Promise<Segment> {
+  /**
+   * Seals and syncs the file, whose round has mapped the keys below `mapEnd`. The returned segment
+   * is readable after the rename to `target`.
+   */
+  async finish(mapEnd: number): Promise<Segment> {
+    const cleanedTo = offset(Math.min(mapEnd, this.end))
     const { aborted, lineage, maxEpoch } = await this.#mergeTrailers()
     const last = must(this.#sources.at(-1), 'A last source')
     const limits = { producersMax: PRODUCERS_MAX, expirationMs: Number.MAX_SAFE_INTEGER }
@@ -106,6 +110,7 @@ export class CleanedFile {
       lineage,
       producers: await this.#log.reading(last, 'compaction', reading),
       compacted: { endOffset: this.end, cleanedTo, maxEpoch },
+      purgeLimit: Math.max(mapEnd, this.#log.purgeOffset.value),
     })
   }
 

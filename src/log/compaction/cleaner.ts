@@ -257,8 +257,7 @@ export class Cleaner {
         stats.bytesRead += walk.bytesRead - countedBytes
         yield
       }
-      const cleanedTo = offset(Math.min(rules.mapEnd, file.end))
-      const replacement = await file.finish(cleanedTo)
+      const replacement = await file.finish(rules.mapEnd)
       stats.bytesWritten += file.bytesWritten
       yield
       await this.#log.purgeOffset.raise(purgedTo)

@@ -95,6 +95,16 @@ export class PurgeOffset {
     return Math.max(compactedEnd(this.#log), this.#value)
   }
 
+  /** The files that are old copies. They may have values whose tombstones the log has purged. */
+  get staleSegments(): Segment[] {
+    const value = this.#value
+    if (value === 0 || this.#file !== 'stored') return []
+    return this.#log.segments.filter(({ base, sealed }) => {
+      const limit = sealed?.footer.purgeLimit ?? -1
+      return base < value && limit >= 0 && limit < value
+    })
+  }
+
   /** Durably raises the offset. Call it before each compacted segment enters the log. */
   async raise(to: number): Promise<void> {
     if (to > this.#value || this.#file !== 'stored') await this.#save(Math.max(to, this.#value))

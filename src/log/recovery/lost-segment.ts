@@ -40,6 +40,7 @@ export function lostSegment(host: LogHost, identity: PartitionIdentity, range: L
     maxEpoch: leaderEpoch(-1),
     compacted: false,
     cleanedTo: offset(0),
+    purgeLimit: -1,
     indexInterval: INDEX_INTERVAL_BYTES,
     trailerLength: 0,
     trailerCrc: 0,

@@ -322,6 +322,7 @@ class Rebuild {
       lineage: lineage.slice(base, end),
       producers: this.#state.producers,
       ...(isCompacted && { compacted: { endOffset: end, cleanedTo: base, maxEpoch } }),
+      ...(this.#log.settings.compaction && { purgeLimit: this.#log.purgeOffset.value }),
     })
   }
 

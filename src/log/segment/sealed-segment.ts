@@ -59,6 +59,8 @@ export interface SealInput {
   readonly builder: SegmentBuilder
   /** Set only for segments written by compaction. */
   readonly compacted?: CompactedRange
+  /** See `SegmentFooter.purgeLimit`. */
+  readonly purgeLimit?: number | undefined
   readonly aborted: AbortedList
   readonly lineage: Lineage
   /** State at the segment's end. */
@@ -95,6 +97,7 @@ export function sealTrailer(crypto: Crypto, input: SealInput): Uint8Array {
     },
     compacted: compacted !== undefined,
     cleanedTo: compacted?.cleanedTo ?? offset(0),
+    purgeLimit: input.purgeLimit,
     indexInterval: builder.indexInterval,
     sections,
   })

@@ -7,7 +7,7 @@
 //   footer, 128 bytes: version u16 · flags u16 · sections u32 · data length u64 · batches u64
 //   · records u64 · base i64 · end i64 · min timestamp i64 · max timestamp i64 · max epoch i32
 //   · index interval u32 · trailer length u32 · trailer crc u32 · cleaned to i64 (0 unless
-//   compacted) · zeros · crc u32 · magic 8 bytes
+//   compacted) · purge limit + 1 i64 · zeros · crc u32 · magic 8 bytes
 //
 // Readers skip unknown section kinds and reject unknown versions. This module performs no I/O.
 import { assert } from '../../base/assert.ts'
@@ -65,6 +65,11 @@ export interface SegmentFooter extends SegmentState {
    * is 0 in other segments.
    */
   readonly cleanedTo: Offset
+  /**
+   * The highest purge offset that the log can reach without rewriting this segment, or -1 if that
+   * is unknown. It reveals an old copy of the file.
+   */
+  readonly purgeLimit: number
   /** Data bytes per index entry. */
   readonly indexInterval: number
   /** Size of the trailer in bytes, including the footer. */
@@ -85,6 +90,7 @@ export interface TrailerInput {
   readonly state: SegmentState
   readonly compacted: boolean
   readonly cleanedTo: Offset
+  readonly purgeLimit?: number | undefined
   readonly indexInterval: number
   readonly sections: readonly Section[]
 }
@@ -133,6 +139,7 @@ function writeFooter(to: Writer, input: TrailerInput, trailerCrc: number): void 
   to.uint32(start + FOOTER_BYTES)
   to.uint32(trailerCrc)
   to.int64(input.cleanedTo)
+  to.int64((input.purgeLimit ?? -1) + 1)
   while (to.at < start + CRC_AT) to.uint32(0)
   to.uint32(0)
   to.bigInt64(SEGMENT_MAGIC)
@@ -178,6 +185,7 @@ export function decodeFooter(
     trailerLength: from.uint32(),
     trailerCrc: from.uint32(),
     cleanedTo: offset(from.int64()),
+    purgeLimit: from.int64() - 1,
     compacted: (flags & FLAG_COMPACTED) !== 0,
   }
   checkFooter(footer, flags, fileSize)

@@ -187,7 +187,7 @@ export class Segment {
   }
 
   /** Closes the segment for appends and computes its trailer from the current `state`. */
-  finish(state: PartitionState): void {
+  finish(state: PartitionState, purgeLimit?: number): void {
     const builder = must(this.#builder, 'An active segment has its builder')
     assert(this.#trailer === null, 'A segment is finished once')
     this.bytes.finish()
@@ -197,6 +197,7 @@ export class Segment {
         aborted: this.aborted,
         lineage: state.lineage.slice(this.base, builder.endOffset),
         producers: state.producers,
+        purgeLimit,
       }),
     )
   }
