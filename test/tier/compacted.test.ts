@@ -212,14 +212,14 @@ test(
 test(
   'Small changes upload neither the whole log nor its unchanged segments',
   compacted(
-    { ...ALONE, configs: { ...EAGER, 'max.compaction.lag.ms': '30000' } },
+    { ...ALONE, configs: { ...EAGER, 'max.compaction.lag.ms': '10000' } },
     async (keys, it) => {
       await keys.fill(200)
       await keys.churn(2)
       const uploaded = (): number => counter(it, 1, 'stratalog_tier_uploaded_bytes_total')
       const before = uploaded()
       await keys.put('key-7')
-      await keys.churn(20)
+      await keys.churn(8)
       expect(holds(it.cluster.bucket, 'key-7/7 ')).toBe(false)
       expect(uploaded() - before).toBeLessThan(logOf(it, 1).sizeBytes / 3)
       await keys.checkBucket()

@@ -1,7 +1,7 @@
 // Usage: matrix.ts FOLDER RUNTIME...
 // On each runtime, a broker archives to all three clouds and serves the records from there, and a
 // gateway does the same once the broker is dead. Then three brokers and a gateway run with TLS and
-// encryption, and lose a leader.
+// encryption, hold a table, and lose a leader.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -213,6 +213,9 @@ async function secureCluster(runtime: string, turn: number): Promise<void> {
     await connect(options).createTopic('cold', { partitions: 1, replicas: 3, settings: TIERED })
     await connect(options).createTopic('hot', { partitions: 1, replicas: 3 })
     for (const topic of ['cold', 'hot']) await write(options, topic)
+    const table = connect(options).table('table')
+    await table.define({ partitions: 1, replicas: 3, indexes: { term: '$' } })
+    await table.put('confidential key', 'confidential term')
     await untilArchived(options, 'cold')
     const described = await send(`${options.url}/v1/topics/hot`, {})
     const { placement } = (await described.json()) as { placement: [{ leader: number }] }
@@ -224,6 +227,9 @@ async function secureCluster(runtime: string, turn: number): Promise<void> {
     ).committed(AbortSignal.timeout(WAIT_MS))
     await expectRecords(options, 'hot', [...VALUES, 'after'])
     await expectRecords(options, 'cold')
+    await until('the index', async () => {
+      return (await table.count({ term: 'confidential term' }).catch(() => 0)) === 1
+    })
   } finally {
     trusting.close()
   }
