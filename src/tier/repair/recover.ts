@@ -6,8 +6,8 @@
 // leader. A referenced segment wins. Otherwise the newest epoch wins, and within it the segment
 // with records that has the highest end offset.
 //
-// The objects of a compacted archive may belong to several versions, and an old one can have a value
-// whose tombstone the newest lacks. The newest object then wins everywhere, referenced or not.
+// A compacted archive may have objects of several versions. An old one can have a value whose
+// tombstone the newest lacks, so the newest object wins everywhere, referenced or not.
 //
 // Only the last request changes the archive. It replaces the head if that is unchanged since
 // planning. An interrupted recovery leaves only orphans.
