@@ -18,7 +18,7 @@ import type { TableMetrics } from './metrics.ts'
 /** The size of one update. Reads of the broker's other indexes wait behind it. */
 const UPDATE_BYTES = 256 * KiB
 /** How long records gather while no reader waits. */
-const GATHER_MS = 20
+const GATHER_MS = 100
 /** The delay after a failure, and the interval of deadline checks. */
 const RETRY_MS = 1000
 const CHECK_MS = 50

@@ -1,13 +1,18 @@
-// Joins the single gets or puts of one turn into one operation for each partition, because the way
-// to a replica costs more than a key. The joint operation has one attempt, and waits for no lock.
-// An item that it leaves open goes alone, so no item shares the delay or the error of another.
+// Joins single gets or puts into one operation for each partition, because the way to a replica
+// costs more than a key. Items gather until the end of the turn, and while an earlier operation is
+// in flight, so the groups grow with the load.
+//
+// A joint operation has one attempt, and waits for no lock. An item that it leaves open goes alone,
+// so no item shares the delay or the error of another.
 import { KafkaError, OperatingError } from '../../base/errors.ts'
-import type { Clock } from '../../ports/clock.ts'
+import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Table } from '../../table/entry.ts'
 import type { Destination } from './router.ts'
 
-/** The items of one joint operation. */
+/** The items of one joint operation. A full one starts at once. */
 const ITEMS_MAX = 64
+/** The longest wait for an earlier operation. */
+const WAIT_MS_MAX = 20
 
 /** The two ways to run an item. */
 export interface Ways<Q, R> {
@@ -24,11 +29,18 @@ interface Waiting<Q, R> {
   reject(error: unknown): void
 }
 
-/** The items of one kind that wait for the end of the turn. */
-export class Gathering<Q, R> {
+/** It exists while its partition has an item. */
+interface Queue<Q, R> extends Destination {
+  waiting: Waiting<Q, R>[]
+  running: number
+  cancelWait: Cancel | null
+}
+
+/** The items of one kind. */
+export class Gathering<Q, R extends object> {
   readonly #clock: Clock
   readonly #ways: Ways<Q, R>
-  #tables = new Map<Table, Map<number, Waiting<Q, R>[]>>()
+  readonly #queues = new WeakMap<Table, Map<number, Queue<Q, R>>>()
 
   constructor(clock: Clock, ways: Ways<Q, R>) {
     this.#clock = clock
@@ -36,41 +48,50 @@ export class Gathering<Q, R> {
   }
 
   add(table: Table, partition: number, item: Q): Promise<R> {
-    if (this.#tables.size === 0) this.#clock.turn(() => this.#flush())
-    let partitions = this.#tables.get(table)
-    if (partitions === undefined) {
-      this.#tables.set(table, (partitions = new Map<number, Waiting<Q, R>[]>()))
-    }
-    const group = partitions.get(partition) ?? []
-    if (group.length === 0) partitions.set(partition, group)
-    return new Promise((resolve, reject) => group.push({ item, resolve, reject }))
+    const queue = this.#queueOf(table, partition)
+    return new Promise((resolve, reject) => {
+      const count = queue.waiting.push({ item, resolve, reject })
+      if (count === ITEMS_MAX) void this.#run(queue)
+      else if (count > 1) return
+      else if (queue.running === 0) this.#clock.turn(() => void this.#run(queue))
+      else queue.cancelWait = this.#clock.after(WAIT_MS_MAX, () => void this.#run(queue))
+    })
   }
 
-  #flush(): void {
-    const tables = this.#tables
-    this.#tables = new Map()
-    for (const [table, partitions] of tables) {
-      for (const [partition, group] of partitions) {
-        while (group.length > 0) void this.#run({ table, partition }, group.splice(0, ITEMS_MAX))
-      }
-    }
+  #queueOf(table: Table, partition: number): Queue<Q, R> {
+    const found = this.#queues.get(table)?.get(partition)
+    if (found !== undefined) return found
+    const queue = { table, partition, waiting: [], running: 0, cancelWait: null }
+    const queues = this.#queues.get(table) ?? new Map<number, Queue<Q, R>>()
+    this.#queues.set(table, queues.set(partition, queue))
+    return queue
   }
 
-  async #run(to: Destination, group: readonly Waiting<Q, R>[]): Promise<void> {
+  async #run(queue: Queue<Q, R>): Promise<void> {
+    const group = queue.waiting
+    if (group.length === 0) return
+    queue.waiting = []
+    queue.cancelWait?.()
+    queue.cancelWait = null
+    queue.running++
+    await this.#serve(queue, group)
+    queue.running--
+    if (queue.waiting.length > 0) void this.#run(queue)
+    else if (queue.running === 0) this.#queues.get(queue.table)?.delete(queue.partition)
+  }
+
+  async #serve(to: Destination, group: readonly Waiting<Q, R>[]): Promise<void> {
     const ways = this.#ways
     const items = group.map(({ item }) => item)
     let results: readonly (R | undefined)[] = []
     try {
-      if (items.length > 1) results = await ways.together(to, items)
+      results = await ways.together(to, items)
     } catch (error) {
       const isUnknown = ways.isWrite && error instanceof OperatingError && error.kind === 'fenced'
       if (isUnknown || !(error instanceof KafkaError || error instanceof OperatingError)) {
         return group.forEach((one) => one.reject(error))
       }
     }
-    group.forEach((one, at) => {
-      const result = results[at]
-      one.resolve(result === undefined ? ways.alone(to, one.item) : result)
-    })
+    group.forEach((one, at) => one.resolve(results[at] ?? ways.alone(to, one.item)))
   }
 }
