@@ -27,14 +27,16 @@ async function served(broker: OurTarget): Promise<void> {
 const query: Measure = async (_bench, broker, keys) => {
   const times: number[] = []
   for (let n = 0; n < QUERIES; n++) {
-    const body = JSON.stringify({ where: { group: (n * 37) % GROUPS }, limit: 100 })
+    const group = (n * 37) % GROUPS
+    const body = JSON.stringify({ where: { group }, limit: 100 })
     const headers = { 'content-type': 'application/json' }
     const startMs = performance.now()
     const response = await fetch(`${urlOf(broker)}/query`, { method: 'POST', headers, body })
     const text = await response.text()
     times.push(performance.now() - startMs)
-    const { entries } = JSON.parse(text) as { entries?: unknown[] }
-    if (entries?.length !== keys / GROUPS) throw new Error(`A query returned ${text}`)
+    const { entries } = JSON.parse(text) as { entries?: { value: { group: number } }[] }
+    const isRight = entries?.every(({ value }) => value.group === group) === true
+    if (!isRight || entries.length !== keys / GROUPS) throw new Error(`A query returned ${text}`)
   }
   const p99 = times.toSorted((a, b) => a - b)[QUERIES * 0.99 - 1] ?? NaN
   return [atMost('median', median(times), 20, 'ms'), atMost('p99', p99, 20, 'ms')]
@@ -57,7 +59,7 @@ const memoryAndRestart: Measure = async ({ plan: { parent } }, first) => {
 
 const row = (
   { name, title }: Pick<Row, 'name' | 'title'>,
-  table: { readonly keys: number; readonly ordered: boolean; settings?: Record<string, string> },
+  table: { readonly keys: number; readonly settings?: Record<string, string> },
   measure: Measure,
 ): Row => ({
   name,
@@ -69,12 +71,12 @@ const row = (
     const broker = await startOurs({ parent: bench.plan.parent, settings: OUR_SETTINGS })
     await makeTable(broker.port, table.settings)
     const store = { name: 'ours', ports: [broker.httpPort], pids: [broker.pid] } as const
-    const load = { keys, ordered: table.ordered }
+    const load = { keys, ordered: true }
     const fill = await loadStore(program, store, { ...load, mode: 'fill', clients: 8, batch: 1000 })
     bench.say(`  wrote ${formatNumber(keys)} keys at ${formatNumber(fill.perSecond)}/s`)
     await served(broker)
     // Random keys fill the caches that an ordered fill has not needed.
-    for (const mode of table.ordered ? (['put', 'get'] as const) : []) {
+    for (const mode of ['put', 'get'] as const) {
       await loadStore(program, store, { ...load, mode, seconds: 5 })
     }
     const checks = await measure(bench, broker, keys)
@@ -87,12 +89,12 @@ const row = (
 export const tableSizeRows: readonly Row[] = [
   row(
     { name: 'table-query', title: '100 of a million keys by a secondary index' },
-    { keys: 1_000_000, ordered: false, settings: { 'table.indexes': 'group:$.group' } },
+    { keys: 1_000_000, settings: { 'table.indexes': 'group:$.group' } },
     query,
   ),
   row(
     { name: 'table-size', title: 'memory and restart with 10 million keys' },
-    { keys: 10_000_000, ordered: true },
+    { keys: 10_000_000 },
     memoryAndRestart,
   ),
 ]
