@@ -12,11 +12,11 @@ import { Feeds } from './query/feeds.ts'
 import { Searches } from './query/searches.ts'
 import { Watch, type WatchDeps } from './query/watch.ts'
 import { registerGauges, tableMetrics } from './metrics.ts'
-import { ProducerRules } from './producers.ts'
 import { Reads } from './reads.ts'
 import { TableReplicas } from './replicas.ts'
 import { TableRouter } from './router.ts'
 import { Statuses } from './status.ts'
+import { ProducerRules } from './writers/producers.ts'
 import { Writes } from './writes.ts'
 
 /** The tables of a cluster, as one broker serves them. */

@@ -27,7 +27,10 @@ async function lossyProxy(): Promise<{ url: string; target: string | null; lost:
     const pass = async (): Promise<void> => {
       if (proxy.target === null) return void response.writeHead(521).end()
       const { method = 'GET', url = '' } = request
-      const headers = { ...request.headers, connection: 'close' } as unknown as Record<string, string>
+      const headers = { ...request.headers, connection: 'close' } as unknown as Record<
+        string,
+        string
+      >
       const body = method === 'GET' ? null : await buffer(request)
       const answer = await fetch(proxy.target + url, { method, headers, body })
       const bytes = Buffer.from(await answer.arrayBuffer())

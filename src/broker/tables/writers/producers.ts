@@ -1,19 +1,19 @@
 // The rules for batches that producers send to a table, by Kafka's protocol or over HTTP. Each
 // record must be in the partition of its key, or no read would find it. Producers also wait while
 // the index lags, so that it can keep up.
-import { ErrorCode } from '../../base/error-codes.ts'
-import { FormatError } from '../../base/errors.ts'
-import { uncheckedMark } from '../../cluster/decide/tables.ts'
-import { RecordCursor } from '../../record/cursor.ts'
-import { recordsSection } from '../../record/section.ts'
-import type { Partition, Refusal } from '../../replication/partition.ts'
-import type { Table } from '../../table/entry.ts'
-import { headersFault, keyFault, partitionOf } from '../../table/record.ts'
-import type { AppendCheck } from '../append/admission.ts'
-import type { TablesDeps } from './context.ts'
-import { LAG_MAX } from './lane.ts'
-import type { TableReplica } from './replica.ts'
-import type { TableReplicas } from './replicas.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { FormatError } from '../../../base/errors.ts'
+import { uncheckedMark } from '../../../cluster/decide/tables.ts'
+import { RecordCursor } from '../../../record/cursor.ts'
+import { recordsSection } from '../../../record/section.ts'
+import type { Partition, Refusal } from '../../../replication/partition.ts'
+import type { Table } from '../../../table/entry.ts'
+import { headersFault, keyFault, partitionOf } from '../../../table/record.ts'
+import type { AppendCheck } from '../../append/admission.ts'
+import type { TablesDeps } from '../context.ts'
+import { LAG_MAX } from '../lane.ts'
+import type { TableReplica } from '../replica.ts'
+import type { TableReplicas } from '../replicas.ts'
 
 /** The longest wait for the index, and the time for which batches pass after it. */
 const WAIT_MS = 1000
