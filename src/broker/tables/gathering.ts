@@ -89,7 +89,8 @@ export class Gathering<Q, R extends object> {
     } catch (error) {
       const isUnknown = ways.isWrite && error instanceof OperatingError && error.kind === 'fenced'
       if (isUnknown || !(error instanceof KafkaError || error instanceof OperatingError)) {
-        return group.forEach((one) => one.reject(error))
+        for (const one of group) one.reject(error)
+        return
       }
     }
     group.forEach((one, at) => one.resolve(results[at] ?? ways.alone(to, one.item)))

@@ -77,11 +77,11 @@ export class TableService implements port.Tables {
   }
 
   async get(call: port.TableCall, lookups: readonly port.Lookup[]): Promise<(port.Entry | null)[]> {
-    return await this.#reads.get(this.#ready(call) ?? (await this.table(call)), call, lookups)
+    return this.#reads.get(this.#ready(call) ?? (await this.table(call)), call, lookups)
   }
 
   async write(call: port.TableCall, changes: readonly port.Change[]): Promise<port.Written> {
-    return await this.#writes.write(this.#ready(call) ?? (await this.table(call)), call, changes)
+    return this.#writes.write(this.#ready(call) ?? (await this.table(call)), call, changes)
   }
 
   /** Merges a put or delete from the intake. Returns null for any other batch. */

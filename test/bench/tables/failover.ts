@@ -26,11 +26,12 @@ async function controllerOf({ port }: OurTarget): Promise<number> {
 /** Repeats a request until it succeeds, and returns its body. */
 async function untilServed({ httpPort }: OurTarget, key: string, value?: string): Promise<string> {
   const url = `http://127.0.0.1:${httpPort}/v1/tables/${TABLE}/keys/${key}`
-  for (const startMs = performance.now(); ; await sleep(5)) {
+  for (const startMs = performance.now(); ;) {
     const response = await fetch(url, value === undefined ? {} : { method: 'PUT', body: value })
     const text = await response.text()
     if (response.ok) return text
     if (performance.now() > startMs + WAIT_MS_MAX) throw new Error(text)
+    await sleep(5)
   }
 }
 

@@ -16,11 +16,12 @@ const urlOf = ({ httpPort }: OurTarget): string => `http://127.0.0.1:${httpPort}
 
 /** Waits until a linearizable read succeeds, which needs an index that has caught up. */
 async function served(broker: OurTarget): Promise<void> {
-  for (const startMs = performance.now(); ; await sleep(10)) {
+  for (const startMs = performance.now(); ;) {
     const response = await fetch(`${urlOf(broker)}/keys/k00000000`)
     const text = await response.text()
     if (response.ok) return
     if (performance.now() > startMs + READY_MS_MAX) throw new Error(text)
+    await sleep(10)
   }
 }
 
