@@ -51,7 +51,7 @@ it('create fails for a topic whose keys are in the wrong partitions', async () =
     runCli([...line.split(' '), '--bootstrap', `127.0.0.1:${broker.kafka.port}`], options)
   await kafka('topic create old --partitions 2 --config cleanup.policy=compact')
   for (const n of [0, 1]) await kafka(`produce old --key k --partition ${n}`, { input: ['v\n'] })
-  const problem = expect.stringContaining('key "k" is in partition') as string
+  const problem = expect.stringContaining('the key at offset 0 of partition') as string
   expect(await run('create old')).toMatchObject({ code: 3, out: '', err: problem })
 }, 60_000)
 

@@ -20,16 +20,14 @@ import type { Invoke, TableRouter } from './router.ts'
 const STEP = { rowsMax: 1000, bytesMax: 4 * MiB, isDescending: false, nowMs: 0 }
 /** How long a request waits for a running check. */
 const CHECK_WAIT_MS = 500
-/** The part of a key that a message shows. */
-const SHOWN_BYTES_MAX = 100
 const NUL = new Uint8Array(1)
 
 interface Status {
   readonly keys: number
   readonly progress: number
   readonly indexes: readonly { readonly name: string; readonly progress: number }[]
-  /** A key that belongs in another partition. */
-  readonly misplaced: Uint8Array | null
+  /** The offset of a record whose key belongs in another partition, or -1. */
+  readonly misplaced: number
 }
 
 /** The scan of one replica. */
@@ -40,7 +38,7 @@ interface Check {
   from: Uint8Array | null
   keys: number
   isDone: boolean
-  misplaced: Uint8Array | null
+  misplaced: number
   running: Promise<void> | null
 }
 
@@ -70,7 +68,7 @@ export class Statuses {
         ['keys', 'int64'],
         ['progress', 'float64'],
         ['indexes', '[]struct', { fields: INDEX }],
-        ['misplaced', 'bytes', { nullFrom: 0, default: null }],
+        ['misplaced', 'int64'],
       ],
       sizes: { request: () => 0, response: () => 0 },
       run: (replica, { mark }, attempt) => this.#statusOf(replica, mark, attempt),
@@ -125,7 +123,7 @@ export class Statuses {
       mean(({ indexes }) => indexes.find((index) => index.name === name)?.progress ?? 0),
     ])
     const [problem] = all.flatMap(({ misplaced }, at) =>
-      misplaced ? problemOf(table, at, misplaced) : [],
+      misplaced >= 0 ? problemOf(table, at, misplaced) : [],
     )
     return {
       ...described,
@@ -149,12 +147,12 @@ export class Statuses {
         keys: 0,
         progress: applier.progress * (mark < 0 ? 1 : 0.5),
         indexes: [],
-        misplaced: null,
+        misplaced: -1,
       }
     }
     const { keys, indexProgress } = await applier.read((index) => index.status())
     const indexes = Object.entries(indexProgress).map(([name, progress]) => ({ name, progress }))
-    if (mark < 0) return { keys, progress: 1, indexes, misplaced: null }
+    if (mark < 0) return { keys, progress: 1, indexes, misplaced: -1 }
     const check = this.#check(replica, mark)
     if (check.running !== null) await Promise.race([check.running, sleep(clock, CHECK_WAIT_MS)])
     const progress = check.isDone ? 1 : 0.5 + (0.5 * check.keys) / (Math.max(check.keys, keys) + 1)
@@ -166,7 +164,7 @@ export class Statuses {
     let check = this.#checks.get(replica)
     if (check?.mark !== mark) {
       const end = replica.replica.log.nextOffset
-      check = { mark, end, from: null, keys: 0, isDone: false, misplaced: null, running: null }
+      check = { mark, end, from: null, keys: 0, isDone: false, misplaced: -1, running: null }
       this.#checks.set(replica, check)
     }
     const started = check
@@ -184,12 +182,12 @@ export class Statuses {
     const { lastStable, highWatermark } = replica.view.offsets
     const deadlineMs = this.#deps.ports.clock.monotonicMs() + CHECK_WAIT_MS
     if (lastStable < check.end || !(await applier.reach(highWatermark, deadlineMs))) return
-    check.misplaced = null
+    check.misplaced = -1
     while (!check.isDone) {
       const range = { from: check.from, to: null }
       const { rows, hasMore } = await applier.read((index) => index.scan(range, STEP))
       const misplaced = rows.find(({ key }) => partitionOf(key, table.partitions) !== partition)
-      check.misplaced = misplaced?.key ?? null
+      check.misplaced = misplaced?.revision ?? -1
       if (misplaced !== undefined) return
       check.keys += rows.length
       check.from = concatBytes([rows.at(-1)?.key ?? NUL, NUL])
@@ -198,11 +196,8 @@ export class Statuses {
   }
 }
 
-function problemOf({ name, partitions }: Table, partition: number, key: Uint8Array): string {
-  const shown = JSON.stringify(new TextDecoder().decode(key.subarray(0, SHOWN_BYTES_MAX)))
-  return (
-    `${name} cannot be a table: key ${shown} is in partition ${partition}, but belongs in ` +
-    `${partitionOf(key, partitions)}. Write a tombstone for each such key where it is, or copy ` +
-    'the records to a new table with the partitioner of the Java client'
-  )
-}
+/** The text omits the key, because users without the right to read also get it. */
+const problemOf = ({ name }: Table, partition: number, offset: number): string =>
+  `${name} cannot be a table: the key at offset ${offset} of partition ${partition} belongs in ` +
+  'another partition. Write a tombstone for each such key where it is, or copy the records to a ' +
+  'new table with the partitioner of the Java client'

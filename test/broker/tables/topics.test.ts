@@ -112,7 +112,9 @@ test('a compacted topic becomes a table once no key is misplaced, and a topic ag
 
     await alter(c, 'old', TABLE)
     await c.until(async () => 'problem' in (await table.at().describe(table.call)))
-    await expect(table.get('stray')).rejects.toThrow(`key "stray" is in partition ${wrong}`)
+    const offset = keys.filter((key) => table.partitionOf(key) === wrong).length
+    await expect(table.get('key1')).rejects.toThrow(`at offset ${offset} of partition ${wrong}`)
+    expect((await table.at().describe(table.call)).problem).not.toContain('stray')
     const tombstone = [{ key: 'stray', value: '', isTombstone: true }]
     await c.client.produce(table.topic, encodeBatch(tombstone, c.clock.wallMs()), wrong)
     expect(await table.get('key2499', { via: 2 })).toBe('key2499')
