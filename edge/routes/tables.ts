@@ -82,6 +82,9 @@ const ONCE = [
   query('mode', "'intake' stores the write in the bucket at once", { enum: ['append', 'intake'] }),
   query('intake', "'false' fails the request instead of using the intake", { type: 'boolean' }),
 ]
+const ATOMIC = query('atomic', "'false' is faster, but a failure may leave a part", {
+  type: 'boolean',
+})
 const STORED = {
   ...WRITTEN,
   202: {
@@ -196,7 +199,7 @@ const ROUTES: Readonly<Record<Name, Described>> = {
     path: `${TABLE}/batch`,
     needs: 'write',
     summary: 'Change up to 1000 keys, all or nothing',
-    parameters: ONCE,
+    parameters: [...ONCE, ATOMIC],
     body: json('changes'),
     responses: { ...STORED, 200: ok('All changes are durable', 'results') },
   },

@@ -102,7 +102,7 @@ export async function forwardRead(
 /** Forwards a write as a batch. Throws like `Tables.write`, or the broker's problem. */
 export async function forwardWrite(
   services: TableDeps,
-  { table, requestId }: TableCall,
+  { table, requestId, isAtomic = true }: TableCall,
   changes: readonly Change[],
 ): Promise<Written> {
   const items = changes.map(({ kind, key, value, ifRevision, ...rest }) => ({
@@ -114,7 +114,7 @@ export async function forwardWrite(
   }))
   const request: BrokerRequest = {
     method: 'POST',
-    path: `/v1/tables/${table}/batch?intake=false`,
+    path: `/v1/tables/${table}/batch?intake=false&atomic=${isAtomic}`,
     type: JSON_TYPE,
     body: JSON.stringify({ changes: items }),
     ...(requestId !== undefined && { headers: { 'idempotency-key': requestId } }),

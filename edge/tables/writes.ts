@@ -6,7 +6,7 @@ import { isUnconditional } from '../../src/table/conflicts/modes.ts'
 import { callerOf } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import { badRequest } from '../problems.ts'
-import { integerParameter } from '../query.ts'
+import { enumParameter, integerParameter } from '../query.ts'
 import { forwardWrite, type TableDeps } from './forward.ts'
 import { writeOrStore } from './intake.ts'
 import { checkedType, parseChanges } from './json-in.ts'
@@ -34,7 +34,8 @@ function commit(
         'the write safe to repeat with a revision as its condition.',
     )
   }
-  const call = { table, requestId }
+  const isAtomic = enumParameter(context, 'atomic', ['true', 'false'], 'true') === 'true'
+  const call = { table, requestId, isAtomic }
   return services.deps.tables?.write(call, changes) ?? forwardWrite(services, call, changes)
 }
 

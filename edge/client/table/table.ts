@@ -88,6 +88,12 @@ export interface Written {
   readonly receipt?: string
 }
 
+/** The options of a batch. */
+export interface BatchOptions {
+  /** If false, a failure may leave part of the batch, which takes only plain puts and deletes. */
+  readonly atomic?: boolean | undefined
+}
+
 interface PageJson {
   readonly entries: readonly EntryJson[]
   readonly cursor: string | null
@@ -225,10 +231,10 @@ export class Table<T> {
     return (await this.#write({ ...options, op: 'increment', key, by }))?.value as number
   }
 
-  /** Applies all changes, or none if a condition fails. */
-  async batch(changes: readonly Change<T>[]): Promise<Written> {
+  /** Applies all changes, or none if a condition fails. `atomic: false` is faster for loading. */
+  async batch(changes: readonly Change<T>[], { atomic }: BatchOptions = {}): Promise<Written> {
     try {
-      const json = await this.#send<object>(BATCH, {}, { changes: changes.map(changeJson) })
+      const json = await this.#send<object>(BATCH, { atomic }, { changes: changes.map(changeJson) })
       return { applied: true, results: [{ revision: PENDING }], ...json }
     } catch (error) {
       const results = (error as Partial<StratalogError>).problem?.['results']

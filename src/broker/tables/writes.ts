@@ -1,9 +1,10 @@
 // Atomic lists of changes. The changes of one partition are one proposal to its leader's lane.
+import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import type { Change, TableCall, Written } from '../../ports/gateway/tables.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import { isUnconditional } from '../../table/conflicts/modes.ts'
 import { decodeWrite, producerOf } from '../../table/conflicts/stored-write.ts'
-import { checkChanges, decide, isBlind } from '../../table/decide.ts'
+import { checkChanges, decide, invalid, isBlind } from '../../table/decide.ts'
 import type { Table } from '../../table/entry.ts'
 import { partitionOf } from '../../table/record.ts'
 import type { TablesDeps } from './context.ts'
@@ -21,6 +22,10 @@ interface WriteRequest {
   readonly isJoint: boolean
   readonly changes: readonly fields.WireChange[]
 }
+
+/** Whether a failed write has certainly changed nothing. */
+const isRefusal = (error: Error): boolean =>
+  error instanceof KafkaError || (error instanceof OperatingError && error.kind !== 'fenced')
 
 /** Writes to tables. */
 export class Writes {
@@ -67,6 +72,7 @@ export class Writes {
   /** See `Tables.write`. It may throw instead of rejecting. */
   write(table: Table, call: TableCall, changes: readonly Change[]): Promise<Written> {
     checkChanges(changes, table)
+    if (call.isAtomic === false) return this.#writeApart(table, call, changes)
     const [only] = changes
     if (call.requestId !== undefined && changes.length === 1 && only && isUnconditional(only)) {
       const producerId = producerOf(this.#deps.ports.crypto, call.requestId, only)
@@ -83,6 +89,31 @@ export class Writes {
     if (other !== undefined) return this.#batches.write(table, call, changes)
     const request = { isJoint: false, changes: changes.map(fields.packChange) }
     return this.#write({ table, partition }, request, call)
+  }
+
+  /** Writes to all partitions at once, without a transaction. */
+  async #writeApart(table: Table, call: TableCall, all: readonly Change[]): Promise<Written> {
+    if (!all.every(isUnconditional)) {
+      throw invalid('A batch that is not atomic takes only puts and deletes without conditions')
+    }
+    const results = new Map<Change, Written['results'][number] | undefined>()
+    const write = async (changes: Change[]): Promise<void> => {
+      const written = await this.write(table, { ...call, isAtomic: true }, changes)
+      for (const [at, change] of changes.entries()) results.set(change, written.results[at])
+    }
+    const parts = Map.groupBy(all, ({ key }) => partitionOf(key, table.partitions))
+    const outcomes = await Promise.allSettled(Array.from(parts.values(), write))
+    const errors = outcomes.flatMap((one) => (one.status === 'rejected' ? asError(one.reason) : []))
+    const error = errors.find((one) => !isRefusal(one)) ?? errors[0]
+    if (error === undefined) {
+      return { isApplied: true, results: all.flatMap((change) => results.get(change) ?? []) }
+    }
+    if (results.size === 0 || !isRefusal(error)) throw error
+    throw new OperatingError(
+      'fenced',
+      `Only part of the batch was written. ${error.message}`,
+      error,
+    )
   }
 
   async #writeJointly(to: Destination, changes: readonly fields.WireChange[]): Promise<Written[]> {

@@ -157,6 +157,8 @@ export interface TableCall {
   readonly consistency?: Consistency | undefined
   /** A single put or delete without a condition is applied once for this id. Others ignore it. */
   readonly requestId?: string | undefined
+  /** False lets each partition apply its puts and deletes on its own. Defaults to true. */
+  readonly isAtomic?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 

@@ -64,7 +64,7 @@ func (c ourClient) putAll(keys []string, values [][]byte) error {
 	for i, key := range keys {
 		body = fmt.Appendf(body, `{"op":"put","key":"%s","value":%s},`, key, values[i])
 	}
-	_, err := c.call("POST", "/batch", append(body[:len(body)-1], "]}"...))
+	_, err := c.call("POST", "/batch?atomic=false", append(body[:len(body)-1], "]}"...))
 	return err
 }
 

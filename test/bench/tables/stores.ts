@@ -55,10 +55,11 @@ export function programOf(bench: Bench, name: keyof typeof PACKAGES): Promise<st
   return program
 }
 
-/** Creates the table. Like a cluster of etcd and a bucket of NATS, it has one log. */
+/** Creates the table. Like a cluster of etcd and a bucket of NATS, it has one log by default. */
 export function makeTable(port: number, settings: Record<string, string> = {}): Promise<void> {
   const table = { ...TABLE_SETTINGS, ...settings }
-  return makeTopic(port, { name: TABLE, partitions: 1, ackAfter: 'fsync' }, table)
+  const partitions = Number(process.env['TABLE_PARTITIONS'] ?? 1)
+  return makeTopic(port, { name: TABLE, partitions, ackAfter: 'fsync' }, table)
 }
 
 async function startOurs(bench: Bench): Promise<Store> {

@@ -51,6 +51,25 @@ const isLocked = (t: SimTable, partition: number): boolean =>
     return leader?.isOpen === true && leader.offsets.lastStable < leader.offsets.highWatermark
   })
 
+test('a batch that is not atomic needs no transaction, and tells if a part is written', () =>
+  withTable({ replicas: [[1], [2], [3]] }, async (t, cluster) => {
+    const write = (...changes: Change[]) => t.at(1).write({ ...t.call, isAtomic: false }, changes)
+    const [a, b, c] = spread(t, 'k')
+    await t.put(c, 'old')
+    const { results } = await write(put(c, 'c'), put(a, 'a'), put(b, 'b'))
+    expect(results.map(({ revision }) => revision)).toEqual([1, 0, 0])
+    expect(cluster.machine(1).broker.member.image().topicByName('__transaction_state')).toBeUndefined()
+    for (const other of [increment(b), check(b, 0), put(b, 'x', { ifRevision: 0 })]) {
+      await expect(write(put(a, 'x'), other)).rejects.toThrow('only puts and deletes')
+    }
+    expect([await t.get(a), await t.get(b), await t.get(c)]).toEqual(['a', 'b', 'c'])
+
+    await cluster.machine(3).stop()
+    await expect(write(put(c, 'x'))).rejects.not.toMatchObject({ kind: 'fenced' })
+    await expect(write(put(a, 'part'), put(c, 'x'))).rejects.toMatchObject({ kind: 'fenced' })
+    expect(await t.get(a)).toBe('part')
+  }))
+
 describe('a batch across partitions', () => {
   test.each([1, 3])('applies all changes or none, on %i brokers', (brokers) =>
     withTable({ partitions: 3, cluster: { brokers } }, async (t) => {

@@ -115,6 +115,9 @@ export const TABLES: Cases = {
       applied: false,
       results: [{ revision: 0 }, { revision: 1, failed: true }],
     })
+    const apart = { atomic: false }
+    expect(await table.batch([{ key: 'a', value: 1 }], apart)).toMatchObject({ applied: true })
+    await expect(table.batch([swap], apart)).rejects.toThrow('not atomic')
     await expect(table.increment('json')).rejects.toMatchObject({ name: 'StratalogError' })
     await expect(table.put('large', 'v'.repeat(1_100_000))).rejects.toThrow('smaller values')
     const misspelled = '{"changes": [{"key": "a", "value": 1, "ifrevision": 1}]}'
