@@ -25,7 +25,7 @@ const numbersOf = (row: Row | null): number[] =>
 
 const REAL = {
   write: siblings.writeSibling,
-  merge: merge as <V>(a: Causal<V>, b: Causal<V>) => Causal<V>,
+  merge,
   afterLoss: (end: number): number => new OffsetGap(offset(end)).end,
 }
 

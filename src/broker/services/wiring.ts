@@ -116,7 +116,12 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     inherited: () => settings.inheritedByTopics(),
   })
   const scrubber = new Scrubber({
-    ...{ settings, telemetry, partitions, peers, supervisor, fileChecks },
+    settings,
+    telemetry,
+    partitions,
+    peers,
+    supervisor,
+    fileChecks,
     compareIndexes: (replica, plan) => tables.service?.comparisons.compare(replica, plan),
   })
   const overdue = (): OverdueReport | null => transactions.overdue()

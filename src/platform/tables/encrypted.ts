@@ -127,7 +127,11 @@ function installVfs({ wasm, capi, vfs }: Sqlite, key: Uint8Array): void {
     xTruncate: (file: number, size: bigint) => attempt(() => fileAt(file).truncate(Number(size))),
     xFileSize: (file: number, out: number) =>
       attempt(() => wasm.poke64(out, BigInt(fileAt(file).size()))),
-    xClose: (file: number) => attempt(() => [fileAt(file).close(), files.delete(file)]),
+    xClose: (file: number) =>
+      attempt(() => {
+        fileAt(file).close()
+        files.delete(file)
+      }),
     xCheckReservedLock: (_file: number, out: number) => attempt(() => wasm.poke32(out, 0)),
     xFileControl: () => capi.SQLITE_NOTFOUND,
     xSectorSize: () => PAGE_BYTES,

@@ -25,7 +25,7 @@ export function startThread<Sent, Received>(
   let isClosed = false
   let cause: unknown = null
   worker.on('message', (message: Received) => isClosed || onMessage(message))
-  worker.on('error', (error) => (cause = error))
+  worker.on('error', (error: unknown) => (cause = error))
   worker.on('exit', (code) => {
     if (isClosed) return
     isClosed = true

@@ -80,7 +80,9 @@ export class IndexHost {
     for (const call of calls) {
       const slot = this.#slots.get(call.name)
       const isDone = this.#attempt(call.id, () => {
-        const value = slot === undefined ? this.#manage(call) : this.#serve(slot, call)
+        let value: unknown
+        if (slot === undefined) this.#manage(call)
+        else value = this.#serve(slot, call)
         if (slot === undefined || !isSteps(value)) this.#replies.push({ id: call.id, value })
         else this.#step({ id: call.id, slot, steps: value })
       })
@@ -119,10 +121,14 @@ export class IndexHost {
   }
 
   #serve(slot: Slot, { name, method, values, failures }: Call): unknown {
-    if (method === 'close') return this.#close(name)
+    if (method === 'close') {
+      this.#close(name)
+      return undefined
+    }
     if (method === 'reset') {
       this.#abort(slot, retry('it has been reset'))
-      return slot.session.reset()
+      slot.session.reset()
+      return undefined
     }
     const session = this.#connect(slot)
     if (method === 'configure') {

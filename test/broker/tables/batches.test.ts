@@ -58,7 +58,9 @@ test('a batch that is not atomic needs no transaction, and tells if a part is wr
     await t.put(c, 'old')
     const { results } = await write(put(c, 'c'), put(a, 'a'), put(b, 'b'))
     expect(results.map(({ revision }) => revision)).toEqual([1, 0, 0])
-    expect(cluster.machine(1).broker.member.image().topicByName('__transaction_state')).toBeUndefined()
+    expect(
+      cluster.machine(1).broker.member.image().topicByName('__transaction_state'),
+    ).toBeUndefined()
     for (const other of [increment(b), check(b, 0), put(b, 'x', { ifRevision: 0 })]) {
       await expect(write(put(a, 'x'), other)).rejects.toThrow('only puts and deletes')
     }

@@ -57,7 +57,16 @@ describe('a table with siblings', () => {
       )
       const set = (...all: string[]): string =>
         all.map((value) => `\ufffd\ufffd\0\0\0\x01${value}`).join('')
-      expect(consumed).toEqual(['a', 'b', set(...'bc'), set(...'bcd'), 'd', set(...'de'), 'de', ''])
+      expect(consumed).toEqual([
+        'a',
+        'b',
+        set('b', 'c'),
+        set('b', 'c', 'd'),
+        'd',
+        set('d', 'e'),
+        'de',
+        '',
+      ])
     }))
 
   test("lets a producer's record replace all siblings, in the intake too", () =>

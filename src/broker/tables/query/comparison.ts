@@ -138,7 +138,8 @@ export class Comparisons {
       throw new OperatingError('retry', 'The index of the table is behind its log')
     }
     const response = await applier.read(async (index): Promise<Response> => {
-      let [step, bytes, steps]: [Inspected, number, number] = [{}, 0, 0]
+      let step: Inspected
+      let [bytes, steps] = [0, 0]
       try {
         do {
           step = await index.inspect({ id, action, offset })

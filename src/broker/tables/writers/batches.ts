@@ -9,7 +9,7 @@
 // other, so that wait is short and random, and the batch starts again after it. Checks in several
 // partitions must be unchanged since the first read, which proves that they held at one moment.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../../base/errors.ts'
+import { OperatingError, type KafkaError } from '../../../base/errors.ts'
 import { withRetries } from '../../../flow/backoff.ts'
 import { peerMethod } from '../../../peer/methods.ts'
 import type { PeerMethod } from '../../../peer/peers.ts'

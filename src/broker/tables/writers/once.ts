@@ -68,7 +68,7 @@ export class OnceWrites {
       return await this.#send(table, {}, { ...write, change })
     } catch (error) {
       if (!(error instanceof KafkaError) || hasCode(error, ...OWN_FAULTS)) throw error
-      throw new OperatingError('retry', (error as KafkaError).message, error)
+      throw new OperatingError('retry', error.message, error)
     }
   }
 
