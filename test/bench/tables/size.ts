@@ -9,6 +9,12 @@ import { loadStore, makeTable, programOf, TABLE } from './stores.ts'
 const GROUPS = 10_000
 const QUERIES = 200
 const READY_MS_MAX = 600_000
+/** TABLE_CACHE_BYTES replaces the default size of the write cache and of compaction's map. */
+const { TABLE_CACHE_BYTES: bytes } = process.env
+const SETTINGS =
+  bytes === undefined
+    ? OUR_SETTINGS
+    : { 'cache.bytes': bytes, 'log.cleaner.dedupe.buffer.size': bytes }
 
 type Measure = (bench: Bench, broker: OurTarget, keys: number) => Promise<Check[]>
 
@@ -49,7 +55,7 @@ const memoryAndRestart: Measure = async ({ plan: { parent } }, first) => {
   for (const kill of [true, false]) {
     await broker.stop({ kill })
     const startMs = performance.now()
-    broker = await startOurs({ parent, directory: first.directory, settings: OUR_SETTINGS })
+    broker = await startOurs({ parent, directory: first.directory, settings: SETTINGS })
     await served(broker)
     const what = `first read after ${kill ? 'SIGKILL' : 'SIGTERM'}`
     checks.push(atMost(what, performance.now() - startMs, 2000, 'ms'))
@@ -69,7 +75,7 @@ const row = (
     const program = await programOf(bench, 'load')
     if (program === null) return { figures: {}, checks: [], skipped: 'it needs Go' }
     const keys = table.keys / (bench.plan.isQuick ? 20 : 1)
-    const broker = await startOurs({ parent: bench.plan.parent, settings: OUR_SETTINGS })
+    const broker = await startOurs({ parent: bench.plan.parent, settings: SETTINGS })
     await makeTable(broker.port, table.settings)
     const store = { name: 'ours', ports: [broker.httpPort], pids: [broker.pid] } as const
     const load = { keys, ordered: true }
