@@ -360,7 +360,7 @@ export class ReplicaLog implements CoreLog {
       if (store.full || log.closed) throw new OperatingError('full', 'The log takes no records')
       cancel = store.clock.after(SEED_READ_MS, giveUp)
     }
-    const fillTo = (end: number): void => this.#fillTo(end, store.clock.wallMs())
+    const fillTo = (to: number): void => this.#fillTo(to, store.clock.wallMs())
     await seed({ log, fillTo, ready }, copy, lineage, signal).finally(() => cancel())
   }
 

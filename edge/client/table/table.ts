@@ -206,7 +206,7 @@ export class Table<T> {
       if ((await this.swap(key, entry?.revision ?? 'absent', value, options)) !== null) return value
       await backOff(attempt - BACKOFF_SHIFT, this.#options.signal)
     }
-    throw new StratalogError(412, { detail: 'The key changes too often: spread its updates.' })
+    throw new StratalogError(412, { detail: 'The key changes too often.' })
   }
 
   /** Replaces the siblings of a key by the result of `merge`, and returns it. */
@@ -232,9 +232,9 @@ export class Table<T> {
   }
 
   /** Applies all changes, or none if a condition fails. `atomic: false` is faster for loading. */
-  async batch(changes: readonly Change<T>[], { atomic }: BatchOptions = {}): Promise<Written> {
+  async batch(changes: readonly Change<T>[], options?: BatchOptions): Promise<Written> {
     try {
-      const json = await this.#send<object>(BATCH, { atomic }, { changes: changes.map(changeJson) })
+      const json = await this.#send<object>(BATCH, { ...options }, { changes: changes.map(changeJson) })
       return { applied: true, results: [{ revision: PENDING }], ...json }
     } catch (error) {
       const results = (error as Partial<StratalogError>).problem?.['results']

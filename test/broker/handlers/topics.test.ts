@@ -85,7 +85,8 @@ describe('CreateTopics', () => {
       topic('tiered', {
         configs: [
           { name: 'remote.storage.enable', value: 'true' },
-          { name: 'cleanup.policy', value: 'compact' },
+          { name: 'retention.ms', value: '1000' },
+          { name: 'local.retention.ms', value: '2000' },
         ],
       }),
       topic('twice'),
