@@ -174,7 +174,7 @@ async function secureCluster(runtime: string, turn: number): Promise<void> {
   // Deno cannot verify client certificates, so its brokers authenticate with the cluster key alone.
   for (const id of runtime === 'deno' ? [1, 2, 3] : []) {
     const path = join(dir, `broker-${id}/stratalog.yaml`)
-    const mutual = /^(internal\.tls\.|listener\.name\.ssl\.|ssl\.truststore\.).*$/gm
+    const mutual = /^(internal\.tls\.|listener\.name\.\w+\.ssl\.|ssl\.truststore\.).*$/gm
     writeFileSync(path, readFileSync(path, 'utf8').replace(mutual, ''))
   }
   const brokers = await Promise.all(
