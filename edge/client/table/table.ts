@@ -234,7 +234,11 @@ export class Table<T> {
   /** Applies all changes, or none if a condition fails. `atomic: false` is faster for loading. */
   async batch(changes: readonly Change<T>[], options?: BatchOptions): Promise<Written> {
     try {
-      const json = await this.#send<object>(BATCH, { ...options }, { changes: changes.map(changeJson) })
+      const json = await this.#send<object>(
+        BATCH,
+        { ...options },
+        { changes: changes.map(changeJson) },
+      )
       return { applied: true, results: [{ revision: PENDING }], ...json }
     } catch (error) {
       const results = (error as Partial<StratalogError>).problem?.['results']
