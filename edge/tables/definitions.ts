@@ -15,7 +15,7 @@ import { PARTITION_MAX } from '../query.ts'
 import { readSetting } from '../routes/topics.ts'
 import { forwardRead, send, type TableDeps } from './forward.ts'
 import { parseObject, readInteger } from './json-in.ts'
-import { TTL, readOf, tableOf } from './parameters.ts'
+import { TTL, readOf, tableOf, wordOf } from './parameters.ts'
 import { HEADERS, unknownTable } from './responses.ts'
 
 const BODY_BYTES_MAX = 256 * 1024
@@ -35,7 +35,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   'table.indexes': '',
 }
 
-const isTable = ({ settings }: TopicInfo): boolean => settings['table.enable'] === 'true'
+const isTable = ({ settings }: TopicInfo): boolean => wordOf(settings, 'table.enable') === 'true'
 
 function toJson({ name, partitions, replicas = 1, settings: own }: TopicInfo): object {
   const settings = { ...DEFAULTS, ...own }
@@ -44,7 +44,7 @@ function toJson({ name, partitions, replicas = 1, settings: own }: TopicInfo): o
     name,
     partitions,
     replicas,
-    conflicts: settings['table.conflicts'],
+    conflicts: wordOf(settings, 'table.conflicts'),
     ttlMs: Number(settings['table.ttl.ms']),
     historyMs: Number(settings['table.history.ms']),
     indexes: Object.fromEntries(indexesOf(items).map((index) => [index.name, index.path])),

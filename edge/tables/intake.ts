@@ -16,7 +16,7 @@ import { parseIdempotency } from '../produce/exactly-once.ts'
 import { modeOf, tooLarge } from '../produce/produce.ts'
 import type { CachedTopic } from '../topic-cache.ts'
 import type { TableDeps } from './forward.ts'
-import { tableOf } from './parameters.ts'
+import { tableOf, wordOf } from './parameters.ts'
 import { HEADERS } from './responses.ts'
 
 /** The room that the leader's headers need in the record. */
@@ -83,8 +83,8 @@ async function findTable(
     if (error instanceof KafkaError) return null
     throw error
   })
-  if (topic?.info.settings['table.enable'] !== 'true') return null
-  const conflicts = topic.info.settings['table.conflicts']
+  if (topic === null || wordOf(topic.info.settings, 'table.enable') !== 'true') return null
+  const conflicts = wordOf(topic.info.settings, 'table.conflicts')
   const takesIntake = conflicts === 'siblings' || conflicts === 'last-write-wins'
   return takesIntake ? { id: topic.info.id, conflicts, topic } : null
 }

@@ -119,3 +119,7 @@ export function checkedStep(text: string): string {
   if (STEP.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text)) return text
   throw badRequest("'by' must be an integer of at most 64 bits.")
 }
+
+/** Returns a boolean or a choice in its canonical form. A topic keeps it as it was typed. */
+export const wordOf = (settings: Readonly<Record<string, string>>, name: string): string =>
+  (settings[name] ?? '').trim().toLowerCase()

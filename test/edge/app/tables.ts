@@ -143,6 +143,11 @@ export const TABLES: Cases = {
     expect(invalid['detail']).toContain('The index "m"')
     await jsonOf(await define({ conflicts: 'siblings' }), 400)
     await jsonOf(await define({}, (await open.topic()).replace('topics', 'tables')), 409)
+    const spelled = { 'table.enable': ' TRUE ', 'table.conflicts': ' siblings' }
+    const other = await open.topic(1, { 'cleanup.policy': 'compact', ...spelled })
+    expect(await open.getJson('/v1/tables')).toContainEqual(
+      expect.objectContaining({ name: other.split('/').at(-1), conflicts: 'siblings' }),
+    )
   },
   'a table is scanned, queried and watched': async ({ open }) => {
     const { path, table } = await create(open, { indexes: { n: '$.n' }, historyMs: 3_600_000 })
