@@ -1,4 +1,4 @@
-// The types that the parts of the table service share.
+// The types and kinds of errors that the parts of the table service share.
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -39,7 +39,15 @@ export function tableOf(image: ClusterImage, settings: Settings, id: string): Ta
   return spec && { ...spec, id, name: topic.name, partitions: topic.partitions.size }
 }
 
+/** Whether a failure is no bug. */
+export const isExpected = (error: unknown): boolean =>
+  error instanceof KafkaError || error instanceof OperatingError
+
+/** Whether a failed write has certainly changed nothing. */
+export const isRefusal = (error: unknown): boolean =>
+  error instanceof OperatingError ? error.kind !== 'fenced' : isExpected(error)
+
 /** Rethrows a bug, and drops the failures after which the caller tries again. */
 export function ignoreExpected(error: unknown): void {
-  if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+  if (!isExpected(error)) throw error
 }

@@ -4,9 +4,9 @@
 //
 // A joint operation has one attempt, and waits for no lock. An item that it leaves open goes alone,
 // so no item shares the delay or the error of another.
-import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Table } from '../../table/entry.ts'
+import { isExpected, isRefusal } from './context.ts'
 import type { Destination } from './router.ts'
 
 /** The items of one joint operation. A full one starts at once. */
@@ -87,8 +87,8 @@ export class Gathering<Q, R extends object> {
     try {
       results = await ways.together(to, items)
     } catch (error) {
-      const isUnknown = ways.isWrite && error instanceof OperatingError && error.kind === 'fenced'
-      if (isUnknown || !(error instanceof KafkaError || error instanceof OperatingError)) {
+      const mayGoAlone = ways.isWrite ? isRefusal(error) : isExpected(error)
+      if (!mayGoAlone) {
         for (const one of group) one.reject(error)
         return
       }

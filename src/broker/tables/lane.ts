@@ -25,7 +25,7 @@ import { expiryOf, keyId, recordOf, type NewRow } from '../../table/record.ts'
 import { hasCode } from '../cluster-log/partition-lookup.ts'
 import type { Applier, ApplierDeps } from './applier.ts'
 import { notLeading, openLeader, type Barrier } from './barrier.ts'
-import { timeUp, type Attempt } from './context.ts'
+import { isExpected, timeUp, type Attempt } from './context.ts'
 import { KeyStates } from './key-states.ts'
 
 /** Limits on the unanswered writes of one partition. */
@@ -137,9 +137,7 @@ export class Lane {
       if (isShared) await this.#serve([write]).catch((own: unknown) => this.#fail([write], own))
       else write.reject(error)
     }
-    if (!(error instanceof KafkaError || error instanceof OperatingError)) {
-      this.#deps.supervisor.halt(asError(error))
-    }
+    if (!isExpected(error)) this.#deps.supervisor.halt(asError(error))
   }
 
   /** Removes the next group from the queue. */

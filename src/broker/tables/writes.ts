@@ -1,5 +1,5 @@
 // Atomic lists of changes. The changes of one partition are one proposal to its leader's lane.
-import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
+import { OperatingError, asError } from '../../base/errors.ts'
 import type { Change, TableCall, Written } from '../../ports/gateway/tables.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import { isUnconditional } from '../../table/conflicts/modes.ts'
@@ -7,7 +7,7 @@ import { decodeWrite, producerOf } from '../../table/conflicts/stored-write.ts'
 import { checkChanges, decide, invalid, isBlind } from '../../table/decide.ts'
 import type { Table } from '../../table/entry.ts'
 import { partitionOf } from '../../table/record.ts'
-import type { TablesDeps } from './context.ts'
+import { isRefusal, type TablesDeps } from './context.ts'
 import * as fields from './fields.ts'
 import { Gathering } from './gathering.ts'
 import type { Destination, Invoke, TableRouter } from './router.ts'
@@ -22,10 +22,6 @@ interface WriteRequest {
   readonly isJoint: boolean
   readonly changes: readonly fields.WireChange[]
 }
-
-/** Whether a failed write has certainly changed nothing. */
-const isRefusal = (error: Error): boolean =>
-  error instanceof KafkaError || (error instanceof OperatingError && error.kind !== 'fenced')
 
 /** Writes to tables. */
 export class Writes {
