@@ -15,7 +15,7 @@ import { PARTITION_MAX } from '../query.ts'
 import { readSetting } from '../routes/topics.ts'
 import { forwardRead, send, type TableDeps } from './forward.ts'
 import { parseObject, readInteger } from './json-in.ts'
-import { TTL, readOf, tableOf } from './parameters.ts'
+import { TTL, readOf, tableOf, wordOf } from './parameters.ts'
 import { HEADERS, unknownTable } from './responses.ts'
 
 const BODY_BYTES_MAX = 256 * 1024
@@ -35,7 +35,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   'table.indexes': '',
 }
 
-const isTable = ({ settings }: TopicInfo): boolean => settings['table.enable'] === 'true'
+const isTable = ({ settings }: TopicInfo): boolean => wordOf(settings, 'table.enable') === 'true'
 
 function toJson({ name, partitions, replicas = 1, settings: own }: TopicInfo): object {
   const settings = { ...DEFAULTS, ...own }
@@ -44,7 +44,7 @@ function toJson({ name, partitions, replicas = 1, settings: own }: TopicInfo): o
     name,
     partitions,
     replicas,
-    conflicts: settings['table.conflicts'],
+    conflicts: wordOf(settings, 'table.conflicts'),
     ttlMs: Number(settings['table.ttl.ms']),
     historyMs: Number(settings['table.history.ms']),
     indexes: Object.fromEntries(indexesOf(items).map((index) => [index.name, index.path])),
@@ -160,7 +160,7 @@ function checkFixed(topic: TopicInfo, wanted: NewTopicInfo): void {
       `It has ${partitions} partitions, and keys cannot move to others. ` +
       "Omit 'partitions', or copy the keys to a new table."
   } else if (replicas !== (wanted.replicas ?? replicas)) {
-    detail = `It has ${replicas} replicas. Omit 'replicas', or reassign its partitions.`
+    detail = `Its replication factor is ${replicas}. Omit 'replicas', or reassign its partitions.`
   } else return
   throw new ProblemError({
     status: 409,
@@ -182,7 +182,13 @@ function parseDefinition(name: string, body: Uint8Array): NewTopicInfo {
     historyMs: () => settings.set('table.history.ms', String(readInteger(reader, TTL))),
     indexes: () => {
       const items: string[] = []
-      reader.object((index) => items.push(`${index}:${reader.string()}`))
+      reader.object((index) => {
+        const item = `${index}:${reader.string()}`
+        if (indexesFault([item]) === null) return items.push(item)
+        throw badRequest(
+          `The index "${index}" needs a name such as sku and a path such as $.a[*].b`,
+        )
+      })
       const fault = indexesFault(items)
       if (fault !== null) throw badRequest(`'indexes' is invalid: ${fault}.`)
       settings.set('table.indexes', items.join(','))

@@ -93,13 +93,16 @@ export async function forwardRead(
   }
   const response = await send(services.deps, request, [404, 412])
   await callerOf(context)?.respond(response.body.length)
-  return toResponse(response.status === 304 ? { ...response, stream: null } : response)
+  if (response.status === 304) return toResponse({ ...response, stream: null })
+  const passed = toResponse(response)
+  if (context.req.method === 'HEAD') passed.headers.set('content-length', `${response.body.length}`)
+  return passed
 }
 
 /** Forwards a write as a batch. Throws like `Tables.write`, or the broker's problem. */
 export async function forwardWrite(
   services: TableDeps,
-  { table, requestId }: TableCall,
+  { table, requestId, isAtomic = true }: TableCall,
   changes: readonly Change[],
 ): Promise<Written> {
   const items = changes.map(({ kind, key, value, ifRevision, ...rest }) => ({
@@ -111,7 +114,7 @@ export async function forwardWrite(
   }))
   const request: BrokerRequest = {
     method: 'POST',
-    path: `/v1/tables/${table}/batch?intake=false`,
+    path: `/v1/tables/${table}/batch?intake=false&atomic=${isAtomic}`,
     type: JSON_TYPE,
     body: JSON.stringify({ changes: items }),
     ...(requestId !== undefined && { headers: { 'idempotency-key': requestId } }),

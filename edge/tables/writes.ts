@@ -2,15 +2,16 @@
 // A condition or an increment reveals what a key holds, so it needs the right to read as well.
 import type { Context } from 'hono'
 import { ABSENT, type Change, type Written } from '../../src/ports/gateway/tables.ts'
+import { isUnconditional } from '../../src/table/conflicts/modes.ts'
 import { callerOf } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import { badRequest } from '../problems.ts'
-import { integerParameter } from '../query.ts'
+import { enumParameter, integerParameter } from '../query.ts'
 import { forwardWrite, type TableDeps } from './forward.ts'
 import { writeOrStore } from './intake.ts'
 import { checkedType, parseChanges } from './json-in.ts'
 import { TTL, checkedStep, conditionOf, keyOf, tableOf } from './parameters.ts'
-import { CONDITION_FAILED, JSON_HEADERS, resultProblem } from './responses.ts'
+import { CONDITION_FAILED, JSON_HEADERS, responseOf, resultProblem } from './responses.ts'
 
 type Result = Written['results'][number]
 
@@ -26,7 +27,15 @@ function commit(
   const table = tableOf(context)
   const caller = callerOf(context)
   if (caller !== undefined && changes.some(reveals)) caller.check('read', table)
-  const call = { table, requestId }
+  // A client that relies on the key would double an increment.
+  if (requestId !== undefined && (changes.length > 1 || !changes.every(isUnconditional))) {
+    throw badRequest(
+      'An Idempotency-Key covers only one put or delete without a condition: omit it, and make ' +
+        'the write safe to repeat with a revision as its condition.',
+    )
+  }
+  const isAtomic = enumParameter(context, 'atomic', ['true', 'false'], 'true') === 'true'
+  const call = { table, requestId, isAtomic }
   return services.deps.tables?.write(call, changes) ?? forwardWrite(services, call, changes)
 }
 
@@ -57,7 +66,7 @@ async function change(
   const result = results[0] as Result
   const etag = result.revision === ABSENT ? {} : { etag: `"${result.revision}"` }
   if (!isApplied) return resultProblem({ ...CONDITION_FAILED, headers: etag }, resultJson(result))
-  return new Response(`{${resultJson(result)}}`, { headers: { ...JSON_HEADERS, ...etag } })
+  return responseOf(`{${resultJson(result)}}`, { ...JSON_HEADERS, ...etag })
 }
 
 /** Handles `PUT …/keys/{key}`. */
@@ -83,6 +92,9 @@ export async function increment(services: TableDeps, context: Context): Promise<
 
 /** Handles `POST …/batch`. */
 export async function batch(services: TableDeps, context: Context): Promise<Response> {
+  if (conditionOf(context) !== undefined || context.req.header('stratalog-context') !== undefined) {
+    throw badRequest("A batch takes 'ifRevision' and 'context' in its changes, not in headers.")
+  }
   const changes = parseChanges(await bodyOf(services, context))
   const write = (id: string | undefined): Promise<Written> => commit(services, context, changes, id)
   const written = await writeOrStore(services, context, changes, write)
@@ -90,5 +102,5 @@ export async function batch(services: TableDeps, context: Context): Promise<Resp
   const { isApplied, results } = written
   const member = `"results":[{${results.map(resultJson).join('},{')}}]`
   if (!isApplied) return resultProblem(CONDITION_FAILED, member)
-  return new Response(`{${member}}`, { headers: JSON_HEADERS })
+  return responseOf(`{${member}}`, JSON_HEADERS)
 }

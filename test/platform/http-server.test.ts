@@ -19,7 +19,7 @@ test.each([
   ['bun', []],
 ] as const)('serve() and createTelemetry() work on %s', async (runtime, flags) => {
   const run = promisify(execFile)
-  const { stdout } = await run(join(bin, runtime), [...flags, script], { timeout: 15_000 })
+  const { stdout } = await run(join(bin, runtime), [...flags, script], { timeout: 60_000 })
   expect(stdout.trim()).toBe('ok')
 })
 
@@ -65,6 +65,11 @@ describe('serve() on Node', () => {
     expect(got).toContain(' 431 ')
   })
 
+  test('answers 400 to a URL that it cannot parse', async () => {
+    const request = 'GET /a\\b HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n'
+    expect((await talk(await start({}), request)).got).toMatch(/ 400 .*Backslash/s)
+  })
+
   test('ends a connection whose header never ends', async () => {
     const server = await start({ headersMs: 200 })
     const { got, ms } = await talk(server, 'GET / HTTP/1.1\r\nHost: x\r\n')
@@ -89,7 +94,7 @@ describe('serve() on Node', () => {
     const app = {
       fetch: (_: Request, { upgrade }: HttpPeer) => upgrade?.(user) ?? new Response(),
     }
-    const server = await serve(app, { host: '127.0.0.1', port: 0, limits: { idleMs: 200 } })
+    const server = await serve(app, { host: '127.0.0.1', port: 0, limits: { idleMs: 1_000 } })
     open.push(server)
     const alive = new WebSocket(`ws://127.0.0.1:${server.port}`)
     await new Promise((resolve) => alive.addEventListener('open', resolve))

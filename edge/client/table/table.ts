@@ -88,6 +88,12 @@ export interface Written {
   readonly receipt?: string
 }
 
+/** The options of a batch. */
+export interface BatchOptions {
+  /** If false, a failure may leave part of the batch, which takes only plain puts and deletes. */
+  readonly atomic?: boolean | undefined
+}
+
 interface PageJson {
   readonly entries: readonly EntryJson[]
   readonly cursor: string | null
@@ -111,6 +117,13 @@ const BACKOFF_SHIFT = 5
 /** A proxy's 503 proves nothing, so only a gateway's own counts. */
 const isUnapplied = ({ status, type }: StratalogError): boolean =>
   status === 503 ? type.startsWith('urn:stratalog') : status === 429
+
+/** Throws a TypeError for `undefined`, which JSON would omit. The condition would always hold. */
+function defined<C>(condition: C): C {
+  if (condition === undefined) throw new TypeError('A condition cannot be undefined')
+  if (typeof condition === 'object') Object.values(condition ?? {}).forEach(defined)
+  return condition
+}
 
 function base64Of(key: Key | undefined): string | undefined {
   const bytes = typeof key === 'string' ? new TextEncoder().encode(key) : key
@@ -137,7 +150,7 @@ export class Table<T> {
     this.#options = options
   }
 
-  /** Creates the table or changes its settings. `settings` are those of its topic. */
+  /** Creates or changes the table. `indexes` replaces all indexes. `settings` are its topic's. */
   define(
     definition: Partial<TableDefinition> & { readonly settings?: Record<string, string> } = {},
   ): Promise<TableDefinition> {
@@ -177,7 +190,8 @@ export class Table<T> {
     value: T,
     options?: WriteOptions,
   ): Promise<number | null> {
-    return (await this.#write({ ...options, key, value, ifRevision }))?.revision ?? null
+    const change = { ...options, key, value, ifRevision: defined(ifRevision) }
+    return (await this.#write(change))?.revision ?? null
   }
 
   /** Reads, calls `next` and swaps, until no other writer comes between. Returns the new value. */
@@ -192,7 +206,7 @@ export class Table<T> {
       if ((await this.swap(key, entry?.revision ?? 'absent', value, options)) !== null) return value
       await backOff(attempt - BACKOFF_SHIFT, this.#options.signal)
     }
-    throw new StratalogError(412, { detail: 'The key changes too often: spread its updates.' })
+    throw new StratalogError(412, { detail: 'The key changes too often.' })
   }
 
   /** Replaces the siblings of a key by the result of `merge`, and returns it. */
@@ -217,10 +231,14 @@ export class Table<T> {
     return (await this.#write({ ...options, op: 'increment', key, by }))?.value as number
   }
 
-  /** Applies all changes, or none if a condition fails. */
-  async batch(changes: readonly Change<T>[]): Promise<Written> {
+  /** Applies all changes, or none if a condition fails. `atomic: false` is faster for loading. */
+  async batch(changes: readonly Change<T>[], options?: BatchOptions): Promise<Written> {
     try {
-      const json = await this.#send<object>(BATCH, {}, { changes: changes.map(changeJson) })
+      const json = await this.#send<object>(
+        BATCH,
+        { ...options },
+        { changes: changes.map(changeJson) },
+      )
       return { applied: true, results: [{ revision: PENDING }], ...json }
     } catch (error) {
       const results = (error as Partial<StratalogError>).problem?.['results']
@@ -240,11 +258,13 @@ export class Table<T> {
     where: Where,
     { limit, ...rest }: ListOptions & { readonly orderBy?: string | undefined } = {},
   ): AsyncGenerator<Entry<T>> {
-    return this.#list(limit, (paging) => this.#send('/query', {}, { where, ...rest, ...paging }))
+    return this.#list(limit, (paging) =>
+      this.#send('/query', {}, { where: defined(where), ...rest, ...paging }),
+    )
   }
 
   async count(where: Where = {}): Promise<number> {
-    return (await this.#send<{ count: number }>('/count', {}, { where })).count
+    return (await this.#send<{ count: number }>('/count', {}, { where: defined(where) })).count
   }
 
   /** Yields the kept versions of a key. */

@@ -9,7 +9,7 @@ import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed, isDamage } from '../../base/errors.ts'
 import { KiB, offset } from '../../base/units.ts'
 import type { Cancel } from '../../ports/clock.ts'
-import type { Applied, IndexSettings, TableIndex } from '../../ports/tables/table-index.ts'
+import type { Applied, Found, IndexSettings, TableIndex } from '../../ports/tables/table-index.ts'
 import type { Replica } from '../../replication/replica.ts'
 import { Waiters } from '../../replication/waiters.ts'
 import type { TablesDeps } from './context.ts'
@@ -18,7 +18,7 @@ import type { TableMetrics } from './metrics.ts'
 /** The size of one update. Reads of the broker's other indexes wait behind it. */
 const UPDATE_BYTES = 256 * KiB
 /** How long records gather while no reader waits. */
-const GATHER_MS = 20
+const GATHER_MS = 100
 /** The delay after a failure, and the interval of deadline checks. */
 const RETRY_MS = 1000
 const CHECK_MS = 50
@@ -143,6 +143,16 @@ export class Applier {
       if (isDamage(error) && generation === this.generation) this.rebuild(error.message)
     }
     throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, 'The index is being built: retry later')
+  }
+
+  /** Like `read`, for `TableIndex.get`. Throws MESSAGE_TOO_LARGE if no retry could succeed. */
+  async get(keys: readonly Uint8Array[]): Promise<readonly Found[]> {
+    try {
+      return await this.read((index) => index.get(keys))
+    } catch (error) {
+      if (!(error instanceof OperatingError) || error.kind !== 'refused') throw error
+      throw new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, error.message)
+    }
   }
 
   async close(): Promise<void> {

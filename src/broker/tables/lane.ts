@@ -22,9 +22,10 @@ import type { Replica } from '../../replication/replica.ts'
 import { expiryTombstoneOf, type Decision, type Situation } from '../../table/decide.ts'
 import type { Table } from '../../table/entry.ts'
 import { expiryOf, keyId, recordOf, type NewRow } from '../../table/record.ts'
+import { hasCode } from '../cluster-log/partition-lookup.ts'
 import type { Applier, ApplierDeps } from './applier.ts'
 import { notLeading, openLeader, type Barrier } from './barrier.ts'
-import { timeUp, type Attempt } from './context.ts'
+import { isExpected, timeUp, type Attempt } from './context.ts'
 import { KeyStates } from './key-states.ts'
 
 /** Limits on the unanswered writes of one partition. */
@@ -32,8 +33,8 @@ export const WRITES_MAX = 4096
 const WRITE_BYTES_MAX = 32 * MiB
 /** A group reads at most this many keys, or those of its first write. */
 const GROUP_KEYS_MAX = 1000
-/** Writes wait while the index lacks more offsets than this. */
-export const LAG_MAX = 50_000
+/** Writes wait while the index lacks more offsets than this, because reads wait for it too. */
+export const LAG_MAX = 20_000
 /** The time limit of a commit. */
 const COMMIT_MS = 10_000
 /** An upper bound of a record's lengths, deltas and header names. */
@@ -49,6 +50,8 @@ export interface Proposal<T> {
   readonly isBlind: boolean
   /** The memory that the proposal holds. */
   readonly bytes: number
+  /** The number of writes that it joins, for the metrics. Defaults to 1. */
+  readonly count?: number
   /** Pure, and may run more than once. A thrown KafkaError is a result, like a failed condition. */
   decide(situation: Situation): Decision<T>
   /** Gives the rows a batch of their own, such as that of a transaction. */
@@ -122,16 +125,19 @@ export class Lane {
     await new Promise<void>((resolve) => this.#deps.ports.clock.turn(resolve))
     while (this.#queue.length > 0) {
       const writes = this.#take()
-      try {
-        await this.#serve(writes)
-      } catch (error) {
-        for (const write of writes) write.reject(error)
-        if (!(error instanceof KafkaError || error instanceof OperatingError)) {
-          this.#deps.supervisor.halt(asError(error))
-        }
-      }
+      await this.#serve(writes).catch((error: unknown) => this.#fail(writes, error))
     }
     this.#isRunning = false
+  }
+
+  /** Rejects a group, or serves its writes one by one if their rows are too large together. */
+  async #fail(writes: readonly Write[], error: unknown): Promise<void> {
+    const isShared = writes.length > 1 && hasCode(error, ErrorCode.MESSAGE_TOO_LARGE)
+    for (const write of writes) {
+      if (isShared) await this.#serve([write]).catch((own: unknown) => this.#fail([write], own))
+      else write.reject(error)
+    }
+    if (!isExpected(error)) this.#deps.supervisor.halt(asError(error))
   }
 
   /** Removes the next group from the queue. */
@@ -159,7 +165,8 @@ export class Lane {
     // A build delays only the writes that need the index.
     const isBehind = applier.offset < end || !applier.isSound
     if (isBehind && (needsIndex || applier.progress === 1)) {
-      return this.#defer(writes, end, 'The index is catching up with the log')
+      this.#defer(writes, end, 'The index is catching up with the log')
+      return
     }
     const keys = needsIndex ? writes.flatMap(({ proposal }) => proposal.keys) : []
     const states = new KeyStates(this.#parts, this.#deps.ports.compression, keys)
@@ -235,7 +242,8 @@ export class Lane {
       const expired = ids.flatMap((id) => expiredRow(states.row(id), table, nowMs) ?? [])
       if (!expired.every((row) => add([expiryTombstoneOf(row, table, nowMs)]))) break
       this.#deps.metrics.expired.value += expired.length
-      if (proposal.batch !== undefined && group.rows.length > 0) break
+      // The refusal of its batch must not reach other writes, even those without rows.
+      if (proposal.batch !== undefined && group.rows.length + group.outcomes.length > 0) break
       const rows = ids.map((id) => states.row(id))
       const revision = base + group.rows.length
       const lastRows = ids.map((id) => states.lastRow(id))
@@ -272,7 +280,7 @@ export class Lane {
 
   #commit(leader: Partition, { rows, outcomes }: Group): void {
     if (outcomes.length === 0) return
-    this.#deps.metrics.writes.value += outcomes.length
+    for (const { write } of outcomes) this.#deps.metrics.writes.value += write.proposal.count ?? 1
     const finish = (isSure: boolean): void => {
       const error = isSure ? null : notLeading()
       const unknown = isSure ? null : new OperatingError('fenced', UNKNOWN)

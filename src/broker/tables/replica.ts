@@ -97,7 +97,7 @@ export class TableReplica {
     const isLinearizable = attempt.consistency === 'linearizable'
     for (;;) {
       const { offset } = this.applier
-      const found = await this.applier.read((index) => index.get(keys))
+      const found = await this.applier.get(keys)
       const nowMs = this.#deps.ports.clock.wallMs()
       const isExpired = ({ row }: Found): boolean =>
         row !== null && (expiryOf(row, this.table.ttlMs) ?? Infinity) <= nowMs
@@ -114,9 +114,20 @@ export class TableReplica {
     }
   }
 
+  /** Like `liveRows`, but returns undefined for a key that is locked or has expired. */
+  async settledRows(keys: readonly Uint8Array[]): Promise<(Row | null | undefined)[]> {
+    const found = await this.applier.get(keys)
+    const nowMs = this.#deps.ports.clock.wallMs()
+    return found.map(({ row, lockedBy }) => {
+      if (lockedBy !== -1) return undefined
+      if (row === null || row.value === null) return null
+      return (expiryOf(row, this.table.ttlMs) ?? Infinity) <= nowMs ? undefined : row
+    })
+  }
+
   /**
-   * Deletes all expired keys, on the leader. Returns the time up to which none is left, which a
-   * linearizable scan should take as its `nowMs`.
+   * Deletes all expired keys without a lock, on the leader. Returns the time up to which none is
+   * left, which a linearizable scan should take as its `nowMs`.
    */
   async sweep(attempt: Attempt): Promise<number> {
     const { clock } = this.#deps.ports

@@ -12,11 +12,11 @@ import { Feeds } from './query/feeds.ts'
 import { Searches } from './query/searches.ts'
 import { Watch, type WatchDeps } from './query/watch.ts'
 import { registerGauges, tableMetrics } from './metrics.ts'
-import { ProducerRules } from './producers.ts'
 import { Reads } from './reads.ts'
 import { TableReplicas } from './replicas.ts'
 import { TableRouter } from './router.ts'
 import { Statuses } from './status.ts'
+import { ProducerRules } from './writers/producers.ts'
 import { Writes } from './writes.ts'
 
 /** The tables of a cluster, as one broker serves them. */
@@ -42,7 +42,7 @@ export class TableService implements port.Tables {
     this.rules = new ProducerRules(deps, this.replicas)
     registerGauges(telemetry, this.replicas)
     this.#statuses = new Statuses(deps, this.router)
-    this.#reads = new Reads(this.router, metrics)
+    this.#reads = new Reads(this.router, metrics, clock)
   }
 
   start(): void {
@@ -66,16 +66,22 @@ export class TableService implements port.Tables {
     return table
   }
 
+  /** The usual case of `table`, which needs no promise. */
+  #ready(call: port.TableCall): Table | undefined {
+    const table = this.router.known(call.table)
+    return table && this.#statuses.isChecked(table) ? table : undefined
+  }
+
   async describe(call: port.TableCall): Promise<port.TableInfo> {
     return this.#statuses.describe(await this.router.table(call.table), call)
   }
 
   async get(call: port.TableCall, lookups: readonly port.Lookup[]): Promise<(port.Entry | null)[]> {
-    return this.#reads.get(await this.table(call), call, lookups)
+    return this.#reads.get(this.#ready(call) ?? (await this.table(call)), call, lookups)
   }
 
   async write(call: port.TableCall, changes: readonly port.Change[]): Promise<port.Written> {
-    return this.#writes.write(await this.table(call), call, changes)
+    return this.#writes.write(this.#ready(call) ?? (await this.table(call)), call, changes)
   }
 
   /** Merges a put or delete from the intake. Returns null for any other batch. */

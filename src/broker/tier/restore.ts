@@ -27,9 +27,9 @@ import {
   OFFSETS_TOPIC,
   RESTORES_PROPERTY,
   SHARE_STATE_TOPIC,
-  TOPIC_ROLES,
   isRegistryTopic,
   TRANSACTIONS_TOPIC,
+  isHiddenTopic,
 } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -335,7 +335,7 @@ async function writeMetadata(
           `under ${icebergPrefix(topic.id)} until you delete it`,
       )
     }
-    if (TOPIC_ROLES.get(topic.name) !== 'coordinator') empty.push(topic.name)
+    if (!isHiddenTopic(topic.name)) empty.push(topic.name)
   }
   const records: MetadataRecord[] = []
   const wasCluster = !image.isAlone

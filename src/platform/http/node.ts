@@ -1,15 +1,16 @@
 // The HTTP server on Node. node:http enforces the timeouts and the header and connection limits.
 // @hono/node-server converts requests and responses, without replacing the global classes.
-import { getRequestListener } from '@hono/node-server'
+import { RequestError, getRequestListener } from '@hono/node-server'
 import { createServer } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Address } from '../../ports/network.ts'
-import type { SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
+import type { DirectRouter, SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import { RUNTIME } from '../process/runtime.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
 import { readNodeBody } from './node-body.ts'
+import { DirectConnections, type DirectOptions } from './node-direct.ts'
 import { NodeSockets, isWebSocketUpgrade } from './node-sockets.ts'
 import { startStreaming } from './node-streaming.ts'
 
@@ -23,8 +24,9 @@ export async function serveOnNode(
   fetch: Fetch,
   address: Address,
   limits: HttpLimits,
+  route?: DirectRouter,
 ): Promise<HttpServer> {
-  const http = createNodeServer(fetch, limits)
+  const http = createNodeServer(fetch, limits, route)
   return { host: address.host, port: await listen(http.server, address), close: http.close }
 }
 
@@ -39,6 +41,7 @@ export interface NodeServer {
 export function createNodeServer(
   fetch: Fetch,
   limits: HttpLimits,
+  route: DirectRouter | undefined,
   certificateOf?: (socket: Socket) => Uint8Array | undefined,
 ): NodeServer {
   const listener = (hooks: ServerHooks): ReturnType<typeof getRequestListener> =>
@@ -63,7 +66,7 @@ export function createNodeServer(
           peerCertificate: certificateOf?.(incoming.socket),
         })
       },
-      { overrideGlobalObjects: false, errorHandler: () => new Response(null, { status: 500 }) },
+      { overrideGlobalObjects: false, errorHandler: failureResponse },
     )
   const plain = listener({})
   const server = createServer(
@@ -82,15 +85,36 @@ export function createNodeServer(
   })
   server.maxConnections = limits.connectionsMax
   server.timeout = limits.idleMs
+  const direct = route && divert(server, { route, limits, certificateOf })
   const connections = new Set<Socket>()
   server.on('connection', (connection) => {
     connections.add(connection)
     connection.on('close', () => connections.delete(connection))
   })
   let closing: Promise<void> | null = null
-  const end = (): Promise<void> => close(server, connections, sockets, limits)
+  const end = (): Promise<void> => {
+    direct?.close()
+    return close(server, connections, sockets, limits)
+  }
   return { server, connections, close: () => (closing ??= end()) }
 }
+
+/** Takes new connections before the listener of node:http sees them. */
+function divert(server: Server, options: Omit<DirectOptions, 'handOver'>): DirectConnections {
+  const listeners = server.listeners('connection')
+  const handOver = (socket: Socket): void => {
+    for (const listener of listeners) Reflect.apply(listener, server, [socket])
+  }
+  const direct = new DirectConnections({ ...options, handOver })
+  server.removeAllListeners('connection').on('connection', (socket) => direct.accept(socket))
+  return direct
+}
+
+/** A RequestError reports a URL or Host header that cannot be parsed. */
+const failureResponse = (error: unknown): Response =>
+  error instanceof RequestError
+    ? new Response(`${error.message}\n`, { status: 400 })
+    : new Response(null, { status: 500 })
 
 function listen(server: Server, { host, port }: Address): Promise<number> {
   return new Promise((resolve, reject) => {

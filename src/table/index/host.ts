@@ -80,7 +80,9 @@ export class IndexHost {
     for (const call of calls) {
       const slot = this.#slots.get(call.name)
       const isDone = this.#attempt(call.id, () => {
-        const value = slot === undefined ? this.#manage(call) : this.#serve(slot, call)
+        let value: unknown
+        if (slot === undefined) this.#manage(call)
+        else value = this.#serve(slot, call)
         if (slot === undefined || !isSteps(value)) this.#replies.push({ id: call.id, value })
         else this.#step({ id: call.id, slot, steps: value })
       })
@@ -119,10 +121,14 @@ export class IndexHost {
   }
 
   #serve(slot: Slot, { name, method, values, failures }: Call): unknown {
-    if (method === 'close') return this.#close(name)
+    if (method === 'close') {
+      this.#close(name)
+      return undefined
+    }
     if (method === 'reset') {
       this.#abort(slot, retry('it has been reset'))
-      return slot.session.reset()
+      slot.session.reset()
+      return undefined
     }
     const session = this.#connect(slot)
     if (method === 'configure') {
@@ -151,6 +157,7 @@ export class IndexHost {
     if (update === null) throw retry('too many calls are waiting')
     if (this.#appliedBytes >= this.#limits.uncommittedBytesMax / 2) this.#limitUncommitted()
     slot.session.change(update.batches.length + 1, ({ rows }) => rows.apply(update))
+    slot.session.own(update.batches)
     this.#appliedBytes += update.batches.length + CHANGE_BYTES
     this.#wrote(slot)
     return update.to.offset

@@ -12,6 +12,8 @@ import { makeTopic } from '../targets/ours.ts'
 
 /** The name of the table in clients.go. */
 export const TABLE = 'bench'
+/** The settings that make a topic a table. */
+export const TABLE_SETTINGS = { 'cleanup.policy': 'compact', 'table.enable': 'true' }
 const PACKAGES = {
   load: '.',
   etcd: 'go.etcd.io/etcd/server/v3',
@@ -34,6 +36,7 @@ export interface StoreLoad {
   readonly keys?: number
   readonly clients?: number
   readonly batch?: number
+  readonly ordered?: boolean
 }
 
 const programs = new Map<string, Promise<string | null>>()
@@ -52,10 +55,11 @@ export function programOf(bench: Bench, name: keyof typeof PACKAGES): Promise<st
   return program
 }
 
-/** Creates the table. Like a cluster of etcd and a bucket of NATS, it has one log. */
+/** Creates the table. Like a cluster of etcd and a bucket of NATS, it has one log by default. */
 export function makeTable(port: number, settings: Record<string, string> = {}): Promise<void> {
-  const table = { 'cleanup.policy': 'compact', 'table.enable': 'true', ...settings }
-  return makeTopic(port, { name: TABLE, partitions: 1, ackAfter: 'fsync' }, table)
+  const table = { ...TABLE_SETTINGS, ...settings }
+  const partitions = Number(process.env['TABLE_PARTITIONS'] ?? 1)
+  return makeTopic(port, { name: TABLE, partitions, ackAfter: 'fsync' }, table)
 }
 
 async function startOurs(bench: Bench): Promise<Store> {

@@ -42,6 +42,17 @@ export const TABLES: Cases = {
       })
       expect(await response.text()).toBe(method === 'GET' ? '<p>' : '')
     }
+    const head = await open.send('HEAD', key, { 'accept-encoding': 'identity' })
+    expect(head.headers.get('content-length')).toBe('3')
+    const change = '{"changes": [{"op": "delete", "key": "page"}]}'
+    for (const ignoring of [
+      open.send('PUT', `${key}?ttl=100`, {}, 'v'),
+      open.send('DELETE', `${key}?ifRevision=0`),
+      open.send('DELETE', `${path}?prefix=a`),
+      open.post(`${path}/batch`, change, { 'if-match': '"0"' }),
+    ]) {
+      expect(await typeOf(ignoring, 400)).toBe('bad-request')
+    }
     expect((await open.get(key, { 'if-none-match': '"1"' })).status).toBe(304)
     await jsonOf(await open.send('DELETE', key, { 'if-match': '"0"' }), 412)
     await jsonOf(await open.send('DELETE', key, { 'if-match': '"1"' }))
@@ -104,7 +115,11 @@ export const TABLES: Cases = {
       applied: false,
       results: [{ revision: 0 }, { revision: 1, failed: true }],
     })
+    const apart = { atomic: false }
+    expect(await table.batch([{ key: 'a', value: 1 }], apart)).toMatchObject({ applied: true })
+    await expect(table.batch([swap], apart)).rejects.toThrow('not atomic')
     await expect(table.increment('json')).rejects.toMatchObject({ name: 'StratalogError' })
+    await expect(table.put('large', 'v'.repeat(1_100_000))).rejects.toThrow('smaller values')
     const misspelled = '{"changes": [{"key": "a", "value": 1, "ifrevision": 1}]}'
     await jsonOf(await open.post(`${path}/batch`, misspelled), 400)
   },
@@ -124,9 +139,15 @@ export const TABLES: Cases = {
       .toMatchObject({ ...expected, keys: 1 })
     expect(await open.getJson('/v1/tables')).toContainEqual(await jsonOf(await define({})))
     expect(await typeOf(define({ partitions: 4 }), 409)).toBe('table-differs')
-    await jsonOf(await define({ indexes: { n: "$.n' --" } }), 400)
+    const invalid = await jsonOf(await define({ indexes: { n: '$.n', m: "$.n' --" } }), 400)
+    expect(invalid['detail']).toContain('The index "m"')
     await jsonOf(await define({ conflicts: 'siblings' }), 400)
     await jsonOf(await define({}, (await open.topic()).replace('topics', 'tables')), 409)
+    const spelled = { 'table.enable': ' TRUE ', 'table.conflicts': ' siblings' }
+    const other = await open.topic(1, { 'cleanup.policy': 'compact', ...spelled })
+    expect(await open.getJson('/v1/tables')).toContainEqual(
+      expect.objectContaining({ name: other.split('/').at(-1), conflicts: 'siblings' }),
+    )
   },
   'a table is scanned, queried and watched': async ({ open }) => {
     const { path, table } = await create(open, { indexes: { n: '$.n' }, historyMs: 3_600_000 })
@@ -141,7 +162,8 @@ export const TABLES: Cases = {
     const where = { $or: [{ n: 0 }, { n: { gt: 1, lte: 3 } }], $not: { n: 2 } }
     expect(await keysOf(table.query(where, { orderBy: 'n', descending: true }))).toBe('c,a')
     expect(await table.count(where)).toBe(2)
-    await expect(table.count({ other: 1 })).rejects.toMatchObject({ status: 400 })
+    const unindexed = { status: 400, type: 'urn:stratalog:problem:bad-request' }
+    await expect(table.count({ other: 1 })).rejects.toMatchObject(unindexed)
 
     const watch = table.watch({ prefix: 'a' })
     expect((await watch.next()).value).toMatchObject({ key: 'a', value: { n: 0 } })
