@@ -2,6 +2,7 @@
 import type { RowFile } from './archive/rows.ts'
 import type { Archive } from './bucket/archive.ts'
 import type { Guard } from './auth/guard.ts'
+import type { AdminRoutes } from '../src/ports/admin/routes.ts'
 import type { Clock } from '../src/ports/clock.ts'
 import type { Compression } from '../src/ports/compression.ts'
 import type { Crypto } from '../src/ports/crypto.ts'
@@ -76,6 +77,8 @@ export interface GatewayDeps {
   readonly tables?: Tables
   /** Serves the schema registry. Only a gateway inside a broker has one. */
   readonly registry?: SchemaRegistry
+  /** Serves the admin routes. Only a gateway inside a broker has them. */
+  readonly admin?: AdminRoutes
   /** Encodes and validates records. Only a gateway inside a broker has it. */
   readonly payloads?: Pick<Payloads, 'validates' | 'encode'>
   /** Reads records as JSON, for which a broker needs their schemas. */

@@ -4,6 +4,7 @@
 import { Hono } from 'hono'
 import { cors } from 'hono/cors'
 import type { DirectRouter } from '../src/ports/web-socket.ts'
+import { adminRoutes } from './admin/routes.ts'
 import { keepPrivate } from './auth/guard.ts'
 import { checkOrigin, onlyOwnHosts, ownOrigins } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
@@ -117,6 +118,7 @@ export function createGateway(deps: GatewayDeps): Gateway {
     ...icebergRoutes(deps),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
+    ...adminRoutes(deps),
     ...withDecoding(fallbackDeps, tailsOf),
   ]
   const { guard = null, crypto } = deps

@@ -405,6 +405,7 @@ function servingApp(
     queues,
     tables,
     registry,
+    admin: broker.adminRoutes,
     payloads,
     readDecoded: payloads.read,
     openParquet,

@@ -223,7 +223,8 @@ export function checkCanDelegate(context: Context, kind: string): void {
   throw forbidden(`create ${kind}`, 'use an API key or a password')
 }
 
-function credentialsOf({ req, env }: Context): RequestCredentials {
+/** Returns the parts of a request that identify its client. */
+export function credentialsOf({ req, env }: Context): RequestCredentials {
   const connection = (env ?? {}) as Connection
   const address = connection.remoteAddress?.()
   // A reset socket has no address. Its last request must not evade the ACLs that deny its host.

@@ -6,19 +6,16 @@ import type { RegistryClient } from '../../src/ports/gateway/schemas.ts'
 import { SUBJECT_PREFIX } from '../../src/security/acl/acl.ts'
 import { callerOf } from '../auth/guard.ts'
 import { hasRight, phraseOf } from '../auth/needs.ts'
-import { grantText, parseGrant } from '../auth/permissions.ts'
 import { readBody } from '../body.ts'
 import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { ProblemError, forbidden, type Problem } from '../problems.ts'
 import type { BrokerRequest } from '../upstream/brokers.ts'
-import { assertionOf, toResponse } from '../upstream/relay.ts'
+import { forwardedGrants, identityHeaders, toResponse } from '../upstream/relay.ts'
 import { invalidResponse, passedOn } from '../upstream/responses.ts'
 
 /** The media type of Confluent's API. */
 export const REGISTRY_TYPE = 'application/vnd.schemaregistry.v1+json'
-/** A gateway with keys of its own sends its user's grants to an open broker. They only restrict. */
-const GRANTS = 'stratalog-grants'
 const PATHS = /^\/(subjects|schemas|compatibility|config|mode|contexts|associations)\b/
 
 /** Adds Confluent's members to a problem of the registry's paths. */
@@ -31,11 +28,7 @@ export function forRegistry({ req }: Context, problem: Problem): Problem {
 
 function clientOf(context: Context): RegistryClient {
   const caller = callerOf(context)
-  const grants =
-    context.req
-      .header(GRANTS)
-      ?.split(',')
-      .flatMap((text) => parseGrant(text) ?? []) ?? null
+  const grants = forwardedGrants(context)
   const holder = {
     principal: { name: '', user: '', mechanism: '', grants },
     identity: { principal: '', host: '' },
@@ -96,18 +89,13 @@ async function forward(
     )
   }
   const method = context.req.method.replace('HEAD', 'GET') as BrokerRequest['method']
-  const caller = callerOf(context)
-  const grants = caller?.policy === null ? caller.principal.grants : null
   const { pathname, searchParams } = new URL(context.req.url)
   for (const credential of ['token', 'signature']) searchParams.delete(credential)
   const response = await forwarder
     .send({
       method,
       path: `${pathname}?${searchParams}`,
-      headers: {
-        ...assertionOf(context, '*'),
-        ...(grants && { [GRANTS]: grants.map(grantText).join() || 'none' }),
-      },
+      headers: identityHeaders(context),
       ...(body && { type: REGISTRY_TYPE, body, isIdempotent: true }),
       call: body ? {} : callOf(context, clock),
     })

@@ -7,7 +7,7 @@ import { KafkaError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
 import { ON_BEHALF_OF, callerOf } from '../auth/guard.ts'
-import { covers, type Grant } from '../auth/permissions.ts'
+import { covers, grantText, parseGrant, type Grant } from '../auth/permissions.ts'
 import { isUnavailable } from '../bucket/tiered-upstream.ts'
 import { encodeAssertion } from '../policy/messages.ts'
 import { responseOfError, invalidResponse, type BrokerResponse } from './responses.ts'
@@ -25,6 +25,8 @@ export interface RelayRule {
 /** Connection-specific and CORS headers. A cookie could hold the gateway's session at a proxy. */
 const DROPPED_HEADERS =
   /^(connection|keep-alive|transfer-encoding|content-length|date|vary|access-control-.*)$|cookie/
+/** A gateway with keys of its own sends its user's grants to an open broker. */
+const GRANTS = 'stratalog-grants'
 /** Routing headers reveal internal addresses. */
 const ROUTING_HEADERS: readonly string[] = Object.values(ROUTING)
 
@@ -112,6 +114,23 @@ export function assertionOf(context: Context, pattern?: string): Record<string, 
   }
   return { [ON_BEHALF_OF]: encodeAssertion({ principal: narrowed, host: identity.host, clientId }) }
 }
+
+/** Names the user to a broker that checks the rights itself. An open broker gets the grants. */
+export function identityHeaders(context: Context): Record<string, string> {
+  const caller = callerOf(context)
+  const grants = caller?.policy === null ? caller.principal.grants : null
+  return {
+    ...assertionOf(context, '*'),
+    ...(grants && { [GRANTS]: grants.map(grantText).join() || 'none' }),
+  }
+}
+
+/** Returns the grants of `identityHeaders`, or null. Anyone can send them: they only restrict. */
+export const forwardedGrants = ({ req }: Context): Grant[] | null =>
+  req
+    .header(GRANTS)
+    ?.split(',')
+    .flatMap((text) => parseGrant(text) ?? []) ?? null
 
 /** Converts a broker's response to one for the client. */
 export function toResponse({ status, headers, body, stream }: BrokerResponse): Response {

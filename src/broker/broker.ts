@@ -53,6 +53,7 @@ export class Broker {
   readonly payloads: Wired['payloads']
   /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: Wired['admin']
+  readonly adminRoutes: Wired['adminRoutes']
   readonly #services: Services
 
   private constructor(parts: Wired) {
@@ -75,6 +76,7 @@ export class Broker {
     this.schemas = parts.schemas
     this.payloads = parts.payloads
     this.admin = parts.admin
+    this.adminRoutes = parts.adminRoutes
     this.#services = parts.services
   }
 

@@ -68,6 +68,8 @@ export const PEER_METHODS = {
   CheckTableKeys: [143, 'forward'],
   // src/broker/schemas/
   CallRegistry: [170, 'forward'],
+  // src/broker/http-admin/
+  RunAdminTask: [180, 'forward'],
 } as const
 
 /** Defines a method with one flexible version, so a later release can add tagged fields. */

@@ -6,6 +6,8 @@ import * as delivery from '../../src/broker/delivery/service.ts'
 import { PAYLOADS } from '../../src/broker/payloads/entrance.ts'
 import * as payloads from '../../src/broker/payloads/service.ts'
 import { OPTIONAL } from '../../src/broker/services/optional.ts'
+import { HTTP_ADMIN } from '../../src/broker/http-admin/entrance.ts'
+import * as httpAdmin from '../../src/broker/http-admin/service.ts'
 import { HTTP_QUEUES } from '../../src/broker/http-queues/entrance.ts'
 import * as httpQueues from '../../src/broker/http-queues/service.ts'
 import { HTTP_TRANSACTIONS } from '../../src/broker/http-transactions/entrance.ts'
@@ -35,6 +37,7 @@ const LOADED: typeof OPTIONAL = {
   transactions: () => Promise.resolve(transactions),
 }
 Object.assign(OPTIONAL, LOADED)
+HTTP_ADMIN.load = () => Promise.resolve(httpAdmin)
 HTTP_QUEUES.load = () => Promise.resolve(httpQueues)
 HTTP_TRANSACTIONS.load = () => Promise.resolve(httpTransactions)
 PAYLOADS.load = () => Promise.resolve(payloads)

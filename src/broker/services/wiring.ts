@@ -2,6 +2,7 @@
 // is the order of the start. To add a service, put it after all that it uses.
 import type { ClusterImage } from '../../cluster/image.ts'
 import { GroupCoordinator } from '../../group/coordinator.ts'
+import type { AdminRoutes } from '../../ports/admin/routes.ts'
 import type { Address } from '../../ports/network.ts'
 import type { Payloads } from '../../ports/gateway/payloads.ts'
 import type { Queues } from '../../ports/gateway/queues.ts'
@@ -22,6 +23,7 @@ import { groupLimits } from '../groups/group-limits.ts'
 import { modernPorts } from '../groups/modern-ports.ts'
 import type { ApiDeps } from '../handlers/shared/api.ts'
 import { HealthProbes } from '../health/probes.ts'
+import { httpAdmin } from '../http-admin/entrance.ts'
 import { httpQueues } from '../http-queues/entrance.ts'
 import { httpTransactions } from '../http-transactions/entrance.ts'
 import { iceberg } from '../iceberg/entrance.ts'
@@ -60,6 +62,7 @@ export interface Wired extends Shared {
   readonly payloads: Payloads
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
+  readonly adminRoutes: AdminRoutes
 }
 
 /** The parts on which a new service builds. */
@@ -216,6 +219,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(
     new AutoBalancer({ member, settings, clock, telemetry, supervisor, balancer, probes }),
   )
+  const adminRoutes = services.add(httpAdmin({ ...core, log, upstream, api: deps }))
   // A registered broker that served no load reports would pass for an older release.
   balancer.start()
 
@@ -252,5 +256,6 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     payloads,
     probes,
     admin,
+    adminRoutes,
   }
 }

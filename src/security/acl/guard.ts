@@ -31,6 +31,15 @@ export interface Denial {
   readonly errorMessage: string
 }
 
+/** Returns the error for an operation that is refused. */
+export function denialOf({ principal }: Identity, operation: number, resourceType: number): Denial {
+  const needed = `${nameOf(Operation, operation)} on this ${nameOf(ResourceType, resourceType)}`
+  return {
+    errorCode: ERROR_CODES.get(resourceType) ?? ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
+    errorMessage: `Authorization failed: ${shortened(principal)} needs ${needed}.`,
+  }
+}
+
 /** Dependencies of Guard. */
 export interface GuardDeps extends DenialLogDeps {
   readonly audit: Audit
@@ -154,11 +163,7 @@ export class Access {
   /** Like `check`, but returns the error for the response, or null if the operation is allowed. */
   denial(operation: number, resourceType: number, name: string = CLUSTER_NAME): Denial | null {
     if (this.check(operation, resourceType, name)) return null
-    const needed = `${nameOf(Operation, operation)} on this ${nameOf(ResourceType, resourceType)}`
-    return {
-      errorCode: ERROR_CODES.get(resourceType) ?? ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
-      errorMessage: `Authorization failed: ${shortened(this.identity.principal)} needs ${needed}.`,
-    }
+    return denialOf(this.identity, operation, resourceType)
   }
 
   /** Decides without recording. Use it to filter a listing or to try the first of two rights. */

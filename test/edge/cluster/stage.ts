@@ -150,7 +150,8 @@ export class Stage {
     if (known !== undefined) return known
     const { upstream, transactor, queues, tables, schemas: registry, payloads } = broker
     const services = { transactor, queues, tables, registry, payloads, readDecoded: payloads.read }
-    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream, ...services })
+    const admin = broker.adminRoutes
+    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream, admin, ...services })
     const app = createHttpApp({
       about: () => ({ version: '1', nodeId: id, clusterId: broker.clusterId }),
       cluster: broker.member,

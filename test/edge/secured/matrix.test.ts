@@ -91,12 +91,18 @@ const REGISTRY = {
   ),
 }
 
+/** Admin routes refuse the token. The trusted gateway has only its own ACLs there. */
+const ADMINISTRATION: Readonly<Record<string, readonly [string, unknown?]>> = {
+  'POST /v1/admin/topics/:topic/partitions': ['', { count: 1 }],
+}
+
 /**
  * The principals that each route admits, and its body. The super user passes every ACL. The trusted
  * gateway does too, but only at a broker.
  */
 const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   ...REGISTRY,
+  ...ADMINISTRATION,
   'GET /': ['public'],
   'GET /docs': ['public'],
   'GET /openapi.json': ['public'],
@@ -211,17 +217,20 @@ it('the table lists every route', async () => {
   )
 })
 
-function expected(rule: string, name: string, isBroker: boolean): number | 'served' {
+function expected(route: string, name: string, table: typeof SHARED): number | 'served' {
+  const [rule = ''] = table[route] ?? []
+  const isAdmin = route in ADMINISTRATION
   if (rule === 'public') return 'served'
   if (name in STRANGERS) return 401
-  if (rule === 'login' || (name === 'gateway' && isBroker)) return 'served'
+  if (isAdmin && name === 'token') return 403
+  if (rule === 'login' || (name === 'gateway' && table === BROKER && !isAdmin)) return 'served'
   return rule !== 'trusted' && ['admin', ...rule.split(' ')].includes(name) ? 'served' : 403
 }
 
 async function checkAll(door: Door, table: typeof SHARED): Promise<void> {
   await statusOf(door(ADMIN, 'PUT /v1/topics/t'))
   await statusOf(door(ADMIN, 'PUT /v1/tables/kv', { partitions: 1 }))
-  for (const [route, [rule, body]] of Object.entries(table)) {
+  for (const [route, [, body]] of Object.entries(table)) {
     const line = route
       .replace('ALL', 'PATCH')
       .replace(':partition', '0')
@@ -234,7 +243,7 @@ async function checkAll(door: Door, table: typeof SHARED): Promise<void> {
       for (const [name, credentials] of principals) {
         const status = await statusOf(door(credentials, request, body))
         const outcome = [401, 403, 500, 503, 504].includes(status) ? status : 'served'
-        expect.soft(outcome, `${request} as ${name}`).toBe(expected(rule, name, table === BROKER))
+        expect.soft(outcome, `${request} as ${name}`).toBe(expected(route, name, table))
       }
     }
   }

@@ -1,0 +1,15 @@
+// The call with which a broker runs the task of an admin route on another. Both sides are JSON.
+import { peerMethod } from '../../peer/methods.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
+
+/** A task with its caller and input, or its result. */
+export interface Json {
+  readonly json: Uint8Array
+}
+
+/** Runs a task. */
+export const RUN_ADMIN_TASK: PeerMethod<Json, Json> = peerMethod(
+  'RunAdminTask',
+  [['json', 'bytes']],
+  [['json', 'bytes']],
+)

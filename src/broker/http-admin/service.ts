@@ -1,0 +1,151 @@
+// Runs the handlers of admin routes, and carries their tasks to other brokers. A task travels with
+// its caller, so each broker checks the rights and audits for itself.
+import { must } from '../../base/assert.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { isUnanswered } from '../../peer/peers.ts'
+import type { AdminCaller, AdminRequest, MissingBroker } from '../../ports/admin/routes.ts'
+import { adminFor } from '../admin/admin.ts'
+import type { AdminCall, Gathered, HttpAdminDeps, Reach, Scope, Task } from './call.ts'
+import { RUN_ADMIN_TASK, type Json } from './methods.ts'
+import { rightsOf } from './rights.ts'
+import { TOPICS } from './topics.ts'
+
+const AREAS: readonly { routes: object; tasks?: readonly Task<never, unknown>[] }[] = [
+  // Keep one area on each line.
+  TOPICS,
+]
+
+type Handler = (call: AdminCall) => unknown
+
+const HANDLERS = new Map(
+  AREAS.flatMap(({ routes }) => Object.entries(routes) as [string, Handler][]),
+)
+const TASKS = new Map(AREAS.flatMap(({ tasks = [] }) => tasks.map((task) => [task.name, task])))
+
+/** The time for the answers of all brokers. */
+const GATHER_MS = 2_000
+/** The time for a task on one broker. */
+const CALL_MS = 7_000
+/** Further requests are rejected. */
+const REQUESTS_MAX = 64
+
+/** A task on its way to a broker. */
+interface Order {
+  readonly name: string
+  readonly route: string
+  readonly caller: AdminCaller
+  readonly input: unknown
+}
+
+const pack = (value: unknown): Json => ({
+  json: new TextEncoder().encode(JSON.stringify({ value })),
+})
+const unpack = ({ json }: Json): unknown =>
+  (JSON.parse(new TextDecoder().decode(json)) as { value: unknown }).value
+
+const outdated = (broker: string): KafkaError =>
+  new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `${broker} is starting or runs an older release.`)
+
+const lacksMethod = (error: unknown): boolean =>
+  error instanceof OperatingError && error.message.includes('not serve method')
+
+/** The admin routes of one broker. */
+export class AdminService {
+  readonly #deps: HttpAdminDeps
+  #requests = 0
+
+  constructor(deps: HttpAdminDeps) {
+    this.#deps = deps
+  }
+
+  /** See `AdminRoutes.serve`. */
+  async serve({ route, caller, params, query, body }: AdminRequest): Promise<unknown> {
+    const handler = must(HANDLERS.get(route), 'Each admin route has a handler')
+    if (this.#requests >= REQUESTS_MAX)
+      throw new OperatingError('retry', 'Too many admin requests are running: try again later')
+    this.#requests++
+    try {
+      return await handler({
+        ...this.#scope(caller, route),
+        ...this.#reach(({ name }, input) => pack({ name, route, caller, input } satisfies Order)),
+        param: (name) => params[name] ?? '',
+        query,
+        body: body as object | undefined,
+      })
+    } finally {
+      this.#requests--
+    }
+  }
+
+  /** Runs a task on this broker. */
+  async run(order: Json): Promise<Json> {
+    const { name, route, caller, input } = unpack(order) as Order
+    const task = TASKS.get(name)
+    if (task === undefined) throw outdated(`Broker ${this.#deps.api.selfId}`)
+    return pack(await task.run(this.#scope(caller, route), input as never))
+  }
+
+  #scope(caller: AdminCaller, route: string): Scope {
+    const { api } = this.#deps
+    const access = rightsOf(api, caller, route)
+    return { access, admin: adminFor(api, access), broker: this.#deps }
+  }
+
+  #reach(orderOf: (task: { readonly name: string }, input: unknown) => Json): Reach {
+    return {
+      everywhere: (task, input, brokers) => this.#gather(orderOf(task, input), brokers),
+      on: async (broker, task, input, kind = 'query') =>
+        unpack(await this.#send(broker, orderOf(task, input), CALL_MS, kind)) as never,
+      atLeader: async (place, task, input, kind = 'query') => {
+        const order = orderOf(task, input)
+        const routed = this.#deps.log.route<Json>(
+          place,
+          {},
+          { kind, local: () => this.run(order), remote: (send) => send(RUN_ADMIN_TASK, order) },
+        )
+        const result = await routed.catch((error: unknown) => {
+          throw lacksMethod(error) ? outdated('The broker in charge') : error
+        })
+        return unpack(result) as never
+      },
+    }
+  }
+
+  async #gather<Result>(order: Json, wanted?: Iterable<number>): Promise<Gathered<Result>> {
+    const all = this.#deps.api.image().state.brokers.keys()
+    const brokers = [...new Set(wanted ?? all)].sort((a, b) => a - b)
+    const results = await Promise.allSettled(
+      brokers.map((broker) => this.#send(broker, order, GATHER_MS, 'query')),
+    )
+    const answers = new Map<number, Result>()
+    const missing: MissingBroker[] = []
+    results.forEach((result, index) => {
+      const broker = must(brokers[index], 'Each result has a broker')
+      if (result.status === 'fulfilled') return answers.set(broker, unpack(result.value) as Result)
+      const error: unknown = result.reason
+      const isOutdated = error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
+      if (!isOutdated && !(error instanceof OperatingError)) throw error
+      return missing.push({ broker, reason: error.message })
+    })
+    return { answers, missing }
+  }
+
+  async #send(broker: number, order: Json, ms: number, kind: 'query' | 'write'): Promise<Json> {
+    const { member, ports } = this.#deps
+    if (broker === member.peers.selfId) return this.run(order)
+    if (!member.image().isLive(broker))
+      throw new OperatingError('retry', `Broker ${broker} is down.`)
+    try {
+      const deadlineMs = ports.clock.monotonicMs() + ms
+      return await member.peers.call(RUN_ADMIN_TASK, broker, order, { deadlineMs })
+    } catch (error) {
+      if (lacksMethod(error)) throw outdated(`Broker ${broker}`)
+      // Other errors are the task's own.
+      if (!(error instanceof OperatingError && error.message.startsWith('Cannot call'))) throw error
+      const isUnknown = kind === 'write' && isUnanswered(error)
+      const text = `Broker ${broker} did not answer${isUnknown ? ', but may have acted' : ''}.`
+      throw new OperatingError(isUnknown ? 'fenced' : 'retry', text, error)
+    }
+  }
+}
