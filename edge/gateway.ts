@@ -31,6 +31,7 @@ import { topicRoutes } from './routes/topics.ts'
 import { transactionRoutes } from './routes/transactions.ts'
 import { forRegistry } from './schemas/handler.ts'
 import { schemaRoutes } from './schemas/routes.ts'
+import { searchRoutes } from './search/routes.ts'
 import { STREAM_OPERATIONS } from './streams/description.ts'
 import { streamRoutes } from './streams/routes.ts'
 import { directRouter } from './tables/direct.ts'
@@ -110,6 +111,7 @@ export function createGateway(deps: GatewayDeps): Gateway {
     ...produceRoutes(new ProduceHandler(deps, topics)),
     ...withDecoding(deps, (source) => readRoutes(new ReadHandler(source, topics))),
     ...withDecoding(fallbackDeps, (source) => archiveRoutes(source, topics)),
+    ...searchRoutes(fallbackDeps, topics),
     ...groupRoutes(deps),
     ...transactionRoutes(deps, topics),
     ...queueRoutes(deps),

@@ -6,7 +6,7 @@ import { RecordCursor } from './cursor.ts'
 import type { RecordHeader } from './cursor.ts'
 import * as header from './header.ts'
 import { recordsSection } from './section.ts'
-import type { SectionSource } from './section.ts'
+import type { Section, SectionSource } from './section.ts'
 
 /** A decoded record. Null is distinct from empty. Headers keep their order and duplicates. */
 export interface BatchRecord {
@@ -28,14 +28,16 @@ export interface TimedRecord {
 
 /**
  * Yields the records of the batch at `at`. Iteration throws FormatError if the batch is malformed
- * or exceeds the decompression limit. Does not verify the CRC.
+ * or exceeds the decompression limit. Does not verify the CRC. A caller that has the batch's
+ * `section` saves a second decompression.
  */
 export function* readBatch(
   bytes: Uint8Array,
   at: number,
   source: SectionSource,
+  section?: Section,
 ): Generator<BatchRecord, void, undefined> {
-  const cursor = new RecordCursor(recordsSection(bytes, at, source))
+  const cursor = new RecordCursor(section ?? recordsSection(bytes, at, source))
   const base = header.baseOffset(bytes, at)
   const times = timesOf(bytes, at)
   while (cursor.next()) {

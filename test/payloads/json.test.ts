@@ -44,6 +44,9 @@ test('JSON is encoded with the schema, and comes back exactly', () =>
         `${BIG}\n`,
       )
       expect(await textOf(http('/v1/archive/orders?decode=true'))).toContain(JSON.stringify(BIG))
+      const search = `${ORDERS}/search?text=9007199254740993`
+      expect(await textOf(http(search))).not.toContain('"hit"')
+      expect(await textOf(http(`${search}&decode=true`))).toContain(JSON.stringify(BIG))
       const stop = new AbortController()
       const tail = collect(
         await http(`${ORDERS}/tail?from=start&decode=true`, { signal: stop.signal }),

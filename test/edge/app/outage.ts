@@ -108,6 +108,14 @@ export const OUTAGE: Cases = {
     expect(batches.every((batch) => bytes.includes(Buffer.from(batch.subarray(16))))).toBe(true)
   },
 
+  'a search covers the archive in every codec, and says where it ends': async ({ open }) => {
+    const text = await (await open.get(`${HISTORY}/search?key=key-7`)).text()
+    expect(text.match(/"hit"/g)).toHaveLength(batches.length)
+    expect(JSON.parse(text.trim().split('\n').at(-1) ?? '')).toMatchObject({
+      end: { next: null, records: end, isArchiveEnd: true },
+    })
+  },
+
   'the intake accepts idempotent requests and returns a receipt': async ({ open }) => {
     const take = async (): Promise<string> => {
       const headers = { ...LINES, 'idempotency-key': 'late' }

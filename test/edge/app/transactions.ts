@@ -28,6 +28,8 @@ async function expectThree(client: GatewayClient, topic: string): Promise<void> 
   expect(await text(`${topic}/partitions/0/records?${DIRTY}`)).toBe('a\nx\nb\n')
   expect(await text(csv)).not.toContain(',x,')
   expect(await text(`${csv}&isolation=read_uncommitted`)).toContain(',x,')
+  expect(await text(`${topic}/search?text=x`)).not.toContain('"hit"')
+  expect(await text(`${topic}/search?text=x&isolation=read_uncommitted`)).toContain('"value":"x"')
 }
 
 /** Writes a tiered topic with transactions, and waits until it is archived. */

@@ -260,7 +260,7 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
     expect([await from('https://other.example'), await from(stage.url)]).toEqual([403, 200])
   })
 
-  it('a long poll and an export end with their ACL', async () => {
+  it('a long poll, an export and a search end with their ACL', async () => {
     for (let i = 0; i < 6; i++)
       await statusOf(
         stage.builtIn(ADMIN, 'POST /v1/topics/big/records', { value: 'v'.repeat(900_000) }),
@@ -270,9 +270,11 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
       'GET /v1/topics/big/partitions/0/records?offset=6&waitMs=30000',
     )
     const download = await doors.gateway(key('robot'), 'GET /v1/archive/big')
+    const search = await doors.gateway(key('robot'), 'GET /v1/topics/big/search?text=v')
     await stage.add({ principal: 'User:robot', resourceName: 'big', permission: 2 })
     stage.advance()
     await expect(download.text()).rejects.toThrow('do not allow')
+    expect(await search.text()).toMatch(/^\{"progress".*\n\{"problem":\{"status":403.*\n$/)
     await statusOf(stage.builtIn(ADMIN, 'POST /v1/topics/big/records', { value: 'v' }))
     expect(await statusOf(poll)).toBe(403)
   })

@@ -116,6 +116,7 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   [`GET ${PARTITION}/offset`]: [DESCRIBERS],
   [`GET ${PARTITION}/records`]: [READERS],
   'GET /v1/topics/:topic/tail': [READERS],
+  'GET /v1/topics/:topic/search': [READERS],
   'GET /v1/archive/:topic': [READERS],
   'POST /v1/plans': [ISSUERS, { topic: 't', partition: 0 }],
   'POST /v1/tokens': [ISSUERS, { grants: ['read:t'], ttlSeconds: 60 }],
