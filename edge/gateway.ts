@@ -9,6 +9,7 @@ import { keepPrivate } from './auth/guard.ts'
 import { checkOrigin, onlyOwnHosts, ownOrigins } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
 import { icebergRoutes } from './iceberg/routes.ts'
+import { inventoryRoutes } from './inventory/routes.ts'
 import { withCheckedIntake } from './produce/encoding.ts'
 import { ProduceHandler } from './produce/produce.ts'
 import { failureResponse, problemResponse } from './problems.ts'
@@ -118,6 +119,7 @@ export function createGateway(deps: GatewayDeps): Gateway {
     ...tables,
     ...schemaRoutes(deps),
     ...icebergRoutes(deps),
+    ...inventoryRoutes(deps),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
     ...adminRoutes(deps),

@@ -14,7 +14,8 @@ import { placeKey, type SegmentLocation } from './read/block-reader.ts'
 import { locateOffset, type LoadPage } from './read/locate.ts'
 import type { ReplicaContext, TierStore } from './tier-context.ts'
 import { GarbageQueue } from './upload/garbage.ts'
-import { PartitionArchive, readHead, type ArchiveOwner } from './upload/partition-archive.ts'
+import { readHead } from './manifest/head.ts'
+import { PartitionArchive, type ArchiveOwner } from './upload/partition-archive.ts'
 
 /** Age at which an incomplete multipart upload is aborted. Far above any plausible clock skew. */
 const UPLOAD_MS_MAX = 2 * 86_400_000

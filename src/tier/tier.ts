@@ -30,7 +30,8 @@ import type { MirrorMetrics, TierContext, TierStore } from './tier-context.ts'
 import { ClaimedStore, type NamedStore } from './tier-store.ts'
 import { FailureBackoff } from './failure-backoff.ts'
 import { PartMemory } from './upload/part-memory.ts'
-import { readHead, type ArchiveOwner } from './upload/partition-archive.ts'
+import { readHead } from './manifest/head.ts'
+import type { ArchiveOwner } from './upload/partition-archive.ts'
 
 /** Dependencies of Tier. */
 export interface TierDeps {

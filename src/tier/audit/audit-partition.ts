@@ -7,12 +7,11 @@
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
-import { headKey, pageKey, parseKey, partitionPrefix, type ArchiveIdentity } from '../keys.ts'
+import { headKey, pageKey, parseKey, partitionPrefix } from '../keys.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import { placeKey } from '../read/block-reader.ts'
 import { openPage } from '../read/page-cache.ts'
-import { readHead } from '../upload/partition-archive.ts'
 import { auditObject } from './audit-object.ts'
 import { listAll } from '../bucket/bulk-operations.ts'
 
@@ -38,22 +37,6 @@ export interface AuditOptions {
 export interface AuditPorts {
   readonly store: ObjectStore
   readonly crypto: Crypto
-}
-
-/** Returns the partition's manifest, a finding if it is unusable, or null if it does not exist. */
-export async function auditHead(
-  { store, crypto }: AuditPorts,
-  identity: ArchiveIdentity,
-): Promise<Manifest | AuditFinding | null> {
-  const key = headKey(identity)
-  const found = await store.get(key)
-  if (found === null) return null
-  try {
-    return readHead(crypto, key, identity, found.bytes)
-  } catch (error) {
-    if (!(error instanceof OperatingError) || error.kind === 'retry') throw error
-    return { fault: 'mismatched', key, text: error.message }
-  }
 }
 
 /** Yields every problem in a partition's archive. */

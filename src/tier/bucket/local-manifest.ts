@@ -6,9 +6,8 @@ import { partitionDirectory } from '../../log/store/log-host.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ArchiveIdentity } from '../keys.ts'
-import { encodeHead } from '../manifest/head.ts'
+import { encodeHead, readHead } from '../manifest/head.ts'
 import type { Manifest } from '../manifest/manifest.ts'
-import { readHead } from '../upload/partition-archive.ts'
 
 /** The ports needed to read and write the local copy. */
 export interface CopyPorts {

@@ -106,3 +106,15 @@ export const PRICES: Readonly<Record<StoreId, StorePrices>> = {
     egressGb: 0,
   },
 }
+
+const BY_SCHEME: ReadonlyMap<string, StoreId> = new Map([
+  ['gs', 'gcs'],
+  ['gcs', 'gcs'],
+  ['az', 'azure'],
+  ['azure', 'azure'],
+  ['r2', 'r2'],
+])
+
+/** Returns the prices for a store's URL or kind. A store that has none gets those of S3. */
+export const pricesOf = (store: string): StorePrices =>
+  PRICES[BY_SCHEME.get(store.split(':', 1)[0] ?? '') ?? 's3']

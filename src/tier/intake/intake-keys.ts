@@ -41,9 +41,9 @@ const NAME = '(\\d{13})-(\\d{10})-([0-9a-f]{32})'
 const PATH = new RegExp(`^(${UUID})/${NAME}$`)
 const RECEIPT = new RegExp(`^(${UUID}\\.${NAME})-(0|[1-9]\\d{0,3})$`)
 
-/** Parses an intake or receipt key. Returns null for any other key. */
+/** Parses the key of an intake object, its receipts or its rejected copy. Otherwise null. */
 export function parseIntakeKey(key: string): IntakeName | null {
-  const prefix = [INTAKE_PREFIX, RECEIPTS_PREFIX].find((candidate) => key.startsWith(candidate))
+  const prefix = [INTAKE_PREFIX, RECEIPTS_PREFIX, REJECTED_PREFIX].find((at) => key.startsWith(at))
   return prefix === undefined ? null : parsePath(key.slice(prefix.length))
 }
 

@@ -15,6 +15,7 @@ import { KiB, leaderEpoch, offset } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
 import type { EpochStart } from '../../log/state/lineage.ts'
 import type { Crypto } from '../../ports/crypto.ts'
+import type { ArchiveIdentity } from '../keys.ts'
 import { decodeEntry, encodeEntry, type SegmentEntry } from './entry.ts'
 import type { Compacted, Manifest } from './manifest.ts'
 import { decodePageRef, encodePageRef, type PageRef } from './page.ts'
@@ -117,6 +118,29 @@ export function decodeHead(crypto: Crypto, bytes: Uint8Array): Manifest {
     ...(compacted && { compacted }),
   }
   checkOrder(manifest)
+  return manifest
+}
+
+/**
+ * Decodes the head of partition `identity`. Throws `corrupt` if it is damaged or belongs to another
+ * partition, and `refused` if its version is too new.
+ */
+export function readHead(
+  crypto: Crypto,
+  key: string,
+  identity: ArchiveIdentity,
+  bytes: Uint8Array,
+): Manifest {
+  let manifest: Manifest
+  try {
+    manifest = decodeHead(crypto, bytes)
+  } catch (cause) {
+    if (!(cause instanceof FormatError)) throw cause
+    throw new OperatingError('corrupt', `Cannot use ${key}: ${cause.message}`, cause)
+  }
+  if (manifest.topicId !== identity.topicId || manifest.partition !== identity.partition) {
+    throw new OperatingError('corrupt', `Cannot use ${key}: it belongs to another partition`)
+  }
   return manifest
 }
 

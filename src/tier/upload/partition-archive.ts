@@ -8,7 +8,7 @@
 //                       └── a newer epoch has written ──▶ fenced (permanent)
 import { hex } from '../../base/bytes.ts'
 import { assert } from '../../base/assert.ts'
-import { FormatError, OperatingError } from '../../base/errors.ts'
+import { OperatingError } from '../../base/errors.ts'
 import type { LeaderEpoch } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore, ObjectToken } from '../../ports/object-store.ts'
@@ -21,7 +21,7 @@ import {
   withSpilled,
 } from '../manifest/change.ts'
 import { floorEntry, type SegmentEntry } from '../manifest/entry.ts'
-import { HEAD_BYTES_MAX, decodeHead, encodeHead } from '../manifest/head.ts'
+import { HEAD_BYTES_MAX, encodeHead, readHead } from '../manifest/head.ts'
 import { emptyManifest, type Manifest } from '../manifest/manifest.ts'
 import { encodePage, pageHash, type PageRef } from '../manifest/page.ts'
 import { unlessDamaged, type PageCache } from '../read/page-cache.ts'
@@ -336,27 +336,4 @@ export class PartitionArchive {
     const { topicName, epoch } = this.owner
     return { ...emptyManifest(this.owner, topicName), writerEpoch: epoch, nonce: '0'.repeat(32) }
   }
-}
-
-/**
- * Decodes the head of partition `identity`. Throws `corrupt` if it is damaged or belongs to another
- * partition, and `refused` if its version is too new.
- */
-export function readHead(
-  crypto: Crypto,
-  key: string,
-  identity: ArchiveIdentity,
-  bytes: Uint8Array,
-): Manifest {
-  let manifest: Manifest
-  try {
-    manifest = decodeHead(crypto, bytes)
-  } catch (cause) {
-    if (!(cause instanceof FormatError)) throw cause
-    throw new OperatingError('corrupt', `Cannot use ${key}: ${cause.message}`, cause)
-  }
-  if (manifest.topicId !== identity.topicId || manifest.partition !== identity.partition) {
-    throw new OperatingError('corrupt', `Cannot use ${key}: it belongs to another partition`)
-  }
-  return manifest
 }

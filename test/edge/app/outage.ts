@@ -4,6 +4,7 @@ import { expect, vi } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
 import { blockMemory } from '../../../edge/bucket/block-memory.ts'
+import type { ArchivePage } from '../../../edge/inventory/types.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { CODECS } from '../../../src/ports/compression.ts'
 import { build, plainRecords } from '../../record/support.ts'
@@ -77,6 +78,18 @@ export const OUTAGE: Cases = {
     const etag = closed.headers.get('etag') ?? ''
     expect((await jsonOf(closed)).records.map(({ offset }) => offset)).toEqual([250, 251, 252])
     expect((await open.get(range, { 'if-none-match': etag })).status).toBe(304)
+  },
+
+  'the bucket is listed and verified': async ({ open }) => {
+    expect(await open.getJson('/v1/bucket/stores')).toMatchObject([{ kind: 's3', error: null }])
+    expect(await open.getJson('/v1/bucket/intake')).toMatchObject({ isCut: false })
+    const topic = '/v1/bucket/topics/history'
+    const { partitions } = await jsonOf<ArchivePage>(await open.get(topic))
+    expect(partitions).toMatchObject([{ start: 0, end, records: end }])
+    expect(await open.getJson(`${topic}/partitions/0/verification`)).toMatchObject({
+      bytes: partitions[0]?.objectBytes,
+      findings: [],
+    })
   },
 
   'a tail starts with archived records': async ({ open }) => {

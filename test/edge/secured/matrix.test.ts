@@ -131,6 +131,11 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   'GET /iceberg/v1/namespaces/:namespace': ['login'],
   'GET /iceberg/v1/namespaces/:namespace/tables': ['login'],
   'GET /iceberg/v1/namespaces/:namespace/tables/:topic': [READERS],
+  'GET /v1/bucket/stores': ['login'],
+  'GET /v1/bucket/intake': ['login'],
+  'GET /v1/bucket/topics': ['login'],
+  'GET /v1/bucket/topics/:topic': [DESCRIBERS],
+  'GET /v1/bucket/topics/:topic/partitions/:partition/verification': [READERS],
   'GET /v1/tables': ['login'],
   // The table exists, and a principal that can only create must not learn its definition.
   [`PUT ${TABLE}`]: ['owner tuner adminKey'],

@@ -8,7 +8,8 @@ import { Prng } from '../../../src/base/prng.ts'
 import { MiB } from '../../../src/base/units.ts'
 import { createMemoryDisk } from '../../../src/platform/memory-disk.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
-import { auditHead, auditPartition } from '../../../src/tier/audit/audit-partition.ts'
+import { auditHead } from '../../../src/tier/audit/audit-head.ts'
+import { auditPartition } from '../../../src/tier/audit/audit-partition.ts'
 import {
   beginPartition,
   restorePartition,

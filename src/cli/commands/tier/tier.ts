@@ -4,12 +4,8 @@ import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { auditPartition, type AuditFinding } from '../../../tier/audit/audit-partition.ts'
 import { isHarmful, formatFindings } from '../../../tier/audit/report.ts'
-import {
-  archiveBase,
-  archiveEnd,
-  archiveSize,
-  type Manifest,
-} from '../../../tier/manifest/manifest.ts'
+import type { Manifest } from '../../../tier/manifest/manifest.ts'
+import { summaryOf, totalsOf, type ArchiveTotals } from '../../../tier/manifest/summary.ts'
 import type { Io } from '../../io.ts'
 import {
   megabytes,
@@ -21,7 +17,7 @@ import {
 } from '../../output.ts'
 import type { Services } from '../../services.ts'
 import { wholeNumber } from '../../values.ts'
-import { PRICES, type StoreId } from '../../../tier/cost/prices.ts'
+import { pricesOf } from '../../../tier/cost/prices.ts'
 import { storageCost } from '../../../tier/cost/cost.ts'
 import { commandLine } from '../../shell.ts'
 import {
@@ -61,17 +57,13 @@ const withStore = (command: Command): Command =>
 
 const isFinding = (result: Manifest | AuditFinding): result is AuditFinding => 'fault' in result
 
-/** Formats a timestamp. Returns null for -1 and for Infinity, the minimum of no timestamps. */
-const timeText = (ms: number): string | null =>
-  ms < 0 || ms === Infinity ? null : new Date(ms).toISOString()
+const timeText = (ms: number | null): string | null =>
+  ms === null || ms < 0 ? null : new Date(ms).toISOString()
 
 interface LsFlags extends StoreFlags {
   readonly scan?: true
   readonly cost?: true
 }
-
-/** Maps URL schemes to price lists. Other schemes use S3 prices. */
-const PRICE_LIST_BY_SCHEME: Readonly<Record<string, StoreId>> = { s3: 's3', gs: 'gcs', az: 'azure' }
 
 function lsCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return withStore(new Command('ls'))
@@ -82,7 +74,7 @@ function lsCommand(io: Io, services: NonNullable<Services['tier']>): Command {
     .action(async (topic: string | undefined, flags: LsFlags) => {
       const manifests = await withTier(services, flags, (tools) => manifestsOf(tools, flags, topic))
       const rows = topic === undefined ? topicRows(manifests) : manifests.map(partitionRow)
-      const prices = PRICES[PRICE_LIST_BY_SCHEME[flags.store.split(':', 1)[0] ?? ''] ?? 's3']
+      const prices = pricesOf(flags.store)
       const priced = rows.map((row) => ({
         ...row,
         [`$/month (${prices.id}, ${prices.asOf})`]: dollars(
@@ -96,54 +88,25 @@ function lsCommand(io: Io, services: NonNullable<Services['tier']>): Command {
     })
 }
 
-/** Returns the timestamp range of a manifest's segments. An unknown bound is -1. */
-function timeRange({ pages, entries }: Manifest): { readonly from: number; readonly to: number } {
-  let from = Infinity
-  let to = -1
-  for (const { minTimestamp, maxTimestamp } of [...pages, ...entries]) {
-    if (minTimestamp >= 0) from = Math.min(from, minTimestamp)
-    to = Math.max(to, maxTimestamp)
-  }
-  return { from: from === Infinity ? -1 : from, to }
+function totalsRow({ segments, records, dataBytes, fromMs, toMs }: ArchiveTotals): Row {
+  return { segments, records, bytes: dataBytes, from: timeText(fromMs), to: timeText(toMs) }
 }
 
 function partitionRow(manifest: Manifest): Row {
-  const { segments, dataBytes, records } = archiveSize(manifest)
-  const { from, to } = timeRange(manifest)
-  return {
-    topic: manifest.topicName,
-    partition: manifest.partition,
-    start: Math.max(manifest.logStart, archiveBase(manifest)),
-    end: archiveEnd(manifest),
-    segments,
-    records,
-    bytes: dataBytes,
-    from: timeText(from),
-    to: timeText(to),
-    epoch: manifest.writerEpoch,
-  }
+  const { topicName: topic, partition, writerEpoch: epoch } = manifest
+  const { start, end, ...totals } = summaryOf(manifest)
+  return { topic, partition, start, end, ...totalsRow(totals), epoch }
 }
 
-function topicRows(manifests: readonly Manifest[]): Row[] {
-  const byTopic = new Map<string, Manifest[]>()
-  for (const manifest of manifests) {
-    byTopic.set(manifest.topicName, [...(byTopic.get(manifest.topicName) ?? []), manifest])
-  }
-  return [...byTopic].map(([topic, partitions]) => {
-    const sum = (of: (size: ReturnType<typeof archiveSize>) => number): number =>
-      partitions.reduce((total, manifest) => total + of(archiveSize(manifest)), 0)
-    const spans = partitions.map(timeRange).filter(({ to }) => to >= 0)
-    return {
+const topicRows = (manifests: readonly Manifest[]): Row[] =>
+  Array.from(
+    Map.groupBy(manifests, ({ topicName }) => topicName),
+    ([topic, own]) => ({
       topic,
-      partitions: partitions.length,
-      segments: sum(({ segments }) => segments),
-      records: sum(({ records }) => records),
-      bytes: sum(({ dataBytes }) => dataBytes),
-      from: timeText(spans.reduce((least, { from }) => Math.min(least, from), Infinity) || -1),
-      to: timeText(spans.reduce((most, { to }) => Math.max(most, to), -1)),
-    }
-  })
-}
+      partitions: own.length,
+      ...totalsRow(totalsOf(own.map(summaryOf))),
+    }),
+  )
 
 interface VerifyFlags extends LsFlags {
   readonly names?: true
