@@ -4,10 +4,10 @@ import { defineConfig } from 'eslint/config'
 import tseslint from 'typescript-eslint'
 
 export default defineConfig(
-  { ignores: ['dist/', 'node_modules/', 'coverage/', 'data/', 'bin/'] },
+  { ignores: ['dist/', 'node_modules/', 'coverage/', 'data/', 'bin/', 'edge/page/bundle.js'] },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
   {
-    files: ['**/*.ts'],
+    files: ['**/*.{ts,tsx}'],
     extends: [tseslint.configs.base],
     languageOptions: {
       parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname },
@@ -77,7 +77,7 @@ export default defineConfig(
   },
   {
     // Production code declares its types. Tests may infer them.
-    files: ['src/**/*.ts', 'adapters/**/*.ts', 'edge/**/*.ts'],
+    files: ['src/**/*.ts', 'adapters/**/*.ts', 'edge/**/*.{ts,tsx}'],
     rules: {
       '@typescript-eslint/explicit-module-boundary-types': 'error',
       'no-restricted-syntax': [

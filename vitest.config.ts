@@ -8,6 +8,7 @@ import { Totals } from './test/totals.ts'
 export default defineConfig({
   test: {
     maxWorkers: 2,
+    globalSetup: ['infra/console/build.ts'],
     ...('TEST_TOTALS' in process.env && { reporters: ['default', new Totals()] }),
     projects: Object.entries(projectFiles()).map(([name, include]) => ({
       test: {

@@ -125,13 +125,13 @@ export function createGateway(deps: GatewayDeps): Gateway {
     ...adminRoutes(deps),
     ...withDecoding(fallbackDeps, tailsOf),
   ]
-  const { guard = null, crypto } = deps
+  const { guard = null } = deps
   if (guard !== null) app.use(keepPrivate)
   mount(app, [...routes, ...(deps.internalRoutes ?? [])], guard)
   app.route('/', streamRoutes(deps))
   const operations = [...routes, ...STREAM_OPERATIONS]
   mountOpenapi(app, operations)
-  mountPages(app, operations, crypto)
+  mountPages(app, operations, deps)
   return Object.assign(app, { direct: directRouter(deps, tables) })
 }
 

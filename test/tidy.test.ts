@@ -19,7 +19,7 @@ import {
 import { parse, readTree, sourceFile, type Parsed } from './tidy/tree.ts'
 
 const files = readTree(new URL('..', import.meta.url).pathname)
-const parsed = files.filter((file) => file.path.endsWith('.ts')).map(parse)
+const parsed = files.filter((file) => /\.tsx?$/.test(file.path)).map(parse)
 const planted = (path: string, text: string): Parsed[] => [parse(sourceFile(path, text))]
 
 describe('the tree', () => {

@@ -2,6 +2,7 @@
 // allowed, and where runtime APIs (node:*, clocks, timers, randomness) may be used. An unlisted
 // folder is an error.
 import ts from 'typescript'
+import { BUNDLE } from '../../infra/console/build.ts'
 import { globalUses, lineOf, problemAt, type Parsed } from './tree.ts'
 
 /** Layers of src/: a folder imports strictly lower layers, or itself. */
@@ -65,6 +66,18 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
   ],
   // Applications bundle the client, so it has no dependencies.
   'edge/client': [],
+  // The console runs in browsers. It shares types and pure functions with the gateway.
+  'edge/console': [
+    'edge',
+    'edge/client',
+    'src/base',
+    'src/ports',
+    'src/cluster',
+    'src/record',
+    'src/security',
+    'src/table',
+    'src/tier',
+  ],
 }
 
 /** Allowed importers of the folders outside the layer order. */
@@ -83,6 +96,7 @@ const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
   edge: ['src/main.ts', 'src/cli', 'edge/entry'],
   'edge/entry': ['src/cli'],
   'edge/client': ['src/cli'],
+  'edge/console': [],
 }
 
 /** Where each npm package may be imported. */
@@ -113,7 +127,9 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   picocolors: ['src/cli'],
   pino: ['src/platform', 'src/main.ts'],
   pkijs: ['src/cli', 'src/platform'],
+  preact: ['edge/console'],
   protobufjs: ['src/schema'],
+  uplot: ['edge/console'],
   ws: ['src/platform'],
   yaml: ['src/config', 'src/cli'],
   zod: ['src/config', 'edge'],
@@ -125,6 +141,10 @@ const OUTSIDE = ['src/platform', 'src/cli', 'src/main.ts', 'adapters', 'edge/ent
 /** Portable globals allowed in folders that have no injected ports. */
 const OWN_GLOBALS: Readonly<Record<string, readonly string[]>> = {
   'edge/client': ['Date', 'clearTimeout', 'crypto', 'fetch', 'performance', 'setTimeout'],
+  'edge/console': [
+    ...['Date', 'clearInterval', 'clearTimeout', 'crypto', 'fetch', 'performance'],
+    ...['queueMicrotask', 'setInterval', 'setTimeout'],
+  ],
 }
 
 const GLOBALS: ReadonlySet<string> = new Set([
@@ -154,14 +174,14 @@ export function partOf(path: string): string | null {
   if (/^src\/(main|(payload|schema|validator|table|iceberg)-thread)\.ts$/.test(path)) return path
   const [first, second] = path.split('/')
   if (first === 'src' && second !== undefined && path.split('/').length > 2) return `src/${second}`
-  if (first === 'edge' && (second === 'entry' || second === 'client')) return `edge/${second}`
+  if (first === 'edge' && `edge/${second}` in UNLAYERED) return `edge/${second}`
   if (first === 'edge' || first === 'adapters') return first
   return null
 }
 
 /** Whether a path is production code, which the layer table governs. */
 export function isProduction(path: string): boolean {
-  return /^(src|adapters|edge)\/.*\.ts$/.test(path)
+  return /^(src|adapters|edge)\/.*\.tsx?$/.test(path)
 }
 
 /** Finds upward imports, unlisted folders and misplaced packages. */
@@ -186,7 +206,7 @@ export function layerProblems(files: readonly Parsed[]): string[] {
 }
 
 function importProblem(from: string, target: string): string | null {
-  if (!target.endsWith('.ts')) return `import '${target}' with its .ts ending`
+  if (!/\.tsx?$/.test(target) && target !== BUNDLE) return `import '${target}' with its .ts ending`
   const to = partOf(target)
   if (to === from) return null
   if (to === null) return `${from} may not import ${target}: it is outside the layer table`

@@ -11,7 +11,7 @@ const FOLDER_FILES_MAX = 16
 /** Tables written by a generator, or long by nature. */
 const isTable = (path: string): boolean => path.startsWith('src/wire/messages/')
 
-const isCode = (path: string): boolean => /\.(ts|js|mjs)$/.test(path)
+const isCode = (path: string): boolean => /\.(tsx?|js|mjs)$/.test(path)
 
 /** Words that may not appear, with what to do instead. */
 const BANNED_WORDS: readonly (readonly [RegExp, string])[] = [

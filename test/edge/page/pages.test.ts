@@ -28,7 +28,7 @@ test('/ is a page for browsers and JSON for all others', async () => {
   const { get } = await openGateway()
   const page = await get('/', BROWSER)
   expect(page.headers.get('content-type')).toBe('text/html; charset=utf-8')
-  expect(page.headers.get('vary')).toBe('accept')
+  expect(page.headers.get('vary')).toBe('accept, accept-encoding')
   for (const headers of [{}, { accept: '*/*' }, { accept: 'application/json' }]) {
     const response = await get('/', headers)
     expect(response.headers.get('vary')).toBe('accept')
@@ -49,8 +49,10 @@ test('the policy of / lets its own style and script run, and nothing else', asyn
   expect(policy.get('connect-src')).toBe("'self'")
   expect(policy.get('frame-ancestors')).toBe("'none'")
   expect(policy.get('require-trusted-types-for')).toBe("'script'")
-  expect(html.split('<script')).toHaveLength(2)
-  expect(html).not.toMatch(/ (style|on\w+)=|https?:\/\/(?!www\.w3\.org\/2000\/svg)/)
+  expect(html.split('</script')).toHaveLength(2)
+  const markup = html.replace(between(html, '<script type="module">', '</script>'), '')
+  expect(markup.split('<script')).toHaveLength(2)
+  expect(markup).not.toMatch(/ (style|on\w+)=|https?:\/\/(?!www\.w3\.org\/2000\/svg)/)
 })
 
 test('/docs explains every operation of /openapi.json, without a script', async () => {
@@ -73,7 +75,7 @@ test('the port of a broker has the same page at /, and its own JSON', async () =
     const url = `http://${broker.http.host}:${broker.http.port}/`
     const page = await fetch(url, { headers: BROWSER })
     expect(page.headers.get('content-type')).toBe('text/html; charset=utf-8')
-    expect(page.headers.get('vary')).toBe('accept')
+    expect(page.headers.get('vary')).toBe('accept, accept-encoding')
     expect(await page.text()).toContain('<title>Stratalog</title>')
     const others = await fetch(url)
     expect(others.headers.get('vary')).toBe('accept')

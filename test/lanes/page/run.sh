@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# Tests the tail page in Debian's Chromium, installed with apt-get if needed and permitted.
-# SHOTS=FOLDER saves screenshots.
+# Tests the console in Debian's Chromium, installed with apt-get if needed and permitted.
+# An argument selects a file, such as `overview`. SHOTS=FOLDER saves screenshots.
 set -euo pipefail
+CHECK_SECONDS=${CHECK_SECONDS:-900}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$lane_dir/../support/apt.sh"
+source "$lane_dir/../support/vitest.sh"
 
 apt_tool chromium || { skip chromium 'cannot be installed'; lane_end; }
 chromium --version 2>/dev/null
-lane_start
-HTTP=$(sed -n 's/^ready .*http=\([^ ]*\).*/\1/p' "$WORK/broker1.out")
 CHROMIUM=$(command -v chromium)
-export HTTP WORK CHROMIUM
-PATH=$root/node_modules/.bin:$PATH check_program 'the page' node "$lane_dir/lane.ts"
+export CHROMIUM TESTS_CONFIG=test/lanes/page/vitest.config.ts
+check_tests "test/lanes/page/${1:-}"
 lane_end

@@ -5,6 +5,7 @@ import { COMPILE_CACHE, THROUGHPUT_FLAGS } from '../../node-flags.ts'
 export default defineConfig({
   test: {
     include: ['test/lanes/*/*.test.ts'],
+    globalSetup: ['infra/console/build.ts'],
     testTimeout: 120_000,
     hookTimeout: 120_000,
     pool: 'forks',

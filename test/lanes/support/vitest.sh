@@ -3,7 +3,7 @@
 run_tests() {
   local report=$WORK/tests.json code=0
   cd "$root"
-  vitest run --config test/lanes/support/vitest.config.ts "$1" \
+  vitest run --config "${TESTS_CONFIG:-test/lanes/support/vitest.config.ts}" "$1" \
     --reporter=default --reporter=json --outputFile.json="$report" || code=$?
   node -e '
     const report = JSON.parse(require("node:fs").readFileSync(process.argv[1], "utf8"))

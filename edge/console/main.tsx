@@ -1,0 +1,9 @@
+// Starts the console. infra/console/build.ts bundles everything that this file imports.
+import { render } from 'preact'
+import { App } from './app/app.tsx'
+import { followLocation } from './app/router.ts'
+import { focusSearch } from './ui/index.ts'
+
+followLocation()
+addEventListener('keydown', focusSearch)
+render(<App />, document.body.appendChild(document.createElement('div')))

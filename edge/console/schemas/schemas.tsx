@@ -1,0 +1,9 @@
+// The Schemas area of the console.
+import type { JSX } from 'preact'
+import type { AreaProps } from '../app/router.ts'
+import { Page } from '../ui/index.ts'
+
+/** The views below `#/schemas`. */
+export function SchemasArea(_: AreaProps): JSX.Element {
+  return <Page title="Schemas" />
+}

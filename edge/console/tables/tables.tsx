@@ -1,0 +1,9 @@
+// The Tables area of the console.
+import type { JSX } from 'preact'
+import type { AreaProps } from '../app/router.ts'
+import { Page } from '../ui/index.ts'
+
+/** The views below `#/tables`. */
+export function TablesArea(_: AreaProps): JSX.Element {
+  return <Page title="Tables" />
+}
