@@ -28,6 +28,7 @@ export function setup(): () => void {
         // It has ended.
       }
     }
-    fs.rmSync(folder, { recursive: true, force: true, maxRetries: 20 })
+    // The removal stops early if the closing browser deletes one of its files first.
+    while (fs.existsSync(folder)) fs.rmSync(folder, { recursive: true, force: true, maxRetries: 20 })
   }
 }
