@@ -423,6 +423,7 @@ function servingApp(
   })
   cleanups.push(() => sweeper.close())
   sweeper.start()
+  broker.traffic.record()
   const app = createHttpApp({
     ...deps,
     ...(guard && { refusal: guard.refusal }),

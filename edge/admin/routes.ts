@@ -13,11 +13,13 @@ import type { BrokerRequest } from '../upstream/brokers.ts'
 import { identityHeaders, toResponse } from '../upstream/relay.ts'
 import { invalidResponse, passedOn } from '../upstream/responses.ts'
 import { adminCallerOf, checkAdmitted } from './caller.ts'
+import { CLUSTER } from './cluster.ts'
 import type { Description } from './description.ts'
 import { TOPICS } from './topics.ts'
 import { parseBody, parseQuery } from './validation.ts'
 
 const DESCRIPTIONS: Readonly<Record<string, Description>> = {
+  ...CLUSTER,
   ...TOPICS,
 }
 

@@ -54,6 +54,7 @@ export class Broker {
   /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: Wired['admin']
   readonly adminRoutes: Wired['adminRoutes']
+  readonly traffic: Wired['traffic']
   readonly #services: Services
 
   private constructor(parts: Wired) {
@@ -76,6 +77,7 @@ export class Broker {
     this.schemas = parts.schemas
     this.payloads = parts.payloads
     this.admin = parts.admin
+    this.traffic = parts.traffic
     this.adminRoutes = parts.adminRoutes
     this.#services = parts.services
   }

@@ -13,6 +13,8 @@ export interface Counter {
 export interface Histogram {
   /** Records one observation, in the unit that the histogram's name states. */
   observe(value: number): void
+  /** The observations in each bucket alone, and then those above all. Absent if none are kept. */
+  readonly counts?: ArrayLike<number>
 }
 
 /** The labels that identify one series of a metric. */

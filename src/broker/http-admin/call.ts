@@ -15,12 +15,18 @@ import type { Rights } from '../../security/acl/guard.ts'
 import type { Admin } from '../admin/admin.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import type { ApiDeps } from '../handlers/shared/api.ts'
+import type { Security } from '../security/security.ts'
 import type { Core } from '../services/core.ts'
+import type { ShareStates } from '../share-state/share-states.ts'
+import type { TrafficHistory } from '../telemetry/traffic-history.ts'
 
 /** The parts of a broker that handlers and tasks use. */
 export interface HttpAdminDeps extends Core {
   readonly log: ClusterLog
   readonly upstream: Upstream
+  readonly security: Security
+  readonly shareStates: ShareStates
+  readonly traffic: TrafficHistory
   /** The parts that the handlers of Kafka's APIs use. */
   readonly api: ApiDeps
 }

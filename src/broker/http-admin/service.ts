@@ -7,12 +7,14 @@ import { isUnanswered } from '../../peer/peers.ts'
 import type { AdminCaller, AdminRequest, MissingBroker } from '../../ports/admin/routes.ts'
 import { adminFor } from '../admin/admin.ts'
 import type { AdminCall, Gathered, HttpAdminDeps, Reach, Scope, Task } from './call.ts'
+import { CLUSTER } from './cluster.ts'
 import { RUN_ADMIN_TASK, type Json } from './methods.ts'
 import { rightsOf } from './rights.ts'
-import { TOPICS } from './topics.ts'
+import { TOPICS } from './topics/routes.ts'
 
 const AREAS: readonly { routes: object; tasks?: readonly Task<never, unknown>[] }[] = [
   // Keep one area on each line.
+  CLUSTER,
   TOPICS,
 ]
 

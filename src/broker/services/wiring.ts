@@ -42,6 +42,7 @@ import { ShareStates } from '../share-state/share-states.ts'
 import { tables as tableEntrance, type BrokerTables } from '../tables/entrance.ts'
 import { serveDiagnostics } from '../telemetry/diagnostics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
+import { TrafficHistory } from '../telemetry/traffic-history.ts'
 import { Transactions } from '../transactions/transactions.ts'
 import { BrokerUpstream } from '../upstream/broker-upstream.ts'
 import type { Core } from './core.ts'
@@ -63,6 +64,7 @@ export interface Wired extends Shared {
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
   readonly adminRoutes: AdminRoutes
+  readonly traffic: TrafficHistory
 }
 
 /** The parts on which a new service builds. */
@@ -219,7 +221,9 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(
     new AutoBalancer({ member, settings, clock, telemetry, supervisor, balancer, probes }),
   )
-  const adminRoutes = services.add(httpAdmin({ ...core, log, upstream, api: deps }))
+  const traffic = services.add(new TrafficHistory(ports))
+  const administered = { ...core, log, upstream, security, shareStates, traffic, api: deps }
+  const adminRoutes = services.add(httpAdmin(administered))
   // A registered broker that served no load reports would pass for an older release.
   balancer.start()
 
@@ -257,5 +261,6 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     probes,
     admin,
     adminRoutes,
+    traffic,
   }
 }

@@ -14,6 +14,14 @@ import type { LazyFlush } from '../cache/lazy-flush.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { DirtyLog } from './log-host.ts'
 
+/** Returns the histogram of the syncs. Repeated calls return the same one. */
+export const syncLatency = (telemetry: Pick<Telemetry, 'histogram'>): Histogram =>
+  telemetry.histogram(
+    'stratalog_journal_sync_seconds',
+    'Duration of the syncs that producers wait for.',
+    LATENCY_BUCKETS_S,
+  )
+
 /** Twice the interval at which Kafka's consumers commit their offsets by default. */
 const SYNCING_MS = 10_000
 
@@ -52,11 +60,7 @@ export class GroupCommit {
       'stratalog_log_turns_total',
       'Group commits (event-loop turns with appends).',
     )
-    this.#syncSeconds = deps.telemetry.histogram(
-      'stratalog_journal_sync_seconds',
-      'Duration of the syncs that producers wait for.',
-      LATENCY_BUCKETS_S,
-    )
+    this.#syncSeconds = syncLatency(deps.telemetry)
   }
 
   /** Whether a commit is due at the end of this turn. */

@@ -93,7 +93,13 @@ const REGISTRY = {
 
 /** Admin routes refuse the token. The trusted gateway has only its own ACLs there. */
 const ADMINISTRATION: Readonly<Record<string, readonly [string, unknown?]>> = {
+  ...all('monitor', ['GET /v1/admin/cluster', 'GET /v1/admin/traffic']),
+  'GET /v1/admin/topics': ['login'],
+  'GET /v1/admin/topics/:topic': [DESCRIBERS],
+  'GET /v1/admin/topics/:topic/partitions': [DESCRIBERS],
   'POST /v1/admin/topics/:topic/partitions': ['', { count: 1 }],
+  'GET /v1/admin/topics/:topic/settings': ['tuner readKey writeKey adminKey'],
+  'POST /v1/admin/topics/:topic/settings': ['tuner adminKey', { settings: {} }],
 }
 
 /**

@@ -2,13 +2,12 @@
 // of partitions are truncated for reading, and `--json` prints all rows.
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
+import { brokerHealth } from '../../../cluster/health/broker-health.ts'
 import type { PartitionHealth } from '../../../cluster/health/partition-health.ts'
 import { partitionHealth, STATES } from '../../../cluster/health/partition-health.ts'
 import type { Survey } from '../../../cluster/health/survey.ts'
 import type { Problem } from '../../../cluster/health/verdict.ts'
 import { judge, stopRisks } from '../../../cluster/health/verdict.ts'
-import type { BrokerImage } from '../../../cluster/image.ts'
-import { holdersOf } from '../../../cluster/image.ts'
 import { lossProbability } from '../../../cluster/placement/copysets.ts'
 import { surveyCluster } from '../../client/cluster.ts'
 import type { Io } from '../../io.ts'
@@ -53,39 +52,12 @@ async function printProblems(io: Io, problems: readonly Problem[]): Promise<void
   if (lines.length > 0) await io.out.write(`\n${lines.join('')}`)
 }
 
-function brokerRows({ image, quorum, reports }: Survey): Row[] {
-  const held = new Map<number, number>()
-  const led = new Map<number, number>()
-  image.forEachPartition((partition) => {
-    for (const id of holdersOf(partition)) held.set(id, (held.get(id) ?? 0) + 1)
-    led.set(partition.leader, (led.get(partition.leader) ?? 0) + 1)
-  })
-  const stateOf = ({ id, fenced }: BrokerImage): string =>
-    fenced ? 'fenced' : reports.has(id) ? 'live' : 'unreachable'
-  const roleOf = (id: number): string | null => {
-    if (quorum === null) return null
-    return quorum.leader === id ? 'controller' : quorum.voters.includes(id) ? 'voter' : 'observer'
-  }
-  return image.brokers().map((broker) => {
-    const {
-      id,
-      endpoints: [endpoint],
-      rack,
-      host,
-      draining,
-    } = broker
-    return {
-      id,
-      address: endpoint === undefined ? null : hostPortText(endpoint),
-      rack,
-      host,
-      state: stateOf(broker),
-      draining,
-      diskFull: reports.get(id)?.disk.isFull ?? null,
-      role: roleOf(id),
-      replicas: held.get(id) ?? 0,
-      leaders: led.get(id) ?? 0,
-    }
+function brokerRows(survey: Survey): Row[] {
+  return brokerHealth(survey).map(({ broker, state, ...load }) => {
+    const { id, endpoints, rack, host, draining } = broker
+    const address = endpoints[0] === undefined ? null : hostPortText(endpoints[0])
+    const diskFull = survey.reports.get(id)?.disk.isFull ?? null
+    return { id, address, rack, host, state, draining, diskFull, ...load }
   })
 }
 

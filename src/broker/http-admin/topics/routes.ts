@@ -1,0 +1,116 @@
+// The handlers of the admin routes of topics.
+import { ConfigOperation, ResourceType as ConfigType } from '../../../cluster/decide/configs.ts'
+import { NO_CONFIGS, type TopicImage } from '../../../cluster/image.ts'
+import { isHiddenTopic, isInternalTopic } from '../../../cluster/topic-name.ts'
+import { ConfigSource, type ResolvedSetting } from '../../../config/settings.ts'
+import type * as types from '../../../ports/admin/topics.ts'
+import { Operation, ResourceType } from '../../../security/acl/acl.ts'
+import { demand } from '../../admin/actor.ts'
+import { unknownTopic } from '../../cluster-log/partition-lookup.ts'
+import type { DescribedSetting } from '../../metadata/config-view.ts'
+import { succeeded, type AdminCall, type Area } from '../call.ts'
+import { listPartitions, PAGE } from './partitions.ts'
+import { listTopics, measure, summaryOf, USAGE } from './summaries.ts'
+
+const { TOPIC, CLUSTER } = ResourceType
+
+type Call = Pick<AdminCall, 'access' | 'broker' | 'param'>
+
+function nameOf({ param }: Call): string {
+  if (isHiddenTopic(param('topic'))) throw unknownTopic()
+  return param('topic')
+}
+
+/** Checks the right first, so that a refusal does not tell whether the topic exists. */
+async function topicOf(call: Call, operation: number = Operation.DESCRIBE): Promise<TopicImage> {
+  const { member, log } = call.broker
+  const name = nameOf(call)
+  if (call.access.allows(operation, TOPIC, name)) {
+    if (member.image().topicByName(name) === undefined) await log.fresh.catchUp()
+  } else demand(call, operation, TOPIC, name)
+  const topic = member.image().topicByName(name)
+  if (topic === undefined) throw unknownTopic()
+  return topic
+}
+
+function rightsOn({ access, broker }: Call, name: string): types.TopicDetail['may'] {
+  const may = (operation: number): boolean => access.allows(operation, TOPIC, name)
+  const isOwn = !isInternalTopic(name)
+  const mayDelete = may(Operation.DELETE) || access.allows(Operation.DELETE, CLUSTER)
+  return {
+    read: may(Operation.READ),
+    write: isOwn && may(Operation.WRITE),
+    grow: isOwn && may(Operation.ALTER),
+    configure: isOwn && may(Operation.ALTER_CONFIGS),
+    delete: isOwn && mayDelete && broker.settings.broker.allowsTopicDeletion,
+  }
+}
+
+function settingOf(
+  { setting, value: inherited, source }: ResolvedSetting,
+  described: DescribedSetting | undefined,
+): types.TopicSetting {
+  const { name, doc: description, type, min, max, oneOf: choices, noEffect } = setting
+  const isOwn = described?.configSource === ConfigSource.DYNAMIC_TOPIC
+  return {
+    name,
+    value: described?.value ?? '',
+    source: isOwn ? 'topic' : source === ConfigSource.DEFAULT ? 'default' : 'cluster',
+    default: inherited ?? '',
+    description,
+    type,
+    ...(min !== undefined && { min }),
+    ...(max !== undefined && { max }),
+    ...(choices && { choices }),
+    ...(noEffect !== undefined && { noEffect }),
+  }
+}
+
+/** The routes of topics. */
+export const TOPICS: Area<types.TopicRoutes> = {
+  tasks: [USAGE, PAGE],
+  routes: {
+    'GET /v1/admin/topics': (call) => listTopics(call, call.query),
+
+    'GET /v1/admin/topics/{topic}': async (call) => {
+      const topic = await topicOf(call)
+      const measured = await measure(call, [topic])
+      const summary = summaryOf(call, call.broker.member.image(), topic, measured)
+      return {
+        id: topic.id,
+        ...summary,
+        may: rightsOn(call, topic.name),
+        missing: measured.missing,
+      }
+    },
+
+    'GET /v1/admin/topics/{topic}/partitions': async (call) =>
+      listPartitions(call, await topicOf(call), call.query),
+
+    'POST /v1/admin/topics/{topic}/partitions': async (call) => {
+      const growth = { name: nameOf(call), count: call.body.count, assignments: null }
+      succeeded((await call.admin.topics.grow([growth]))[0])
+    },
+
+    'GET /v1/admin/topics/{topic}/settings': async (call) => {
+      const { name } = await topicOf(call, Operation.DESCRIBE_CONFIGS)
+      const resource = { resourceType: ConfigType.TOPIC, resourceName: name }
+      const { configs = [] } = succeeded(call.admin.settings.describe(resource))
+      const described = new Map(configs.map((row) => [row.name, row]))
+      const inherited = call.broker.settings.describeTopic(NO_CONFIGS)
+      return {
+        settings: inherited.map((row) => settingOf(row, described.get(row.setting.name))),
+        archivingError: described.get('tier.error')?.value ?? null,
+      }
+    },
+
+    'POST /v1/admin/topics/{topic}/settings': async (call) => {
+      const { settings, dryRun = false } = call.body
+      const steps = Object.entries(settings).map(([name, value]) => {
+        return { name, value, operation: ConfigOperation[value === null ? 'DELETE' : 'SET'] }
+      })
+      const change = { resourceType: ConfigType.TOPIC, resourceName: nameOf(call), steps }
+      succeeded((await call.admin.settings.alter([change], dryRun))[0])
+    },
+  },
+}
