@@ -15,12 +15,15 @@ import { invalidResponse, passedOn } from '../upstream/responses.ts'
 import { adminCallerOf, checkAdmitted } from './caller.ts'
 import { CLUSTER } from './cluster.ts'
 import type { Description } from './description.ts'
+import { GROUPS, TRANSACTIONS } from './groups.ts'
 import { TOPICS } from './topics.ts'
 import { parseBody, parseQuery } from './validation.ts'
 
 const DESCRIPTIONS: Readonly<Record<string, Description>> = {
   ...CLUSTER,
   ...TOPICS,
+  ...GROUPS,
+  ...TRANSACTIONS,
 }
 
 const BODY_BYTES_MAX = 1024 * 1024

@@ -185,6 +185,15 @@ export class Shard implements StateMachine {
     return this.#run(id, (state, context) => transitions.end(state, request, context))
   }
 
+  /** Aborts the transaction that began at `startedMs` and fences its producer, if it is undecided. */
+  abort(id: string, startedMs: number): Promise<Outcome> {
+    return this.#run(id, (state, context) =>
+      state?.status === 'Ongoing' && state.startedMs === startedMs
+        ? transitions.init(state, { timeoutMs: state.timeoutMs, current: null }, context)
+        : ErrorCode.INVALID_TXN_STATE,
+    )
+  }
+
   /** Resolves to true once the id awaits no markers, or to false after `waitMs`. */
   settled(id: string, waitMs: number = HOLD_MS): Promise<boolean> {
     const state = this.get(id)

@@ -22,6 +22,7 @@ import type { Partitions } from '../partitions/partitions.ts'
 import type { Scrubber } from '../scrub/scrubber.ts'
 import type { Authentication } from '../security/authentication.ts'
 import type { ShareStateService } from '../share-state/service.ts'
+import type { TransactionService } from '../transactions/service.ts'
 import { orKafkaError } from './request-error.ts'
 
 /** The broker components that Admin uses. */
@@ -39,6 +40,7 @@ export interface AdminDeps {
   readonly leaders: LeaderLookup
   readonly groups: GroupCoordinator
   readonly shareStates: Readonly<Record<'service' | 'offered', () => Promise<ShareStateService>>>
+  readonly transactions: { service(): Promise<TransactionService> }
   readonly balancer: Pick<Balancer, 'rebalance'>
   readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
   readonly probes: Pick<HealthProbes, 'verdict'>

@@ -10,6 +10,8 @@ import { anonymousIdentity } from '../../security/identity.ts'
 import { AclAdmin } from './acls.ts'
 import type { AdminDeps } from './actor.ts'
 import { ClusterAdmin } from './cluster.ts'
+import { AnyGroupAdmin } from './coordinated/groups.ts'
+import { TransactionAdmin } from './coordinated/transactions.ts'
 import { GroupAdmin } from './groups.ts'
 import { PartitionAdmin } from './partitions.ts'
 import { QuotaAdmin } from './quotas.ts'
@@ -26,6 +28,8 @@ export interface Admin {
   readonly settings: SettingAdmin
   readonly groups: GroupAdmin
   readonly shareGroups: ShareGroupAdmin
+  readonly anyGroups: AnyGroupAdmin
+  readonly transactions: TransactionAdmin
   readonly users: UserAdmin
   readonly tokens: TokenAdmin
   readonly acls: AclAdmin
@@ -42,6 +46,8 @@ export function adminFor(deps: AdminDeps, access: Rights): Admin {
     settings: new SettingAdmin(actor),
     groups: new GroupAdmin(actor),
     shareGroups: new ShareGroupAdmin(actor),
+    anyGroups: new AnyGroupAdmin(actor),
+    transactions: new TransactionAdmin(actor),
     users: new UserAdmin(actor),
     tokens: new TokenAdmin(actor),
     acls: new AclAdmin(actor),

@@ -8,6 +8,8 @@ import type { AdminCaller, AdminRequest, MissingBroker } from '../../ports/admin
 import { adminFor } from '../admin/admin.ts'
 import type { AdminCall, Gathered, HttpAdminDeps, Reach, Scope, Task } from './call.ts'
 import { CLUSTER } from './cluster.ts'
+import { GROUPS } from './coordinated/groups.ts'
+import { TRANSACTIONS } from './coordinated/transactions.ts'
 import { RUN_ADMIN_TASK, type Json } from './methods.ts'
 import { rightsOf } from './rights.ts'
 import { TOPICS } from './topics/routes.ts'
@@ -16,6 +18,8 @@ const AREAS: readonly { routes: object; tasks?: readonly Task<never, unknown>[] 
   // Keep one area on each line.
   CLUSTER,
   TOPICS,
+  GROUPS,
+  TRANSACTIONS,
 ]
 
 type Handler = (call: AdminCall) => unknown

@@ -2,6 +2,7 @@
 // leader or the group coordinator and are retried when it moves.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { compareByPartition } from '../../group/progress.ts'
 import type { Position } from '../values.ts'
 import { offsetCommit, offsetFetch } from './apis.ts'
 import type { Client } from './client.ts'
@@ -106,12 +107,6 @@ export async function committedOffsets(
     }
     return found.toSorted(compareByPartition)
   })
-}
-
-/** Orders by topic, then by partition. */
-export function compareByPartition(a: TopicPartition, b: TopicPartition): number {
-  if (a.topic !== b.topic) return a.topic < b.topic ? -1 : 1
-  return a.partition - b.partition
 }
 
 /** Commits offsets without joining the group. Throws KafkaError if the group has members. */

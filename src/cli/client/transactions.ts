@@ -3,6 +3,7 @@
 // if a partition has it open but its coordinator does not: no timeout will end it.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import { blockersOf } from '../../transaction/blockers.ts'
 import * as markers from '../../wire/messages/27-write-txn-markers.ts'
 import * as producers from '../../wire/messages/61-describe-producers.ts'
 import * as describe from '../../wire/messages/65-describe-transactions.ts'
@@ -131,31 +132,18 @@ function openTransactions(
   })
 }
 
-const keyOf = (open: OpenTransaction): string =>
-  `${open.topic}/${open.partition}/${open.currentTxnStartOffset}`
-
 /** Finds the transactions that hold back the readers of the partitions, and their ids. */
-export async function findBlockers(
+export const findBlockers = (
   client: Client,
   places: readonly TopicPartition[],
-): Promise<Blocker[]> {
-  const open = await openTransactions(client, places)
-  if (open.length === 0) return []
-  const producerIdFilters = [...new Set(open.map(({ producerId }) => producerId))]
-  const found = await findTransactions(client, { producerIdFilters })
-  const owners = new Map(found.map((one) => [one.producerId, one]))
-  const blockers = open.map((one): Blocker => {
-    const owner = owners.get(one.producerId) ?? null
-    const isKnown = owner?.topics.some(
-      ({ topic, partitions }) => topic === one.topic && partitions.includes(one.partition),
-    )
-    return { ...one, owner, isHanging: isKnown !== true }
-  })
-  if (!blockers.some(({ isHanging }) => isHanging)) return blockers
-  // A transaction that has ended between the two requests only seems to hang.
-  const still = new Set((await openTransactions(client, places)).map(keyOf))
-  return blockers.filter((one) => still.has(keyOf(one)))
-}
+): Promise<Blocker[]> =>
+  blockersOf(
+    () => openTransactions(client, places),
+    (open) =>
+      findTransactions(client, {
+        producerIdFilters: [...new Set(open.map((one) => one.producerId))],
+      }),
+  )
 
 /** Raises the epoch of a transactional id. Resolves once its open transaction has ended. */
 export function fence(client: Client, transaction: describe.TransactionState): Promise<void> {

@@ -3,10 +3,12 @@
 // offsets.
 import { Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
+import type { Member } from '../../group/description.ts'
+import { resetOffset } from '../../group/progress.ts'
+import { GROUP_TYPES, type GroupType } from '../../ports/admin/groups.ts'
 import type { Client } from '../client/client.ts'
 import { allGroups, deleteGroup } from '../client/groups/admin.ts'
-import { GROUP_TYPES, describeGroup, findGroup } from '../client/groups/describe.ts'
-import type { GroupType, Member } from '../client/groups/describe.ts'
+import { describeGroup, findGroup } from '../client/groups/describe.ts'
 import {
   deletePositions,
   groupPartitions,
@@ -218,7 +220,7 @@ async function newOffsets(
         resolvePosition(client, place, { kind: 'end' }),
         resolvePosition(client, place, to),
       ])
-      return { topic, partition, offset: Math.min(Math.max(wanted, start), end) }
+      return { topic, partition, offset: resetOffset(wanted, { start, end }) }
     }),
   )
 }

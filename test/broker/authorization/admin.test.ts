@@ -5,6 +5,7 @@ import { KafkaError } from '../../../src/base/errors.ts'
 import type { Admin } from '../../../src/broker/admin/admin.ts'
 import { namedUser } from '../../../src/broker/admin/tokens.ts'
 import { ClusterAction } from '../../../src/wire/cluster-admin.ts'
+import { leaveOpen } from '../../edge/admin/open-transaction.ts'
 import { acl, user } from '../../security/acl/support.ts'
 import { entriesOf, linesOn } from '../../security/audit/support.ts'
 import { succeeded } from '../../simulator/client.ts'
@@ -22,7 +23,7 @@ type Row = readonly [
   audit?: string,
 ]
 
-const [TOPIC, GROUP, CLUSTER, NOT_OWNER, TOKEN] = [29, 30, 31, 63, 65]
+const [TOPIC, GROUP, CLUSTER, TRANSACTION, NOT_OWNER, TOKEN] = [29, 30, 31, 53, 63, 65]
 const orders = { resourceType: 2, resourceName: 'orders' }
 const first = <Entry>(entry: Entry) => [{ name: 'orders', partitions: [entry] }]
 const retention = { name: 'retention.ms', value: '60000' }
@@ -36,6 +37,7 @@ const noTarget = {
   replicationFactor: 0,
   partitions: [],
 }
+const branch = { topic: 'orders', partition: 0, producerId: 7 }
 const ACL = 'Topic:orders Allow User:alice Read on Literal Topic:orders from *'
 
 /** The rows run in this order. `hmac` belongs to a token of the super user. */
@@ -97,6 +99,30 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
     async (a) => (await a.groups.describeConsumerGroup('g')).errorCode,
     GROUP,
     69,
+  ],
+  'anyGroups.list': [(a) => a.anyGroups.list({}).items, 'empty', 'ok'],
+  'anyGroups.positions': [(a) => a.anyGroups.positions(['g']), 'empty', 'ok'],
+  'anyGroups.describe': [(a) => a.anyGroups.describe('g'), GROUP, 'ok'],
+  'anyGroups.reset': [
+    (a) => a.anyGroups.reset('g', [{ topic: 'orders', partition: 0, offset: 1 }]),
+    GROUP,
+    'ok',
+    'Group:g {"topic":"orders","partition":0,"offset":1}',
+  ],
+  'transactions.list': [async (a) => (await a.transactions.list()).items, 'empty', 'ok'],
+  'transactions.open': [(a) => a.transactions.open(), 'empty', 'ok'],
+  'transactions.claim': [(a) => a.transactions.claim([branch], true), TOPIC, 'ok'],
+  'transactions.abort': [
+    (a) => a.transactions.abort({ transactionalId: 'x', startedMs: 0 }),
+    TRANSACTION,
+    48,
+    'TransactionalId:x INVALID_TXN_STATE aborted',
+  ],
+  'transactions.abortHanging': [
+    (a) => a.transactions.abortHanging({ ...branch, firstOffset: 0 }),
+    CLUSTER,
+    48,
+    'Topic:orders INVALID_TXN_STATE {"partition":0,"producerId":7,"firstOffset":0}',
   ],
   'groups.deleteOffsets': [
     (a) => a.groups.deleteOffsets('h', first(0)),
@@ -221,6 +247,7 @@ test(
         })
       }
       const { broker, disk } = cluster.machine(1)
+      await leaveOpen(broker, 'x', [0])
       const as = (name: string, action: string): Admin =>
         broker.admin(broker.security.guard.access(user(name), action))
       const { hmac } = await as('admin', '').tokens.create(namedUser('User:admin'), [], -1)

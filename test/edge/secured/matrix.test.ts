@@ -100,6 +100,21 @@ const ADMINISTRATION: Readonly<Record<string, readonly [string, unknown?]>> = {
   'POST /v1/admin/topics/:topic/partitions': ['', { count: 1 }],
   'GET /v1/admin/topics/:topic/settings': ['tuner readKey writeKey adminKey'],
   'POST /v1/admin/topics/:topic/settings': ['tuner adminKey', { settings: {} }],
+  ...all('login', ['GET /v1/admin/groups', 'GET /v1/admin/transactions']),
+  ...all('consumer member viewer', [
+    'GET /v1/admin/groups/:group',
+    'GET /v1/admin/groups/:group/reset',
+  ]),
+  'POST /v1/admin/groups/:group/reset': [
+    'consumer',
+    { offsets: [{ topic: 't', partition: 0, offset: 0 }] },
+  ],
+  'DELETE /v1/admin/groups/:group': [''],
+  'POST /v1/admin/transactions/abort': ['', { transactionalId: 't', startedMs: 0 }],
+  'POST /v1/admin/transactions/abort-hanging': [
+    '',
+    { topic: 't', partition: 0, producerId: 0, firstOffset: 0 },
+  ],
 }
 
 /**

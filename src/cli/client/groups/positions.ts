@@ -2,16 +2,17 @@
 // below which all records are settled. The other types have committed offsets.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
+import type { Group } from '../../../group/description.ts'
+import { lagOf, standingsOf, type Position } from '../../../group/progress.ts'
 import * as m47 from '../../../wire/messages/47-offset-delete.ts'
 import * as m90 from '../../../wire/messages/90-describe-share-group-offsets.ts'
 import * as m91 from '../../../wire/messages/91-alter-share-group-offsets.ts'
 import * as m92 from '../../../wire/messages/92-delete-share-group-offsets.ts'
 import { operation } from '../apis.ts'
 import type { Client } from '../client.ts'
-import { commitOffsets, committedOffsets, compareByPartition, resolvePosition } from '../offsets.ts'
+import { commitOffsets, committedOffsets, resolvePosition } from '../offsets.ts'
 import type { PartitionOffset, TopicPartition } from '../offsets.ts'
 import { check, retrying } from '../retry.ts'
-import type { Group } from './describe.ts'
 
 const DELETE = operation(m47.offsetDeleteRequest, m47.offsetDeleteResponse)
 const DESCRIBE_SHARE = operation(
@@ -27,11 +28,6 @@ const DELETE_SHARE = operation(
 /** A group, which may not exist yet. */
 export type Named = Pick<Group, 'groupId' | 'type'>
 
-/** A position, with its lag if the broker reports one. */
-export interface GroupPosition extends PartitionOffset {
-  readonly lag?: number
-}
-
 /** A group's progress in one partition, and the member that has the partition to itself. */
 export interface GroupPartition extends TopicPartition {
   /** The group's position, or null if it has none. */
@@ -44,7 +40,7 @@ export interface GroupPartition extends TopicPartition {
 }
 
 /** Returns the group's positions. A group that does not exist has none. */
-export function positionsOf(client: Client, { groupId, type }: Named): Promise<GroupPosition[]> {
+export function positionsOf(client: Client, { groupId, type }: Named): Promise<Position[]> {
   if (type !== 'share') return committedOffsets(client, groupId)
   return retrying(client.stopped, async () => {
     const coordinator = await client.coordinatorOf(groupId)
@@ -63,30 +59,20 @@ export function positionsOf(client: Client, { groupId, type }: Named): Promise<G
 
 /** Returns the progress in every partition that the group reads or has a position in. */
 export async function groupPartitions(client: Client, group: Group): Promise<GroupPartition[]> {
-  const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}/${partition}`
-  const positions = new Map((await positionsOf(client, group)).map((at) => [keyOf(at), at]))
-  const held = group.members.flatMap((owner) => owner.partitions.map((at) => ({ ...at, owner })))
-  const owners = new Map(held.map((at) => [keyOf(at), at]))
-  const places = new Map<string, TopicPartition>([...positions, ...owners])
-  // A share group takes whole topics, but gets a position only at the first fetch of a partition.
-  const whole = group.type === 'share' ? [...positions.values()].map(({ topic }) => topic) : []
-  for (const topic of new Set(whole)) {
-    for (const partition of (await client.layout(topic)).leaders.keys()) {
-      places.set(keyOf({ topic, partition }), { topic, partition })
-    }
+  const positions = await positionsOf(client, group)
+  const sizes = new Map<string, number>()
+  for (const { topic } of group.type === 'share' ? positions : []) {
+    if (!sizes.has(topic)) sizes.set(topic, (await client.layout(topic)).leaders.length)
   }
+  const standings = standingsOf(group, positions, (topic) => sizes.get(topic) ?? 0)
   return Promise.all(
-    [...places.values()].sort(compareByPartition).map(async (place) => {
-      const { topic, partition } = place
+    standings.map(async ({ position, owner, ...place }) => {
       const end = await resolvePosition(client, place, { kind: 'end' })
-      const at = positions.get(keyOf(place))
-      const owner = group.type === 'share' ? undefined : owners.get(keyOf(place))?.owner
       return {
-        topic,
-        partition,
-        committed: at?.offset ?? null,
+        ...place,
+        committed: position?.offset ?? null,
         end,
-        lag: at === undefined ? null : (at.lag ?? Math.max(0, end - at.offset)),
+        lag: position === undefined ? null : lagOf(position, end),
         member: owner?.memberId ?? null,
         host: owner?.clientHost ?? null,
       }

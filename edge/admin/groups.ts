@@ -1,0 +1,151 @@
+// Describes the admin routes of groups and of transactions.
+import { GROUP_TYPES, RESET_MAX, RESET_TARGETS } from '../../src/ports/admin/groups.ts'
+import type * as groups from '../../src/ports/admin/groups.ts'
+import type * as txn from '../../src/ports/admin/transactions.ts'
+import { FLAG, INTEGER, MISSING, TEXT, about, choice, integer, list } from './description.ts'
+import { nullable, object, text, type Descriptions } from './description.ts'
+
+const INT64 = integer(0, Number.MAX_SAFE_INTEGER)
+const COUNT = nullable(INTEGER)
+const TOPIC = text(1, 249)
+const PLACE = { topic: TOPIC, partition: integer(0) }
+const WINDOW = {
+  offset: about('Items to skip', integer(0), 0),
+  limit: about('Maximum items', integer(1, 200), 50),
+}
+const GATHERED = {
+  total: INTEGER,
+  missing: MISSING,
+  isPartial: about('A coordinator was unavailable', FLAG),
+  isCut: about('More items match than a broker reports', FLAG),
+}
+const SUMMARY = {
+  group: TEXT,
+  type: choice(...GROUP_TYPES),
+  state: TEXT,
+  coordinator: INTEGER,
+  memberCount: INTEGER,
+  lag: about('Null without positions, or while a partition is unavailable', COUNT),
+}
+
+const GROUP_ROW = object<groups.GroupRow>(
+  {
+    ...SUMMARY,
+    topics: list(TEXT, 5),
+    topicCount: INTEGER,
+    offsets: about('With `topic`: the position in each partition', list(COUNT)),
+  },
+  'offsets',
+)
+
+const GROUP = object<groups.GroupDetail>({
+  ...SUMMARY,
+  assignor: TEXT,
+  topics: list(object({ topic: TEXT, partitions: INTEGER })),
+  members: list(
+    object<groups.GroupMember>({
+      memberId: TEXT,
+      instanceId: nullable(TEXT),
+      clientId: TEXT,
+      clientHost: TEXT,
+      assignment: list(TEXT),
+      target: nullable(list(TEXT)),
+      lag: COUNT,
+    }),
+  ),
+  partitionCount: INTEGER,
+  partitions: list(
+    object<groups.GroupPartition>({
+      ...PLACE,
+      offset: COUNT,
+      end: COUNT,
+      lag: COUNT,
+      memberId: nullable(TEXT),
+      clientId: nullable(TEXT),
+    }),
+  ),
+  may: object({ reset: FLAG, delete: FLAG }),
+})
+
+const NEW_OFFSET = { ...PLACE, offset: INT64 }
+const PLANNED = object<groups.PlannedOffset>({
+  ...NEW_OFFSET,
+  before: COUNT,
+  start: INTEGER,
+  end: INTEGER,
+})
+
+/** The routes of groups. */
+export const GROUPS: Descriptions<groups.GroupRoutes> = {
+  'GET /v1/admin/groups': {
+    summary: 'List the groups of all types, with their lag',
+    query: {
+      search: about('A part of the name'),
+      type: about('Only this type', SUMMARY.type),
+      state: about('Only this state, such as stable'),
+      topic: about('Only the groups of this topic, with their positions in it', TOPIC),
+      ...WINDOW,
+    },
+    response: object<groups.GroupList>({ groups: list(GROUP_ROW), ...GATHERED }),
+  },
+  'GET /v1/admin/groups/{group}': {
+    summary: 'Describe a group, with a page of its members and of its partitions',
+    query: {
+      sort: about('Order of partitions', choice('partition', 'lag'), 'partition'),
+      ...WINDOW,
+    },
+    response: GROUP,
+  },
+  'DELETE /v1/admin/groups/{group}': { summary: 'Delete a group that has no members' },
+  'GET /v1/admin/groups/{group}/reset': {
+    summary: 'Preview the offsets of a reset',
+    query: {
+      to: about('The kind of reset', choice(...RESET_TARGETS), 'earliest'),
+      value: about('Unix ms, an offset, or a shift', INTEGER),
+      topic: about('Without it, all partitions with a position', TOPIC),
+      partition: about('Only this partition of the topic', integer(0)),
+    },
+    response: object<groups.ResetPlan>({ offsets: list(PLANNED) }),
+  },
+  'POST /v1/admin/groups/{group}/reset': {
+    summary: 'Set the offsets of a group that has no members',
+    body: object<groups.Reset>({ offsets: list(object<groups.NewOffset>(NEW_OFFSET), RESET_MAX) }),
+  },
+}
+
+const TRANSACTION = object<txn.TransactionRow>({
+  transactionalId: nullable(TEXT),
+  state: choice('Ongoing', 'PrepareCommit', 'PrepareAbort', 'Hanging'),
+  producerId: INTEGER,
+  producerEpoch: INTEGER,
+  ageMs: INTEGER,
+  timeoutMs: COUNT,
+  partitions: list(object(PLACE), 20),
+  partitionCount: INTEGER,
+  abort: about('The body that aborts it, if you may', nullable({ type: 'object' })),
+})
+
+/** The routes of transactions. */
+export const TRANSACTIONS: Descriptions<txn.TransactionRoutes> = {
+  'GET /v1/admin/transactions': {
+    summary: 'List the open transactions, hanging ones first',
+    query: WINDOW,
+    response: object<txn.TransactionList>({ transactions: list(TRANSACTION), ...GATHERED }),
+  },
+  'POST /v1/admin/transactions/abort': {
+    summary: 'Abort a transaction and fence its producer',
+    body: object<txn.LiveTransaction>({ transactionalId: text(1, 32_767), startedMs: INT64 }),
+  },
+  'POST /v1/admin/transactions/abort-hanging': {
+    summary: 'Abort a transaction that no coordinator knows, in one partition',
+    body: object<txn.HangingTransaction>(
+      {
+        ...PLACE,
+        producerId: INT64,
+        firstOffset: INT64,
+        force: about('Abort although a coordinator is unavailable', FLAG),
+      },
+      'force',
+    ),
+  },
+}
