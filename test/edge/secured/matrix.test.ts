@@ -128,6 +128,7 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   'GET /docs': ['public'],
   'GET /openapi.json': ['public'],
   'OPTIONS /v1/stream/*': ['public'],
+  'GET /v1/session': ['login'],
   'GET /v1/topics': ['login'],
   'GET /v1/topics/:topic': [DESCRIBERS],
   'PUT /v1/topics/:topic': ['creator owner adminKey'],
