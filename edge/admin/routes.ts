@@ -16,11 +16,13 @@ import { adminCallerOf, checkAdmitted } from './caller.ts'
 import { CLUSTER } from './cluster.ts'
 import type { Description } from './description.ts'
 import { GROUPS, TRANSACTIONS } from './groups.ts'
+import { SECURITY } from './security.ts'
 import { TOPICS } from './topics.ts'
 import { parseBody, parseQuery } from './validation.ts'
 
 const DESCRIPTIONS: Readonly<Record<string, Description>> = {
   ...CLUSTER,
+  ...SECURITY,
   ...TOPICS,
   ...GROUPS,
   ...TRANSACTIONS,

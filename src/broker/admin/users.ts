@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { errorOutcome, findDuplicates, OK, type Outcome } from '../../cluster/decision.ts'
+import { alterCredentials } from '../../cluster/security/credentials.ts'
 import type { CredentialChange } from '../../cluster/security/security-records.ts'
 import type { Hashing } from '../../ports/hashing.ts'
 import { Operation } from '../../security/acl/acl.ts'
@@ -49,6 +50,13 @@ const DUPLICATE = errorOutcome(
 
 /** The names in the audit log, by code. */
 const MECHANISMS = ['unknown', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
+
+const auditedPart = ({ mechanism, iterations }: Omit<NewCredential, 'name'>): object => ({
+  mechanism: MECHANISMS[mechanism],
+  iterations,
+})
+
+const isFailed = ({ code }: Outcome): boolean => code !== ErrorCode.NONE
 
 const unacceptable = (text: string): Outcome =>
   errorOutcome(ErrorCode.UNACCEPTABLE_CREDENTIAL, text)
@@ -133,14 +141,41 @@ export class UserAdmin {
       results.map(({ user, code }) => {
         const content = {
           deleted: deletedOf(user).map(({ mechanism }) => MECHANISMS[mechanism]),
-          set: setOf(user).map(({ mechanism, iterations }) => ({
-            mechanism: MECHANISMS[mechanism],
-            iterations,
-          })),
+          set: setOf(user).map(auditedPart),
         }
         return [`User:${user}`, code, content]
       }),
     )
     return results
+  }
+
+  /**
+   * Replaces all credentials of a user in one change, so that no mechanism keeps an old password.
+   * An empty `set` deletes the user. Needs Alter on the cluster.
+   */
+  async replace(name: string, set: readonly Omit<NewCredential, 'name'>[]): Promise<Outcome> {
+    demand(this.#actor, Operation.ALTER)
+    const { authentication, controller, image } = this.#actor
+    const stored = image().security.credentials.get(name)
+    const deleted = SCRAM_MECHANISMS.filter(
+      (one) => stored?.has(one.name) === true && set.every((added) => added.mechanism !== one.code),
+    )
+    const checked = [...set, ...deleted.map(({ code }) => ({ mechanism: code }))].map((item) =>
+      changeOf(authentication.hashing, { ...item, name }),
+    )
+    const changes = checked.flatMap((one) => ('code' in one ? [] : one))
+    const rules = authentication.credentialRules()
+    const outcome =
+      checked.find((one) => 'code' in one) ??
+      // The controller would apply the valid part of a change. This trial refuses it as a whole.
+      alterCredentials(image(), changes, rules).result.find(isFailed) ??
+      (await resultsOf(controller.alterCredentials(changes, rules), changes)).find(isFailed) ??
+      OK
+    const content = {
+      deleted: deleted.map((mechanism) => mechanism.name),
+      set: set.map(auditedPart),
+    }
+    await record(this.#actor, () => [[`User:${name}`, outcome.code, content]])
+    return { code: outcome.code, message: outcome.message }
   }
 }

@@ -17,6 +17,11 @@ import { TOPICS } from './topics/routes.ts'
 const AREAS: readonly { routes: object; tasks?: readonly Task<never, unknown>[] }[] = [
   // Keep one area on each line.
   CLUSTER,
+import { SECURITY } from './security/routes.ts'
+
+const AREAS: readonly { routes: object; tasks?: readonly Task<never, unknown>[] }[] = [
+  // Keep one area on each line.
+  SECURITY,
   TOPICS,
   GROUPS,
   TRANSACTIONS,

@@ -26,6 +26,10 @@ export function codeOf(codes: Codes, name: string): number | null {
   return Object.entries(codes).find(([key]) => plain(key) === plain(name))?.[1] ?? null
 }
 
+/** Returns the names that an ACL can have. `Any` and `Match` are valid only in a filter. */
+export const aclNames = (codes: Codes): string[] =>
+  Object.keys(codes).flatMap((key) => (key === 'ANY' || key === 'MATCH' ? [] : pascalCase(key)))
+
 /** Formats a resource, such as `Topic:orders`. */
 export const resourceText = (resourceType: number, name: string): string =>
   `${nameOf(ResourceType, resourceType)}:${name}`

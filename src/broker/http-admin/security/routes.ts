@@ -1,0 +1,168 @@
+// The handlers of the admin routes of users, roles, ACLs and quotas. A handler that refuses by
+// itself demands the right first, so that its answer tells a stranger nothing.
+import { must } from '../../../base/assert.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError } from '../../../base/errors.ts'
+import type { AclQuery, Entity, Rule, SecurityRoutes } from '../../../ports/admin/security.ts'
+import { Operation, PatternType, Permission, ResourceType } from '../../../security/acl/acl.ts'
+import type { Acl, AclFilter } from '../../../security/acl/acl.ts'
+import { codeOf, nameOf, type Codes } from '../../../security/acl/names.ts'
+import { aclFault, whyUnmatchable } from '../../../security/acl/validation.ts'
+import { userPrincipal } from '../../../security/identity.ts'
+import { ITERATIONS_MIN, SALT_BYTES, SCRAM_MECHANISMS } from '../../../security/sasl/scram.ts'
+import { saltPassword, scramMechanism } from '../../../security/sasl/scram.ts'
+import { demand } from '../../admin/actor.ts'
+import type { EntityPart } from '../../admin/quotas.ts'
+import { succeeded, type Area, type Scope } from '../call.ts'
+import { searchAudit } from './audit.ts'
+import { listed } from './listing.ts'
+
+const invalid = (text: string): KafkaError => new KafkaError(ErrorCode.INVALID_REQUEST, text)
+
+/** Throws unless the caller may alter users, and the user exists or not, as `shouldExist` says. */
+function demandUser(scope: Scope, name: string, shouldExist: boolean): void {
+  demand(scope, Operation.ALTER)
+  if (scope.broker.api.image().security.credentials.has(name) === shouldExist) return
+  throw shouldExist
+    ? new KafkaError(ErrorCode.RESOURCE_NOT_FOUND, 'There is no such user.')
+    : new KafkaError(ErrorCode.DUPLICATE_RESOURCE, 'The user exists. Change its password instead.')
+}
+
+/** Salts the password for each mechanism. Only the salted forms reach Admin. */
+async function setPassword({ admin, broker }: Scope, name: string, password: string) {
+  const { hashing, crypto } = broker.ports
+  const credentials = []
+  for (const mechanism of SCRAM_MECHANISMS) {
+    const salting = { salt: crypto.randomBytes(SALT_BYTES), iterations: ITERATIONS_MIN }
+    const saltedPassword = await saltPassword(hashing, mechanism, password, salting)
+    credentials.push({ mechanism: mechanism.code, saltedPassword, ...salting })
+  }
+  succeeded(await admin.users.replace(name, credentials))
+}
+
+const code = (codes: Codes, name = 'Any'): number =>
+  must(codeOf(codes, name), 'The description admits only known names')
+
+const aclOf = (rule: Rule): Acl => ({
+  ...rule,
+  permission: code(Permission, rule.permission),
+  operation: code(Operation, rule.operation),
+  resourceType: code(ResourceType, rule.resourceType),
+  patternType: code(PatternType, rule.patternType),
+})
+
+const ruleOf = (acl: Acl): Rule => ({
+  principal: acl.principal,
+  permission: nameOf(Permission, acl.permission),
+  operation: nameOf(Operation, acl.operation),
+  resourceType: nameOf(ResourceType, acl.resourceType),
+  patternType: nameOf(PatternType, acl.patternType),
+  resourceName: acl.resourceName,
+  host: acl.host,
+})
+
+const filterOf = (query: AclQuery): AclFilter => ({
+  principal: query.principal ?? null,
+  permission: code(Permission, query.permission),
+  operation: Operation.ANY,
+  resourceType: code(ResourceType, query.resourceType),
+  patternType: PatternType.MATCH,
+  resourceName: query.resource ?? null,
+  host: null,
+})
+
+const aclOrder = (acl: Acl): (string | number)[] => {
+  const { principal, resourceType, resourceName, patternType, permission, operation, host } = acl
+  return [principal, resourceType, resourceName, patternType, permission, operation, host]
+}
+
+const entityOf = (parts: readonly EntityPart[]): Entity =>
+  Object.fromEntries(
+    parts.map((part) => [part.entityType.replace('client-id', 'clientId'), part.entityName]),
+  )
+
+const partsOf = (entity: Entity): EntityPart[] =>
+  Object.entries(entity).map(([type, entityName]: [string, string | null]) => {
+    return { entityType: type.replace('clientId', 'client-id'), entityName }
+  })
+
+/** Users come first, and a default before the names. */
+const entityOrder = ({ user, clientId, ip }: Entity): (string | number)[] =>
+  [user, clientId, ip].flatMap((name) => [Number(name === undefined), name ?? ''])
+
+/** The routes of security. */
+export const SECURITY: Area<SecurityRoutes> = {
+  routes: {
+    'GET /v1/admin/users': ({ admin, broker, query }) =>
+      listed(
+        admin.users.describe(),
+        query,
+        ({ user }) => [user],
+        ({ user, credentials = [] }) => ({
+          name: user,
+          mechanisms: credentials.flatMap(({ mechanism }) => scramMechanism(mechanism)?.name ?? []),
+          isSuperUser: broker.api.guard.authorizer.isSuperUser(userPrincipal(user)),
+        }),
+      ),
+    'POST /v1/admin/users': (call) => {
+      const { name, password } = call.body
+      demandUser(call, name, false)
+      // Basic authentication ends a name at a colon, and URLs drop these segments.
+      if (/:|^\.\.?$/.test(name)) throw invalid("A user name here has no ':' and is not '.' or '..'.")
+      return setPassword(call, name, password)
+    },
+    'PUT /v1/admin/users/{user}/password': (call) => {
+      demandUser(call, call.param('user'), true)
+      return setPassword(call, call.param('user'), call.body.password)
+    },
+    'DELETE /v1/admin/users/{user}': async (call) => {
+      const name = call.param('user')
+      demandUser(call, name, true)
+      if (userPrincipal(name) === call.access.identity.principal)
+        throw invalid('You cannot delete yourself. Log in as another administrator.')
+      succeeded(await call.admin.users.replace(name, []))
+    },
+    'GET /v1/admin/roles': ({ admin, query }) =>
+      listed(
+        admin.acls.roles(),
+        query,
+        ({ role, principal }) => [role, principal],
+        ({ role, principal }) => ({ role, principal }),
+      ),
+    'POST /v1/admin/roles': async ({ admin, body }) => {
+      succeeded((await admin.acls.alterRoles([body]))[0])
+    },
+    'GET /v1/admin/acls': ({ admin, query }) =>
+      listed(admin.acls.list(filterOf(query)), query, aclOrder, ruleOf),
+    'POST /v1/admin/acls': async (call) => {
+      demand(call, Operation.ALTER)
+      const acls = call.body.acls.map(aclOf)
+      // Like the command line, refuse all if one is invalid or can never match.
+      for (const acl of acls) {
+        const fault = aclFault(acl) ?? whyUnmatchable(acl)
+        if (fault !== null) throw invalid(fault)
+      }
+      for (const outcome of await call.admin.acls.create(acls)) succeeded(outcome)
+    },
+    'POST /v1/admin/acls/delete': async ({ admin, body }) => {
+      const outcomes = await admin.acls.delete(body.acls.map(aclOf))
+      return { deleted: outcomes.flatMap((outcome) => succeeded(outcome).acls).length }
+    },
+    'GET /v1/admin/quotas': ({ admin, query }) =>
+      listed(
+        admin.quotas.list().map(({ entity, values }) => ({ entity: entityOf(entity), values })),
+        query,
+        ({ entity }) => entityOrder(entity),
+        ({ entity, values }) => {
+          return { entity, limits: Object.fromEntries(values.map((one) => [one.key, one.value])) }
+        },
+      ),
+    'POST /v1/admin/quotas': async ({ admin, body: { entity, limits } }) => {
+      const ops = Object.entries(limits).map(([key, value]) => {
+        return { key, value: value ?? 0, remove: value === null }
+      })
+      succeeded((await admin.quotas.alter([{ entity: partsOf(entity), ops }]))[0])
+    },
+    'GET /v1/admin/audit': (call) => searchAudit(call, call.query),
+  },
+}
