@@ -37,7 +37,12 @@ const RULES = object<types.Rules>({ acls: list(RULE, 200) })
 const PART = about('Null is the default for all names', nullable(NAME))
 const quotas = (value: Schema): Schema =>
   object<types.EntityQuotas>({
-    entity: object<types.Entity>({ user: PART, clientId: PART, ip: PART }, 'user', 'clientId', 'ip'),
+    entity: object<types.Entity>(
+      { user: PART, clientId: PART, ip: PART },
+      'user',
+      'clientId',
+      'ip',
+    ),
     limits: map(value),
   })
 

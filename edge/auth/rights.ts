@@ -83,7 +83,8 @@ export function rightsOn(
   const named = kind === 'cluster' ? CLUSTER_NAME : name
   const held = [...(principal.grants ?? []), ...(principal.scope ?? [])]
   // The shortest name that each grant covers represents it.
-  const names = named === null ? ['', ...held.map(({ topics }) => topics.replace('*', ''))] : [named]
+  const names =
+    named === null ? ['', ...held.map(({ topics }) => topics.replace('*', ''))] : [named]
   return rights.filter((right) => {
     const need = needs[right] ?? null
     if (need !== null && names.some((one) => caller.may(need, one))) return true

@@ -2,8 +2,10 @@
 import { render } from 'preact'
 import { App } from './app/app.tsx'
 import { followLocation } from './app/router.ts'
+import { startSession } from './app/session.ts'
 import { focusSearch } from './ui/index.ts'
 
 followLocation()
+startSession()
 addEventListener('keydown', focusSearch)
 render(<App />, document.body.appendChild(document.createElement('div')))

@@ -61,11 +61,9 @@ export function useLoad<T>(
           if (closed.signal.aborted) return
           const error = timeout.aborted ? timedOut() : asApiError(cause)
           const { isTransient } = error
-          setState((old) => ({
-            key,
-            error,
-            data: isTransient && old.key === key ? old.data : undefined,
-          }))
+          // A view stays as it is behind the login form, so that it keeps what was typed.
+          const keeps = isTransient || error.status === 401
+          setState((old) => ({ key, error, data: keeps && old.key === key ? old.data : undefined }))
           if (isTransient) waitMs = Math.min(RETRY_MS_MIN * 2 ** failures++, RETRY_MS_MAX)
           else if (error.status === 401 || error.status === 403) return
         }

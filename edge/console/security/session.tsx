@@ -1,12 +1,159 @@
-// The person's session. It sets `credentials` (app/api.ts) and `rights` (app/rights.ts).
-import type { ComponentChildren, JSX } from 'preact'
+// The login form and the account in the navigation. When a session ends, the form opens above the
+// view, which keeps its URL and its input. Another person's login starts with fresh views.
+import { Fragment, type ComponentChildren, type JSX } from 'preact'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { principalName } from '../../../src/security/identity.ts'
+import { useAction, useLoad } from '../app/hooks.ts'
+import { checkSession, hasLogin, isRefused, logIn, logOut, useSession } from '../app/session.ts'
+import { useStore } from '../app/store.ts'
+import { Button, ErrorNotice, Failure, Icon, Loading, Logo, Notice } from '../ui/index.ts'
+import { Segmented, TextField, cut } from '../ui/index.ts'
+
+/** The interval at which changed rights and an ended session are noticed. */
+const CHECK_MS = 30_000
 
 /** Shows the console, or the login form if the server needs one. */
 export function SessionGate({ children }: { readonly children: ComponentChildren }): JSX.Element {
-  return <>{children}</>
+  const session = useSession()
+  const refused = useStore(isRefused)
+  const { error, reload } = useLoad(refused ? null : 'session', checkSession, { everyMs: CHECK_MS })
+  if (session !== null) {
+    return (
+      <>
+        <Fragment key={session.principal}>{children}</Fragment>
+        {refused && <LoginDialog />}
+      </>
+    )
+  }
+  return (
+    <main class="entrance">
+      {refused ? (
+        <div class="card">
+          <LoginForm title="Log in to Stratalog" />
+        </div>
+      ) : error ? (
+        <Failure error={error} onRetry={reload} />
+      ) : (
+        <Loading />
+      )}
+    </main>
+  )
+}
+
+/** Without `onCancel` the session has ended, and Escape does not close the dialog. */
+function LoginDialog({ onCancel }: { readonly onCancel?: () => void }): JSX.Element {
+  const dialog = useRef<HTMLDialogElement>(null)
+  useLayoutEffect(() => {
+    const element = dialog.current
+    element?.showModal()
+    return () => element?.close()
+  }, [])
+  const onClose = (): void => {
+    if (onCancel) onCancel()
+    else if (dialog.current?.isConnected) dialog.current.showModal()
+  }
+  return (
+    <dialog ref={dialog} class="dialog relogin" aria-label="Log in" onClose={onClose}>
+      <LoginForm title={onCancel ? 'Log in to Stratalog' : 'Your session has ended'}>
+        <Button onClick={onCancel ?? logOut}>{onCancel ? 'Cancel' : 'Log out'}</Button>
+      </LoginForm>
+    </dialog>
+  )
+}
+
+const KINDS = [
+  ['password', 'Password'],
+  ['token', 'Key or token'],
+] as const
+
+function LoginForm(props: { title: string; children?: ComponentChildren }): JSX.Element {
+  const last = useSession()
+  const isKnown = last !== null && last.mechanism !== 'none'
+  const hadPassword = isKnown && /^(PLAIN|SCRAM)/.test(last.mechanism)
+  const [kind, setKind] = useState<'password' | 'token'>(
+    isKnown && !hadPassword ? 'token' : 'password',
+  )
+  const [user, setUser] = useState(hadPassword ? principalName(last.principal ?? '') : '')
+  const [password, setPassword] = useState('')
+  const [token, setToken] = useState('')
+  const { run, isBusy, error } = useAction(() =>
+    logIn(kind === 'token' ? { token } : { user, password }),
+  )
+  const form = useRef<HTMLFormElement>(null)
+  useEffect(() => {
+    const fields = [...(form.current?.querySelectorAll('input') ?? [])]
+    fields.find(({ value }) => value === '')?.focus()
+  }, [kind])
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    run()
+  }
+  const secret = { type: 'password', required: true } as const
+  return (
+    <form ref={form} class="login" method="post" onSubmit={submit}>
+      <h1>
+        <Logo /> {props.title}
+      </h1>
+      {isKnown && <p class="quiet">Log in again to continue where you were.</p>}
+      <Segmented label="Credential" options={KINDS} value={kind} onChange={setKind} />
+      {kind === 'password' ? (
+        <>
+          <TextField
+            label="User"
+            required
+            autocomplete="username"
+            value={user}
+            onChange={setUser}
+          />
+          <TextField
+            label="Password"
+            {...secret}
+            autocomplete="current-password"
+            value={password}
+            onChange={setPassword}
+          />
+        </>
+      ) : (
+        <TextField
+          label="API key or token"
+          {...secret}
+          hint="A key of the gateway, or a token from your identity provider."
+          value={token}
+          onChange={setToken}
+        />
+      )}
+      {!isSecureContext && (
+        <Notice tone="warn">This page does not use HTTPS, so others can read what you send.</Notice>
+      )}
+      <ErrorNotice error={error} />
+      <Button type="submit" kind="primary" busy={isBusy}>
+        Log in
+      </Button>
+      {props.children}
+    </form>
+  )
 }
 
 /** Names the person at the end of the navigation. */
 export function Account(): JSX.Element | null {
-  return null
+  const { principal = null, mechanism } = useSession() ?? {}
+  const [isAsking, setAsking] = useState(false)
+  if (principal === null) return null
+  const name = mechanism === 'none' ? 'Anonymous' : cut(principalName(principal))
+  return (
+    <div class="account">
+      <Icon name="user" />
+      <span class="truncate" title={name}>
+        {name}
+      </span>
+      {hasLogin() ? (
+        <Button kind="quiet" small icon="logout" label="Log out" onClick={logOut} />
+      ) : (
+        <Button small onClick={() => setAsking(true)}>
+          Log in
+        </Button>
+      )}
+      {isAsking && !hasLogin() && <LoginDialog onCancel={() => setAsking(false)} />}
+    </div>
+  )
 }

@@ -12,15 +12,12 @@ import { GROUPS } from './coordinated/groups.ts'
 import { TRANSACTIONS } from './coordinated/transactions.ts'
 import { RUN_ADMIN_TASK, type Json } from './methods.ts'
 import { rightsOf } from './rights.ts'
+import { SECURITY } from './security/routes.ts'
 import { TOPICS } from './topics/routes.ts'
 
 const AREAS: readonly { routes: object; tasks?: readonly Task<never, unknown>[] }[] = [
   // Keep one area on each line.
   CLUSTER,
-import { SECURITY } from './security/routes.ts'
-
-const AREAS: readonly { routes: object; tasks?: readonly Task<never, unknown>[] }[] = [
-  // Keep one area on each line.
   SECURITY,
   TOPICS,
   GROUPS,

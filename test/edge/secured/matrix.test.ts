@@ -93,6 +93,19 @@ const REGISTRY = {
 
 /** Admin routes refuse the token. The trusted gateway has only its own ACLs there. */
 const ADMINISTRATION: Readonly<Record<string, readonly [string, unknown?]>> = {
+  ...all(
+    'monitor',
+    ['users', 'roles', 'acls'].map((list) => `GET /v1/admin/${list}`),
+  ),
+  'POST /v1/admin/users': ['', { name: 'admin', password: 'a password' }],
+  'PUT /v1/admin/users/:user/password': ['', { password: 'a password' }],
+  'DELETE /v1/admin/users/:user': [''],
+  'POST /v1/admin/roles': ['', { role: 'r', principal: 'User:u', isMember: false }],
+  'POST /v1/admin/acls': ['', { acls: [] }],
+  'POST /v1/admin/acls/delete': ['', { acls: [] }],
+  'GET /v1/admin/quotas': [''],
+  'POST /v1/admin/quotas': ['', { entity: { user: 'u' }, limits: {} }],
+  'GET /v1/admin/audit': [ISSUERS],
   ...all('monitor', ['GET /v1/admin/cluster', 'GET /v1/admin/traffic']),
   'GET /v1/admin/topics': ['login'],
   'GET /v1/admin/topics/:topic': [DESCRIBERS],

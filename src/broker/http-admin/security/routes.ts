@@ -108,7 +108,8 @@ export const SECURITY: Area<SecurityRoutes> = {
       const { name, password } = call.body
       demandUser(call, name, false)
       // Basic authentication ends a name at a colon, and URLs drop these segments.
-      if (/:|^\.\.?$/.test(name)) throw invalid("A user name here has no ':' and is not '.' or '..'.")
+      if (/:|^\.\.?$/.test(name))
+        throw invalid("A user name here has no ':' and is not '.' or '..'.")
       return setPassword(call, name, password)
     },
     'PUT /v1/admin/users/{user}/password': (call) => {
