@@ -1,15 +1,97 @@
-// The Topics area of the console.
+// The Topics area: the list, and a topic's page with its tabs.
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { POLL_MS, useLoad } from '../app/hooks.ts'
+import { useMay } from '../app/rights.ts'
 import { href, type AreaProps } from '../app/router.ts'
 import { RecordsView } from '../records/records.tsx'
-import { Page } from '../ui/index.ts'
+import { Button, Failure, LinkButton, Loaded, NotFound, Page, Tabs } from '../ui/index.ts'
+import { DeleteDialog, GrowDialog } from './dialogs.tsx'
+import { TopicsList } from './list.tsx'
+import { TopicBadges } from './notes.tsx'
+import { PartitionsView } from './partitions.tsx'
+import { SettingsView } from './settings.tsx'
+import { loadTopic, type Topic } from './source.ts'
+
+const TABS = [
+  { id: 'records', label: 'Records', right: 'read' },
+  { id: 'partitions', label: 'Partitions', right: 'describe' },
+  { id: 'settings', label: 'Settings', right: 'describeConfigs' },
+] as const
 
 /** The views below `#/topics`. */
-export function TopicsArea({ path: [topic] }: AreaProps): JSX.Element {
-  if (topic === undefined) return <Page title="Topics" />
+export function TopicsArea({ path: [name, tab] }: AreaProps): JSX.Element {
+  if (name === undefined) return <TopicsList />
+  if (tab !== undefined && !TABS.some(({ id }) => id === tab)) return <NotFound />
+  return <TopicPage key={name} name={name} tab={tab} />
+}
+
+function TopicPage({ name, tab }: { name: string; tab: string | undefined }): JSX.Element {
+  const resource = useLoad(name, (signal) => loadTopic(name, signal), { everyMs: POLL_MS })
+  const { data: topic, error } = resource
+  const may = useMay()
+  const tabs = TABS.filter(({ id, right }) => id === tab || may(right, 'topic', name))
+  const current = tab ?? tabs[0]?.id ?? 'partitions'
+  const crumbs = [{ label: 'Topics', href: href(['topics']) }]
+  if (error !== undefined && !error.isTransient) {
+    return (
+      <Page title={name} crumbs={crumbs}>
+        <Failure error={error} onRetry={resource.reload} />
+      </Page>
+    )
+  }
   return (
-    <Page title={topic} crumbs={[{ label: 'Topics', href: href(['topics']) }]}>
-      <RecordsView key={topic} topic={topic} />
+    <Page
+      title={name}
+      crumbs={crumbs}
+      badges={topic && <TopicBadges topic={topic} />}
+      actions={topic && <Actions topic={topic} />}
+    >
+      <Tabs
+        current={current}
+        tabs={tabs.map(({ id, label }) => ({
+          id,
+          label,
+          href: href(['topics', name, id]),
+          count: id === 'partitions' ? topic?.partitions : undefined,
+        }))}
+      />
+      {current === 'records' ? (
+        <RecordsView topic={name} />
+      ) : (
+        <Loaded resource={resource}>
+          {(data) =>
+            current === 'settings' ? <SettingsView topic={data} /> : <PartitionsView topic={data} />
+          }
+        </Loaded>
+      )}
     </Page>
+  )
+}
+
+function Actions({ topic }: { topic: Topic }): JSX.Element {
+  const [dialog, setDialog] = useState<'grow' | 'delete' | null>(null)
+  const close = (): void => setDialog(null)
+  const { name, may, retention } = topic
+  return (
+    <>
+      {retention?.isTable && may.read && (
+        <LinkButton icon="table" href={href(['tables', name])}>
+          Open table
+        </LinkButton>
+      )}
+      {may.grow && !retention?.isTable && (
+        <Button icon="plus" onClick={() => setDialog('grow')}>
+          Add partitions
+        </Button>
+      )}
+      {may.delete && (
+        <Button kind="danger" icon="trash" onClick={() => setDialog('delete')}>
+          Delete
+        </Button>
+      )}
+      {dialog === 'grow' && <GrowDialog topic={topic} onClose={close} />}
+      {dialog === 'delete' && <DeleteDialog topic={topic} onClose={close} />}
+    </>
   )
 }

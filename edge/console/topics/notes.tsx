@@ -1,0 +1,57 @@
+// The badges and notices that the list of topics and a topic's page share.
+import type { JSX } from 'preact'
+import type { MissingBroker } from '../../../src/ports/admin/routes.ts'
+import type { TopicSummary } from '../../../src/ports/admin/topics.ts'
+import { Badge, formatNumber, Notice } from '../ui/index.ts'
+import type { Limit } from './source.ts'
+
+const DETAILS = 'Sizes, rates, groups and changes need'
+const LIMITS: Readonly<Record<NonNullable<Limit>, readonly [string, string]>> = {
+  'no-broker': ['This gateway reads the bucket alone', `${DETAILS} a broker.`],
+  'brokers-away': ['No broker answers', `This is what the bucket has. ${DETAILS} a broker.`],
+  'older-brokers': ['The brokers run an older release', `${DETAILS} their upgrade.`],
+  token: ['You use a browser token', `${DETAILS} a password or an API key.`],
+}
+
+/** Says what an answer lacks, if anything. */
+export function Gaps(props: {
+  readonly limit?: Limit
+  readonly missing: readonly MissingBroker[]
+}): JSX.Element | null {
+  const { limit = null, missing } = props
+  if (limit !== null) {
+    const [title, text] = LIMITS[limit]
+    return (
+      <Notice tone={limit === 'brokers-away' ? 'warn' : 'info'} title={title}>
+        {text}
+      </Notice>
+    )
+  }
+  if (missing.length === 0) return null
+  return (
+    <Notice tone="warn" title="Some figures may be incomplete">
+      {missing.map(({ reason }) => reason).join(' ')}
+    </Notice>
+  )
+}
+
+/** The trouble of a topic, and what kind it is. */
+export function TopicBadges({ topic }: { readonly topic: TopicSummary }): JSX.Element {
+  const { offline, underReplicated, retention } = topic
+  return (
+    <>
+      {offline > 0 && (
+        <Badge tone="bad" dot title="Partitions without a running leader">
+          {formatNumber(offline)} offline
+        </Badge>
+      )}
+      {underReplicated > 0 && (
+        <Badge tone="warn" dot title="Partitions that lack a running replica">
+          {formatNumber(underReplicated)} under-replicated
+        </Badge>
+      )}
+      {retention?.isTable && <Badge>table</Badge>}
+      {retention?.isArchived && <Badge title="Its records go to the bucket">archived</Badge>}
+    </>
+  )
+}
