@@ -24,7 +24,7 @@ export function docsPage(routes: readonly Operation[], crypto: Crypto): Page {
   const body = `
 <header>
   <h1 class="brand">Stratalog <small>${VERSION}</small></h1>
-  <a href=".">Watch records</a>
+  <a href=".">Console</a>
   <a href="openapi.json">openapi.json</a>
 </header>
 <main>

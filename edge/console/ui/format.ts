@@ -27,7 +27,7 @@ const known =
 function scaled(value: number, units: Units): string {
   for (const [index, [unit, factor]] of units.entries()) {
     const isLast = index === units.length - 1
-    if (isLast || Math.abs(Number(value.toPrecision(3))) < factor) {
+    if (isLast || Math.abs(Number(value.toPrecision(3))) < Math.min(factor, 1000)) {
       return SHORT.format(Math.round(value * 100) / 100) + unit
     }
     value /= factor

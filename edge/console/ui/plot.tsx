@@ -115,8 +115,14 @@ function optionsOf(
         stroke: colour(`var(--series-${index % COLOURS})`),
         ...(index === 0 && { fill: colour('var(--series-fill)') }),
         width: 1.5,
-        points: { show: false },
+        points: { show: false, size: 4, space: 0, filter: lonePoints },
       })),
     ],
   }
 }
+
+/** A value between two gaps has no line, so it is drawn as a point. */
+const lonePoints = ({ data }: UPlot, series: number): number[] =>
+  Array.from(data[series] ?? []).flatMap((value, at, all) =>
+    value !== null && (all[at - 1] ?? all[at + 1] ?? null) === null ? [at] : [],
+  )

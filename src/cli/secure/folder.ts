@@ -27,7 +27,7 @@ import {
 import type { Edits } from './addresses.ts'
 import { issueCertificate } from './certificates.ts'
 import type { CertificateRequest, KeyedCertificate } from './certificates.ts'
-import { javaProperties } from './client-settings.ts'
+import { javaProperties } from '../../security/client-settings.ts'
 import {
   bootstrapOf,
   brokerFolder,

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { Command, Option } from 'commander'
 import type { Io } from '../../io.ts'
 import { printRows } from '../../output.ts'
-import { clientSettings } from '../../secure/client-settings.ts'
-import type { ClientAccess } from '../../secure/client-settings.ts'
+import { clientSettings } from '../../../security/client-settings.ts'
+import type { ClientAccess } from '../../../security/client-settings.ts'
 import {
   addressOf,
   bootstrapOf,

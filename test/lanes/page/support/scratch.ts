@@ -16,11 +16,11 @@ export function register(pid: number): () => void {
   return () => fs.rmSync(file, { force: true })
 }
 
-/** Vitest's global setup. */
-export function setup(): () => void {
+/** Makes the folder, until this process exits. It is Vitest's global setup. */
+export function setup(): void {
   const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-page-'))
   process.env['PAGE_SCRATCH'] = folder
-  return () => {
+  process.once('exit', () => {
     for (const name of fs.globSync('*.pid', { cwd: folder })) {
       try {
         process.kill(parseInt(name), 'SIGKILL')
@@ -29,6 +29,7 @@ export function setup(): () => void {
       }
     }
     // The removal stops early if the closing browser deletes one of its files first.
-    while (fs.existsSync(folder)) fs.rmSync(folder, { recursive: true, force: true, maxRetries: 20 })
-  }
+    while (fs.existsSync(folder))
+      fs.rmSync(folder, { recursive: true, force: true, maxRetries: 20 })
+  })
 }

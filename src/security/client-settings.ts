@@ -1,6 +1,5 @@
-// Renders the settings with which common clients connect to a secure cluster. docs/security.md
-// shows the same text, and tests run it with each client.
-import type { KeyedCertificate } from './certificates.ts'
+// Renders the settings with which common clients connect to a secure cluster. `secure init`, the
+// console and docs/security.md show the same text, and tests run it with each client.
 
 /** Addresses, the path of the CA, and either a user or the path of a key with its certificate. */
 export type ClientAccess = { readonly bootstrap: readonly string[]; readonly ca: string } & (
@@ -90,7 +89,9 @@ const franzGo = (access: ClientAccess): string[] => [
 /** Returns a file for Kafka's tools. It embeds the PEM texts, so it works from any directory. */
 export function javaProperties(
   ca: string,
-  login: KeyedCertificate | { readonly user: string; readonly password: string },
+  login:
+    | { readonly key: string; readonly cert: string }
+    | { readonly user: string; readonly password: string },
 ): string {
   const embedded = (pem: string): string => pem.trim().replaceAll('\n', '\\n\\\n  ')
   return [
