@@ -15,7 +15,8 @@ beforeEach(() => {
   const text = fs.readFileSync(join(repository, 'package.json'), 'utf8')
   const { type, scripts } = JSON.parse(text) as { type: string; scripts: Record<string, string> }
   const build = 'node -e "fs.mkdirSync(\'dist\')"'
-  const json = { name: 'p', type, scripts: { prepare: scripts['prepare'], build } }
+  const console = 'node -e "fs.mkdirSync(\'console\'); process.exit(1)"'
+  const json = { name: 'p', type, scripts: { prepare: scripts['prepare'], build, console } }
   fs.writeFileSync(join(folder, 'package.json'), JSON.stringify(json))
 })
 afterEach(() => fs.rmSync(folder, { recursive: true }))
@@ -34,6 +35,8 @@ test('npm ci from another directory builds only with the development dependencie
   fs.cpSync(join(repository, 'infra/prepare.js'), join(folder, 'infra/prepare.js'))
   expect(prepare(tmpdir())).toEqual({ status: 0, built: false })
   fs.mkdirSync(join(folder, 'node_modules/typescript'), { recursive: true })
+  expect(fs.readdirSync(folder)).not.toContain('console')
   expect(prepare(folder)).toEqual({ status: 0, built: false })
+  expect(fs.readdirSync(folder)).toContain('console')
   expect(prepare(tmpdir())).toEqual({ status: 0, built: true })
 })

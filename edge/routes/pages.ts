@@ -49,7 +49,7 @@ function sendConsole(context: Context, { html, gzip, headers }: ConsolePage): Re
 }
 
 function notBuilt(cause: unknown): never {
-  const detail = "Run 'npm run console' in the checkout, then restart this process."
+  const detail = "Run 'npm ci' in the checkout, with the development dependencies, and restart."
   const title = 'The console is not built'
   throw new ProblemError({ status: 501, type: 'not-built', title, detail }, cause)
 }

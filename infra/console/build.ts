@@ -3,6 +3,7 @@
 // are not imported: every CSS file below edge/console is included, the shared ones first.
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
+import { utimes } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -59,7 +60,10 @@ export async function buildConsole(root = ROOT): Promise<boolean> {
 }
 
 async function compile(root: string): Promise<{ code: string; inputs: string[] }> {
-  const { rolldown } = await import('rolldown')
+  const { rolldown } = await import('rolldown').catch((cause: unknown) => {
+    const advice = "run 'npm ci' with the development dependencies, on Node 20.19 or newer"
+    throw new Error(`rolldown does not load; ${advice}`, { cause })
+  })
   const build = await rolldown({
     input: join(root, SOURCES, 'main.tsx'),
     cwd: root,
@@ -69,7 +73,7 @@ async function compile(root: string): Promise<{ code: string; inputs: string[] }
     transform: { jsx: { runtime: 'automatic', importSource: 'preact' } },
     checks: { pluginTimings: false },
     onLog: (level, log) => {
-      if (level === 'warn') throw new Error(`Cannot build the console: ${log.message}`)
+      if (level === 'warn') throw new Error(log.message)
     },
   })
   try {
@@ -103,4 +107,14 @@ const minified = (css: string): string =>
 /** Vitest's global setup. */
 export const setup = async (): Promise<void> => void (await buildConsole())
 
-if (import.meta.main) await buildConsole()
+if (import.meta.main) {
+  try {
+    // bin/stratalog runs this file while any source is newer than the bundle.
+    if (!(await buildConsole()))
+      await utimes(join(ROOT, BUNDLE), new Date(), new Date()).catch(String)
+  } catch (error) {
+    const cause = error instanceof Error ? error.message : String(error)
+    console.error(`stratalog: cannot build the console: ${cause}`)
+    process.exitCode = 1
+  }
+}

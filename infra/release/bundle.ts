@@ -3,6 +3,7 @@
 import { join, resolve } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { rolldown } from 'rolldown'
+import { buildConsole } from '../console/build.ts'
 
 const root = join(import.meta.dirname, '../..')
 
@@ -17,6 +18,7 @@ export interface Bundle {
  * name.
  */
 export async function bundle(entry: string): Promise<Bundle> {
+  await buildConsole()
   const build = await rolldown({
     input: resolve(root, entry),
     resolve: { alias: { 'stratalog/client': join(root, 'edge/client/client.ts') } },

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { join, relative } from 'node:path'
+import { BUNDLE } from '../console/build.ts'
 import type { Entry } from './tar.ts'
 
 const SOURCE_FOLDERS = ['src', 'adapters', 'edge']
@@ -45,11 +46,13 @@ export function toJavaScript(source: string): string {
 export function projectEntries(root: string): Entry[] {
   const modules = SOURCE_FOLDERS.flatMap((folder) => listFiles(root, folder))
     .filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))
+    .filter((path) => !path.startsWith('edge/console/'))
     .map((path) => ({
       path: `dist/${path.replace(/\.ts$/, '.js')}`,
       bytes: Buffer.from(toJavaScript(readFileSync(join(root, path), 'utf8'))),
     }))
   const found = COPIED_FOLDERS.flatMap((folder) => listFiles(root, folder))
   const copied = [...COPIED_FILES, ...found.filter((path) => COPIED_KINDS.test(path))]
-  return [...modules, ...copied.map((path) => readEntry(root, path))]
+  const bundle = { ...readEntry(root, BUNDLE), path: `dist/${BUNDLE}` }
+  return [...modules, bundle, ...copied.map((path) => readEntry(root, path))]
 }

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { BUNDLED_PACKAGES } from '../console/build.ts'
 import type { Package } from './bill.ts'
 import { listFiles, readEntry } from './files.ts'
 import type { Entry } from './tar.ts'
@@ -47,7 +48,10 @@ export function installPackages(
 ): { entries: Entry[]; packages: Package[] } {
   const packages = installDependencies(root, stage, arch)
   packages.unshift(installNode(stage, arch))
-  const files = listFiles(stage, 'node_modules').filter((path) => !UNUSED.test(path))
+  packages.push(...BUNDLED_PACKAGES.map((name) => stageBundled(root, stage, name)))
+  const files = ['node_modules', 'bundled']
+    .flatMap((folder) => listFiles(stage, folder))
+    .filter((path) => !UNUSED.test(path))
   // bin/stratalog looks for Node here.
   const link = { path: 'node_modules/.bin/node', target: '../node/bin/node' }
   return { entries: [link, ...files.map((path) => readEntry(stage, path))], packages }
@@ -59,12 +63,9 @@ function installDependencies(root: string, stage: string, arch: Arch): Package[]
   }
   const target = ['--os=linux', `--cpu=${arch}`, '--libc=glibc']
   npm(stage, ['ci', '--omit=dev', '--no-bin-links', '--no-audit', '--no-fund', ...target])
-  const lock = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
-    packages: Record<string, Locked>
-  }
   const fits = ({ os = ['linux'], cpu = [arch], libc = ['glibc'] }: Locked): boolean =>
     os.includes('linux') && cpu.includes(arch) && libc.includes('glibc')
-  return Object.entries(lock.packages).flatMap(([path, locked]) => {
+  return Object.entries(readLock(root)).flatMap(([path, locked]) => {
     if (path === '' || locked.dev === true) return []
     const name = path.replace(/.*node_modules\//, '')
     if (existsSync(join(stage, path))) return [describe(stage, path, name, locked)]
@@ -72,6 +73,24 @@ function installDependencies(root: string, stage: string, arch: Arch): Package[]
     if (fits(locked)) throw new Error(`npm did not install ${name}; try again with npm 11 or newer`)
     return []
   })
+}
+
+function readLock(root: string): Record<string, Locked> {
+  const text = readFileSync(join(root, 'package-lock.json'), 'utf8')
+  return (JSON.parse(text) as { packages: Record<string, Locked> }).packages
+}
+
+/** The console's bundle has the code of this package, so only its name and licence are shipped. */
+function stageBundled(root: string, stage: string, name: string): Package {
+  const [source, path] = [`node_modules/${name}`, `bundled/${name}`]
+  mkdirSync(join(stage, path), { recursive: true })
+  for (const file of ['LICENSE', 'package.json']) {
+    copyFileSync(join(root, source, file), join(stage, path, file))
+  }
+  const { version } = JSON.parse(readFileSync(join(stage, path, 'package.json'), 'utf8')) as Locked
+  const locked = readLock(root)[source]
+  if (locked?.version !== version) throw new Error(`${source} is outdated; run npm ci`)
+  return describe(stage, path, name, locked)
 }
 
 function installNode(stage: string, arch: Arch): Package {

@@ -9,6 +9,7 @@ import { pipeline } from 'node:stream/promises'
 import { createGzip } from 'node:zlib'
 import { Command, Option } from 'commander'
 import { VERSION } from '../../src/base/version.ts'
+import { buildConsole } from '../console/build.ts'
 import { billOfMaterials, licenseTable } from './bill.ts'
 import { bundle } from './bundle.ts'
 import { projectEntries } from './files.ts'
@@ -46,6 +47,7 @@ async function release(arch: Arch, out: string, stage: string): Promise<string> 
   fs.mkdirSync(out, { recursive: true })
   const build = { version: VERSION, platform: `linux-${arch}`, commit: currentCommit() }
   const name = `stratalog-${build.version}-${build.platform}`
+  await buildConsole()
   const installed = installPackages(ROOT, stage, arch)
   const bill = billOfMaterials(build, installed.packages)
   const entries = [

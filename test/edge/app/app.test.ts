@@ -7,6 +7,7 @@ import { startStoreServer, type StoreServer } from '../../stores/server.ts'
 import { bundle } from '../../../infra/release/bundle.ts'
 import { WORKER } from '../worker.ts'
 import { AUTH, GUARDED, authHeaders } from './auth.ts'
+import { CONSOLE } from './console.ts'
 import { Fleet, RUNTIMES } from './gateways.ts'
 import { CATALOG, fillTable } from './iceberg.ts'
 import { EAGER, OUTAGE, PLANS, fillArchive } from './outage.ts'
@@ -62,7 +63,7 @@ const run = (cases: Cases): void => {
 
 describe('a gateway', () => {
   run({ ...PRODUCE, ...READ, ...STREAMS, ...TRANSACTIONS, ...QUEUES, ...REFUSALS, ...GUARDED })
-  run({ ...TABLES, ...CATALOG })
+  run({ ...TABLES, ...CATALOG, ...CONSOLE })
 })
 
 describe('a gateway whose brokers are gone', () => {
@@ -71,5 +72,5 @@ describe('a gateway whose brokers are gone', () => {
 })
 
 test('the Worker is small', async () => {
-  expect((await bundle(WORKER.main)).gzipBytes).toBeLessThan(205_000)
+  expect((await bundle(WORKER.main)).gzipBytes).toBeLessThan(330_000)
 })

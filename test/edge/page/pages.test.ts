@@ -1,5 +1,6 @@
 // Tests access to the web pages and their security headers.
 import { createHash } from 'node:crypto'
+import { gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { schemaText } from '../../../edge/page/schema-text.ts'
 import { startBroker } from '../../../src/main.ts'
@@ -53,6 +54,16 @@ test('the policy of / lets its own style and script run, and nothing else', asyn
   const markup = html.replace(between(html, '<script type="module">', '</script>'), '')
   expect(markup.split('<script')).toHaveLength(2)
   expect(markup).not.toMatch(/ (style|on\w+)=|https?:\/\/(?!www\.w3\.org\/2000\/svg)/)
+})
+
+test("the console's script and style take at most 150 KB compressed", async () => {
+  const { get } = await openGateway()
+  const response = await get('/', { ...BROWSER, 'accept-encoding': 'br, gzip' })
+  expect(response.headers.get('content-encoding')).toBe('gzip')
+  const bytes = await response.bytes()
+  expect(bytes.length).toBeLessThan(150_000)
+  const plain = await get('/', { ...BROWSER, 'accept-encoding': 'gzip;q=0' })
+  expect(gunzipSync(bytes).toString()).toBe(await plain.text())
 })
 
 test('/docs explains every operation of /openapi.json, without a script', async () => {

@@ -25,7 +25,7 @@ install_it() {
 
 check_contents() {
   tar -tzf "$app"/stratalog-*.tgz | sed 's,^package/,,' >"$WORK/list"
-  ! grep -vE '^(bin/stratalog|dist/.+\.(js|d\.ts)|(src|edge|adapters)/.+\.ts|(docs|adapters)/.+\.md|edge/entry/wrangler\.toml|deno\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md)$' "$WORK/list"
+  ! grep -vE '^(bin/stratalog|dist/.+\.(js|d\.ts)|(src|edge|adapters)/.+\.ts|(docs|adapters)/.+\.md|docs/console\.png|edge/page/bundle\.js|edge/entry/wrangler\.toml|deno\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md)$' "$WORK/list"
 }
 
 embed() {
@@ -33,6 +33,8 @@ embed() {
 import { startBroker } from 'stratalog'
 const broker = await startBroker({ memory: true })
 if (!(broker.kafka.port > 0)) throw new Error('no port')
+const page = await fetch(`http://127.0.0.1:${broker.http.port}`, { headers: { accept: 'text/html' } })
+if (!(await page.text()).includes('preact')) throw new Error('no console')
 await broker.close()
 JS
   cd "$app" && node use.mjs && [ ! -e data ]

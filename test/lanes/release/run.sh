@@ -77,6 +77,7 @@ import_modules() {
 use() {
   serve --data-dir cores --cores 2 --store "file://$WORK/bucket"
   client topic create orders --config remote.storage.enable=true --config tier.upload.max.lag.ms=1000
+  curl -fsS --compressed -H 'accept: text/html' "$(sed -n 's/^ready .*http=//p' out)" | grep -c preact
   seq 100 | client produce orders
   client consume orders --from start --until-end | sort -n | cmp - <(seq 100)
   until client cluster durability | grep 'unarchivedBytes: *0$'; do sleep 0.5; done
@@ -134,7 +135,7 @@ step() {
 step 'checksums, contents and modes' unpack
 step 'the bill is valid and lists exactly the packages of the archive' validate_bill
 step 'every module and dependency loads' import_modules
-step 'two cores produce, consume and archive' use
+step 'two cores serve the console, produce, consume and archive' use
 step 'an upgrade from 0.1.0, and back' upgrade_and_roll_back
 if [ "${1:-}" = --all ]; then
   step 'a second build has the same bytes' rebuild
