@@ -1,5 +1,10 @@
 // Describes the admin routes of groups and of transactions.
-import { GROUP_TYPES, RESET_MAX, RESET_TARGETS } from '../../src/ports/admin/groups.ts'
+import {
+  GROUP_TYPES,
+  PARTITION_ORDERS,
+  RESET_MAX,
+  RESET_TARGETS,
+} from '../../src/ports/admin/groups.ts'
 import type * as groups from '../../src/ports/admin/groups.ts'
 import type * as txn from '../../src/ports/admin/transactions.ts'
 import { FLAG, INTEGER, MISSING, TEXT, about, choice, integer, list } from './description.ts'
@@ -28,15 +33,11 @@ const SUMMARY = {
   lag: about('Null without positions, or while a partition is unavailable', COUNT),
 }
 
-const GROUP_ROW = object<groups.GroupRow>(
-  {
-    ...SUMMARY,
-    topics: list(TEXT, 5),
-    topicCount: INTEGER,
-    offsets: about('With `topic`: the position in each partition', list(COUNT)),
-  },
-  'offsets',
-)
+const GROUP_ROW = object<groups.GroupRow>({
+  ...SUMMARY,
+  topics: list(TEXT, 5),
+  topicCount: INTEGER,
+})
 
 const GROUP = object<groups.GroupDetail>({
   ...SUMMARY,
@@ -83,7 +84,7 @@ export const GROUPS: Descriptions<groups.GroupRoutes> = {
       search: about('A part of the name'),
       type: about('Only this type', SUMMARY.type),
       state: about('Only this state, such as stable'),
-      topic: about('Only the groups of this topic, with their positions in it', TOPIC),
+      topic: about('Only the groups of this topic, with their lag in it', TOPIC),
       ...WINDOW,
     },
     response: object<groups.GroupList>({ groups: list(GROUP_ROW), ...GATHERED }),
@@ -91,7 +92,7 @@ export const GROUPS: Descriptions<groups.GroupRoutes> = {
   'GET /v1/admin/groups/{group}': {
     summary: 'Describe a group, with a page of its members and of its partitions',
     query: {
-      sort: about('Order of partitions', choice('partition', 'lag'), 'partition'),
+      sort: about('Order of partitions', choice(...PARTITION_ORDERS), 'partition'),
       ...WINDOW,
     },
     response: GROUP,

@@ -49,8 +49,6 @@ export interface GroupRow extends GroupSummary {
   readonly topicCount: number
   /** Null if the group has no position, or a partition is unavailable. */
   readonly lag: number | null
-  /** With a topic in the filter: the position in each of its partitions, by index. */
-  readonly offsets?: readonly (number | null)[]
 }
 
 /** A page of a list that several brokers contribute to. */
@@ -92,9 +90,12 @@ export interface GroupPartition {
   readonly clientId: string | null
 }
 
+/** The orders of a group's partitions. A `-` means descending. */
+export const PARTITION_ORDERS = ['partition', '-partition', 'lag', '-lag'] as const
+
 /** Selects a page of a group's partitions, and the same page of its members. */
 export interface GroupPage extends Window {
-  readonly sort: 'partition' | 'lag'
+  readonly sort: (typeof PARTITION_ORDERS)[number]
 }
 
 /** One group. */

@@ -86,7 +86,7 @@ test(
     expect(new Set(groups.map(({ coordinator }) => coordinator)).size).toBe(2)
     expect(await get(http, `${GROUPS}?topic=orders&offset=2&limit=1`)).toMatchObject({
       total: 4,
-      groups: [{ group: 'b', topics: ['orders'], offsets: [null, 1, null] }],
+      groups: [{ group: 'b', topics: ['orders'], lag: 9 }],
     })
     expect(await get(http, `${GROUPS}?search=d&state=empty`)).toMatchObject({ total: 1 })
     expect(await get(http, `${GROUPS}?type=share`)).toMatchObject({ total: 0 })
@@ -132,7 +132,7 @@ test(
     expect(await get(http, `${GROUPS}/g`)).toMatchObject({ lag: 8 })
     await refusal(send(http, 'POST', `${GROUPS}/absent/reset`, { offsets }), 404)
     expect((await send(http, 'POST', path, { offsets })).status).toBe(204)
-    expect(await get(http, `${GROUPS}/g?sort=lag&limit=1`)).toMatchObject({
+    expect(await get(http, `${GROUPS}/g?sort=-lag&limit=1`)).toMatchObject({
       lag: 1,
       partitionCount: 2,
       partitions: [{ partition: 2, offset: 10, end: 11, lag: 1 }],

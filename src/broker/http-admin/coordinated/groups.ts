@@ -113,7 +113,7 @@ const cut = <T>(all: readonly T[], { offset, limit }: api.Window): T[] =>
 
 async function list(call: AdminCall, query: api.GroupFilter & api.Window): Promise<api.GroupList> {
   const { topic = '' } = query
-  const length = topic === '' ? 0 : await demandTopic(call, topic)
+  if (topic !== '') await demandTopic(call, topic)
   const { items, ...gaps } = await gather(call, OFFSETS_TOPIC, LIST, query)
   const all = [...new Map(items.map((one) => [one.group, one])).values()]
   const page = cut(
@@ -131,13 +131,11 @@ async function list(call: AdminCall, query: api.GroupFilter & api.Window): Promi
   const groups = page.map((summary): api.GroupRow => {
     const { topics = [], positions = [] } =
       readings.find((one) => one.groupId === summary.group) ?? {}
-    const offsets = new Map(positions.map((at) => [at.partition, at.offset]))
     return {
       ...summary,
       topics: topics.slice(0, ROW_TOPICS_MAX),
       topicCount: topics.length,
       lag: sum(positions.map((at) => lagIn(bounds, at))),
-      ...(topic !== '' && { offsets: Array.from({ length }, (_, at) => offsets.get(at) ?? null) }),
     }
   })
   return { groups, total: all.length, ...gaps }
@@ -156,7 +154,9 @@ async function describe(call: AdminCall, page: api.GroupPage): Promise<api.Group
     memberId: owner?.memberId ?? null,
     clientId: owner?.clientId ?? null,
   }))
-  if (page.sort === 'lag') partitions.sort((a, b) => (b.lag ?? -1) - (a.lag ?? -1))
+  const sign = page.sort.startsWith('-') ? -1 : 1
+  if (page.sort.endsWith('lag')) partitions.sort((a, b) => sign * ((a.lag ?? -1) - (b.lag ?? -1)))
+  else if (sign < 0) partitions.reverse()
   const started = partitions.filter(({ offset }) => offset !== null)
   const owned = Map.groupBy(started, ({ memberId }) => memberId)
   const members = group.members.toSorted((a, b) => (a.memberId < b.memberId ? -1 : 1))
