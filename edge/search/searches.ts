@@ -55,6 +55,8 @@ export class Searches {
       unwatch()
       this.#running.delete(stop)
       stop.abort(new OperatingError('closed', reason))
+      // A stalled client may keep its connection, but not the scan's buffers.
+      void lines.return()
     }
     const next = async (): Promise<string | undefined> => {
       try {

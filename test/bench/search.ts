@@ -74,6 +74,17 @@ async function measure(base: string): Promise<void> {
   }
   for (const query of ['text=refund', 'key=Zoë-Refund', 'text=ZOË'])
     console.log(await search(query))
+  // Eight searches take all slots, which their clients must free by leaving.
+  const leave = new AbortController()
+  const open = (): Promise<Response> =>
+    fetch(`${base}/orders/search?text=absent`, { signal: leave.signal })
+  await Promise.all(Array.from({ length: 8 }, open))
+  const { status } = await open()
+  leave.abort()
+  const leftMs = performance.now()
+  while ((await fetch(`${base}/other/search`)).status !== 200) await sleep(1)
+  const freedMs = Math.round(performance.now() - leftMs)
+  console.log(`a ninth search: ${status}, and 200 ${freedMs} ms after the clients have left`)
   const untilMs = performance.now() + 3_000
   console.log(`without a search: ${await produce(() => performance.now() < untilMs)}`)
   let isSearching = true

@@ -8,14 +8,13 @@ import { PARTITIONS_MAX } from './tail.ts'
 
 const HOUR_MS = 3_600_000
 const STARTS = [
-  ['end', 'From the latest'],
   ['start', 'From the beginning'],
   ['offset', 'From an offset'],
   ['time', 'From a time'],
 ] as const
 
 const PLACEHOLDERS: Readonly<Record<Mode, string>> = {
-  text: 'Filter, or search all',
+  text: 'Filter or search',
   key: 'The whole key',
   header: 'name or name=value',
   hex: 'Bytes, like 00 ff',
@@ -44,6 +43,7 @@ export function PartitionControl({ partition, partitions }: Selection): JSX.Elem
 /** Chooses where reading starts. `onJump` follows every choice, even an unchanged one. */
 export function StartControl(props: {
   readonly start: Start
+  readonly isSearch: boolean
   readonly onJump: () => void
 }): JSX.Element {
   const { start, onJump } = props
@@ -74,10 +74,11 @@ export function StartControl(props: {
     if (kind === 'offset') jump({ kind, at: Number(text) })
     if (kind === 'time') jump({ kind, at: new Date(text).getTime() })
   }
+  const usual = props.isSearch ? 'All records' : 'From the latest'
   const field = { bare: true, required: true, step: 1, value: text, onChange: setText }
   return (
     <form ref={form} class="row" onSubmit={submit}>
-      <Select label="From" bare options={STARTS} value={kind} onChange={choose} />
+      <Select label="From" bare options={[['end', usual], ...STARTS]} value={kind} onChange={choose} />
       {kind === 'offset' && <TextField label="Offset" type="number" min={0} {...field} />}
       {kind === 'time' && <TextField label="Time, in your zone" type="datetime-local" {...field} />}
       {(kind === 'offset' || kind === 'time') && <Button type="submit">Go</Button>}

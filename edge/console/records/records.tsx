@@ -45,21 +45,21 @@ export function RecordsView({ topic }: { readonly topic: string }): JSX.Element 
   const view = ({ partitions }: TopicInfo): JSX.Element => {
     const selection = { topic, partitions, decode, ...positionOf(query, partitions) }
     const produce = may('write', 'topic', topic) && (
-      <Button kind="primary" icon="plus" onClick={() => setProducing(true)}>
-        Produce
+      <Button kind="primary" icon="plus" label="Produce" onClick={() => setProducing(true)}>
+        <span class="optional">Produce</span>
       </Button>
     )
     return (
       <div class="records">
-        <Toolbar end={produce}>
+        <Toolbar>
           <PartitionControl {...selection} />
-          <StartControl start={selection.start} onJump={jump} />
-          <SearchControl
+          <StartControl start={selection.start} isSearch={Boolean(query['search'])} onJump={jump} />
+          <div class="records-actions"><SearchControl
             text={query['filter'] ?? query['search'] ?? ''}
             mode={modeOf(query['by'])}
             onSearch={jump}
           />
-        </Toolbar>
+{produce}</div></Toolbar>
         <Records selection={selection} jumps={jumps} onJump={jump} />
         {isProducing && (
           <ProduceDialog {...{ selection, subjects }} onClose={() => setProducing(false)} />

@@ -53,7 +53,7 @@ export class Tail {
   #stop = new AbortController()
   #wake = (): void => undefined
   #taken = 0
-  /** The characters that recent records may still take, or null once the tail is live. */
+  /** The characters that recent records may still take, or null once none may be skipped. */
   #recentLength: number | null
 
   constructor(selection: Selection, changed: () => void) {
@@ -92,6 +92,7 @@ export class Tail {
   stop(): void {
     this.#stop.abort()
     this.#wake()
+    this.#recentLength = null
     this.#enter('paused')
   }
 
@@ -167,15 +168,13 @@ export class Tail {
     } else {
       const added = records.map((record) => ({ partition, ...record }))
       // Catch-up reads would distort the rate.
-      if (this.isLive) {
-        this.#taken += added.length
-        this.#recentLength = null
-      }
+      if (this.isLive) this.#taken += added.length
       for (const record of added) if (this.#recentLength) this.#recentLength -= lengthOf(record)
       this.rows.add(added)
     }
     const track = this.tracks.find((one) => one.partition === partition)
     if (track !== undefined) track.at = nextOffset
+    if (this.isLive) this.#recentLength = null
     this.#changed()
   }
 

@@ -1,5 +1,5 @@
 // Tests the Records tab: following, seeking, filtering, searching and producing.
-// DRAWING=1 also limits the share of the time that drawing takes.
+// DRAWING=1 also limits the share of the time that drawing takes. PARTITIONS=5000 widens a topic.
 import { readFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import type { Locator, Page } from 'playwright-core'
@@ -197,6 +197,22 @@ test('records of 10 MB are cut in the list, and whole in a search and a download
   await broker.send('DELETE', '/v1/topics/large')
 })
 
+test('a wide topic is followed in part, and searched in whole', async () => {
+  const broker = await sharedBroker()
+  const last = Number(process.env['PARTITIONS'] ?? 257) - 1
+  const produce = await topicOf(broker, 'wide', last + 1)
+  await produce([0, last].map((partition) => ({ value: `in #${partition}`, partition })))
+  const page = await openPage(broker, `#topic=wide&partition=${last}`)
+  await row(page, `in #${last}`).waitFor()
+  await page.getByLabel('Partition', { exact: true }).fill('')
+  await page.getByText('The list follows the first 256').waitFor()
+  await row(page, 'in #0').waitFor()
+  await screenshot(page, 'records-wide')
+  await search(page, 'text', 'in #')
+  await page.getByText(/^2 hits in 2 records/).waitFor()
+  await broker.send('DELETE', '/v1/topics/wide')
+})
+
 test('an administrator produces every kind of record, and a reader only searches', async () => {
   const broker = await sharedSecuredBroker()
   await topicOf(broker, 'written', 3)
@@ -265,6 +281,9 @@ test('a tail and a search outlive their broker, and the bucket serves both', asy
   await Promise.all([state(tail, 'Trying again'), state(searching, 'Trying again')])
   await tail.locator('.records').getByText('The server does not answer').waitFor()
   await screenshot(tail, 'records-away')
+  await button(searching, 'Stop').click()
+  await state(searching, 'Paused')
+  await button(searching, 'Continue').click()
   const cold = await openPage(gateway, '#topic=orders')
   await state(cold, 'End of the archive')
   await row(cold, '"id":1799').waitFor()
