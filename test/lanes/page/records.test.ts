@@ -266,7 +266,7 @@ test('an administrator produces every kind of record, and a reader only searches
 test('a tail and a search outlive their broker, and the bucket serves both', async () => {
   const settings = { 'tier.check.interval.ms': '100', 'tier.snapshot.interval.ms': '100' }
   const broker = await startCluster({ settings })
-  const produce = await topicOf(broker, 'orders', 1, { 'tier.upload.max.lag.ms': '1000' })
+  const produce = await topicOf(broker, 'orders', 1, { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' })
   await produce(orders(0, 1_800))
   const gateway = await startGateway('--store', broker.store)
   const archived = (): Promise<unknown> =>
