@@ -55,6 +55,7 @@ export function TextField(
     readonly mono?: boolean
     readonly placeholder?: string | undefined
     readonly autocomplete?: string
+    readonly list?: string
     readonly min?: number
     readonly max?: number
     readonly step?: number
@@ -79,6 +80,31 @@ export function TextField(
         )
       }
     </Field>
+  )
+}
+
+const SUGGESTIONS_MAX = 50
+
+/** A line of text that suggests the names which contain it. It suits lists of any length. */
+export function SuggestField(
+  props: Control<string> & {
+    readonly suggestions: readonly string[]
+    readonly placeholder?: string
+  },
+): JSX.Element {
+  const { suggestions, ...rest } = props
+  const id = useId()
+  const part = props.value.toLowerCase()
+  const matches = suggestions.filter((name) => name.toLowerCase().includes(part))
+  return (
+    <>
+      <TextField list={id} {...rest} />
+      <datalist id={id}>
+        {matches.slice(0, SUGGESTIONS_MAX).map((name) => (
+          <option value={name} />
+        ))}
+      </datalist>
+    </>
   )
 }
 

@@ -1,14 +1,19 @@
 // Fills a bucket through a broker's HTTP routes, for tests of what a gateway then says about it.
+// Browser tests use it too, so it imports no server code.
 import { expect, vi } from 'vitest'
 import type { ArchivePage, IntakeReport } from '../../../edge/inventory/types.ts'
-import type { Door } from '../secured/stage.ts'
-import { jsonOf } from '../support.ts'
 
 export const WAIT = { timeout: 60_000, interval: 100 }
 export const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
 
 /** Sends a request as a user with all rights. */
-export type Send = (...request: [string, unknown?, Record<string, string>?]) => ReturnType<Door>
+export type Send = (...request: [string, unknown?, Record<string, string>?]) => Promise<Response>
+
+async function jsonOf<T>(response: Response, status = 200): Promise<T> {
+  const text = await response.text()
+  expect(response.status, text).toBe(status)
+  return JSON.parse(text) as T
+}
 
 /** Returns every page of a list of archives. `path` has a query. */
 export async function pagesOf(send: Send, path: string): Promise<ArchivePage[]> {

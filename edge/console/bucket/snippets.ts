@@ -1,0 +1,73 @@
+// Lines to paste into a shell or a query engine. Names and URLs are quoted for each language, and a
+// credential is always read from the environment.
+
+/** Appends words to a command, quoted for a POSIX shell where they need it. */
+export const shellLine = (command: string, ...words: readonly string[]): string =>
+  [
+    command,
+    ...words.map((word) =>
+      /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`,
+    ),
+  ].join(' ')
+
+/** The variable from which the lines take an API key or a token. */
+export const TOKEN = 'STRATALOG_TOKEN'
+
+/** The engines that have lines. */
+export const ENGINES = ['DuckDB', 'pyiceberg', 'Spark'] as const
+
+/** A table in a gateway's catalog. */
+export interface Lake {
+  /** The catalog's URL. */
+  readonly catalog: string
+  readonly namespace: 'topics' | 'dead_letters'
+  readonly topic: string
+  readonly isSecured: boolean
+}
+
+const quoted = (mark: string, text: string): string =>
+  mark + text.replaceAll(mark, mark + mark) + mark
+/** JSON's strings are Python's too. */
+const python = (text: string): string => JSON.stringify(text)
+
+function duckdb({ catalog, namespace, topic, isSecured }: Lake): string[] {
+  const login = isSecured ? `TOKEN getenv('${TOKEN}')` : "AUTHORIZATION_TYPE 'none'"
+  const table = `lake.${namespace}.${quoted('"', topic)}`
+  return [
+    `ATTACH '' AS lake (TYPE iceberg, ENDPOINT ${quoted("'", catalog)}, ${login});`,
+    namespace === 'topics'
+      ? `SELECT * FROM ${table} LIMIT 10;`
+      : `SELECT reason, count(*) FROM ${table} GROUP BY reason;`,
+  ]
+}
+
+function pyiceberg({ catalog, namespace, topic, isSecured }: Lake): string[] {
+  const login = isSecured ? `, token=os.environ["${TOKEN}"]` : ''
+  return [
+    `${isSecured ? 'import os\n' : ''}from pyiceberg.catalog import load_catalog\n`,
+    `catalog = load_catalog("lake", type="rest", uri=${python(catalog)}${login})`,
+    // As one string, a name would be split at its dots.
+    `table = catalog.load_table((${python(namespace)}, ${python(topic)}))`,
+    'print(table.scan(limit=10).to_pandas())',
+  ]
+}
+
+function spark({ catalog, namespace, topic, isSecured }: Lake): string[] {
+  const config = (name: string, value: string): string =>
+    `    .config("spark.sql.catalog.lake${name}", ${value})`
+  return [
+    '# spark-submit --packages org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.12.0',
+    `${isSecured ? 'import os\n' : ''}from pyspark.sql import SparkSession\n`,
+    'spark = (\n    SparkSession.builder',
+    config('', '"org.apache.iceberg.spark.SparkCatalog"'),
+    config('.type', '"rest"'),
+    config('.uri', python(catalog)),
+    ...(isSecured ? [config('.token', `os.environ["${TOKEN}"]`)] : []),
+    '    .getOrCreate()\n)',
+    `spark.table(${python(`lake.${namespace}.${quoted('`', topic)}`)}).show(10)`,
+  ]
+}
+
+/** Returns the lines that show some rows of a table. */
+export const linesFor = (engine: (typeof ENGINES)[number], lake: Lake): string =>
+  ({ DuckDB: duckdb, pyiceberg, Spark: spark })[engine](lake).join('\n')

@@ -1,0 +1,140 @@
+// The gateway's stores, and how far each mirror is behind.
+import type { JSX } from 'preact'
+import type { StoreInfo } from '../../inventory/types.ts'
+import { href } from '../app/router.ts'
+import { Ago, Badge, Card, Code, Empty, Facts, Grid, Notice, Section } from '../ui/index.ts'
+import { Table, cut, formatBytes, formatDuration, formatNumber, plural } from '../ui/index.ts'
+import type { Column } from '../ui/index.ts'
+import { sumOf, type MirrorLag, type PartitionRow } from './inventory.ts'
+import { Scanned, type ViewProps } from './parts.tsx'
+import type { Scan } from './scan.ts'
+
+const KINDS: Readonly<Record<StoreInfo['kind'], string>> = {
+  s3: 'S3 or compatible',
+  gcs: 'Google Cloud Storage',
+  azure: 'Azure Blob Storage',
+  r2: 'Cloudflare R2',
+  file: 'Directory',
+  memory: 'Memory, lost when the broker stops',
+}
+
+interface Behind extends MirrorLag {
+  readonly row: PartitionRow
+}
+
+const COLUMNS: readonly Column<Behind>[] = [
+  {
+    id: 'topic',
+    label: 'Topic',
+    grow: true,
+    cell: ({ row }) => row.topic,
+    sort: ({ row }) => row.topic,
+  },
+  { id: 'partition', label: 'Partition', numeric: true, cell: ({ row }) => row.partition },
+  { id: 'mirror', label: 'Mirror', cell: ({ store }) => store, sort: ({ store }) => store },
+  { id: 'primary', label: 'Primary', optional: true, cell: ({ row }) => row.store },
+  {
+    id: 'offsets',
+    label: 'Offsets behind',
+    numeric: true,
+    cell: ({ offsets }) => formatNumber(offsets),
+    sort: ({ offsets }) => offsets,
+  },
+  {
+    id: 'time',
+    label: 'Time behind',
+    numeric: true,
+    optional: true,
+    cell: ({ ms }) => (ms === null ? 'Has nothing yet' : formatDuration(ms)),
+    sort: ({ ms }) => ms,
+  },
+]
+
+/** The view of stores and mirrors. */
+export function StoresView({ stores, scan }: ViewProps): JSX.Element {
+  const lags = scan.partitions.flatMap((row) => row.lags.map((lag) => ({ ...lag, row })))
+  const isWhole = scan.listings.every(({ isComplete, error }) => isComplete && !error)
+  return (
+    <>
+      <Grid>
+        {stores.map((store) => (
+          <StoreCard store={store} scan={scan} />
+        ))}
+      </Grid>
+      <Section
+        title="Mirror lag"
+        description="A mirror has the same objects as a partition's primary. Reads fail over to it."
+      >
+        {stores.length === 1 ? (
+          <NoMirrors title="There is no mirror" />
+        ) : (
+          <Scanned scan={scan}>
+            <Table
+              label="Partitions whose mirror is behind"
+              columns={COLUMNS}
+              rows={lags.filter(({ offsets }) => offsets > 0)}
+              sort="-offsets"
+              rowKey={({ row, store }) => `${store}/${row.topic}/${row.partition}`}
+              rowHref={({ row }) => href(['bucket', 'topics', row.topic])}
+              empty={
+                !isWhole ? (
+                  <Empty icon="clock" title="The lag is unknown until every store is read" />
+                ) : lags.length === 0 ? (
+                  <NoMirrors title="No archived topic has a mirror" />
+                ) : (
+                  <Empty icon="good" title="Every mirror is in sync">
+                    The mirrors of {plural(new Set(lags.map(({ row }) => row)).size, 'partition')}{' '}
+                    end where their primaries do.
+                  </Empty>
+                )
+              }
+            />
+          </Scanned>
+        )}
+      </Section>
+    </>
+  )
+}
+
+function StoreCard({ store, scan }: { readonly store: StoreInfo; readonly scan: Scan }) {
+  const { name, kind, url, error, isEncrypted, snapshotMs } = store
+  const listing = scan.listings.find((one) => one.store.name === name)
+  const own = listing?.isComplete === true ? listing.partitions : undefined
+  const count = (isMirror: boolean): string | undefined =>
+    own && plural(own.filter((row) => row.isMirror === isMirror).length, 'partition')
+  const state = (
+    <>
+      {isEncrypted && <Badge tone="info">Encrypted</Badge>}
+      <Badge tone={error === null ? 'good' : 'bad'} dot>
+        {error === null ? 'Reachable' : 'Failing'}
+      </Badge>
+    </>
+  )
+  return (
+    <Card title={name} actions={state}>
+      {error !== null && <Notice tone="bad">{cut(error, 1000)}</Notice>}
+      <Facts
+        facts={[
+          ['Type', KINDS[kind]],
+          ['URL', url && <code>{url}</code>],
+          ['Segments', own && formatBytes(sumOf(own, (row) => row.objectBytes))],
+          ['Primary of', count(false)],
+          ['Mirror of', scan.listings.length > 1 ? count(true) : null],
+          ['Last snapshot', error === null ? snapshotMs ? <Ago ms={snapshotMs} /> : 'None' : null],
+        ]}
+      />
+    </Card>
+  )
+}
+
+function NoMirrors({ title }: { readonly title: string }): JSX.Element {
+  return (
+    <Empty icon="bucket" title={title}>
+      <p>
+        Give brokers and gateways a second store with <code>--mirror cold=URL</code>, and list both
+        for a topic.
+      </p>
+      <Code label="command" text="stratalog topic alter TOPIC --config tier.stores=main,cold" />
+    </Empty>
+  )
+}
