@@ -13,6 +13,7 @@ const PARAMETERS: Readonly<Record<string, string>> = {
   deleted: 'Whether to include soft-deleted versions',
   deletedOnly: 'Whether to list only those',
   subjectPrefix: 'The start of the subjects',
+  subjectContains: "A part of the subjects, in any case. Confluent's API lacks it",
   latestOnly: 'Whether to list only latest versions',
   offset: 'Items to skip',
   limit: 'Maximum number of items',
@@ -28,7 +29,7 @@ const PARAMETERS: Readonly<Record<string, string>> = {
 
 /** The method and the path, the summary, and the query parameters. */
 const OPERATIONS: readonly (readonly [string, string, string?])[] = [
-  ['GET /subjects', 'List subjects', `${LIST} deletedOnly subjectPrefix`],
+  ['GET /subjects', 'List subjects', `${LIST} deletedOnly subjectPrefix subjectContains`],
   [`POST ${SUBJECT}`, 'Look up a schema', 'normalize deleted format'],
   [`DELETE ${SUBJECT}`, 'Delete a subject', 'permanent'],
   [`GET ${SUBJECT}/metadata`, 'Read the latest version with this metadata', 'key value deleted'],
@@ -40,7 +41,7 @@ const OPERATIONS: readonly (readonly [string, string, string?])[] = [
   [`GET ${VERSION}/referencedby`, 'List the ids that refer to a version', LIST],
   [`POST /compatibility${SUBJECT}/versions`, 'Test a schema against a subject', 'verbose'],
   [`POST /compatibility${VERSION}`, 'Test a schema against a version', 'verbose'],
-  ['GET /schemas', 'List schemas', `${LIST} subjectPrefix latestOnly`],
+  ['GET /schemas', 'List schemas', `${LIST} subjectPrefix subjectContains latestOnly`],
   ['GET /schemas/types', 'List the schema types'],
   ['GET /schemas/ids/{id}', 'Read a schema', 'format'],
   ['GET /schemas/ids/{id}/schema', 'Read the text of a schema', 'format'],

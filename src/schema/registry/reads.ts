@@ -68,7 +68,10 @@ function selected(versions: Iterable<Version>, request: RegistryRequest): Versio
 
 function subjects(state: State, { query }: RegistryRequest): string[] {
   const prefix = (query['subjectPrefix']?.[0] ?? '').replace(/^:[.*]:/, '')
-  return [...state.subjects.keys()].filter((subject) => subject.startsWith(prefix)).sort()
+  const part = query['subjectContains']?.[0]?.toLowerCase() ?? ''
+  return [...state.subjects.keys()]
+    .filter((subject) => subject.startsWith(prefix) && subject.toLowerCase().includes(part))
+    .sort()
 }
 
 const place = ({ subject, version }: Version): object => ({ subject, version })

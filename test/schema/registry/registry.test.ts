@@ -103,6 +103,17 @@ test("another registry's deleted schemas stay deleted, whatever the order of its
   expect(await next(REGISTER, avro())).toMatchObject({ id: 10 })
 })
 
+test('lists are filtered by a part of the subject before they are paged', async () => {
+  const api = openRegistry()
+  for (const subject of ['a-key', 'b-Value', 'c-value']) {
+    await api(`POST /subjects/${subject}/versions`, avro())
+  }
+  expect(await api('GET /subjects?subjectContains=vaL')).toEqual(['b-Value', 'c-value'])
+  expect(await api('GET /schemas?subjectContains=val&offset=1')).toMatchObject([
+    { subject: 'c-value' },
+  ])
+})
+
 test('a huge schema, a cycle of references and a bad subject are refused', async () => {
   const member = (subject: string, id: number, other: string): Encoded =>
     encodeRecord(JSON.stringify({ keytype: 'SCHEMA', subject, version: 1, magic: 1 }), {
