@@ -116,12 +116,16 @@ const ROUTES: Readonly<Record<Name, Described>> = {
     // The handler checks the right to create or to alter.
     needs: 'login',
     summary: 'Create a table, change its settings, or turn a compacted topic into a table',
-    parameters: [header('If-Match', '* changes a table, but does not create one')],
+    parameters: [
+      header('If-Match', '* changes a table, but does not create one'),
+      header('If-None-Match', '* creates a table, but does not change one'),
+    ],
     body: json('newTable'),
     responses: {
       200: ok('The table existed. Omitted members have kept their values', 'table'),
       201: ok('The table was created', 'table'),
       409: { description: 'The topic has other partitions or replicas, or is not compacted' },
+      412: { description: 'The request has If-None-Match, and the topic exists' },
     },
   },
   drop: {

@@ -10,7 +10,7 @@ import { readBody } from '../body.ts'
 import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
-import { ProblemError, badRequest } from '../problems.ts'
+import { ProblemError, badRequest, type Problem } from '../problems.ts'
 import { PARTITION_MAX } from '../query.ts'
 import { readSetting } from '../routes/topics.ts'
 import { forwardRead, send, type TableDeps } from './forward.ts'
@@ -33,6 +33,13 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   'table.ttl.ms': '0',
   'table.history.ms': '0',
   'table.indexes': '',
+}
+
+const EXISTS: Problem = {
+  status: 412,
+  type: 'table-exists',
+  title: 'The name is taken',
+  detail: 'A table or topic of this name exists, and nothing has changed: use another name.',
 }
 
 const isTable = ({ settings }: TopicInfo): boolean => wordOf(settings, 'table.enable') === 'true'
@@ -93,6 +100,7 @@ export async function define({ deps, topics }: TableDeps, context: Context): Pro
   }
   if (topic === null) throw unknownTable()
   if (!may(context, 'list', name)) checkAllowed(context, 'alter', name)
+  if (context.req.header('if-none-match') === '*') throw new ProblemError(EXISTS)
   if (Object.keys(wanted.settings).some((setting) => !(setting in DEFAULTS))) {
     checkAllowed(context, 'settings', name)
   }

@@ -139,6 +139,11 @@ export const TABLES: Cases = {
       .toMatchObject({ ...expected, keys: 1 })
     expect(await open.getJson('/v1/tables')).toContainEqual(await jsonOf(await define({})))
     expect(await typeOf(define({ partitions: 4 }), 409)).toBe('table-differs')
+    const createOnly = (at: string) =>
+      locked.send('PUT', at, { 'if-none-match': '*' }, '{"ttlMs": 9}')
+    expect(await typeOf(createOnly(path), 412)).toBe('table-exists')
+    expect(await jsonOf(await define({}))).toMatchObject({ ttlMs: 0 })
+    await jsonOf(await createOnly(`${path}-new`), 201)
     const invalid = await jsonOf(await define({ indexes: { n: '$.n', m: "$.n' --" } }), 400)
     expect(invalid['detail']).toContain('The index "m"')
     await jsonOf(await define({ conflicts: 'siblings' }), 400)
