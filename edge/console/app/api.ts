@@ -43,6 +43,8 @@ export interface RequestOptions {
   readonly signal?: AbortSignal | undefined
   /** Error statuses to return as responses. */
   readonly allow?: readonly number[]
+  /** Marks a POST that changes nothing. */
+  readonly isRead?: boolean
 }
 
 /** The session's part in every request. */
@@ -83,11 +85,11 @@ export async function api<T = void>(path: string, options: RequestOptions = {}):
   return (text === '' ? undefined : JSON.parse(text)) as T
 }
 
-function unreachable({ signal, method = 'GET' }: RequestOptions): ApiError {
+function unreachable({ signal, method = 'GET', isRead }: RequestOptions): ApiError {
   signal?.throwIfAborted()
   isAway.set(true)
   const detail =
-    method === 'GET'
+    method === 'GET' || isRead
       ? 'It may be restarting, or out of reach.'
       : 'The request may have been carried out. Check before you repeat it.'
   return new ApiError(0, { type: 'unreachable', title: 'The server does not answer', detail })

@@ -2,10 +2,10 @@
 import { fromBase64 } from '../../../src/base/base64.ts'
 import { hex } from '../../../src/base/bytes.ts'
 import type { Bytes } from '../../search/messages.ts'
+import { indentJson } from '../ui/json.ts'
 
 /** Longer JSON is shown as it is stored. */
 const JSON_LENGTH_MAX = 200_000
-const JSON_DEPTH_MAX = 40
 /** The bytes of binary data that a hex dump shows. */
 export const DUMP_BYTES = 4_096
 
@@ -43,8 +43,8 @@ export function formatted(bytes: Bytes): Formatted {
     return { kind: 'binary', text: textOf(bytes, DUMP_BYTES).replaceAll(/(.{47}) /g, '$1\n') }
   }
   const isShort = bytes.length <= JSON_LENGTH_MAX
-  if (!isShort || !/^\s*[[{]/.test(bytes) || !isJson(bytes)) return { kind: 'text', text: bytes }
-  return { kind: 'JSON', text: indented(bytes) }
+  const json = isShort && /^\s*[[{]/.test(bytes) ? indentJson(bytes) : null
+  return json === null ? { kind: 'text', text: bytes } : { kind: 'JSON', text: json }
 }
 
 /** Whether the text is one JSON value. */
@@ -54,19 +54,6 @@ export function isJson(text: string): boolean {
   } catch {
     return false
   }
-}
-
-/** Changes only white space. JSON.parse would round long numbers and drop repeated names. */
-function indented(json: string): string {
-  let depth = 0
-  const line = (): string => `\n${'  '.repeat(Math.min(depth, JSON_DEPTH_MAX))}`
-  return json.replaceAll(/"(?:[^"\\]|\\.)*"|\[\s*\]|\{\s*\}|[[\]{},:]|\s+/g, (token) => {
-    if (token === '{' || token === '[') depth++
-    if (token === '}' || token === ']') depth--
-    if (token === '{' || token === '[' || token === ',') return token + line()
-    if (token === '}' || token === ']') return line() + token
-    return token === ':' ? ': ' : token.trim()
-  })
 }
 
 /** Parses hex digits with any white space. Returns null if they are malformed. */

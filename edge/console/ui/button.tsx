@@ -43,3 +43,14 @@ export function LinkButton(props: Look & { readonly href: string }): JSX.Element
     </a>
   )
 }
+
+/** A button that asks for a file. */
+export function FileButton(props: Look & { readonly onFile: (file: File) => void }): JSX.Element {
+  const { onFile, ...look } = props
+  const choose = (): void => {
+    const input = Object.assign(document.createElement('input'), { type: 'file' })
+    input.onchange = () => input.files?.[0] && onFile(input.files[0])
+    input.click()
+  }
+  return <Button {...look} onClick={choose} />
+}

@@ -3,6 +3,7 @@
 export * from './button.tsx'
 export * from './code.tsx'
 export * from './dialog.tsx'
+export * from './diff/diff.tsx'
 export * from './fields.tsx'
 export * from './format.ts'
 export * from './icon.tsx'
