@@ -61,6 +61,11 @@ export const isAway: Store<boolean> = createStore(false)
 /** Sends a request. Throws an ApiError, or the signal's reason. Paths start with a slash. */
 export async function request(path: string, options: RequestOptions = {}): Promise<Response> {
   const { method = 'GET', query = {}, json, signal = null, allow = [] } = options
+  // A browser would resolve such a name, and so send the request to another resource.
+  if (/^[^?]*\/\.\.?([/?]|$)/.test(path)) {
+    const detail = 'A URL cannot hold the names . and .., so use the command line.'
+    throw new ApiError(400, { title: 'This name is out of reach', detail })
+  }
   const type = json === undefined ? {} : { 'content-type': 'application/json' }
   const headers = { ...credentials.headers(), ...type, ...options.headers }
   const body = json === undefined ? (options.body ?? null) : JSON.stringify(json)

@@ -1,6 +1,7 @@
 // Tests the pure parts of the console's frame: URLs, formats and the order of rows.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { request } from '../../../edge/console/app/api.ts'
 import { href, placeOf, url } from '../../../edge/console/app/url.ts'
 import * as format from '../../../edge/console/ui/format.ts'
 import { pageRange, sorted } from '../../../edge/console/ui/rows.ts'
@@ -24,6 +25,12 @@ test("placeOf() understands the tail page's links, and survives broken ones", ()
 
 test('url`` keeps a name in its segment', () => {
   expect(url`/v1/groups/${'a/b?c#d'}/x`).toBe('/v1/groups/a%2Fb%3Fc%23d/x')
+})
+
+test('request() refuses a name that would address another resource', async () => {
+  for (const path of [url`/v1/tables/t/keys/${'..'}`, url`/v1/groups/${'.'}/offsets?a=1`]) {
+    await expect(request(path, { method: 'DELETE' })).rejects.toThrow('cannot hold')
+  }
 })
 
 test('figures have three digits, and never round up to a full next unit', () => {

@@ -3,7 +3,6 @@
 import { join } from 'node:path'
 import axe from 'axe-core'
 import { chromium, type Browser, type Page } from 'playwright-core'
-import { expect } from 'vitest'
 import { newFolder } from './scratch.ts'
 
 const { CHROMIUM = '/usr/bin/chromium', SHOTS = '' } = process.env
@@ -18,6 +17,8 @@ const complaints: string[] = []
 
 /** Starts a browser that makes no requests of its own. */
 export function launch(): Promise<Browser> {
+  // Playwright keeps the browser's profile there.
+  process.env['TMPDIR'] = newFolder()
   return chromium.launch({
     executablePath: CHROMIUM,
     chromiumSandbox: process.getuid?.() !== 0,
@@ -27,8 +28,6 @@ export function launch(): Promise<Browser> {
 
 /** Opens `place`, such as `#/topics`, in a fresh profile. The page is closed after the test. */
 export async function openPage(server: { readonly url: string }, place = ''): Promise<Page> {
-  // Playwright keeps the browser's profile there.
-  if (browser === undefined) process.env['TMPDIR'] = newFolder()
   const context = await (
     await (browser ??= launch())
   ).newContext({
@@ -93,7 +92,7 @@ export async function checkView(page: Page, name: string): Promise<void> {
     await screenshot(page, look)
     if (runsAxe) problems.push(...(await page.evaluate(inspect)).map((one) => `${look}: ${one}`))
   }
-  expect(problems).toEqual([])
+  if (problems.length > 0) throw new Error(problems.join('\n'))
 }
 
 /** Runs in the page. */

@@ -1,0 +1,45 @@
+// Measures the console's first view in Chromium: from the start of the navigation, with an empty
+// cache, until the view's first table row is painted. The broker runs on the same machine.
+//
+//   node test/bench/console.ts [TOPICS]
+import { buildConsole } from '../../infra/console/build.ts'
+import { createTopics } from '../lanes/page/support/kafka.ts'
+import { launch } from '../lanes/page/support/browser.ts'
+import { setup } from '../lanes/page/support/scratch.ts'
+import { startCluster } from '../lanes/page/support/servers.ts'
+
+const TOPICS = Number(process.argv[2] ?? 10_000)
+const RUNS = 5
+
+/** Runs in the page before its own script. */
+function watch(): void {
+  const painted = new Promise<number>((resolve) => {
+    new MutationObserver((_, observer) => {
+      if (document.querySelector('tbody tr') === null) return
+      observer.disconnect()
+      requestAnimationFrame(() => setTimeout(() => resolve(performance.now())))
+    }).observe(document, { childList: true, subtree: true })
+  })
+  Object.assign(window, { painted })
+}
+
+setup()
+await buildConsole()
+const broker = await startCluster()
+const names = Array.from({ length: TOPICS }, (_, index) => `topic-${index}`)
+await createTopics(broker, names)
+const browser = await launch()
+for (const place of ['#/', '#/topics']) {
+  const times: number[] = []
+  for (let run = 0; run < RUNS; run++) {
+    const page = await browser.newPage()
+    await page.addInitScript(watch)
+    await page.goto(`${broker.url}/${place}`)
+    times.push(Math.round(await page.evaluate<number>('painted')))
+    await page.close()
+  }
+  const median = times.toSorted((a, b) => a - b)[RUNS >> 1]
+  console.log(`${place} with ${TOPICS} topics: median ${median} ms of ${times.join(', ')}`)
+}
+await browser.close()
+await broker.stop()
