@@ -29,6 +29,26 @@ export const KiB = 1024
 export const MiB: number = 1024 * 1024
 export const GiB: number = 1024 * 1024 * 1024
 
+const BYTES: Readonly<Record<string, number>> = {
+  '': 1,
+  K: 1e3,
+  M: 1e6,
+  G: 1e9,
+  T: 1e12,
+  Ki: 2 ** 10,
+  Mi: 2 ** 20,
+  Gi: 2 ** 30,
+  Ti: 2 ** 40,
+}
+
+/** Parses a size such as `500`, `10MB` or `1.5GiB`, or returns null. Ignores a trailing `/s`. */
+export function parseBytes(text: string): number | null {
+  const match = /^(\d+(?:\.\d+)?)\s*([KMGT]i?)?B?(?:\/s)?$/i.exec(text)
+  const unit = match?.[2] ?? ''
+  const scale = BYTES[unit.charAt(0).toUpperCase() + unit.substring(1).toLowerCase()]
+  return match === null || scale === undefined ? null : Number(match[1]) * scale
+}
+
 /** The largest multiple of `unit` (a power of two) at or below `value`. */
 export const alignDown = (value: number, unit: number): number => value - (value % unit)
 

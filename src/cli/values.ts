@@ -2,6 +2,7 @@
 // UsageError that shows the expected form.
 import { redactName } from '../base/redact.ts'
 import { UsageError } from '../base/errors.ts'
+import { parseBytes } from '../base/units.ts'
 
 /** A host name or address, and a port. */
 export interface HostPort {
@@ -99,27 +100,11 @@ export function oneOf<const Word extends string>(
   return found
 }
 
-const BYTES: Readonly<Record<string, number>> = {
-  '': 1,
-  K: 1e3,
-  M: 1e6,
-  G: 1e9,
-  T: 1e12,
-  Ki: 2 ** 10,
-  Mi: 2 ** 20,
-  Gi: 2 ** 30,
-  Ti: 2 ** 40,
-}
-
-/** Parses a size such as `500`, `10MB` or `1.5GiB`. Ignores a trailing `/s`. */
+/** Like `parseBytes`, but throws a UsageError that names the flag. */
 export function byteCount(text: string, name: string): number {
-  const match = /^(\d+(?:\.\d+)?)\s*([KMGT]i?)?B?(?:\/s)?$/i.exec(text)
-  const unit = match?.[2] ?? ''
-  const scale = BYTES[unit.charAt(0).toUpperCase() + unit.substring(1).toLowerCase()]
-  if (match === null || scale === undefined) {
-    throw new UsageError(`${name} takes a number of bytes such as 10MB or 1GiB, not '${text}'`)
-  }
-  return Number(match[1]) * scale
+  const bytes = parseBytes(text)
+  if (bytes !== null) return bytes
+  throw new UsageError(`${name} takes a number of bytes such as 10MB or 1GiB, not '${text}'`)
 }
 
 /** Parses a duration such as `90s`, `15m`, `12h`, `30d` or `1y` into milliseconds. */

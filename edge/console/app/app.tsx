@@ -8,7 +8,7 @@ import { GroupsArea } from '../groups/groups.tsx'
 import { TransactionsArea } from '../groups/transactions.tsx'
 import { OverviewArea } from '../overview/overview.tsx'
 import { SchemasArea } from '../schemas/schemas.tsx'
-import { SecurityArea } from '../security/security.tsx'
+import { SecurityArea, offersSecurity } from '../security/security.tsx'
 import { Account, SessionGate } from '../security/session.tsx'
 import { TablesArea } from '../tables/tables.tsx'
 import { TopicsArea } from '../topics/topics.tsx'
@@ -37,7 +37,7 @@ const AREAS: readonly Area[] = [
   { name: 'tables', label: 'Tables', icon: 'table', View: TablesArea },
   { name: 'schemas', label: 'Schemas', icon: 'schema', View: SchemasArea },
   { name: 'bucket', label: 'Bucket', icon: 'bucket', View: BucketArea },
-  { name: 'security', label: 'Security', icon: 'shield', View: SecurityArea },
+  { name: 'security', label: 'Security', icon: 'shield', View: SecurityArea, isOffered: offersSecurity },
 ]
 
 /** The whole console. */

@@ -11,13 +11,13 @@ export type { ResourceKind, Right }
 export type May = (right: Right, kind: ResourceKind, name?: string) => boolean
 
 /** A full cache is emptied with the next session. */
-const KNOWN_MAX = 5000
+const KNOWN_MAX = 50_000
 /** Keeps a URL within the limits of proxies. */
 const QUERY_LENGTH_MAX = 3000
 
 let current: May = () => false
 const rights = createStore(current)
-/** Keyed by query parameter, such as `topic=orders`. Null stands for a failed request. */
+/** Keyed by query parameter, such as `topic=orders`. After a failed request, null hides nothing. */
 const known = new Map<string, readonly Right[] | null>()
 let owner: string | null = null
 
@@ -31,27 +31,30 @@ export function adoptRights({ principal, isUnrestricted, resources }: Session): 
   const asked = new Set<string>()
   const waiting: string[] = []
   const fetchWaiting = async (): Promise<void> => {
-    let length = 0
-    const excess = waiting.findIndex((key) => (length += key.length) > QUERY_LENGTH_MAX)
-    const keys = waiting.splice(0, Math.min(excess < 0 ? NAMES_MAX : excess || 1, NAMES_MAX))
-    if (waiting.length > 0) void fetchWaiting()
-    const answer = await api<Session>(`/v1/session?${keys.join('&')}`).catch(() => null)
-    if (owner !== principal) return
-    for (const key of keys) if (!known.has(key)) known.set(key, null)
-    for (const { kind, name, rights: held } of answer?.resources ?? [])
-      if (name !== null) known.set(keyOf(kind, name), held)
+    while (waiting.length > 0) {
+      let length = 0
+      const keys = waiting
+        .slice(0, NAMES_MAX)
+        .filter((key, at) => (length += key.length) < QUERY_LENGTH_MAX || at === 0)
+      const answer = await api<Session>(`/v1/session?${keys.join('&')}`).catch(() => null)
+      if (owner !== principal) return
+      waiting.splice(0, keys.length)
+      for (const key of keys) if (!known.has(key)) known.set(key, null)
+      for (const { kind, name, rights: held } of answer?.resources ?? [])
+        if (name !== null) known.set(keyOf(kind, name), held)
+    }
     // A new function makes the views render again.
     rights.set(current.bind(null))
   }
   current = (right, kind, name) => {
     if (isUnrestricted) return true
     const onAny = resources.some((one) => one.kind === kind && one.rights.includes(right))
-    if (name === undefined || kind === 'cluster') return onAny
+    if (!onAny || name === undefined || kind === 'cluster') return onAny
     const key = keyOf(kind, name)
     if (!asked.has(key) && waiting.push(key) === 1) queueMicrotask(() => void fetchWaiting())
     asked.add(key)
     const held = known.get(key)
-    return held === null ? onAny : (held?.includes(right) ?? false)
+    return held === null || held?.includes(right) === true
   }
   rights.set(current)
 }

@@ -108,6 +108,7 @@ export async function logIn(login: Login): Promise<void> {
 export function followPassword(user: string, password: string): void {
   if (session.get()?.principal !== `User:${user}` || !authorization?.startsWith('Basic ')) return
   authorization = headerOf({ user, password })
+  isRefused.set(false)
 }
 
 /** Forgets the credential. The reload also drops all data that the page has loaded. */
