@@ -17,6 +17,12 @@ export function SessionGate({ children }: { readonly children: ComponentChildren
   const session = useSession()
   const refused = useStore(isRefused)
   const { error, reload } = useLoad(refused ? null : 'session', checkSession, { everyMs: CHECK_MS })
+  useEffect(() => {
+    const leftMs = (session?.expiresAtMs ?? Infinity) - Date.now()
+    // The server's clock decides, so this only asks at the right time.
+    const timer = leftMs > 0 && leftMs < CHECK_MS ? setTimeout(reload, leftMs + 100) : undefined
+    return () => clearTimeout(timer)
+  }, [session])
   if (session !== null) {
     return (
       <>

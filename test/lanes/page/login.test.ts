@@ -1,6 +1,10 @@
 // Tests login, logout, reloads and the end of a session.
-import { expect, test } from 'vitest'
-import { checkView, logIn, openPage, readerOf, sharedSecuredBroker } from './harness.ts'
+import { createHash } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { addUser, checkView, logIn, openAs, openPage, readerOf } from './harness.ts'
+import { sharedBroker, sharedSecuredBroker, startGateway } from './harness.ts'
 
 const STORED = 'sessionStorage.length + localStorage.length + document.cookie.length'
 
@@ -32,4 +36,62 @@ test('a person logs in, reloads and logs out, and nothing stores the password', 
   await page.goto(`${broker.url}/docs`)
   expect(await page.evaluate(STORED)).toBe(0)
   expect(urls.join()).not.toContain('ssword')
+})
+
+test('a session that ends keeps the URL and the input of a form', async () => {
+  const broker = await sharedSecuredBroker()
+  const ops = await addUser(broker, 'ops', 'Alter Cluster kafka-cluster')
+  const page = await openAs(broker, ops, '#/security/users?search=ops')
+  await page.getByRole('button', { name: 'Change the password of ops' }).click()
+  await page.getByRole('button', { name: 'Change password' }).click()
+  await page.getByText('Changed the password of ops.').waitFor()
+
+  // The session has followed the new password, and ends with the next.
+  await page.getByRole('link', { name: 'Roles' }).first().click()
+  await page.getByText(/There are no role members|Member/).waitFor()
+  await page.getByRole('button', { name: 'Assign role' }).click()
+  await page.getByLabel('Role', { exact: true }).fill('on-call')
+  await page.getByLabel('User', { exact: true }).fill('ops')
+  await broker.send('PUT', '/v1/admin/users/ops/password', { password: ops.password })
+  await page.keyboard.press('Enter')
+  await page.getByText('Your session has ended').waitFor()
+  await checkView(page, 'login-again')
+  await logIn(page, ops)
+  await page.getByRole('button', { name: 'Assign', exact: true }).click()
+  await page.getByText('User:ops is now in on-call.').waitFor()
+  expect(page.url()).toBe(`${broker.url}/#/security/roles`)
+})
+
+test('a token that expires leads back to the login, where a key continues', async () => {
+  const broker = await sharedBroker()
+  const key = 'sl_login_0123456789abcdefghij'
+  const sha256 = createHash('sha256').update(key).digest('hex')
+  const auth = { streamSecret: key + key, keys: [{ name: 'ada', sha256, grants: ['read:login'] }] }
+  const file = join(broker.folder, 'login-auth.json')
+  writeFileSync(file, JSON.stringify(auth))
+  await broker.send('POST', '/v1/topics/login/records', { value: 'before' })
+  const gateway = await startGateway('--brokers', broker.url, '--auth', file)
+  onTestFinished(() => gateway.kill())
+  const page = await openPage(gateway, '#/topics/login/records')
+  await page.getByRole('button', { name: 'Key or token' }).click()
+  const enter = async (token: string): Promise<number> => {
+    await page.getByLabel('API key or token').fill(token)
+    const answer = page.waitForResponse((response) => response.request().headers()['authorization'] === `Bearer ${token}`)
+    await page.keyboard.press('Enter')
+    return (await answer).status()
+  }
+  // On a slow machine a token can expire before its first use.
+  for (let ttlSeconds = 3; ; ttlSeconds *= 2) {
+    const body = JSON.stringify({ grants: ['read:login'], ttlSeconds })
+    const headers = { 'x-api-key': key }
+    const issued = await fetch(`${gateway.url}/v1/tokens`, { method: 'POST', headers, body })
+    if ((await enter(((await issued.json()) as { token: string }).token)) === 200) break
+    await page.locator('.spinner').waitFor({ state: 'detached' })
+  }
+  await page.getByText('Your session has ended').waitFor()
+  await page.keyboard.press('Escape')
+  expect(await enter(key)).toBe(200)
+  await broker.send('POST', '/v1/topics/login/records', { value: 'after the login' })
+  await page.getByText('after the login').waitFor()
+  expect(page.url()).toContain('#/topics/login/records')
 })
