@@ -211,7 +211,10 @@ describe('GET /v1/topics/{topic}/search', () => {
     const scan = new Scan(
       { ...deps, clock },
       {
-        topic: 't', partitions: [0], resume: null, hitsMax: 1,
+        topic: 't',
+        partitions: [0],
+        resume: null,
+        hitsMax: 1,
         range: { from: null, to: null, fromOffset: null, toOffset: null },
         matcher: matcherOf({ text: 'absent', key: null, header: null }),
         call: { signal: new AbortController().signal },

@@ -78,7 +78,13 @@ export function StartControl(props: {
   const field = { bare: true, required: true, step: 1, value: text, onChange: setText }
   return (
     <form ref={form} class="row" onSubmit={submit}>
-      <Select label="From" bare options={[['end', usual], ...STARTS]} value={kind} onChange={choose} />
+      <Select
+        label="From"
+        bare
+        options={[['end', usual], ...STARTS]}
+        value={kind}
+        onChange={choose}
+      />
       {kind === 'offset' && <TextField label="Offset" type="number" min={0} {...field} />}
       {kind === 'time' && <TextField label="Time, in your zone" type="datetime-local" {...field} />}
       {(kind === 'offset' || kind === 'time') && <Button type="submit">Go</Button>}

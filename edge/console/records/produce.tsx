@@ -104,7 +104,7 @@ export function ProduceDialog(props: {
         <TextField
           label="Value"
           mono
-          rows={7}
+          rows={6}
           hint={hint}
           error={draft.value === '' ? null : errors.value}
           {...bind('value')}

@@ -3,11 +3,11 @@
 import type { JSX } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import type { TopicInfo } from '../../../src/ports/upstream.ts'
-import { api, url } from '../app/api.ts'
+import { url } from '../app/api.ts'
 import { useApi, useLoad } from '../app/hooks.ts'
 import { useMay } from '../app/rights.ts'
 import { setParams, usePlace } from '../app/router.ts'
-import { Button, Checkbox, download, Empty, Loaded, Notice, Toolbar } from '../ui/index.ts'
+import { Button, Checkbox, download, Loaded, Notice, Toolbar } from '../ui/index.ts'
 import { formatNumber } from '../ui/index.ts'
 import { PartitionControl, SearchControl, StartControl } from './controls.tsx'
 import { Detail } from './detail.tsx'
@@ -33,12 +33,8 @@ export function RecordsView({ topic }: { readonly topic: string }): JSX.Element 
   const [jumps, setJumps] = useState(0)
   const info = useApi<TopicInfo>(url`/v1/topics/${topic}`, { everyMs: TOPIC_MS })
   // Without a broker or the right to see schemas, records are shown as they are stored.
-  const { data: subjects = [] } = useLoad(topic, (signal) =>
-    api<string[]>('/subjects', { query: { subjectPrefix: `${topic}-` }, signal }).catch(() => []),
-  )
-  if (info.error?.type === 'unknown-topic') {
-    return <Empty icon="search" title={`There is no topic ${topic}.`} />
-  }
+  const subjects =
+    useApi<string[]>('/subjects', { query: { subjectPrefix: `${topic}-` } }).data ?? []
   const hasSchema = subjects.includes(`${topic}-value`) || subjects.includes(`${topic}-key`)
   const decode = query['decode'] === undefined ? hasSchema : query['decode'] === 'true'
   const jump = (): void => setJumps((count) => count + 1)
@@ -54,12 +50,15 @@ export function RecordsView({ topic }: { readonly topic: string }): JSX.Element 
         <Toolbar>
           <PartitionControl {...selection} />
           <StartControl start={selection.start} isSearch={Boolean(query['search'])} onJump={jump} />
-          <div class="records-actions"><SearchControl
-            text={query['filter'] ?? query['search'] ?? ''}
-            mode={modeOf(query['by'])}
-            onSearch={jump}
-          />
-{produce}</div></Toolbar>
+          <div class="records-actions">
+            <SearchControl
+              text={query['filter'] ?? query['search'] ?? ''}
+              mode={modeOf(query['by'])}
+              onSearch={jump}
+            />
+            {produce}
+          </div>
+        </Toolbar>
         <Records selection={selection} jumps={jumps} onJump={jump} />
         {isProducing && (
           <ProduceDialog {...{ selection, subjects }} onClose={() => setProducing(false)} />

@@ -119,7 +119,8 @@ export function Notices({ source }: { readonly source: Source }): JSX.Element {
   }
   return (
     <>
-      {rows.shown.length > 0 && <ErrorNotice error={error} />}
+      {/* The frame's banner reports a server that does not answer. */}
+      {rows.shown.length > 0 && error?.type !== 'unreachable' && <ErrorNotice error={error} />}
       {note && (
         <Notice tone="warn" title={note[0]}>
           {note[1]}

@@ -61,7 +61,11 @@ test.each([
   [{ partition: '2', offset: '7' }, 2, { kind: 'offset', at: 7 }],
   [{ partition: '3', offset: '-1', from: 'start' }, null, { kind: 'start' }],
   [{ time: '1970-01-01T00:00:01Z' }, null, { kind: 'time', at: 1_000 }],
-  [{ time: '2026-01-06T13:30' }, null, { kind: 'time', at: new Date(2026, 0, 6, 13, 30).getTime() }],
+  [
+    { time: '2026-01-06T13:30' },
+    null,
+    { kind: 'time', at: new Date(2026, 0, 6, 13, 30).getTime() },
+  ],
   [{ time: 'soon' }, null, { kind: 'end' }],
 ])('positionOf(%j)', (query, partition, start) => {
   expect(positionOf(query, 3)).toEqual({ partition, start })
@@ -78,5 +82,10 @@ test('prepare() names each invalid field', () => {
   }
   expect(Object.values(prepare(draft, 3).errors).filter(Boolean)).toHaveLength(4)
   const { body } = prepare({ ...draft, key: '', valueFormat: 'null', headers: 'a=b=c\n\n' }, 4)
-  expect(JSON.parse(body)).toEqual({ key: null, value: null, headers: [['a', 'b=c']], partition: 3 })
+  expect(JSON.parse(body)).toEqual({
+    key: null,
+    value: null,
+    headers: [['a', 'b=c']],
+    partition: 3,
+  })
 })

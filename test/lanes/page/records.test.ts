@@ -1,6 +1,8 @@
 // Tests the Records tab: following, seeking, filtering, searching and producing.
 // DRAWING=1 also limits the share of the time that drawing takes. PARTITIONS=5000 widens a topic.
-import { readFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Locator, Page } from 'playwright-core'
 import { expect, test } from 'vitest'
@@ -24,7 +26,8 @@ async function topicOf(server: Server, name: string, partitions = 1, settings = 
 }
 
 const row = (page: Page, text: string): Locator => page.locator('[role=option]', { hasText: text })
-const button = (page: Page, name: string): Locator => page.getByRole('button', { name, exact: true })
+const button = (page: Page, name: string): Locator =>
+  page.getByRole('button', { name, exact: true })
 const state = (page: Page, text: string): Promise<void> =>
   page.locator('.records-status').getByText(text, { exact: true }).waitFor()
 const offsets = async (page: Page): Promise<number[]> =>
@@ -97,7 +100,7 @@ test('records show as they arrive, as text, and a pause loses none', async () =>
   await state(page, 'Live')
 
   await page.goto(`${broker.url}/#topic=lvie`)
-  await page.getByText(/There is no topic|No such topic/).waitFor()
+  await page.getByText(/^No such topic/).waitFor()
 })
 
 test('a long log is entered at an offset or a time, loads on demand and is filtered', async () => {
@@ -185,7 +188,8 @@ test('thousands of new records take few rows', async () => {
 test('records of 10 MB are cut in the list, and whole in a search and a download', async () => {
   const broker = await sharedBroker()
   const produce = await topicOf(broker, 'large', 1, { 'max.message.bytes': '11000000' })
-  for (let at = 0; at < 4; at++) await produce([{ value: `#${at}`.padEnd(10_000_000) + `end${at}` }])
+  for (let at = 0; at < 4; at++)
+    await produce([{ value: `#${at}`.padEnd(10_000_000) + `end${at}` }])
   const page = await openPage(broker, '#topic=large')
   await page.getByText('These records are large').waitFor()
   await expect.poll(() => offsets(page)).toEqual([3])
@@ -263,14 +267,22 @@ test('an administrator produces every kind of record, and a reader only searches
   await row(reading, 'Grüße').waitFor()
 })
 
-test('a tail and a search outlive their broker, and the bucket serves both', async () => {
+test('a tail and a search outlive their broker, and the bucket serves both to a key', async () => {
   const settings = { 'tier.check.interval.ms': '100', 'tier.snapshot.interval.ms': '100' }
   const broker = await startCluster({ settings })
-  const produce = await topicOf(broker, 'orders', 1, { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' })
+  const produce = await topicOf(broker, 'orders', 1, {
+    'remote.storage.enable': 'true',
+    'tier.upload.max.lag.ms': '1000',
+  })
   await produce(orders(0, 1_800))
-  const gateway = await startGateway('--store', broker.store)
-  const archived = (): Promise<unknown> =>
-    gateway.send('GET', '/v1/topics/orders/partitions/0').catch(() => null)
+  const key = 'sl_reader_0123456789abcdefghij'
+  const sha256 = createHash('sha256').update(key).digest('hex')
+  const auth = join(broker.folder, 'auth.yaml')
+  writeFileSync(auth, JSON.stringify({ keys: [{ name: 'r', sha256, grants: ['read:orders'] }] }))
+  const gateway = await startGateway('--store', broker.store, '--auth', auth)
+  const headers = { authorization: `Bearer ${key}` }
+  const archived = async (): Promise<unknown> =>
+    (await fetch(`${gateway.url}/v1/topics/orders/partitions/0`, { headers })).json()
   await expect.poll(archived).toMatchObject({ end: 1_800 })
   const tail = await openPage(broker, '#topic=orders')
   const searching = await openPage(broker, '#/topics/orders/records?search=paid')
@@ -279,12 +291,15 @@ test('a tail and a search outlive their broker, and the bucket serves both', asy
   await broker.kill()
   await button(searching, 'Continue').click()
   await Promise.all([state(tail, 'Trying again'), state(searching, 'Trying again')])
-  await tail.locator('.records').getByText('The server does not answer').waitFor()
+  await tail.getByText('The server does not answer').waitFor()
   await screenshot(tail, 'records-away')
   await button(searching, 'Stop').click()
   await state(searching, 'Paused')
   await button(searching, 'Continue').click()
   const cold = await openPage(gateway, '#topic=orders')
+  await button(cold, 'Key or token').click()
+  await cold.getByLabel('API key or token').fill(key)
+  await cold.keyboard.press('Enter')
   await state(cold, 'End of the archive')
   await row(cold, '"id":1799').waitFor()
   await search(cold, 'header', 'trace=t3')
@@ -298,8 +313,8 @@ test('a tail and a search outlive their broker, and the bucket serves both', asy
   await produce([{ value: 'after the restart' }])
   await row(tail, 'after the restart').waitFor()
   await tail.getByText('201 records').waitFor()
-  await tail.locator('.records').getByRole('alert').waitFor({ state: 'hidden' })
-  // The list still follows the end, though notices have moved it.
+  await tail.getByText('The server does not answer').waitFor({ state: 'hidden' })
+  // The list still follows the end, though the banner has moved it.
   await button(tail, 'To the latest').waitFor({ state: 'hidden' })
   await Promise.all([gateway.kill(), broker.stop()])
 })
