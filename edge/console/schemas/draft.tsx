@@ -73,12 +73,12 @@ export function Draft(props: {
               onChange={setSubject}
             />
           )}
-          <Select
+          <div class="row"><Select
             label="Type"
             options={Object.entries(TYPE_NAMES) as [SchemaType, string][]}
             value={schemaType}
             onChange={setType}
-          />
+          /></div>
         </Grid>
         <TextField
           label="Schema"

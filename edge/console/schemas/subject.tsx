@@ -271,8 +271,8 @@ function Delete(props: {
         >
           <p>
             {isPermanent
-              ? 'Records with a schema that no other version has can no longer be decoded. This cannot be undone.'
-              : 'Consumers still get a deleted schema by its id. Topics with validation refuse its records.'}
+              ? 'Records with a removed schema can no longer be decoded. This cannot be undone.'
+              : 'Consumers still get a deleted schema by its id, but validation refuses it.'}
           </p>
         </ConfirmDialog>
       )}

@@ -1,9 +1,9 @@
 // The form that writes a key. If the key has changed since the form opened, the write fails. The form
 // then shows the other change, keeps the draft, and writes again only after a confirmation.
 import type { JSX } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { Entry, Value } from '../../../src/ports/gateway/tables.ts'
-import { useAction } from '../app/hooks.ts'
+import { reloadAll, useAction } from '../app/hooks.ts'
 import { Button, Card, Checkbox, Diff, ErrorNotice, FileButton, Grid } from '../ui/index.ts'
 import { Notice, Segmented, Select, TextField, Toolbar } from '../ui/index.ts'
 import { formatAgo, formatBytes, formatDuration, formatTime, toast } from '../ui/index.ts'
@@ -52,6 +52,9 @@ export function Editor(props: {
   const [ttl, setTtl] = useState('1 h')
   const [found, setFound] = useState<{ key: Uint8Array; current: Entry | null }>()
   const [isConfirmed, setConfirmed] = useState(false)
+  const form = useRef<HTMLFormElement>(null)
+  // The button that opened the form is gone.
+  useEffect(() => form.current?.querySelector<HTMLElement>('.input')?.focus(), [])
   const conflict = found?.key === key ? found : undefined
   const value = useMemo(
     () => draft.bytes && { bytes: draft.bytes, contentType: type === '' ? null : type },
@@ -62,7 +65,8 @@ export function Editor(props: {
   const isReady = key && value && isTtlValid && (conflict === undefined || isConfirmed)
   const save = useAction(async () => {
     if (!isReady) return
-    const leftMs = Math.max(1, (seen?.expiresMs ?? 0) - serverNowMs())
+    const leftMs = (seen?.expiresMs ?? 0) - serverNowMs()
+    if (expiry === 'keep' && leftMs <= 0) throw new Error('That expiry has passed. Choose another.')
     const ttlMs = { table: undefined, never: 0, keep: leftMs, after: typedMs ?? 0 }[expiry]
     const write = { key, value, ttlMs, seen: conflict ? conflict.current : seen }
     if (await writeKey(table.name, write)) {
@@ -71,6 +75,7 @@ export function Editor(props: {
     }
     setConfirmed(false)
     setFound({ key, current: await readKey(table.name, key) })
+    reloadAll()
   })
   const submit = (event: Event): void => {
     event.preventDefault()
@@ -84,7 +89,7 @@ export function Editor(props: {
   if (seen?.expiresMs) expiries.unshift(['keep', `As before: ${formatTime(seen.expiresMs)}`])
   return (
     <Card {...(props.title && { title: props.title })}>
-      <form class="stack" onSubmit={submit}>
+      <form ref={form} class="stack" onSubmit={submit}>
         {props.children}
         <ValueField draft={draft} isJson={/\bjson\b/i.test(type)} onChange={setDraft} />
         <Grid>
@@ -150,7 +155,7 @@ function ValueField(props: {
         <TextField
           label="Value"
           mono
-          rows={12}
+          rows={10}
           hint={indented === null && text !== '' ? `${size}. This is not valid JSON.` : size}
           error={bytes === null ? HEX_RULE : null}
           value={text}

@@ -137,8 +137,10 @@ export function Browse({ table }: { readonly table: TableState }): JSX.Element {
     <>
       <Toolbar end={<Button icon="refresh" label="Refresh" onClick={page.reload} />}>
         <SearchField label="Key prefix" {...filter('prefix')} />
+<div class="key-range">
         <TextField label="From key" bare placeholder="From key" {...filter('from')} />
         <TextField label="Before key" bare placeholder="Before key" {...filter('to')} />
+</div>
         <Checkbox label="In hex" {...flag(filter('hex'))} />
         <Checkbox label="Descending" {...flag(filter('descending'))} />
       </Toolbar>

@@ -73,6 +73,7 @@ export function TableDialog(props: {
     reloadAll()
     if (table === undefined) navigate(href(['tables', name]))
   }
+  const warning = table ? ' A shorter time deletes older keys at once.' : ''
   const modes = Object.entries(CONFLICTS).map(
     ([mode, [name]]) => [mode as ConflictMode, name] as const,
   )
@@ -81,12 +82,14 @@ export function TableDialog(props: {
       title={table ? 'Change the settings' : 'Create a table'}
       action={table ? 'Save' : 'Create'}
       disabled={/^\.{0,2}$/.test(texts.name) || Object.values(parsed).includes(null)}
+      wide={table === undefined}
       onSubmit={submit}
       onClose={props.onClose}
     >
       {table === undefined && (
         <>
           <TextField label="Name" mono required {...field('name')} />
+<Grid>
           <TextField
             label="Partitions"
             type="number"
@@ -102,12 +105,14 @@ export function TableDialog(props: {
             value={conflicts}
             onChange={setConflicts}
           />
+</Grid>
         </>
       )}
+<Grid>
       <TextField
         label="Time to live"
         placeholder="For ever"
-        hint={`Keys expire this long after their last write, such as 30 min.${table ? ' A shorter time deletes older keys at once.' : ''}`}
+        hint={`Keys expire this long after their last write, such as 30 min.${warning}`}
         error={parsed.ttlMs === null ? DURATION_RULE : null}
         {...field('ttlMs')}
       />
@@ -118,6 +123,7 @@ export function TableDialog(props: {
         error={parsed.historyMs === null ? DURATION_RULE : null}
         {...field('historyMs')}
       />
+</Grid>
       <TextField
         label="Indexes"
         mono

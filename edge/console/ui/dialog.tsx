@@ -65,6 +65,9 @@ export function FormDialog(props: FormProps): JSX.Element {
     await onSubmit()
     dialog.onClose()
   })
+  const end = useRef<HTMLDivElement>(null)
+  // In a long form, the error would be out of sight.
+  useLayoutEffect(() => void end.current?.scrollIntoView({ block: 'nearest' }), [error])
   const footer = (
     <>
       <Button onClick={dialog.onClose}>Cancel</Button>
@@ -76,7 +79,11 @@ export function FormDialog(props: FormProps): JSX.Element {
   return (
     <Dialog {...dialog} footer={footer} onSubmit={run}>
       {children}
-      <ErrorNotice error={error} />
+      {error && (
+        <div ref={end}>
+          <ErrorNotice error={error} />
+        </div>
+      )}
     </Dialog>
   )
 }

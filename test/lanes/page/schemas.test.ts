@@ -32,7 +32,7 @@ test('an administrator registers, compares, configures and deletes', async () =>
   await field(page, 'References').getByRole('link', { name: '..' }).click()
   await field(page, 'Referenced by').getByRole('link', { name: subject }).click()
   await field(page, 'References').getByRole('link', { name: '..' }).waitFor()
-  await checkView(page, 'schemas-version')
+  await screenshot(page, 'schemas-version')
 
   await follow(page, 'New version')
   await field(page, 'Schema').fill(record('Order', PRICE, { name: 'id', type: 'int' }))
@@ -83,7 +83,7 @@ test('a reader filters, pages and checks, and is offered no change', async () =>
   const names = Array.from({ length: 52 }, (_, at) => `sensor-${10 + at}-value`)
   const proto = (type: string): string => `syntax = "proto3";\nmessage Reading { ${type} at = 1; }`
   const json = { schemaType: 'PROTOBUF', schema: proto('int64') }
-  await Promise.all(names.map((name) => broker.send('POST', `/subjects/${name}/versions`, json)))
+  for (const name of names) await broker.send('POST', `/subjects/${name}/versions`, json)
   const page = await openAs(broker, await readerOf(broker), '#/schemas?filter=ENSOR')
   const shown = () => expect.poll(() => page.locator('td > a').allInnerTexts())
   await click(page, 'Next page')

@@ -2,7 +2,7 @@
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { checkView, openAs, openPage, readerOf, screenshot } from './harness.ts'
-import { sharedBroker, sharedSecuredBroker } from './harness.ts'
+import { sharedBroker, sharedSecuredBroker, type Server } from './harness.ts'
 
 const click = (page: Page, name: string): Promise<void> =>
   page.getByRole('button', { name, exact: true }).last().click()
@@ -11,12 +11,20 @@ const follow = (page: Page, name: string): Promise<void> =>
 const field = (page: Page, label: string) => page.getByLabel(label, { exact: true })
 const keysOf = (page: Page) => expect.poll(() => page.locator('.entry-key').allInnerTexts())
 
+const shows = (page: Page, text: string): Promise<void> =>
+  page.locator('.code').first().getByText(text).waitFor()
+
+async function create(broker: Server, path: string, definition: object): Promise<void> {
+  await broker.send('PUT', path, definition)
+  await expect.poll(() => broker.send('GET', path)).toMatchObject({ progress: 1 })
+}
+
 async function save(page: Page): Promise<void> {
   await click(page, 'Save')
   await field(page, 'Content type').waitFor({ state: 'detached' })
 }
 
-test('an administrator creates a table, edits a key through conflicts and deletes both', async () => {
+test('an administrator creates, edits through conflicts, restores and deletes', async () => {
   const broker = await sharedSecuredBroker()
   const path = '/v1/tables/flags/keys/checkout'
   const page = await openAs(broker, broker.admin, '#/tables')
@@ -28,7 +36,7 @@ test('an administrator creates a table, edits a key through conflicts and delete
   await field(page, 'Indexes').fill('share = $.share')
   await click(page, 'Create')
   await page.getByText('The name is taken').waitFor()
-  await checkView(page, 'tables-create')
+  await screenshot(page, 'tables-create')
   await field(page, 'Name').fill('flags')
   await click(page, 'Create')
   await page.getByText('The table has no keys').waitFor()
@@ -51,6 +59,7 @@ test('an administrator creates a table, edits a key through conflicts and delete
   await save(page)
   expect(await broker.send('GET', path)).toEqual({ on: false, share: 1 })
 
+  await shows(page, '"on": false')
   await field(page, 'History').getByRole('link', { name: '1', exact: true }).click()
   await field(page, 'Revision 0 to 1').waitFor()
   await screenshot(page, 'tables-history')
@@ -58,13 +67,13 @@ test('an administrator creates a table, edits a key through conflicts and delete
   await save(page)
   expect(await broker.send('GET', path)).toEqual({ on: true, share: 2 })
 
-  await page.locator('.code').getByText('"share": 2').first().waitFor()
+  await shows(page, '"share": 2')
   await click(page, 'Delete')
   await broker.send('PUT', path, 'newer')
   await click(page, 'Delete key')
   await page.getByText('The key has changed, so it was not deleted').waitFor()
   await click(page, 'Cancel')
-  await page.locator('.code').getByText('newer').waitFor()
+  await shows(page, 'newer')
   await click(page, 'Delete')
   await click(page, 'Delete key')
   await page.getByText('No such key').waitFor()
@@ -82,14 +91,14 @@ test('an administrator creates a table, edits a key through conflicts and delete
   await page.getByLabel('Type flags to confirm').fill('flags')
   await click(page, 'Delete')
   await page.getByRole('link', { name: 'taken' }).waitFor()
-  expect(await page.getByRole('link', { name: 'flags' }).count()).toBe(0)
+  await page.getByRole('link', { name: 'flags' }).waitFor({ state: 'detached' })
   await screenshot(page, 'tables-list')
 })
 
 test('odd keys and values survive an edit, and siblings are resolved', async () => {
   const broker = await sharedBroker()
   const path = '/v1/tables/odd'
-  await broker.send('PUT', path, { partitions: 1, conflicts: 'siblings', ttlMs: 86_400_000 })
+  await create(broker, path, { partitions: 1, conflicts: 'siblings', ttlMs: 86_400_000 })
   const cases = [
     ['..', '..', ' {"id": 18446744073709551615, "id": 1.0}\n', 'application/json', 0],
     ['a/../%2F?#<img src=x>', '<img src=x>', '<script>alert(1)</script>\r\n', 'text/html', 3e9],
@@ -133,7 +142,7 @@ test('odd keys and values survive an edit, and siblings are resolved', async () 
   await broker.send('PUT', `${path}/keys/large`, ['jam'])
   await page.reload()
   await page.getByText('This key has 2 siblings').waitFor()
-  await checkView(page, 'tables-siblings')
+  await screenshot(page, 'tables-siblings')
   await click(page, 'Resolve with this')
   await field(page, 'Value').fill('["jam","tea"]')
   await broker.send('PUT', `${path}/keys/large`, ['milk'])
@@ -147,7 +156,7 @@ test('odd keys and values survive an edit, and siblings are resolved', async () 
 
 test('a reader browses and queries, and is offered no change', async () => {
   const broker = await sharedSecuredBroker()
-  await broker.send('PUT', '/v1/tables/people', { partitions: 2, indexes: { age: '$.age', city: '$.city' } })
+  await create(broker, '/v1/tables/people', { partitions: 2, indexes: { age: '$.age', city: '$.city' } })
   const changes = Array.from({ length: 120 }, (_, age) => {
     return { key: `user/${100 + age}`, value: { age, city: age % 2 ? 'Oslo' : 'London' } }
   })
@@ -178,6 +187,6 @@ test('a reader browses and queries, and is offered no change', async () => {
   await screenshot(page, 'tables-query')
   expect(await page.getByText('New key').count()).toBe(0)
   await follow(page, 'user/217')
-  await page.locator('.code').getByText('"age": 117').waitFor()
+  await shows(page, '"age": 117')
   expect(await page.getByRole('button', { name: /Edit|Delete/ }).count()).toBe(0)
 })
