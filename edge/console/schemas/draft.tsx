@@ -73,12 +73,14 @@ export function Draft(props: {
               onChange={setSubject}
             />
           )}
-          <div class="row"><Select
-            label="Type"
-            options={Object.entries(TYPE_NAMES) as [SchemaType, string][]}
-            value={schemaType}
-            onChange={setType}
-          /></div>
+          <div class="row">
+            <Select
+              label="Type"
+              options={Object.entries(TYPE_NAMES) as [SchemaType, string][]}
+              value={schemaType}
+              onChange={setType}
+            />
+          </div>
         </Grid>
         <TextField
           label="Schema"

@@ -33,7 +33,7 @@ export const TYPE_NAMES: Readonly<Record<SchemaType, string>> = {
   PROTOBUF: 'Protobuf',
 }
 
-/** Returns a subject as a path segment. A URL drops `.` and `..`, so they get the default context. */
+/** Returns a path segment. A URL drops `.` and `..`, so they get the default context's prefix. */
 export const segmentOf = (subject: string): string =>
   url`${/^\.\.?$/.test(subject) ? `:.:${subject}` : subject}`
 

@@ -96,6 +96,8 @@ function Subjects(): JSX.Element {
           <>
             <Table
               label="Subjects"
+              // The table has one page, and would otherwise reset the parameter `page`.
+              prefix="shown-"
               columns={[
                 { id: 'subject', label: 'Subject', grow: true, cell: (name) => name },
                 ...(deletedOnly ? [] : details),

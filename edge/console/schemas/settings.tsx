@@ -78,7 +78,9 @@ export function SettingsBadges({ settings }: Pick<Props, 'settings'>): JSX.Eleme
 export function SettingsButton({ subject, settings }: Props): JSX.Element | null {
   const [opened, setOpened] = useState<Settings>()
   const may = useMay()
-  const mayChange = subject ? may('alterConfigs', 'subject', subject) : may('alterConfigs', 'topic', '_schemas')
+  const mayChange = subject
+    ? may('alterConfigs', 'subject', subject)
+    : may('alterConfigs', 'topic', '_schemas')
   if (!mayChange) return null
   return (
     <>

@@ -249,7 +249,7 @@ function Delete(props: {
   const what = version === undefined ? 'subject' : `version ${version}`
   const label = `Delete ${what}${isPermanent ? ' permanently' : ''}`
   const remove = async (): Promise<void> => {
-    const path = `/subjects/${segmentOf(subject)}${version === undefined ? '' : `/versions/${version}`}`
+    const path = `/subjects/${segmentOf(subject)}${version ? `/versions/${version}` : ''}`
     await api(path, { method: 'DELETE', query: { permanent: isPermanent } })
     toast(`Deleted ${version === undefined ? subject : what}${isPermanent ? ' permanently' : ''}.`)
     if (version === undefined) return navigate(href(['schemas']))

@@ -1,5 +1,5 @@
-// The form that writes a key. If the key has changed since the form opened, the write fails. The form
-// then shows the other change, keeps the draft, and writes again only after a confirmation.
+// The form that writes a key. If the key has changed since the form opened, the write fails. The
+// form then shows the other change, keeps the draft, and writes again only after a confirmation.
 import type { JSX } from 'preact'
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { Entry, Value } from '../../../src/ports/gateway/tables.ts'

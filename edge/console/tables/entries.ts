@@ -1,6 +1,6 @@
-// Reads the entries of the table routes back into bytes. A response holds a JSON value exactly as it
-// was written. `JSON.parse` would round its numbers and drop its white space, so it becomes a string
-// first.
+// Reads the entries of the table routes back into bytes. A response holds a JSON value exactly as
+// it was written. `JSON.parse` would round its numbers and drop its white space, so it becomes a
+// string first.
 import { fromBase64 } from '../../../src/base/base64.ts'
 import type { Entry, Page, TableInfo, Value } from '../../../src/ports/gateway/tables.ts'
 

@@ -250,7 +250,7 @@ function History(props: KeyProps & { latest: number | undefined; edit: Edit }): 
     () => chosen && older && comparable(older.values, chosen.values),
     [chosen, older],
   )
-  const description = `A replaced value stays for ${formatDuration(table.historyMs)}. Choose one to see it.`
+  const description = `A replaced value stays for ${formatDuration(table.historyMs)}.`
   return (
     <Section title="History" description={description}>
       <Loaded resource={history}>

@@ -18,6 +18,7 @@ import { whereOf } from './where.ts'
 
 /** The most pages that "Previous page" retraces. It then returns to the first. */
 const TRAIL_MAX = 200
+const SIGNS = '= != < <= > >='
 /** The cursor that led to each cursor. It outlives a visit to a key. */
 const trail = new Map<string, string>()
 
@@ -137,10 +138,10 @@ export function Browse({ table }: { readonly table: TableState }): JSX.Element {
     <>
       <Toolbar end={<Button icon="refresh" label="Refresh" onClick={page.reload} />}>
         <SearchField label="Key prefix" {...filter('prefix')} />
-<div class="key-range">
-        <TextField label="From key" bare placeholder="From key" {...filter('from')} />
-        <TextField label="Before key" bare placeholder="Before key" {...filter('to')} />
-</div>
+        <div class="key-range">
+          <TextField label="From key" bare placeholder="From key" {...filter('from')} />
+          <TextField label="Before key" bare placeholder="Before key" {...filter('to')} />
+        </div>
         <Checkbox label="In hex" {...flag(filter('hex'))} />
         <Checkbox label="Descending" {...flag(filter('descending'))} />
       </Toolbar>
@@ -200,7 +201,7 @@ export function Find({ table }: { readonly table: TableState }): JSX.Element {
           placeholder={example}
           hint={
             <>
-              Compare <code>{cut(names.join(', '))}</code> with <code>{'= != < <= > >='}</code>, or{' '}
+              Compare <code>{cut(names.join(', '))}</code> with <code>{SIGNS}</code>, or{' '}
               <code>^=</code> for a prefix. Join conditions with <code>and</code>. The API's JSON
               works too.
             </>

@@ -89,41 +89,41 @@ export function TableDialog(props: {
       {table === undefined && (
         <>
           <TextField label="Name" mono required {...field('name')} />
-<Grid>
-          <TextField
-            label="Partitions"
-            type="number"
-            min={1}
-            required
-            hint="A table cannot gain partitions later."
-            {...field('partitions')}
-          />
-          <Select
-            label="Concurrent writes"
-            options={modes}
-            hint={`${CONFLICTS[conflicts][1]} This cannot change later.`}
-            value={conflicts}
-            onChange={setConflicts}
-          />
-</Grid>
+          <Grid>
+            <TextField
+              label="Partitions"
+              type="number"
+              min={1}
+              required
+              hint="A table cannot gain partitions later."
+              {...field('partitions')}
+            />
+            <Select
+              label="Concurrent writes"
+              options={modes}
+              hint={`${CONFLICTS[conflicts][1]} This cannot change later.`}
+              value={conflicts}
+              onChange={setConflicts}
+            />
+          </Grid>
         </>
       )}
-<Grid>
-      <TextField
-        label="Time to live"
-        placeholder="For ever"
-        hint={`Keys expire this long after their last write, such as 30 min.${warning}`}
-        error={parsed.ttlMs === null ? DURATION_RULE : null}
-        {...field('ttlMs')}
-      />
-      <TextField
-        label="History"
-        placeholder="None"
-        hint="A replaced value stays readable this long, such as 7 d."
-        error={parsed.historyMs === null ? DURATION_RULE : null}
-        {...field('historyMs')}
-      />
-</Grid>
+      <Grid>
+        <TextField
+          label="Time to live"
+          placeholder="For ever"
+          hint={`Keys expire this long after their last write, such as 30 min.${warning}`}
+          error={parsed.ttlMs === null ? DURATION_RULE : null}
+          {...field('ttlMs')}
+        />
+        <TextField
+          label="History"
+          placeholder="None"
+          hint="A replaced value stays readable this long, such as 7 d."
+          error={parsed.historyMs === null ? DURATION_RULE : null}
+          {...field('historyMs')}
+        />
+      </Grid>
       <TextField
         label="Indexes"
         mono

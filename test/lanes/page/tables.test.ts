@@ -134,7 +134,10 @@ test('odd keys and values survive an edit, and siblings are resolved', async () 
   }
   await follow(page, 'large')
   await click(page, 'Edit')
-  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), click(page, 'Load a file')])
+  const [chooser] = await Promise.all([
+    page.waitForEvent('filechooser'),
+    click(page, 'Load a file'),
+  ])
   await chooser.setFiles({ name: 'v', mimeType: 'text/plain', buffer: Buffer.from('["tea"]') })
   await field(page, 'Value').waitFor()
   await save(page)
@@ -156,7 +159,10 @@ test('odd keys and values survive an edit, and siblings are resolved', async () 
 
 test('a reader browses and queries, and is offered no change', async () => {
   const broker = await sharedSecuredBroker()
-  await create(broker, '/v1/tables/people', { partitions: 2, indexes: { age: '$.age', city: '$.city' } })
+  await create(broker, '/v1/tables/people', {
+    partitions: 2,
+    indexes: { age: '$.age', city: '$.city' },
+  })
   const changes = Array.from({ length: 120 }, (_, age) => {
     return { key: `user/${100 + age}`, value: { age, city: age % 2 ? 'Oslo' : 'London' } }
   })
