@@ -14,8 +14,8 @@ export function TrafficPlots({ traffic }: { readonly traffic: Traffic | undefine
   const requests = lines({ Produce: traffic?.produceRequests, Fetch: traffic?.fetchRequests })
   const latency = lines({
     p99: traffic?.produceP99Ms,
-    Median: traffic?.produceP50Ms,
-    'Sync p99': traffic?.syncP99Ms,
+    p50: traffic?.produceP50Ms,
+    Sync: traffic?.syncP99Ms,
   })
   return (
     <Grid>

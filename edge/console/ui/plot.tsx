@@ -6,6 +6,7 @@ import UPlot from 'uplot'
 import { formatCompact, formatTime } from './format.ts'
 
 const COLOURS = 5
+const LABEL_HALF_PX = 22
 const SPAN_MS_MIN = 60_000
 
 /** One line. A null value is a gap. */
@@ -83,8 +84,13 @@ function optionsOf(
     font: `11px ${getComputedStyle(element).fontFamily}`,
     ticks: { show: false },
   }
-  const clock = (_: UPlot, ticks: number[], _axis: number, _space: number, stepMs: number) =>
-    ticks.map((ms) => formatTime(ms).slice(11, stepMs < 60_000 ? 19 : 16))
+  // A label at the right edge would be cut off.
+  const clock = (plot: UPlot, ticks: number[], _axis: number, _space: number, stepMs: number) =>
+    ticks.map((ms) =>
+      plot.valToPos(ms, 'x') > plot.bbox.width / UPlot.pxRatio - LABEL_HALF_PX
+        ? null
+        : formatTime(ms).slice(11, stepMs < 60_000 ? 19 : 16),
+    )
   return {
     width: element.clientWidth,
     height,

@@ -18,6 +18,8 @@ setup()
 await buildConsole()
 const settings = { 'default.replication.factor': '3', 'offsets.topic.num.partitions': '3' }
 const cluster = await startCluster({ brokers: 3, settings })
+const browser = await launch()
+const page = await browser.newPage({ viewport: { width: 1280, height: 656 } })
 await loadSample((...request) => cluster.send(...request), Date.now())
 const kafka = kafkaOf(cluster)
 const producer = kafka.producer()
@@ -34,8 +36,6 @@ for (let share = 0; share < 1; share = (Date.now() - startMs) / 1000 / SECONDS) 
   const messages = Array.from({ length }, () => ({ value }))
   await Promise.all([producer.send({ topic: TOPIC, messages }), sleep(100)])
 }
-const browser = await launch()
-const page = await browser.newPage({ viewport: { width: 1280, height: 664 } })
 await page.goto(cluster.url)
 await page
   .getByText(/KiB\/s|MiB\/s/)
