@@ -13,6 +13,9 @@ import { amountOf, exampleOf, shortensRetention, valueOf } from './amounts.ts'
 import { Gaps } from './notes.tsx'
 import type { Topic } from './source.ts'
 
+/** The settings that people change most. They come right after the changed ones. */
+const COMMON = /^(cleanup\.policy|retention\.|remote\.storage|max\.message|min\.insync)/
+
 /** The view at `#/topics/{topic}/settings`. */
 export function SettingsView({ topic }: { readonly topic: Topic }): JSX.Element {
   const path = url`/v1/admin/topics/${topic.name}/settings`
@@ -71,11 +74,12 @@ function Settings(props: SettingList & { topic: Topic; path: string }): JSX.Elem
   const [edited, setEdited] = useState<TopicSetting | null>(null)
   const part = filter.trim().toLowerCase()
   const isOwn = ({ source }: TopicSetting): boolean => source === 'topic'
+  const rankOf = (one: TopicSetting): number => (isOwn(one) ? 2 : Number(COMMON.test(one.name)))
   const rows = settings
     .filter(({ name, description }) => `${name} ${description}`.toLowerCase().includes(part))
     // Kafka's settings that do nothing here appear only if they are set or searched for.
     .filter((one) => isOwn(one) || (shown === 'all' && (part !== '' || !one.noEffect)))
-    .sort((a, b) => Number(isOwn(b)) - Number(isOwn(a)))
+    .sort((a, b) => rankOf(b) - rankOf(a))
   const edit: Column<TopicSetting> = {
     id: 'edit',
     label: '',

@@ -65,13 +65,14 @@ export class Stage {
     this.cluster = cluster
   }
 
-  /** Runs a scenario in virtual time. `configs` are the settings of `orders`. */
+  /** Runs a scenario in virtual time. `configs` belong to `orders`, `settings` to the brokers. */
   static run(
     scenario: (stage: Stage, cluster: SimCluster) => Promise<void>,
     configs: Readonly<Record<string, string>> = {},
+    settings: Readonly<Record<string, string>> = {},
   ): Promise<void> {
     const seed = Number(process.env['SEED'] ?? 1)
-    return SimCluster.run({ start: false, seed }, async (cluster) => {
+    return SimCluster.run({ start: false, seed, settings }, async (cluster) => {
       for (const machine of cluster.machines) {
         machine.brokerOptions = { http: { host: machine.host, port: 8080 } }
       }

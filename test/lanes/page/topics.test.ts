@@ -3,7 +3,8 @@
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import type { PartitionList } from '../../../src/ports/admin/topics.ts'
-import { checkView, openPage, sharedBroker, startGateway } from './harness.ts'
+import { checkView, openAs, openPage, readerOf } from './harness.ts'
+import { sharedBroker, sharedSecuredBroker, startGateway } from './harness.ts'
 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
 const tab = (page: Page, name: string) =>
@@ -11,14 +12,14 @@ const tab = (page: Page, name: string) =>
 const names = (page: Page) => page.locator('.topic-name .truncate').allTextContents()
 
 test('an administrator creates, changes, grows and deletes a topic', async () => {
-  const broker = await sharedBroker()
+  const broker = await sharedSecuredBroker()
   const stored = () =>
-    broker.send<{ partitions: number; settings: object }>('GET', '/v1/topics/tp-new')
-  const page = await openPage(broker, '#/topics')
+    broker.send<{ partitions: number; settings: object }>('GET', '/v1/topics/fresh')
+  const page = await openAs(broker, broker.admin, '#/topics')
   await button(page, 'Create topic').click()
   await page.getByLabel('Name').fill('<b>')
   await page.getByText('Use up to 249 letters').waitFor()
-  await page.getByLabel('Name').fill('tp-new')
+  await page.getByLabel('Name').fill('fresh')
   await page.getByLabel('Partitions').fill('2')
   await page.getByLabel('Retention').fill('2 d')
   await page.getByLabel('Replicas').fill('3')
@@ -33,10 +34,10 @@ test('an administrator creates, changes, grows and deletes a topic', async () =>
   await button(page, 'Change retention.ms').waitFor()
   await checkView(page, 'topics-settings')
   await button(page, 'Change retention.ms').click()
-  await page.getByLabel('Value').fill('soon')
+  await page.getByLabel('Value', { exact: true }).fill('soon')
   await page.getByText('not a whole number').waitFor()
   expect(await button(page, 'Save').isDisabled()).toBe(true)
-  await page.getByLabel('Value').fill('12 h')
+  await page.getByLabel('Value', { exact: true }).fill('12 h')
   await page.getByText('may then delete records').waitFor()
   await checkView(page, 'topics-setting')
   await button(page, 'Save').click()
@@ -56,12 +57,25 @@ test('an administrator creates, changes, grows and deletes a topic', async () =>
 
   await button(page, 'Delete').click()
   expect(await button(page, 'Delete topic').isDisabled()).toBe(true)
-  await page.getByLabel('Type tp-new to confirm').fill('tp-new')
+  await page.getByLabel('Type fresh to confirm').fill('fresh')
   await button(page, 'Delete topic').click()
   await page.getByRole('heading', { name: 'Topics', exact: true }).waitFor()
   await expect(stored()).rejects.toThrow('unknown-topic')
-  await page.goto(`${broker.url}/#/topics/tp-new/settings`)
+  await page.goto(`${broker.url}/#/topics/fresh/settings`)
   await page.getByText('No such topic').waitFor()
+})
+
+test('a reader sees a topic, and is offered no change', async () => {
+  const broker = await sharedSecuredBroker()
+  await broker.send('PUT', '/v1/topics/kept', {})
+  const page = await openAs(broker, await readerOf(broker), '#/topics?filter=kept')
+  const changes = page.getByRole('button', { name: /^(Create|Add|Delete|Change )/ })
+  await page.getByRole('cell', { name: '7 d' }).waitFor()
+  expect(await changes.count()).toBe(0)
+  await page.getByRole('link', { name: 'kept' }).click()
+  await tab(page, 'Settings').click()
+  await page.getByText('cleanup.policy', { exact: true }).waitFor()
+  expect(await changes.count()).toBe(0)
 })
 
 test('the list and the bars show sizes, the bucket and groups, also without a broker', async () => {
