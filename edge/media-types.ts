@@ -10,3 +10,5 @@ export const BATCH_TYPE = 'application/vnd.stratalog.batch'
 export const BYTES_TYPE = 'application/octet-stream'
 /** Server-sent events. */
 export const EVENTS_TYPE = 'text/event-stream'
+/** The media type of Confluent's schema registry API. */
+export const REGISTRY_TYPE = 'application/vnd.schemaregistry.v1+json'

@@ -8,7 +8,7 @@ import { replacing, type GatewayDeps } from '../deps.ts'
 import { badRequest } from '../problems.ts'
 import { parseUnsigned } from '../query.ts'
 import type { TopicCache } from '../topic-cache.ts'
-import { Relay, type RelayRule } from '../upstream/relay.ts'
+import type { RelayRule } from '../upstream/relay.ts'
 
 function choiceOf({ req }: Context, name: string, message: string): SchemaChoice | null {
   const text = req.query(name)
@@ -38,7 +38,7 @@ export function withCheckedIntake(deps: GatewayDeps, topics: TopicCache): Gatewa
 }
 
 /** Sends a request to a broker, with the parts that `rule` lists and those about schemas. */
-export function forwardForSchemas(
+export async function forwardForSchemas(
   { forwarder }: GatewayDeps,
   context: Context,
   rule: RelayRule,
@@ -49,5 +49,6 @@ export function forwardForSchemas(
   }
   const parameters = [...rule.parameters, 'schema', 'message', 'keySchema', 'keyMessage']
   const headers = [...rule.headers, 'producer-id', 'producer-epoch', 'producer-seq']
+  const { Relay } = await import('../upstream/relay.ts')
   return new Relay(forwarder, null).post(context, { ...rule, parameters, headers }, body)
 }

@@ -10,24 +10,14 @@ import { grantText, parseGrant } from '../auth/permissions.ts'
 import { readBody } from '../body.ts'
 import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
+import { REGISTRY_TYPE } from '../media-types.ts'
 import { ProblemError, forbidden, type Problem } from '../problems.ts'
 import type { BrokerRequest } from '../upstream/brokers.ts'
 import { assertionOf, toResponse } from '../upstream/relay.ts'
 import { invalidResponse, passedOn } from '../upstream/responses.ts'
 
-/** The media type of Confluent's API. */
-export const REGISTRY_TYPE = 'application/vnd.schemaregistry.v1+json'
 /** A gateway with keys of its own sends its user's grants to an open broker. They only restrict. */
 const GRANTS = 'stratalog-grants'
-const PATHS = /^\/(subjects|schemas|compatibility|config|mode|contexts|associations)\b/
-
-/** Adds Confluent's members to a problem of the registry's paths. */
-export function forRegistry({ req }: Context, problem: Problem): Problem {
-  if (!PATHS.test(req.path)) return problem
-  const { status, detail: message, extensions } = problem
-  const code = status === 404 ? status : status * 100 + 1
-  return { ...problem, extensions: { error_code: code, message, ...extensions } }
-}
 
 function clientOf(context: Context): RegistryClient {
   const caller = callerOf(context)

@@ -1,9 +1,11 @@
 // The routes of Confluent's schema registry API and their OpenAPI description. The registry itself
 // runs in the brokers.
+import type { Context } from 'hono'
 import { SCHEMA_TYPES } from '../../src/ports/gateway/schemas.ts'
 import type { GatewayDeps } from '../deps.ts'
+import { REGISTRY_TYPE } from '../media-types.ts'
+import type { Problem } from '../problems.ts'
 import type { Parameter, Route, Schema } from '../route.ts'
-import { REGISTRY_TYPE, handleRegistry } from './handler.ts'
 
 const SUBJECT = '/subjects/{subject}'
 const VERSION = `${SUBJECT}/versions/{version}`
@@ -79,6 +81,16 @@ const parameterOf = (name: string): Parameter => {
   return { name, in: 'query', description: PARAMETERS[name] ?? '' }
 }
 
+const PATHS = /^\/(subjects|schemas|compatibility|config|mode|contexts|associations)\b/
+
+/** Adds Confluent's members to a problem of the registry's paths. */
+export function forRegistry({ req }: Context, problem: Problem): Problem {
+  if (!PATHS.test(req.path)) return problem
+  const { status, detail: message, extensions } = problem
+  const code = status === 404 ? status : status * 100 + 1
+  return { ...problem, extensions: { error_code: code, message, ...extensions } }
+}
+
 /** Returns the routes of the schema registry. */
 export const schemaRoutes = (deps: GatewayDeps): Route[] =>
   OPERATIONS.map(([route, summary, parameters = '']) => {
@@ -94,6 +106,7 @@ export const schemaRoutes = (deps: GatewayDeps): Route[] =>
       responses: {
         200: { description: "As in Confluent's API", content: { [REGISTRY_TYPE]: {} } },
       },
-      handle: (context) => handleRegistry(deps, context, route),
+      handle: async (context) =>
+        (await import('./handler.ts')).handleRegistry(deps, context, route),
     }
   })

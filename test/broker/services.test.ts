@@ -94,6 +94,7 @@ describe('a broker', () => {
     [false, ''],
     [true, 'audit-log.ts,partition-tier.ts'],
   ])('with tiering and the audit log set to %s loads [%s]', (isOn, expected) => {
+    const unused = /\/(audit-log|partition-tier)\.ts|\/(jose|ajv|protobufjs|hyparquet|@duckdb)\//
     const script = `
       import { registerHooks } from 'node:module'
       const loaded = []
@@ -106,8 +107,8 @@ describe('a broker', () => {
         'remote.log.storage.system.enable': '${isOn}',
       }
       await (await startBroker({ memory: true, logLevel: 'error', settings })).close()
-      const names = loaded.map((url) => url.split('/').at(-1))
-      console.log(names.filter((name) => /^(audit-log|partition-tier).ts/.test(name)).join())
+      const found = loaded.filter((url) => ${String(unused)}.test(url))
+      console.log(found.map((url) => url.split('/').at(-1)).join())
     `
     const main = new URL('../../src/main.ts', import.meta.url).href
     const flags = ['--disable-warning=ExperimentalWarning', '--input-type=module', '-e', script]
