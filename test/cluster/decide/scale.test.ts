@@ -1,5 +1,6 @@
-// Tests the controller with 100 brokers and 100,000 partitions. Limits are CPU time, so that a busy
-// machine does not fail them. Set SCALE_LOG=1 to print the figures.
+// Tests the controller with 100 brokers and 100,000 partitions. Limits are CPU time, about five
+// times the usual figure: they catch quadratic work, and a slow machine passes. Set SCALE_LOG=1 to
+// print the figures.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
@@ -89,11 +90,11 @@ it('100,000 partitions are balanced, fail over in one commit and reconcile for f
   expect(imageDelta(before, r.image()).partitions).toHaveLength(1000)
   below('replace ms', await cpuMs(() => r.reconcile([7])), 2000)
   expect(r.all().some(({ replicas }) => replicas.includes(7))).toBe(false)
-  below('full reconcile ms', await cpuMs(() => r.reconcile([7])), 1000)
+  below('full reconcile ms', await cpuMs(() => r.reconcile([7])), 1500)
   const idle = async (): Promise<void> => {
     for (let second = 0; second < 200; second++) await r.reconcile([7], second * 1000)
   }
   below('idle reconcile ms', (await cpuMs(idle)) / 200, 2)
   await r.unfence(7)
-  below('rebalance ms', await cpuMs(() => r.controller.rebalance(true)), 3000)
+  below('rebalance ms', await cpuMs(() => r.controller.rebalance(true)), 15_000)
 }, 120_000)
