@@ -1,4 +1,5 @@
 // Measures "events per page on one day" on an Iceberg table of 30 days, with the broker stopped.
+// Before that, it measures how long a record takes to reach the table.
 //
 //   node test/bench/query.ts [avro|json] [RECORDS]
 import { execFileSync } from 'node:child_process'
@@ -86,6 +87,14 @@ try {
   }
   const bucket = await must(await services.tier?.(), 'The tier is wired').openStore(store)
   while ((await readTable(bucket, id))?.nextOffsets[0] !== total) await sleep(1000)
+  for (let count = 1; count <= 5; count++) {
+    const query = format === 'avro' ? '?schema=latest' : ''
+    const value = { page: '/', visitor: count, ms: 0 }
+    await send('POST', `/v1/topics/clicks/records${query}`, JSON.stringify({ value }))
+    const startMs = performance.now()
+    while ((await readTable(bucket, id))?.nextOffsets[0] !== total + count) await sleep(20)
+    console.log(`In the table after ${Math.round(performance.now() - startMs)} ms; interval 1000`)
+  }
   await broker.close()
   const { files = [] } = (await readTable(bucket, id)) ?? {}
   const bytesOf = (some: typeof files): number => some.reduce((sum, { bytes }) => sum + bytes, 0)
