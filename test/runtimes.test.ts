@@ -14,7 +14,7 @@ import { runCli } from './cli/harness.ts'
 
 const launcher = fileURLToPath(new URL('../bin/stratalog', import.meta.url))
 /** Allows for a cold runtime cache on a busy machine. */
-const START_MS = 30_000
+const START_MS = 60_000
 let folder: string
 
 beforeAll(async () => {
@@ -46,10 +46,11 @@ function start(runtime: string, dataDir: string): Promise<Running> {
       out += String(chunk)
       const line = /^ready kafka=(\S+) http=(\S+)$/m.exec(out)
       if (line?.[1] === undefined || line[2] === undefined) return
+      clearTimeout(late)
       resolve({ bootstrap: line[1], http: line[2], child, ended })
     })
     void ended.then(() => reject(new Error(`the broker ended: ${out}${err}`)))
-    setTimeout(() => {
+    const late = setTimeout(() => {
       child.kill('SIGKILL')
       reject(new Error(`no ready line in time: ${out}${err}`))
     }, START_MS).unref()
@@ -101,7 +102,7 @@ function binaryLines(): Uint8Array {
 describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
   test(
     'serves clients, survives kill -9 with all it acknowledged, and ends by SIGTERM',
-    { timeout: 120_000 },
+    { timeout: 240_000 },
     async () => {
       const dataDir = join(folder, runtime)
       const first = await start(runtime, dataDir)
