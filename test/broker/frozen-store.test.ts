@@ -48,7 +48,7 @@ describe('while the store is frozen', () => {
     expect(err).toBe(
       'waiting for the object store: it has orders-0 from offset 0 on, the broker has not\n',
     )
-  }, 30_000)
+  })
 
   test('records on disk do not wait for archived ones of the same fetch', async () => {
     for (let i = 0; i < 5; i++) await produce(cold.client, hot, batchOf([`${i}`]))

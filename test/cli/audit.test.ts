@@ -36,7 +36,7 @@ test('audit verifies the topic and the files, and finds tampering', async () => 
       const { out } = await runCli(['audit', 'show', '--refused', ...remote])
       expect(out).toContain('127.0.0.1 refused DeleteGroups Group:a\\u{1b}[2J\\u{202e}')
       expect(out).not.toContain('orders')
-    }, 30_000)
+    })
     expect((await verify(...remote)).out).toContain('is intact')
     const url = `http://127.0.0.1:${broker.http.port}/v1/topics/${AUDIT_TOPIC}`
     const read = await fetch(`${url}/partitions/0/records?from=0`)

@@ -56,7 +56,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all(brokers.map((broker) => broker.close()))
   await stage.close()
-}, 30_000)
+})
 
 describe('an operator', { timeout: 60_000 }, () => {
   it('moves one replica, then the leadership, and is warned of a shared host', async () => {

@@ -66,7 +66,7 @@ const values = async () =>
 afterAll(async () => {
   await Promise.all([...running.keys()].map(stop))
   fs.rmSync(root, { recursive: true })
-}, 30_000)
+})
 
 describe('an operator', { timeout: 60_000 }, () => {
   it('inspects a lone broker', async () => {

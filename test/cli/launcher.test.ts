@@ -72,7 +72,7 @@ test('npm start forwards SIGTERM, and the broker drains and exits', async () => 
   const gone = once(npm, 'exit')
   for await (const chunk of npm.stdout) if (String(chunk).includes('ready ')) npm.kill('SIGTERM')
   expect(await gone).toEqual([0, null])
-}, 30_000)
+})
 
 describe('bin/stratalog', () => {
   test('runs the sources of a clone on the Node installed with it', async () => {

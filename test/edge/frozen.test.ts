@@ -205,7 +205,7 @@ describe.concurrent('a gateway', () => {
     freeze(false)
     const found = async (): Promise<number> => (await app.request('/v1/groups/g/offsets')).status
     expect(await until(found, (status) => status === 200)).toBe(200)
-  }, 30_000)
+  })
 })
 
 describe('a gateway whose broker has a frozen store', () => {
@@ -219,5 +219,5 @@ describe('a gateway whose broker has a frozen store', () => {
     expect(await answer.text()).toMatch(/memory:.* has not answered/)
     expect(answer.status).toBe(503)
     expect(ports.clock.monotonicMs() - beganMs).toBeLessThan(IN_TIME)
-  }, 30_000)
+  })
 })

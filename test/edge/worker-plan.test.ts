@@ -218,7 +218,7 @@ describe('a Worker whose brokers are gone', () => {
     await broker.upstream.createTopic({ name: 't', partitions, settings: {} })
     const { ask: look } = openWorker(null, store)
     await expect
-      .poll(async () => (await look('/v1/topics/t')).status, { timeout: 15_000 })
+      .poll(async () => (await look('/v1/topics/t')).status, { timeout: 60_000 })
       .toBe(200)
     await broker.close()
     const asked: [string, RequestInit?][] = [

@@ -109,7 +109,7 @@ it('half frames that use up the memory are closed once an honest client waits fo
   honest.send(frame.subarray(20_000))
   const answer = await honest.next()
   expect(answer).not.toBeNull()
-}, 30_000)
+})
 
 it('requests without end from one connection are answered as fast as it reads', async () => {
   await start({ 'connection.requests.max': '10' })

@@ -88,7 +88,7 @@ it('many stuck consumers cost bounded memory, and neither producer nor reader st
   }
   // Stalled clients are closed after 10 s of contention, checked every second.
   expect(performance.now() - startedMs).toBeLessThan(13_000)
-}, 30_000)
+})
 
 it('a client that asks for metadata and never reads is held back alone', async () => {
   broker = await startBroker({

@@ -44,7 +44,7 @@ test('work() settles each record as its handler says, and keeps slow ones leased
   expect(await queue.receive({ waitMs: 1700 })).toEqual([])
   const missing = new Queue({ url: stage.proxy.url, topic: 'missing', group: 'g' })
   await expect(missing.work(handler)).rejects.toMatchObject({ status: 404 })
-}, 30_000)
+})
 
 test('work() tells a handler that its lease is lost', async () => {
   await using stage = await openStage()

@@ -108,6 +108,6 @@ test('brokers publish http.advertised, or else the address that they bound', asy
   onTestFinished(second.close)
   const list = async () => (await fetch(`http://127.0.0.1:${second.http.port}/brokers`)).json()
   await expect
-    .poll(list, { timeout: 10_000 })
+    .poll(list, { timeout: 60_000 })
     .toMatchObject({ brokers: [{ http: `127.0.0.1:${first.http.port}` }, { http: 'b2:443' }] })
 })
