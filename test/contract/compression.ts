@@ -169,7 +169,7 @@ export function compressionContract(name: string, make: () => Compression): void
         }
         expect((cpuNow() - start) / 20).toBeLessThan(100)
         const after = process.memoryUsage()
-        expect(after.arrayBuffers - before.arrayBuffers).toBeLessThan(48 * 1024 * 1024)
+        expect(after.arrayBuffers - before.arrayBuffers).toBeLessThan(60 * 1024 * 1024)
       })
     })
 

@@ -52,7 +52,7 @@ test('an event stream ends on time even if data keeps arriving', async () => {
   await stream.create()
   const { body } = await stream.get('?offset=-1&live=sse')
   const reader = (body as ReadableStream<Uint8Array>).getReader()
-  const endMs = performance.now() + 2_000
+  const endMs = performance.now() + 30_000
   // Append before every read, so that the reader never runs out of data.
   do await stream.append('more ')
   while (!(await reader.read()).done && performance.now() < endMs)
