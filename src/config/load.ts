@@ -30,7 +30,7 @@ import { authenticatesHttp } from './security/http.ts'
 const ENVIRONMENT_PREFIX = 'STRATALOG_'
 
 /** Prefixed variables that belong to the launcher and the CLI. */
-const NOT_SETTINGS = new Set(['RUNTIME', 'CONFIG', 'BOOTSTRAP', 'PROFILE'])
+const NOT_SETTINGS = new Set(['RUNTIME', 'CONFIG', 'BOOTSTRAP', 'PROFILE', 'URL'])
 
 const SECURITY_OVERRIDDEN =
   'A flag or variable such as --kafka replaces the secured listeners with plaintext: remove it'

@@ -81,6 +81,7 @@ describe('loadSettings()', () => {
   it('ignores unrelated environment variables', () => {
     const environment = {
       STRATALOG_RUNTIME: 'deno',
+      STRATALOG_URL: 'http://127.0.0.1:8080',
       STRATALOG_SERVICE_HOST: '10.0.0.1',
       STRATALOG_SERVICE_PORT_KAFKA: '9092',
       STRATALOG_PORT: 'tcp://10.0.0.1:9092',
