@@ -355,6 +355,29 @@ test('Schemas come from the registry, and its outage makes no dead letters', () 
     ])
   }))
 
+test('Plain JSON gets the columns of the newest version that it fits', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    await register(lake, avro(['page', 'string'], ['ms', 'long']))
+    await cluster.client.produce(lake.topic, ['{"page":"/a","ms":9007199254740993}'])
+    await lake.caughtUp()
+    await register(lake, avro(['page', 'string']))
+    await cluster.client.produce(lake.topic, [
+      ' {"page":"/b"}',
+      '{"page":"/c","ms":3}',
+      '{"page":4}',
+    ])
+    await lake.caughtUp()
+    expect((await lake.rows()).map(({ page, ms }) => [page, ms ?? null]).sort()).toEqual([
+      ['/a', 9007199254740993n],
+      ['/b', null],
+      ['/c', 3n],
+    ])
+    expect(await lake.rows('dead_letters')).toMatchObject([
+      { reason: 'The field page must be a string' },
+    ])
+  }))
+
 test('A damaged data file is reported and never merged, and the table goes on', () =>
   SimCluster.run(ALONE, async (cluster) => {
     const lake = await Lake.create(cluster)

@@ -3,9 +3,9 @@
 import { SCHEMAS_TOPIC, isRegistryTopic } from '../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { FIRST_COLUMNS, type Columns } from '../../iceberg/format/columns.ts'
-import { sumOf } from '../../iceberg/format/manifest.ts'
 import { REQUESTS_MAX } from '../../iceberg/reader.ts'
 import type { Converted } from '../../iceberg/rows/convert.ts'
+import { VERSIONS, lastVersions, lengthOf, type Version } from '../../iceberg/rows/versions.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import type { SchemaKey } from '../../schema/codec/framing.ts'
 import type { IcebergDeps } from './context.ts'
@@ -14,15 +14,14 @@ import type { Read } from './records.ts'
 /** The characters of the schemas that one table caches. Every job carries a copy. */
 const CACHE_LENGTH_MAX = 8_000_000
 
-const lengthOf = (source: SchemaSource | null): number =>
-  source === null ? 0 : sumOf([source, ...source.references], ({ text }) => text.length)
-
 /** Converts the records of one topic. */
 export class Converter {
   readonly #deps: IcebergDeps
   readonly #subject: string
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   #length = 0
+  /** Undefined until the topic has had JSON without a schema id. */
+  #versions: readonly Version[] | undefined
   /** The id of the registry's topic. A new one issues the same ids for other schemas. */
   #registryId: string | undefined
 
@@ -42,11 +41,13 @@ export class Converter {
     const slices = reads.map(({ partition, from }) => ({ partition, from }))
     const job = { kind: 'convert', slices, columns, schemas: this.#schemas, hasSubject } as const
     const views = reads.map(({ batches }) => batches)
+    const run = () => ports.icebergJobs.run({ ...job, versions: this.#versions }, views)
     try {
-      const first = await ports.icebergJobs.run(job, views)
+      if (this.#versions !== undefined) await this.#fetchVersions()
+      const first = await run()
       if (first.wanted.length === 0) return first
       await this.#fetch(first.wanted)
-      return await ports.icebergJobs.run(job, views)
+      return await run()
     } finally {
       // An unknown id may be imported later.
       for (const [key, source] of this.#schemas) if (source === null) this.#schemas.delete(key)
@@ -65,15 +66,21 @@ export class Converter {
     this.#length = 0
   }
 
+  async #fetchVersions(): Promise<void> {
+    const find = (version?: number) => this.#deps.schemas.bySubject(this.#subject, version)
+    this.#versions = this.#registry === 'own' ? await lastVersions(find) : []
+  }
+
   async #fetch(keys: readonly SchemaKey[]): Promise<void> {
     if (this.#length > CACHE_LENGTH_MAX) this.#forget()
     await forEachConcurrent(keys, REQUESTS_MAX, async (key) => {
+      if (key === VERSIONS) return this.#fetchVersions()
       if (this.#length > CACHE_LENGTH_MAX) return
       const { schemas } = this.#deps
       const find = () => (typeof key === 'number' ? schemas.byId(key) : schemas.byGuid(key))
       const source = this.#registry === 'foreign' ? null : await find()
       this.#schemas.set(key, source)
-      this.#length += lengthOf(source)
+      this.#length += source === null ? 0 : lengthOf(source)
     })
   }
 }

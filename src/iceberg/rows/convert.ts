@@ -1,6 +1,7 @@
 // Converts committed batches to Parquet files. Every record becomes exactly one row: in the topic's
 // table, or else in its dead-letter table, with the reason. The conversion stops early at a schema
 // that the job lacks, and when its output reaches a limit.
+import { must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { MiB, offset as offsetOf } from '../../base/units.ts'
@@ -20,6 +21,7 @@ import { DayFiles, isUtf8 } from './day-files.ts'
 import { evolve, type Binding } from './evolve.ts'
 import { shredderOf, type Shredder } from './shred.ts'
 import { membersOf, type Member } from './source.ts'
+import { VERSIONS } from './versions.ts'
 
 /** The output of one job before compression. Small batches can expand to far more. */
 const RAW_BYTES_MAX = 64 * MiB
@@ -48,6 +50,12 @@ const DEAD_LETTER: Shape = {
 
 const isSchemaHeader = ({ key }: RecordHeader): boolean => equalBytes(key, SCHEMA_HEADER)
 
+/** Whether a value starts like a JSON object or array. */
+function isJson(value: Uint8Array): boolean {
+  const first = value.find((byte) => byte !== 0x20 && (byte < 0x09 || byte > 0x0d))
+  return (first === 0x7b || first === 0x5b) && isUtf8(value)
+}
+
 /** Whether the column `value` holds values without a schema. */
 export const holdsText = ({ aliases }: Columns): boolean => HAS_TEXT in aliases
 
@@ -66,6 +74,8 @@ export interface ConvertJob {
   readonly schemas: ReadonlyMap<SchemaKey, SchemaSource | null>
   /** Whether the registry has a schema for the topic's values. */
   readonly hasSubject: boolean
+  /** The result of `lastVersions`, once a conversion has wanted it. */
+  readonly versions?: readonly SchemaSource[] | undefined
 }
 
 /** The result of a conversion. */
@@ -140,7 +150,7 @@ class Conversion {
   readonly wanted = new Set<SchemaKey>()
   readonly #job: ConvertJob
   readonly #tools: ConvertTools
-  readonly #codecs = new Map<SchemaKey, Codecs | PayloadError>()
+  readonly #codecs = new Map<SchemaSource, Codecs | PayloadError>()
   readonly #stepsEnd = stepsSpent() + STEPS_MAX
 
   constructor(job: ConvertJob, tools: ConvertTools) {
@@ -175,8 +185,12 @@ class Conversion {
   #convert(partition: number, record: BatchRecord): void {
     const { value, headers } = record
     const framing = headers.findLast(isSchemaHeader)?.value ?? null
-    const isFramed = framing !== null || (value?.[0] ?? 2) <= 1 || !this.#takesText
-    const key = value !== null && isFramed ? schemaKeyOf(value, framing) : null
+    const isFramed = framing !== null || (value?.[0] ?? 2) <= 1
+    const needsSchema = value !== null && (isFramed || !this.#takesText)
+    if (needsSchema && !isFramed && this.#job.versions?.length !== 0 && isJson(value)) {
+      return this.#convertJson(partition, record, new TextDecoder().decode(value))
+    }
+    const key = needsSchema ? schemaKeyOf(value, framing) : null
     if (key !== null && !this.#job.schemas.has(key)) this.wanted.add(key)
     if (this.wanted.size > 0) return
     if (value === null) return this.rows.add(partition, record, NOTHING, null)
@@ -184,8 +198,29 @@ class Conversion {
       if (!isUtf8(value)) throw new PayloadError('has no schema and is not UTF-8')
       return this.rows.add(partition, record, TEXT, value)
     }
-    const { codec, payloadView } = unframe(this.#codecsOf(key), value, framing)
+    const source = this.#job.schemas.get(key) ?? null
+    if (source === null) {
+      throw new PayloadError(`names the schema ${key}, which the registry does not have`)
+    }
+    const { codec, payloadView } = unframe(this.#codecsOf(source), value, framing)
     this.rows.add(partition, record, codec.shape, codec.decode(payloadView), key)
+  }
+
+  /** Takes the newest version that the text fits. Otherwise the latest gives the reason. */
+  #convertJson(partition: number, record: BatchRecord, text: string): void {
+    const { versions = [] } = this.#job
+    if (versions.length === 0) this.wanted.add(VERSIONS)
+    if (this.wanted.size > 0) return
+    let refusal: PayloadError | undefined
+    for (const source of versions) {
+      const fit = orRefusal(() => {
+        const codec = this.#codecsOf(source).codec()
+        return { shape: codec.shape, value: codec.decode(codec.fromJson(text)) }
+      })
+      if (fit instanceof PayloadError) refusal ??= fit
+      else return this.rows.add(partition, record, fit.shape, fit.value)
+    }
+    throw must(refusal, 'The subject has a version')
   }
 
   /** In a topic with schemas, a value without one is a mistake, unless the table began as text. */
@@ -194,15 +229,11 @@ class Conversion {
     return HAS_TEXT in aliases || (lastId === FIRST_COLUMNS.lastId && !this.#job.hasSubject)
   }
 
-  #codecsOf(key: SchemaKey): Codecs {
-    let codecs = this.#codecs.get(key)
+  #codecsOf(source: SchemaSource): Codecs {
+    let codecs = this.#codecs.get(source)
     if (codecs === undefined) {
-      const source = this.#job.schemas.get(key) ?? null
-      codecs =
-        source === null
-          ? new PayloadError(`names the schema ${key}, which the registry does not have`)
-          : orRefusal(() => this.#tools.compile(source))
-      this.#codecs.set(key, codecs)
+      codecs = orRefusal(() => this.#tools.compile(source))
+      this.#codecs.set(source, codecs)
     }
     if (codecs instanceof PayloadError) throw codecs
     return codecs
