@@ -7,7 +7,7 @@ import type { DirectRouter } from '../src/ports/web-socket.ts'
 import { keepPrivate } from './auth/guard.ts'
 import { checkOrigin, onlyOwnHosts, ownOrigins } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
-import { icebergRoutes } from './iceberg/routes.ts'
+import { forCatalog, icebergRoutes } from './iceberg/routes.ts'
 import { withCheckedIntake } from './produce/encoding.ts'
 import { ProduceHandler } from './produce/produce.ts'
 import { failureResponse, problemResponse } from './problems.ts'
@@ -62,14 +62,18 @@ const PROBES = [
 /** The app, and a shorter way to some of its routes for a broker's server. */
 export type Gateway = Hono & { readonly direct: DirectRouter }
 
+/** The registry and the catalog have clients that expect other members in an error. */
+const adapted: typeof forRegistry = (context, problem) =>
+  forCatalog(context, forRegistry(context, problem))
+
 /** Creates the app. Serve it directly or mount it in another Hono app. */
 export function createGateway(deps: GatewayDeps): Gateway {
   const app = new Hono()
-  app.onError((error, context) => failureResponse(context, error, deps, forRegistry))
+  app.onError((error, context) => failureResponse(context, error, deps, adapted))
   app.notFound((context) =>
     problemResponse(
       context,
-      forRegistry(context, {
+      adapted(context, {
         status: 404,
         type: 'not-found',
         title: 'Not found',

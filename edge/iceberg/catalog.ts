@@ -5,7 +5,7 @@ import { TABLES, readCommitted } from '../../src/iceberg/head.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
 import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
-import { may } from '../auth/guard.ts'
+import { checkAllowed, may } from '../auth/guard.ts'
 import { storeFor } from '../bucket/head-cache.ts'
 import { search } from '../bucket/stores.ts'
 import { JSON_TYPE } from '../media-types.ts'
@@ -14,6 +14,7 @@ type Handler = (context: Context, deps: GatewayDeps) => Response | Promise<Respo
 
 const NAMESPACES = '/v1/{prefix}/namespaces'
 const ENDPOINTS = ['', '/{namespace}', '/{namespace}/tables', '/{namespace}/tables/{table}']
+const OWN_NAMESPACES = `The namespaces are ${TABLES.join(' and ')}.`
 const UNCACHED = { 'cache-control': 'no-store' }
 
 /** Clients recognise a missing table or namespace by the name of Java's exception. */
@@ -26,8 +27,7 @@ const hasTable = ({ settings }: TopicInfo): boolean =>
 const namespaceOf = (context: Context): (typeof TABLES)[number] | undefined =>
   TABLES.find((name) => name === context.req.param('namespace'))
 
-const noNamespace = (context: Context): Response =>
-  missing(context, 'Namespace', `The namespaces are ${TABLES.join(' and ')}.`)
+const noNamespace = (context: Context): Response => missing(context, 'Namespace', OWN_NAMESPACES)
 
 /** Lists the endpoints, so that clients do not try to write. */
 export const config: Handler = (context) => {
@@ -58,9 +58,13 @@ export const tables: Handler = async (context, { upstream, clock }) => {
 /** Returns the current metadata of a table. */
 export const table: Handler = async (context, { upstream, archive, clock }) => {
   const name = namespaceOf(context)
+  // Spark first takes `topics.clicks.snapshots` for a table, and goes on only after this error.
+  if (name === undefined) return missing(context, 'Table', OWN_NAMESPACES)
+  const topicName = context.req.param('topic') ?? ''
+  checkAllowed(context, 'read', topicName)
   const call = callOf(context, clock)
-  const topic = await upstream.topic(context.req.param('topic') ?? '', call)
-  if (name === undefined || topic === null || !hasTable(topic)) {
+  const topic = await upstream.topic(topicName, call)
+  if (topic === null || !hasTable(topic)) {
     return missing(context, 'Table', 'There is no such topic with iceberg.enable=true.')
   }
   if (archive === undefined) return missing(context, 'Table', 'This gateway has no store.')

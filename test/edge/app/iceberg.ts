@@ -34,6 +34,21 @@ export const CATALOG: Cases = {
       error: { type: 'NoSuchTableException' },
     })
   },
+  // Spark first takes `topics.visits.snapshots` for a table, and needs this error to go on.
+  'the Iceberg catalog has no tables in other namespaces, whoever asks': async ({ locked }) => {
+    const response = await locked
+      .with(authHeaders('reader'))
+      .get(`${NAMESPACES}/topics%1Fvisits/tables/snapshots`)
+    expect(await jsonOf(response, 404)).toMatchObject({ error: { type: 'NoSuchTableException' } })
+  },
+  "the Iceberg catalog refuses in Iceberg's form": async ({ open, locked }) => {
+    const errorOf = (code: number, text: string): object => ({
+      error: { code, message: expect.stringContaining(text) as string },
+    })
+    expect(await jsonOf(await locked.with({}).get(TABLE), 401)).toMatchObject(errorOf(401, 'key'))
+    const drop = await open.send('DELETE', TABLE, {})
+    expect(await jsonOf(drop, 405)).toMatchObject(errorOf(405, 'read-only'))
+  },
   'the Iceberg catalog hides the tables of topics that a key may not read': async ({ locked }) => {
     const reader = locked.with(authHeaders('reader'))
     for (const namespace of ['topics', 'dead_letters']) {
