@@ -184,8 +184,8 @@ export class SchemaService {
       'compression.type': 'producer',
       'max.message.bytes': MiB + 12,
       'segment.bytes': 16 * MiB,
-      // Archived records are useless without their schemas.
-      ...(storeUrl !== null && { 'remote.storage.enable': true }),
+      // Archived records are useless without their schemas, so these must not come later.
+      ...(storeUrl !== null && { 'remote.storage.enable': true, 'tier.upload.max.lag.ms': 1_000 }),
     }).map(([name, value]) => ({ name, value: String(value) }))
     const replicas = Math.max(1, Math.min(offsetsReplicas, member.image().state.brokers.size))
     const topic = { name: SCHEMAS_TOPIC, partitions: 1, replicas, assignments: [], configs }
