@@ -168,6 +168,13 @@ describe('bin/stratalog', () => {
     })
   })
 
+  test('finds DuckDB in NODE_PATH on Deno, which ignores that variable', async () => {
+    await put('node_modules/@duckdb/node-api/package.json', '{"type":"commonjs"}')
+    await put('node_modules/@duckdb/node-api/index.js', 'throw new Error("this copy")')
+    const environment = { STRATALOG_RUNTIME: 'deno', NODE_PATH: join(folder, 'node_modules') }
+    expect(call(launcher, ['query', 'SELECT 1'], environment).err).toContain('(this copy)')
+  })
+
   test.each(['node', 'deno', 'bun'])('produces and consumes on %s', async (runtime) => {
     const cluster = await startCluster()
     cluster.topic('orders')

@@ -72,14 +72,8 @@ test('the command line encodes, the broker validates, and the command line decod
     fields: [{ name: 'sold', type: 'shop.Order' }],
   })
   await send(http, '/subjects/orders-value/versions', { schema, references })
-  await runCli([
-    'topic',
-    'alter',
-    '_schemas',
-    '--config',
-    'tier.upload.max.lag.ms=1000',
-    ...brokers().slice(0, 2),
-  ])
+  // The last test needs these schemas in the archive as early as the records.
+  expect(await (await http('/v1/topics/_schemas')).json()).toMatchObject({ settings: TIERED })
   const line = '{"sold":{"id":9007199254740993}}\n'
   expect(
     await cli(['produce', 'orders', '--schema', 'latest'], `${line}{"sold":{}}\n`),
@@ -123,6 +117,31 @@ test('the fields of JSON values are columns, and every record is a row', async (
     err: expect.stringContaining('nothing') as string,
   })
   expect(await cli(['query', 'SELEC 1'])).toMatchObject({ code: 2 })
+})
+
+test('a topic has the columns of its schema while empty, and plain JSON fills them', async () => {
+  await create('readings', { ...VALIDATED, ...TIERED, 'schema.plain.json': 'true' })
+  await register(http, 'readings-value', order({ name: 'value', type: 'double' }))
+  const sql = 'SELECT count(id), sum(value) FROM readings'
+  expect(await csv(sql)).toEqual(['0,'])
+  const produce = (line: string, ...flags: string[]) =>
+    cli(['produce', 'readings', '--partition', '0', ...flags], line)
+  await produce('{"id":1,"value":2}', '--schema', 'latest')
+  await produce('{"id":2,"value":1.5}')
+  expect(await csv(sql)).toEqual(['2,3.5'])
+  const archived = () => runCli(['query', sql, '--format', 'csv', '--store', store], { services })
+  await expect.poll(async () => (await archived()).out, PATIENT).toMatch(/\n2,3.5\n/)
+})
+
+test('a failed query names its fault in the terms of the user', async () => {
+  const errorOf = async (sql: string): Promise<string> => (await cli(['query', sql])).err
+  expect(await errorOf('FROM topics.orders')).toBe(
+    'stratalog: There is no topic or file topics.orders; put a name with a dot in double quotes\n',
+  )
+  expect(await errorOf('FROM ORDERS')).toBe('stratalog: There is no topic or file ORDERS\n')
+  expect(await errorOf('SELECT sale FROM orders')).toMatch(/"sale" not found.*"sold"[^^]*$/)
+  expect(await errorOf('SHOW TABLES')).toContain("'stratalog topic list'")
+  expect(await csv("SELECT count(*), '; --' FROM orders; -- all; of them\n")).toEqual(['1,; --'])
 })
 
 test('no JSON value breaks a query or becomes SQL', async () => {

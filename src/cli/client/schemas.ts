@@ -2,6 +2,7 @@
 // They do that work themselves, and send and fetch records by Kafka's protocol as always.
 import { StratalogError } from '../../../edge/client/error.ts'
 import { OperatingError } from '../../base/errors.ts'
+import type { Version } from '../../iceberg/rows/versions.ts'
 import type { NamedText, SchemaSource, SchemaType } from '../../ports/gateway/schemas.ts'
 import type { BatchRecord } from '../../record/reader.ts'
 import { PayloadError, type Codecs } from '../../schema/codec/codec.ts'
@@ -20,6 +21,7 @@ const SCHEMAS_MAX = 10_000
 
 interface SchemaJson {
   readonly id?: number
+  readonly version?: number
   readonly schema: string
   readonly schemaType?: SchemaType
   readonly references?: readonly { name: string; subject: string; version: number }[]
@@ -36,7 +38,7 @@ export class RegistryClient {
     this.#io = io
   }
 
-  #fetch(path: string): Promise<(SchemaSource & { readonly id: number | undefined }) | null> {
+  #fetch(path: string): Promise<(SchemaSource & Pick<SchemaJson, 'id' | 'version'>) | null> {
     return withTable('', this.#flags, this.#io, async ({ transport }) => {
       const get = (from: string): Promise<SchemaJson> =>
         transport.json(from, { signal: this.#io.stopped })
@@ -56,7 +58,7 @@ export class RegistryClient {
         throw error
       })
       if (json !== null) await visit(json)
-      return json && { id: json.id, type: json.schemaType ?? 'AVRO', text: json.schema, references }
+      return json && { ...json, type: json.schemaType ?? 'AVRO', text: json.schema, references }
     })
   }
 
@@ -64,6 +66,12 @@ export class RegistryClient {
   async source(key: SchemaKey): Promise<SchemaSource | null> {
     if (typeof key === 'number' && key <= 0) return null
     return this.#fetch(`/schemas/${typeof key === 'number' ? 'ids' : 'guids'}/${key}`)
+  }
+
+  /** Returns a version of a subject, by default the latest, or null. */
+  async version(subject: string, version?: number): Promise<Version | null> {
+    const found = await this.#fetch(`/subjects/${subject}/versions/${version ?? 'latest'}`)
+    return found && { ...found, version: found.version ?? 0 }
   }
 
   /** Returns the encoder for `--schema` or `--key-schema`, whose value is `choice`. */

@@ -2,7 +2,7 @@
 // query names becomes a view of its Iceberg table, if `--store` has one, and of all later records.
 import { Command } from 'commander'
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, UsageError } from '../../base/errors.ts'
+import { KafkaError, OperatingError, UsageError } from '../../base/errors.ts'
 import { validateTopicName } from '../../cluster/topic-name.ts'
 import type { Io } from '../io.ts'
 import { startProgress } from '../output.ts'
@@ -48,11 +48,26 @@ export function queryCommand(io: Io, services: Tools): Command {
           )
         }
         await printResult(io, engine, statement.sql, format).catch((error: unknown) => {
-          const [, name = ''] = /Table with name (\S+) does not exist/.exec(String(error)) ?? []
-          throw refusals.get(name) ?? error
+          throw explained(error, refusals)
         })
       })
     })
+}
+
+/** DuckDB speaks of tables, and quotes the statement that wraps the user's query. */
+function explained(error: unknown, refusals: ReadonlyMap<string, KafkaError>): unknown {
+  if (!(error instanceof Error)) return error
+  const [, name] = /Table with name "?(.+?)"? does not exist/.exec(error.message) ?? []
+  if (name === undefined) {
+    error.message = error.message.replace(/\s*\nLINE \d+: .*\n *\^\s*$/, '')
+    return error
+  }
+  const hint = error.message.includes('because schema')
+    ? '; put a name with a dot in double quotes'
+    : ''
+  return (
+    refusals.get(name) ?? new OperatingError('absent', `There is no topic or file ${name}${hint}`)
+  )
 }
 
 /** Connects to the bucket, the brokers or both. */
@@ -67,12 +82,14 @@ async function withOrigin(
   const withBrokers = async (store: Origin['store']): Promise<void> => {
     const { brokerLogs } = await import('../sql/broker-logs.ts')
     const tools = await services.recordTools()
-    const schemaOf: Origin['schemaOf'] = async (key) => {
-      const { RegistryClient } = await import('../client/schemas.ts')
-      return new RegistryClient(flags, io).source(key)
+    const connect = async (): Promise<Origin['registry']> =>
+      new (await import('../client/schemas.ts')).RegistryClient(flags, io)
+    const registry: Origin['registry'] = {
+      source: async (key) => (await connect()).source(key),
+      version: async (subject, version) => (await connect()).version(subject, version),
     }
     await withClient(target, io, (client) =>
-      work({ logs: brokerLogs(client, tools), store, tools, schemaOf }),
+      work({ logs: brokerLogs(client, tools), store, tools, registry }),
     )
   }
   if (flags.store === undefined) return withBrokers(null)
@@ -83,7 +100,7 @@ async function withOrigin(
     if (target.hasBootstrap === true) return withBrokers(store)
     const { archiveLogs, archivedSchemas } = await import('../sql/logs.ts')
     const logs = archiveLogs(tools, io.stopped)
-    await work({ logs, store, tools, schemaOf: archivedSchemas(logs, tools) })
+    await work({ logs, store, tools, registry: archivedSchemas(logs, tools) })
   })
 }
 
@@ -114,7 +131,8 @@ async function createViews(
     })
     if (topic === null) continue
     const sources = { ...origin, folder: engine.folder, onRead }
-    const files = await gatherFiles(sources, topic, times).finally(() => progress.clear())
+    const gathering = gatherFiles(sources, topic, times, fields?.length !== 0)
+    const files = await gathering.finally(() => progress.clear())
     await withProgress(io, engine, createView(engine, name, files, fields))
   }
 }

@@ -1,9 +1,9 @@
 // Runs DuckDB in this process. Its package is optional, because it is larger than all the rest of a
 // server. The engine has only its built-in extensions, and never downloads one.
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, join, resolve } from 'node:path'
 import type * as duckdb from '@duckdb/node-api'
 import { OperatingError, asError } from '../../base/errors.ts'
 
@@ -29,10 +29,12 @@ export const literal = (text: string): string => `'${text.replaceAll("'", "''")}
 /** Quotes a name for SQL. */
 export const identifier = (name: string): string => `"${name.replaceAll('"', '""')}"`
 
-/** Unlike `import`, `require` also looks in NODE_PATH, so a release archive can stay unchanged. */
+/** Also looks in NODE_PATH, so a release archive can stay unchanged. Deno ignores that variable. */
 function load(): typeof duckdb {
   try {
-    return createRequire(import.meta.url)(DUCKDB.name) as typeof duckdb
+    const folders = process.env['NODE_PATH']?.split(delimiter).filter(Boolean) ?? []
+    const path = folders.map((folder) => resolve(folder, DUCKDB.name)).find(existsSync)
+    return createRequire(import.meta.url)(path ?? DUCKDB.name) as typeof duckdb
   } catch (cause) {
     const [reason] = asError(cause).message.split('\n')
     const isAbsent = reason?.includes(`'${DUCKDB.name}'`) === true

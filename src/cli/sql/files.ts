@@ -12,13 +12,16 @@ import { damaged } from '../../iceberg/head.ts'
 import { REQUESTS_MAX, readTables, type TableContents } from '../../iceberg/reader.ts'
 import { convert, type Slice } from '../../iceberg/rows/convert.ts'
 import { DAY_MS } from '../../iceberg/rows/day-files.ts'
+import { evolve } from '../../iceberg/rows/evolve.ts'
+import { membersOf } from '../../iceberg/rows/source.ts'
+import { VERSIONS, lastVersions, type Version } from '../../iceberg/rows/versions.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { buildBatch, type NewRecord } from '../../record/builder.ts'
 import type { RecordTools } from '../../record/section.ts'
 import type { Codecs } from '../../schema/codec/codec.ts'
 import type { SchemaKey } from '../../schema/codec/framing.ts'
-import type { Logs, Piece, Topic } from './logs.ts'
+import type { Logs, Piece, Registry, Topic } from './logs.ts'
 import type { Times } from './statement.ts'
 
 /** The records of one conversion. */
@@ -35,7 +38,7 @@ export interface Sources {
   readonly store: ObjectStore | null
   readonly tools: RecordTools
   readonly folder: string
-  readonly schemaOf: (key: SchemaKey) => Promise<SchemaSource | null>
+  readonly registry: Registry
   /** Reports what has been read since the last call. */
   readonly onRead: (records: number, bytes: number) => void
 }
@@ -67,6 +70,7 @@ class Gatherer implements TopicFiles {
   readonly #name: string
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   readonly #codecs = new Map<SchemaSource, Codecs>()
+  #versions: readonly Version[] | undefined
   #slices: (Slice & { readonly batch: Uint8Array })[] = []
   #bytes = 0
   #count = 0
@@ -122,6 +126,20 @@ class Gatherer implements TopicFiles {
     if (this.#bytes >= JOB_BYTES) await this.flush()
   }
 
+  async #fetch(key: SchemaKey): Promise<void> {
+    const { registry } = this.#sources
+    if (key !== VERSIONS) this.#schemas.set(key, await registry.source(key))
+    else this.#versions = await lastVersions((at) => registry.version(`${this.#name}-value`, at))
+  }
+
+  /** Adds the columns of the topic's latest schema, if it has one. */
+  async addLatestColumns(): Promise<void> {
+    const source = await this.#sources.registry.version(`${this.#name}-value`)
+    if (source === null) return
+    const { compileCodecs } = await import('../../schema/codec/compile.ts')
+    this.columns = evolve(this.columns, membersOf(compileCodecs(source).codec().shape), 0).columns
+  }
+
   async flush(): Promise<void> {
     if (this.#slices.length === 0) return
     const { compileCodecs } = await import('../../schema/codec/compile.ts')
@@ -138,6 +156,7 @@ class Gatherer implements TopicFiles {
         columns: this.columns,
         schemas: this.#schemas,
         hasSubject: false,
+        versions: this.#versions,
       } as const
       const views = slices.map(({ batch }) => batch)
       const { columns, stop, wanted, ...made } = convert(job, views, {
@@ -148,7 +167,7 @@ class Gatherer implements TopicFiles {
       for (const kind of ['files', 'deadLetters'] as const) {
         for (const file of made[kind]) this[kind].push(await this.#save(file, file.content))
       }
-      for (const key of wanted) this.#schemas.set(key, await this.#sources.schemaOf(key))
+      for (const key of wanted) await this.#fetch(key)
       const rest = stop === null ? [] : slices.slice(stop.slice)
       this.#slices = rest.map((slice, at) =>
         at === 0 && stop ? { ...slice, from: stop.offset } : slice,
@@ -163,6 +182,7 @@ export async function gatherFiles(
   sources: Sources,
   topic: Topic,
   times: Times | null,
+  usesFields: boolean,
 ): Promise<TopicFiles> {
   const { logs, store } = sources
   const gatherer = new Gatherer(sources, topic.name)
@@ -202,5 +222,8 @@ export async function gatherFiles(
   // Columns are found in rows. The query's own condition removes these again.
   if (times !== null && gatherer.files.length === 0)
     await read(null, SAMPLE_RECORDS, (ms) => !isSelected(ms))
+  // Without rows the topic may have no schema, so the query must also work without a registry.
+  if (usesFields && gatherer.files.length === 0)
+    await gatherer.addLatestColumns().catch(() => undefined)
   return gatherer
 }

@@ -3,6 +3,7 @@
 import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
 import { MiB } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
+import type { Version } from '../../iceberg/rows/versions.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import { batchLength, isControl } from '../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../record/reader.ts'
@@ -37,6 +38,13 @@ export interface Logs {
   /** Returns the offsets from the first record at or after `fromMs`, if given, to the end. */
   range(topic: Topic, partition: number, fromMs: number | null): Promise<Range>
   read(topic: Topic, ranges: readonly Range[]): AsyncIterable<Piece>
+}
+
+/** A source of schemas. It returns null for an unknown one. */
+export interface Registry {
+  source(key: SchemaKey): Promise<SchemaSource | null>
+  /** The default is the latest. */
+  version(subject: string, version?: number): Promise<Version | null>
 }
 
 const READ_BYTES = 4 * MiB
@@ -85,10 +93,7 @@ export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
 }
 
 /** Looks up schemas in the archived topic of the registry, which it reads at the first call. */
-export function archivedSchemas(
-  logs: Logs,
-  { crypto }: OpenTools,
-): (key: SchemaKey) => Promise<SchemaSource | null> {
+export function archivedSchemas(logs: Logs, { crypto }: OpenTools): Registry {
   const replay = async (): Promise<State> => {
     const state = new (await import('../../schema/registry/state.ts')).State(crypto)
     const topic = await logs.topic(SCHEMAS_TOPIC)
@@ -99,9 +104,16 @@ export function archivedSchemas(
     return state
   }
   let loading: Promise<State> | undefined
-  return async (key) => {
-    const state = await (loading ??= replay())
-    const stored = typeof key === 'number' ? state.ids.get(key) : state.named(key)
-    return stored === undefined ? null : state.sourceOf(stored.content)
+  return {
+    async source(key) {
+      const state = await (loading ??= replay())
+      const stored = typeof key === 'number' ? state.ids.get(key) : state.named(key)
+      return stored === undefined ? null : state.sourceOf(stored.content)
+    },
+    async version(subject, version) {
+      const state = await (loading ??= replay())
+      const found = state.versions(subject).findLast((at) => at.version === (version ?? at.version))
+      return found ? { ...state.sourceOf(found.stored.content), version: found.version } : null
+    },
   }
 }

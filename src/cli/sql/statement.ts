@@ -59,7 +59,10 @@ const TIME = 'kafka_timestamp'
 const END_MS = 2 ** 42
 const SPANS = 128
 const ROUNDS = 6
+const LISTINGS = /^("tables"|__show_tables_expanded)$/i
 const CLOCKS = /^(current_(date|timestamp)|localtimestamp)$/i
+/** A semicolon that only line comments follow. It may still be inside a string. */
+const END = /;(?=\s*(--[^\n]*(\n\s*|$))*$)/g
 
 function* nodesOf(tree: unknown): Generator<Node> {
   if (typeof tree !== 'object' || tree === null) return
@@ -131,6 +134,14 @@ async function parse(engine: Engine, sql: string): Promise<Parsed> {
   return JSON.parse(json as string, exactNumbers) as Parsed
 }
 
+async function withoutEnd(engine: Engine, text: string): Promise<string> {
+  for (const { index } of text.matchAll(END)) {
+    const sql = text.substring(0, index)
+    if ((await parse(engine, sql)).error_type === undefined) return sql
+  }
+  return text
+}
+
 /** Returns times outside which no record fulfils the conditions. */
 async function timesOf(engine: Engine, conditions: readonly Node[]): Promise<Times> {
   const { statements: [probe] = [] } = await parse(engine, 'SELECT min(ms), max(ms) FROM spans')
@@ -156,11 +167,16 @@ async function timesOf(engine: Engine, conditions: readonly Node[]): Promise<Tim
 
 /** Analyses one SELECT statement. Throws UsageError for anything else. */
 export async function analyse(engine: Engine, text: string): Promise<Statement> {
-  const sql = text.replace(/;\s*$/, '')
+  const sql = await withoutEnd(engine, text)
   const { error_type: failure, error_message: message, statements = [] } = await parse(engine, sql)
   if (failure === 'parser') throw new UsageError(`The query has a ${message}`)
   if (statements.length !== 1) throw new UsageError('The query must be one SELECT statement')
   const nodes = [...nodesOf(statements)]
+  if (
+    nodes.some(({ type, table_name: name }) => type === 'SHOW_REF' && LISTINGS.test(name ?? ''))
+  ) {
+    throw new UsageError("A query knows only the topics that it names: run 'stratalog topic list'")
+  }
   // These functions can name a table in a string, and read it without any condition.
   const isOpaque = nodes.some(({ function_name: name = '' }) => /^query(_table)?$/i.test(name))
   const uses = nodes.filter(({ type }) => type === 'BASE_TABLE')
