@@ -2,7 +2,7 @@
 // version that was the latest then, which a table may see much later.
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 
-/** Among the schemas that a conversion wants, this stands for the versions of the topic's subject. */
+/** Among the schemas that a conversion wants, this stands for the versions of the subject. */
 export const VERSIONS = 'versions'
 
 /** Each version can cost a value one attempt, and every job carries a copy. */
