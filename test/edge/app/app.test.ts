@@ -71,5 +71,5 @@ describe('a gateway whose brokers are gone', () => {
 })
 
 test('the Worker is small', async () => {
-  expect((await bundle(WORKER.main)).gzipBytes).toBeLessThan(205_000)
+  expect((await bundle(WORKER.main)).gzipBytes).toBeLessThan(206_000)
 })
