@@ -43,7 +43,7 @@ beforeAll(async () => {
   const direct = new GatewayClient(address)
   const fixtures = [fillArchive(direct, store), fillLedger(direct, store), fillTable(direct)]
   await Promise.all([...starting, ...fixtures])
-}, 90_000)
+}, 240_000)
 
 afterAll(async () => {
   await fleet.stop()

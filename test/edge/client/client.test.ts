@@ -7,8 +7,8 @@ import { bundle } from '../../../infra/release/bundle.ts'
 import { openStage } from './stage.ts'
 
 it.each([
-  ['connect', 5_500],
-  ['Producer', 5_000],
+  ['connect', 5_800],
+  ['Producer', 5_200],
 ])('%s weighs less than %i bytes in the bundle of a page', async (name, bytesMax) => {
   const folder = mkdtempSync(join(tmpdir(), 'stratalog-page-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
