@@ -8,7 +8,7 @@ import { adminRoutes } from './admin/routes.ts'
 import { keepPrivate } from './auth/guard.ts'
 import { checkOrigin, onlyOwnHosts, ownOrigins } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
-import { icebergRoutes } from './iceberg/routes.ts'
+import { forCatalog, icebergRoutes } from './iceberg/routes.ts'
 import { inventoryRoutes } from './inventory/routes.ts'
 import { withCheckedIntake } from './produce/encoding.ts'
 import { ProduceHandler } from './produce/produce.ts'
@@ -31,8 +31,7 @@ import { tableRoutes } from './routes/tables.ts'
 import { tailRoutes } from './routes/tail.ts'
 import { topicRoutes } from './routes/topics.ts'
 import { transactionRoutes } from './routes/transactions.ts'
-import { forRegistry } from './schemas/handler.ts'
-import { schemaRoutes } from './schemas/routes.ts'
+import { forRegistry, schemaRoutes } from './schemas/routes.ts'
 import { searchRoutes } from './search/routes.ts'
 import { STREAM_OPERATIONS } from './streams/description.ts'
 import { streamRoutes } from './streams/routes.ts'
@@ -67,14 +66,18 @@ const PROBES = [
 /** The app, and a shorter way to some of its routes for a broker's server. */
 export type Gateway = Hono & { readonly direct: DirectRouter }
 
+/** The registry and the catalog have clients that expect other members in an error. */
+const adapted: typeof forRegistry = (context, problem) =>
+  forCatalog(context, forRegistry(context, problem))
+
 /** Creates the app. Serve it directly or mount it in another Hono app. */
 export function createGateway(deps: GatewayDeps): Gateway {
   const app = new Hono()
-  app.onError((error, context) => failureResponse(context, error, deps, forRegistry))
+  app.onError((error, context) => failureResponse(context, error, deps, adapted))
   app.notFound((context) =>
     problemResponse(
       context,
-      forRegistry(context, {
+      adapted(context, {
         status: 404,
         type: 'not-found',
         title: 'Not found',

@@ -9,22 +9,11 @@ import { hasRight, phraseOf } from '../auth/needs.ts'
 import { readBody } from '../body.ts'
 import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
+import { REGISTRY_TYPE } from '../media-types.ts'
 import { ProblemError, forbidden, type Problem } from '../problems.ts'
 import type { BrokerRequest } from '../upstream/brokers.ts'
 import { forwardedGrants, identityHeaders, toResponse } from '../upstream/relay.ts'
 import { invalidResponse, passedOn } from '../upstream/responses.ts'
-
-/** The media type of Confluent's API. */
-export const REGISTRY_TYPE = 'application/vnd.schemaregistry.v1+json'
-const PATHS = /^\/(subjects|schemas|compatibility|config|mode|contexts|associations)\b/
-
-/** Adds Confluent's members to a problem of the registry's paths. */
-export function forRegistry({ req }: Context, problem: Problem): Problem {
-  if (!PATHS.test(req.path)) return problem
-  const { status, detail: message, extensions } = problem
-  const code = status === 404 ? status : status * 100 + 1
-  return { ...problem, extensions: { error_code: code, message, ...extensions } }
-}
 
 function clientOf(context: Context): RegistryClient {
   const caller = callerOf(context)

@@ -72,7 +72,7 @@ test('npm start forwards SIGTERM, and the broker drains and exits', async () => 
   const gone = once(npm, 'exit')
   for await (const chunk of npm.stdout) if (String(chunk).includes('ready ')) npm.kill('SIGTERM')
   expect(await gone).toEqual([0, null])
-}, 30_000)
+})
 
 describe('bin/stratalog', () => {
   test('runs the sources of a clone on the Node installed with it', async () => {
@@ -166,6 +166,13 @@ describe('bin/stratalog', () => {
       out: '',
       err: "stratalog: unknown command 'lsit'; did you mean list?\n",
     })
+  })
+
+  test('finds DuckDB in NODE_PATH on Deno, which ignores that variable', async () => {
+    await put('node_modules/@duckdb/node-api/package.json', '{"type":"commonjs"}')
+    await put('node_modules/@duckdb/node-api/index.js', 'throw new Error("this copy")')
+    const environment = { STRATALOG_RUNTIME: 'deno', NODE_PATH: join(folder, 'node_modules') }
+    expect(call(launcher, ['query', 'SELECT 1'], environment).err).toContain('(this copy)')
   })
 
   test.each(['node', 'deno', 'bun'])('produces and consumes on %s', async (runtime) => {
