@@ -26,7 +26,7 @@ import { mountPages } from './routes/pages.ts'
 import { queueRoutes } from './routes/queues.ts'
 import { readRoutes } from './routes/read.ts'
 import { receiptRoutes } from './routes/receipts.ts'
-import { SESSION_ROUTE } from './routes/session.ts'
+import { sessionRoute } from './routes/session.ts'
 import { tableRoutes } from './routes/tables.ts'
 import { tailRoutes } from './routes/tail.ts'
 import { topicRoutes } from './routes/topics.ts'
@@ -121,7 +121,7 @@ export function createGateway(deps: GatewayDeps): Gateway {
     ...schemaRoutes(deps),
     ...icebergRoutes(deps),
     ...inventoryRoutes(deps),
-    SESSION_ROUTE,
+    sessionRoute(deps),
     ...accessRoutes(deps),
     ...receiptRoutes(deps),
     ...adminRoutes(deps),

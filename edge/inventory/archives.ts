@@ -4,12 +4,13 @@ import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
 import { forEachConcurrent } from '../../src/flow/for-each.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
+import { CLUSTER_NAME } from '../../src/security/acl/acl.ts'
 import { auditHead } from '../../src/tier/audit/audit-head.ts'
 import { AUDIT_START, auditStep, type AuditPosition } from '../../src/tier/audit/audit-step.ts'
 import { icebergPrefix, topicPrefix } from '../../src/tier/keys.ts'
 import { BLOCK_BYTES } from '../../src/tier/manifest/block-table.ts'
 import { summaryOf } from '../../src/tier/manifest/summary.ts'
-import { callerOf, may } from '../auth/guard.ts'
+import { callerOf, checkAllowed, may } from '../auth/guard.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { badRequest } from '../problems.ts'
 import { enumParameter, partitionOf } from '../query.ts'
@@ -44,8 +45,12 @@ async function hasArchive({ store }: OpenStore, { id }: TopicInfo): Promise<bool
 export async function archives(context: Context, deps: GatewayDeps): Promise<ArchivePage> {
   const ports = openStore(context, deps)
   const [first = '', index = '0'] = cursorOf(context, /^([\w.-]+):(\d{1,10})$/)
-  const topics = (await topicsOf(context, deps, context.req.param('topic')))
-    .filter(({ name }) => name >= first && may(context, 'list', name))
+  // As in Kafka, Describe on a topic does not reveal its size.
+  const need = may(context, 'monitor', CLUSTER_NAME) ? 'list' : 'read'
+  const only = context.req.param('topic')
+  if (only !== undefined) checkAllowed(context, need, only)
+  const topics = (await topicsOf(context, deps, only))
+    .filter(({ name }) => name >= first && may(context, need, name))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
   const untilMs = deps.clock.monotonicMs() + PAGE_MS_MAX
   const partitions: ArchivedPartition[] = []

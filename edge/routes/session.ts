@@ -5,6 +5,7 @@ import type { ResourceRights, Session } from '../../src/ports/gateway/session.ts
 import { FLAG, INTEGER, TEXT, about, choice, list, nullable, object } from '../admin/description.ts'
 import { callerOf } from '../auth/guard.ts'
 import { isUnrestricted, rightsOn } from '../auth/rights.ts'
+import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import { badRequest } from '../problems.ts'
 import type { Route } from '../route.ts'
@@ -16,6 +17,7 @@ const SESSION = object<Session>({
   mechanism: TEXT,
   expiresAtMs: nullable(INTEGER),
   hasAcls: FLAG,
+  hasBrokers: about('False for a gateway over a bucket alone', FLAG),
   isUnrestricted: about('Whether you have every right', FLAG),
   resources: list(
     object<ResourceRights>({
@@ -26,8 +28,8 @@ const SESSION = object<Session>({
   ),
 })
 
-/** The session route. */
-export const SESSION_ROUTE: Route = {
+/** Returns the session route. */
+export const sessionRoute = ({ admin, forwarder }: GatewayDeps): Route => ({
   method: 'GET',
   path: '/v1/session',
   needs: 'login',
@@ -49,9 +51,10 @@ export const SESSION_ROUTE: Route = {
       mechanism: caller?.identity.mechanism ?? 'none',
       expiresAtMs: Number.isFinite(expiresAtMs) ? expiresAtMs : null,
       hasAcls: (caller?.authorizer ?? null) !== null,
+      hasBrokers: (admin ?? forwarder) !== undefined,
       isUnrestricted: isUnrestricted(caller),
       resources: resources.map((one) => ({ ...one, rights: rightsOn(caller, one.kind, one.name) })),
     }
     return context.json(session, 200, { 'cache-control': 'no-store' })
   },
-}
+})

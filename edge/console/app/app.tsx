@@ -13,10 +13,12 @@ import { Account, SessionGate } from '../security/session.tsx'
 import { TablesArea } from '../tables/tables.tsx'
 import { TopicsArea } from '../topics/topics.tsx'
 import { Button, Failure, Icon, Logo, NotFound, Toasts, type IconName } from '../ui/index.ts'
+import { Empty, LinkButton, Page } from '../ui/index.ts'
 import { asApiError, isAway, request } from './api.ts'
 import { useLoad } from './hooks.ts'
 import { useMay, type May } from './rights.ts'
 import { href, usePlace, type AreaProps } from './router.ts'
+import { useSession } from './session.ts'
 import { useStore } from './store.ts'
 
 interface Area {
@@ -40,6 +42,14 @@ const AREAS: readonly Area[] = [
   { name: 'security', label: 'Security', icon: 'shield', View: SecurityArea, isOffered: offersSecurity },
 ]
 
+/** The areas that a gateway over a bucket alone can serve. */
+const WITHOUT_BROKERS = ['', 'topics', 'bucket']
+
+function useServedAreas(): readonly Area[] {
+  const isAlone = useSession()?.hasBrokers === false
+  return AREAS.filter(({ name }) => !isAlone || WITHOUT_BROKERS.includes(name))
+}
+
 /** The whole console. */
 export function App(): JSX.Element {
   return (
@@ -56,6 +66,7 @@ function Frame(): JSX.Element {
   const place = usePlace()
   const [name = '', ...path] = place.path
   const area = AREAS.find((one) => one.name === name)
+  const isServed = useServedAreas().some((one) => one === area)
   const main = useRef<HTMLElement>(null)
   const view = href(place.path)
   useEffect(() => {
@@ -68,7 +79,11 @@ function Frame(): JSX.Element {
       <Navigation current={area} view={view} onSkip={() => main.current?.focus()} />
       <main ref={main} tabIndex={-1}>
         <AwayBanner />
-        <Guarded key={name} view={view} View={area?.View ?? NotFound} path={path} />
+        {area !== undefined && !isServed ? (
+          <NeedsBroker area={area} />
+        ) : (
+          <Guarded key={name} view={view} View={area?.View ?? NotFound} path={path} />
+        )}
       </main>
     </div>
   )
@@ -80,6 +95,7 @@ function Navigation(props: {
   onSkip: () => void
 }): JSX.Element {
   const may = useMay()
+  const areas = useServedAreas().filter(({ isOffered }) => isOffered?.(may) ?? true)
   const [isOpen, setOpen] = useState(false)
   useEffect(() => setOpen(false), [props.view])
   return (
@@ -100,7 +116,7 @@ function Navigation(props: {
         />
       </div>
       <nav aria-label="Console">
-        {AREAS.filter(({ isOffered }) => isOffered?.(may) ?? true).map((area) => (
+        {areas.map((area) => (
           <a href={href([area.name])} aria-current={area === props.current ? 'page' : undefined}>
             <Icon name={area.icon} />
             {area.label}
@@ -115,6 +131,18 @@ function Navigation(props: {
         </p>
       </div>
     </header>
+  )
+}
+
+function NeedsBroker({ area }: { area: Area }): JSX.Element {
+  const actions = <LinkButton href={href(['bucket'])}>Open the bucket</LinkButton>
+  return (
+    <Page title={area.label}>
+      <Empty icon={area.icon} title="This needs a broker" actions={actions}>
+        This gateway has only a bucket. Open the console of a broker, or give the gateway their
+        addresses with <code>--brokers</code>, or <code>BROKERS</code> in a Worker.
+      </Empty>
+    </Page>
   )
 }
 

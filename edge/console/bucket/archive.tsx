@@ -6,8 +6,9 @@ import type { StoreInfo } from '../../inventory/types.ts'
 import type { Resource } from '../app/hooks.ts'
 import { useMay } from '../app/rights.ts'
 import { href, useParam } from '../app/router.ts'
+import { useSession } from '../app/session.ts'
 import { Ago, Code, Empty, LinkButton, Loaded, Notice, Page, SearchField } from '../ui/index.ts'
-import { Stat, Stats, Table, Toolbar, type Column } from '../ui/index.ts'
+import { PAGE_SIZE, Stat, Stats, Table, Toolbar, type Column } from '../ui/index.ts'
 import { formatBytes, formatDollars, formatNumber, formatTime, plural } from '../ui/index.ts'
 import { sumOf, topicsOf, type PartitionRow, type TopicRow } from './inventory.ts'
 import { MirrorState, Scanned, type ViewProps } from './parts.tsx'
@@ -15,7 +16,9 @@ import { useScan, type Scan } from './scan.ts'
 import { shellLine } from './snippets.ts'
 
 /** The archived topics. */
-export function ArchiveView({ scan }: ViewProps): JSX.Element {
+export function ArchiveView(props: ViewProps & { readonly pageSize?: number }): JSX.Element {
+  const { scan, pageSize = PAGE_SIZE } = props
+  const mayAll = useSession()?.isUnrestricted
   const [filter, setFilter] = useParam('q')
   const topics = useMemo(() => topicsOf(scan.partitions), [scan])
   const rows = useMemo(
@@ -34,7 +37,7 @@ export function ArchiveView({ scan }: ViewProps): JSX.Element {
     <Scanned scan={scan}>
       <Unreadable scan={scan} />
       {topics.length === 0 ? (
-        <NotArchived title="Nothing is archived yet" topic="TOPIC" />
+        <NotArchived title={mayAll ? 'Nothing is archived yet' : 'Nothing that you may read is archived'} topic="TOPIC" />
       ) : (
         <>
           <Totals scan={scan} count={plural(topics.length, 'topic')} />
@@ -46,6 +49,7 @@ export function ArchiveView({ scan }: ViewProps): JSX.Element {
             columns={columns}
             rows={rows}
             sort="-size"
+            pageSize={pageSize}
             rowKey={({ topic }) => topic}
             rowHref={({ topic }) => href(['bucket', 'topics', topic])}
             empty={<Empty icon="search" title="No archived topic matches the filter" />}
@@ -151,7 +155,7 @@ function sharedColumns<T extends TopicRow | PartitionRow>(
       cell: (row) => <Ago ms={row.toMs} />,
     },
     ...(partitions.some((row) => row.isMirror || row.lags.length > 0) ? [mirrors] : []),
-    { ...figure('cost', 'A month', (row: T) => row.dollars, formatDollars), optional: true },
+    { ...figure('cost', 'Per month', (row: T) => row.dollars, formatDollars), optional: true },
   ]
 }
 
@@ -179,7 +183,7 @@ function Totals({ scan, count }: { readonly scan: Scan; readonly count: string }
       <Stat label="Oldest record" value={<Ago ms={fromMs} />} hint={formatTime(fromMs)} />
       <Stat label="Newest record" value={<Ago ms={toMs} />} hint={formatTime(toMs)} />
       <Stat
-        label="Storage a month"
+        label="Storage per month"
         value={dollars}
         hint={<a href={href(['bucket', 'cost'])}>At list prices</a>}
       />

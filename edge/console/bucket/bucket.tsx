@@ -2,9 +2,9 @@
 import type { JSX } from 'preact'
 import { useRef } from 'preact/hooks'
 import type { StoreInfo } from '../../inventory/types.ts'
-import { useApi } from '../app/hooks.ts'
+import { useApi, type Resource } from '../app/hooks.ts'
 import { href, type AreaProps } from '../app/router.ts'
-import { Badge, Loaded, NotFound, Page, Tabs } from '../ui/index.ts'
+import { Badge, LinkButton, Loaded, NotFound, Page, Section, Tabs } from '../ui/index.ts'
 import { ArchiveView, TopicArchive } from './archive.tsx'
 import { CostView } from './cost.tsx'
 import { ExportView } from './export.tsx'
@@ -29,9 +29,25 @@ const VIEWS = [
 
 const TABS = VIEWS.map(([id, label]) => ({ id, label, href: href(['bucket', id].filter(Boolean)) }))
 
+const useStores = (): Resource<StoreInfo[]> =>
+  useApi('/v1/bucket/stores', { everyMs: STORES_EVERY_MS })
+
+/** The archive, for an overview without brokers. It is empty if the gateway has no store. */
+export function ArchiveSection(): JSX.Element | null {
+  const { data: stores } = useStores()
+  const scan = useScan(stores ?? [], '')
+  if (stores === undefined) return null
+  const actions = <LinkButton href={href(['bucket'])}>Open the bucket</LinkButton>
+  return (
+    <Section title="In the bucket" description="The archive needs no broker." actions={actions}>
+      <ArchiveView stores={stores} scan={scan} pageSize={10} />
+    </Section>
+  )
+}
+
 /** The views below `#/bucket`. */
 export function BucketArea({ path: [tab = '', topic] }: AreaProps): JSX.Element {
-  const resource = useApi<StoreInfo[]>('/v1/bucket/stores', { everyMs: STORES_EVERY_MS })
+  const resource = useStores()
   const stores = resource.data ?? []
   const [, , View, needsList = false] = VIEWS.find(([id]) => id === tab) ?? []
   const isListing = useRef(false)

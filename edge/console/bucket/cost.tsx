@@ -31,18 +31,18 @@ export function CostView({ stores, scan }: ViewProps): JSX.Element {
   const once = bytesOf(scan)
   const columns: Column<StorePrices>[] = [
     provider,
-    price('gb', 'A GB-month', (row) => row.storedGbMonth),
+    price('gb', 'GB-month', (row) => row.storedGbMonth),
     price('puts', '1,000 writes', (row) => row.putsPer1000),
     price('gets', '1,000 reads', (row) => row.getsPer1000),
-    price('egress', 'A GB of egress', (row) => row.egressGb),
-    amount('total', `${formatBytes(once)} a month`, (row) => storageCost(once, row)),
+    price('egress', 'GB of egress', (row) => row.egressGb),
+    amount('total', `${formatBytes(once)} per month`, (row) => storageCost(once, row)),
   ]
   return (
     <>
       <Scanned scan={scan}>
         <Stats>
           <Stat
-            label="Storage a month"
+            label="Storage per month"
             value={formatDollars(sumOf(listings, (one) => dollarsOf(bytesOf(one), one.store)))}
             hint={`${formatBytes(sumOf(listings, bytesOf))}, with all copies`}
           />
@@ -60,8 +60,8 @@ export function CostView({ stores, scan }: ViewProps): JSX.Element {
           title="One copy at each provider"
           description={`US dollars at the list prices of ${main.asOf}, for the first volume tier in
             North America, without free allowances, discounts or taxes. The amounts cover the
-            segments of the topics that you may see. They leave out requests, egress, Iceberg files,
-            the intake and objects that await deletion.`}
+            segments of the topics that you may read. They leave out requests, egress, Iceberg files,
+            the intake and objects that await deletion. Any S3-compatible store is priced like S3.`}
         >
           <Table
             label="Prices"
@@ -120,7 +120,7 @@ function Plan(props: {
     { ...amount('storage', 'Storage', (row: CostRow) => row.storage), optional: true },
     { ...amount('requests', 'Requests', (row: CostRow) => row.puts + row.gets), optional: true },
     { ...amount('egress', 'Egress', (row: CostRow) => row.egress), optional: true },
-    amount('total', 'A month', (row) => row.total),
+    amount('total', 'Per month', (row) => row.total),
   ]
   return (
     <Section

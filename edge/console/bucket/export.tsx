@@ -7,11 +7,12 @@ import { request, url } from '../app/api.ts'
 import { useAction, useApi, useDebounced, useLoad } from '../app/hooks.ts'
 import { useMay } from '../app/rights.ts'
 import { setParams, useChoice, usePlace } from '../app/router.ts'
+import { hasLogin } from '../app/session.ts'
 import { queryText } from '../app/url.ts'
 import { Button, Card, Checkbox, Code, Empty, ErrorNotice, Loaded, Notice } from '../ui/index.ts'
 import { Section, Select, SuggestField, TextField, download, toast } from '../ui/index.ts'
 import { formatBytes, plural } from '../ui/index.ts'
-import { absolute, isLoggedIn } from './parts.tsx'
+import { absolute } from './parts.tsx'
 import { PARTITIONS_MAX, offsetsIn, parametersOf, partitionsIn } from './selection.ts'
 import { TOKEN, shellLine } from './snippets.ts'
 
@@ -54,6 +55,9 @@ function Form({ topics }: { readonly topics: readonly TopicInfo[] }): JSX.Elemen
     onChange: (value: string) => setParams({ [name]: value }),
   })
   const topic = topics.find(({ name }) => name === form['topic'])
+  const names = topics.map(({ name }) => name)
+  const typed = bound('topic').value.toLowerCase()
+  const isUnknown = !names.some((name) => name.toLowerCase().includes(typed))
   const count = topic?.partitions ?? Infinity
   const isSingle = format === 'kafka' || range === 'offsets'
   const parsed = partitionsIn(form['partitions'] ?? (isSingle ? '0' : ''), count)
@@ -72,7 +76,8 @@ function Form({ topics }: { readonly topics: readonly TopicInfo[] }): JSX.Elemen
           <SuggestField
             label="Topic"
             placeholder="Choose a topic"
-            suggestions={topics.map(({ name }) => name)}
+            suggestions={names}
+            error={isUnknown ? 'You may read no topic of this name.' : null}
             {...bound('topic')}
           />
           <TextField
@@ -88,13 +93,13 @@ function Form({ topics }: { readonly topics: readonly TopicInfo[] }): JSX.Elemen
           {range === 'time' && (
             <>
               <TextField label="From, in local time" type="datetime-local" {...bound('from')} />
-              <TextField label="Up to, but without" type="datetime-local" {...bound('to')} />
+              <TextField label="Before, in local time" type="datetime-local" {...bound('to')} />
             </>
           )}
           {range === 'offsets' && (
             <>
               <TextField label="From offset" placeholder="Start" {...bound('fromOffset')} />
-              <TextField label="Up to, but without" placeholder="End" {...bound('toOffset')} />
+              <TextField label="Before offset" placeholder="End" {...bound('toOffset')} />
             </>
           )}
         </div>
@@ -109,12 +114,12 @@ function Form({ topics }: { readonly topics: readonly TopicInfo[] }): JSX.Elemen
       {path !== null && (
         <Section
           title="From a shell"
-          description={isLoggedIn() && `Put an API key or a token in ${TOKEN}, or use -u NAME.`}
+          description={hasLogin() && `Set ${TOKEN} to an API key or a token, or use -u NAME.`}
         >
           <Code
             label="command"
             text={shellLine(
-              isLoggedIn() ? `curl -fOJ -H "Authorization: Bearer $${TOKEN}"` : 'curl -fOJ',
+              hasLogin() ? `curl -fOJ -H "Authorization: Bearer $${TOKEN}"` : 'curl -fOJ',
               absolute(path),
             )}
           />
@@ -163,7 +168,7 @@ function Download({ path }: { readonly path: string | null }): JSX.Element {
   const stop = useRef<AbortController>(null)
   useEffect(() => () => stop.current?.abort(), [])
   const save = useAction(async () => {
-    if (!isLoggedIn()) {
+    if (!hasLogin()) {
       const link = { href: absolute(path ?? ''), download: '' }
       return Object.assign(document.createElement('a'), link).click()
     }
@@ -177,7 +182,7 @@ function Download({ path }: { readonly path: string | null }): JSX.Element {
   const isSearching = headers?.has('stratalog-search-ends') === true
   const summary = isSearching
     ? `The range has ${plural(offsets, 'offset')}. Late records of those times follow.`
-    : `The range has ${plural(offsets, 'offset')}, archived or not. Only committed records count.`
+    : `The range has ${plural(offsets, 'offset')}, archived or not. Aborted records are left out.`
   return (
     <>
       {headers?.has('stratalog-cut') && (

@@ -7,11 +7,12 @@ import type { Bounds, TopicInfo } from '../../../src/ports/upstream.ts'
 import { api, asApiError, url, type ApiError } from '../app/api.ts'
 import { useApi, useLoad } from '../app/hooks.ts'
 import { href, useChoice } from '../app/router.ts'
+import { hasLogin } from '../app/session.ts'
 import { Ago, Badge, Code, Empty, Grid, LinkButton, Loaded, Notice, Page } from '../ui/index.ts'
 import { Section, Segmented, Stat, Stats, Table, useTableState, type Column } from '../ui/index.ts'
 import { cut, formatBytes, formatNumber, formatTime, plural } from '../ui/index.ts'
 import { countOf, lagOf, typeText, type Lag } from './lake.ts'
-import { absolute, isLoggedIn, type ViewProps } from './parts.tsx'
+import { absolute, type ViewProps } from './parts.tsx'
 import { ENGINES, TOKEN, linesFor } from './snippets.ts'
 
 const TABLES = '/iceberg/v1/namespaces/topics/tables'
@@ -174,7 +175,7 @@ function Details({ topic, state }: { readonly topic: string; readonly state: Sta
   const { metadata, last, deadLetters, lag } = state
   const [engine, setEngine] = useChoice('engine', ENGINES)
   const [namespace, setNamespace] = useChoice('table', ['topics', 'dead_letters'])
-  const isSecured = isLoggedIn()
+  const isSecured = hasLogin()
   const lines = linesFor(engine, { catalog: absolute('/iceberg'), namespace, topic, isSecured })
   const choices = (
     <>
@@ -220,7 +221,8 @@ function Details({ topic, state }: { readonly topic: string; readonly state: Sta
       <Section title="Query it" actions={choices}>
         <Code label={`the lines for ${engine}`} text={lines} />
         <p class="quiet">
-          {isSecured && `Put an API key or a token in ${TOKEN}. `}
+          {isSecured &&
+            `${engine === 'DuckDB' ? `Replace ${TOKEN} with` : `Set ${TOKEN} to`} an API key or a token. `}
           The engine needs its own access to the files in <code>{metadata.location}</code>
         </p>
       </Section>

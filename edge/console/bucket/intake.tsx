@@ -95,7 +95,7 @@ export function IntakeView({ stores }: ViewProps): JSX.Element {
             </Section>
             <Section
               title="Rejected"
-              description="Brokers refused these for good. The objects stay in the bucket."
+              description="Brokers have rejected these permanently. The objects stay in the bucket."
             >
               {table('Rejected', data.rejected, <Empty icon="good" title="Nothing was rejected" />)}
               {data.rejections.length > 0 && (

@@ -1,7 +1,6 @@
 // Pieces that several views of the bucket share.
 import type { ComponentChildren, JSX } from 'preact'
 import type { StoreInfo } from '../../inventory/types.ts'
-import { credentials } from '../app/api.ts'
 import { useParam } from '../app/router.ts'
 import { Badge, Failure, Loading, Notice, Select, cut, formatNumber, plural } from '../ui/index.ts'
 import { sumOf, type PartitionRow } from './inventory.ts'
@@ -85,6 +84,3 @@ export function useStoreChoice(stores: readonly StoreInfo[]): [StoreInfo, Compon
 
 /** Returns the URL of a route, for use outside the page. */
 export const absolute = (path: string): string => new URL(`.${path}`, location.href).href
-
-/** Whether requests carry credentials that a link or another program would lack. */
-export const isLoggedIn = (): boolean => Object.keys(credentials.headers()).length > 0

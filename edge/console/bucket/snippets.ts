@@ -1,5 +1,5 @@
-// Lines to paste into a shell or a query engine. Names and URLs are quoted for each language, and a
-// credential is always read from the environment.
+// Lines to paste into a shell or a query engine. Names and URLs are quoted for each language. The
+// lines never contain a credential.
 
 /** Appends words to a command, quoted for a POSIX shell where they need it. */
 export const shellLine = (command: string, ...words: readonly string[]): string =>
@@ -10,7 +10,7 @@ export const shellLine = (command: string, ...words: readonly string[]): string 
     ),
   ].join(' ')
 
-/** The variable from which the lines take an API key or a token. */
+/** The variable, or in SQL the placeholder, for an API key or a token. */
 export const TOKEN = 'STRATALOG_TOKEN'
 
 /** The engines that have lines. */
@@ -31,7 +31,8 @@ const quoted = (mark: string, text: string): string =>
 const python = (text: string): string => JSON.stringify(text)
 
 function duckdb({ catalog, namespace, topic, isSecured }: Lake): string[] {
-  const login = isSecured ? `TOKEN getenv('${TOKEN}')` : "AUTHORIZATION_TYPE 'none'"
+  // Only DuckDB's own shell has `getenv`.
+  const login = isSecured ? `TOKEN '${TOKEN}'` : "AUTHORIZATION_TYPE 'none'"
   const table = `lake.${namespace}.${quoted('"', topic)}`
   return [
     `ATTACH '' AS lake (TYPE iceberg, ENDPOINT ${quoted("'", catalog)}, ${login});`,

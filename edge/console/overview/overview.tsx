@@ -5,6 +5,7 @@ import type { ClusterStatus, Traffic } from '../../../src/ports/admin/cluster.ts
 import { api } from '../app/api.ts'
 import { POLL_MS, reloadAll, useAction, useApi, type Resource } from '../app/hooks.ts'
 import { href, useParam, type AreaProps } from '../app/router.ts'
+import { ArchiveSection } from '../bucket/bucket.tsx'
 import { Button, Card, Dialog, Empty, LinkButton, Loaded, Notice, Page } from '../ui/index.ts'
 import { formatBytes, formatNumber, plural, Section, Stat, Stats, toast } from '../ui/index.ts'
 import { Brokers, Problems, Verdict } from './health.tsx'
@@ -29,11 +30,7 @@ export function OverviewArea(_: AreaProps): JSX.Element {
       }
     >
       <Loaded resource={cluster}>{(data) => <Cluster status={data} traffic={traffic} />}</Loaded>
-      {status === undefined && error !== undefined && error.status > 500 && (
-        <Notice title="The archive needs no broker" actions={<Elsewhere hasBucket />}>
-          If this gateway has the bucket, you can still read what is archived.
-        </Notice>
-      )}
+      {status === undefined && error !== undefined && error.status > 500 && <ArchiveSection />}
       {status && dialog === 'connect' && (
         <Dialog title="Connect a client" wide onClose={() => setDialog('')}>
           <Connect brokers={status.brokers} />
@@ -98,31 +95,25 @@ function Cluster(props: { status: ClusterStatus; traffic: Resource<Traffic> }): 
 
 /** The overview without the cluster's status. */
 function Limited({ error }: { error: NonNullable<Resource<unknown>['error']> }): JSX.Element {
-  const isBucket = error.type === 'needs-broker'
-  const [icon, title, text] = isBucket
-    ? (['bucket', 'This gateway serves a bucket', BUCKET_ONLY] as const)
-    : (['lock', "The cluster's status is not available to you", error.message] as const)
+  const topics = <LinkButton href={href(['topics'])}>Browse topics</LinkButton>
   return (
     <Page title="Overview">
-      <Empty icon={icon} title={title} actions={<Elsewhere hasBucket={isBucket} />}>
-        {text}
-      </Empty>
+      {error.type === 'needs-broker' ? (
+        <>
+          <Notice title="This gateway serves a bucket" actions={topics}>
+            You can read, search, export and verify the archived records. Health, traffic, groups,
+            tables, schemas and users need a broker.
+          </Notice>
+          <ArchiveSection />
+        </>
+      ) : (
+        <Empty icon="lock" title="The cluster's status is not available to you" actions={topics}>
+          {error.message}
+        </Empty>
+      )}
       <Card title="Connect over HTTP">
         <Connect brokers={[]} />
       </Card>
     </Page>
-  )
-}
-
-const BUCKET_ONLY =
-  'You can read the archived records, and see what the bucket holds and costs. Health, traffic, ' +
-  'groups, tables, schemas and users need a broker.'
-
-function Elsewhere({ hasBucket }: { hasBucket: boolean }): JSX.Element {
-  return (
-    <>
-      <LinkButton href={href(['topics'])}>Browse topics</LinkButton>
-      {hasBucket && <LinkButton href={href(['bucket'])}>Open the bucket</LinkButton>}
-    </>
   )
 }

@@ -31,6 +31,8 @@ export interface Session {
   readonly expiresAtMs: number | null
   /** Whether the cluster enforces ACLs. */
   readonly hasAcls: boolean
+  /** False for a gateway over a bucket alone. It does not say that any broker runs. */
+  readonly hasBrokers: boolean
   /** Whether the client has every right on every resource. */
   readonly isUnrestricted: boolean
   /** One entry without a name for each kind, and then the requested names. */

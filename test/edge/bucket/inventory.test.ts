@@ -152,6 +152,8 @@ describe('the list of archives', () => {
     expect(page).toMatchObject({ partitions: [copy, copy], left: 0 })
     const [own] = await pagesOf(as(open({ isolated: true }), key('orders')), '/v1/bucket/topics?')
     expect(own).toMatchObject({ partitions: [{ isMirror: false }, {}], left: 0, next: null })
+    const [hidden] = await pagesOf(as(open(), key('writer')), '/v1/bucket/topics?')
+    expect(hidden).toEqual({ partitions: [], findings: [], left: 0, next: null })
   })
 
   test.each([

@@ -169,7 +169,7 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   'GET /v1/bucket/stores': ['login'],
   'GET /v1/bucket/intake': ['login'],
   'GET /v1/bucket/topics': ['login'],
-  'GET /v1/bucket/topics/:topic': [DESCRIBERS],
+  'GET /v1/bucket/topics/:topic': [READERS],
   'GET /v1/bucket/topics/:topic/partitions/:partition/verification': [READERS],
   'GET /v1/tables': ['login'],
   // The table exists, and a principal that can only create must not learn its definition.

@@ -6,7 +6,8 @@ import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { workerOnR2 } from '../../edge/app/gateways.ts'
 import { TIERED, WAIT, fill, reject, untilStored, type Send } from '../../edge/bucket/filled.ts'
-import { checkView, openPage, startCluster, startGateway } from './harness.ts'
+import { addUser, checkView, openAs, openPage, screenshot } from './harness.ts'
+import { sharedSecuredBroker, startCluster, startGateway } from './harness.ts'
 import type { Cluster, Server } from './harness.ts'
 import { newFolder } from './support/scratch.ts'
 
@@ -83,7 +84,7 @@ test('a broker shows what is archived, its cost and its mirrors', async () => {
   await checkView(page, 'bucket-archive')
   await page.getByRole('link', { name: 'sensors' }).click()
   await expect.poll(() => page.getByRole('row').filter({ hasText: '0 – 29' }).count()).toBe(30)
-  await checkView(page, 'bucket-topic')
+  await screenshot(page, 'bucket-topic')
   await page.getByRole('link', { name: 'At list prices' }).click()
   await page.getByLabel('Produce rate in MB/s').fill('100')
   // 100 MB/s for 30 days, at R2's 0.015 a GB.
@@ -124,6 +125,25 @@ test('an export states its range, explains a bad one, and downloads', async () =
   expect([name, text?.match(/^0,\d+/gm)]).toEqual(['stratalog-sensors.csv', ['0,28', '0,29']])
 })
 
+test('a person who has logged in downloads only what they may read', async () => {
+  const secured = await sharedSecuredBroker()
+  for (const topic of ['exported', 'not-exported']) {
+    await secured.send('PUT', `/v1/topics/${topic}`, { partitions: 1 })
+    await secured.send('POST', `/v1/topics/${topic}/records`, { value: topic })
+  }
+  const person = await addUser(secured, 'exporter', 'Read Topic exported')
+  const page = await openAs(secured, person, '#/bucket/export?topic=exported')
+  const [name, text = ''] = await downloaded(page)
+  expect(name).toBe('stratalog-exported.ndjson')
+  expect(JSON.parse(text)).toMatchObject({ offset: 0, value: 'exported' })
+  await page.getByText('Bearer $STRATALOG_TOKEN').waitFor()
+  await page.getByLabel('Topic', { exact: true }).fill('not-exported')
+  await page.getByText('You may read no topic of this name').waitFor()
+  await tab(page, 'Stores')
+  await page.getByText('Reachable').waitFor()
+  expect(await page.locator('main').innerText()).not.toContain('file:')
+})
+
 test('a gateway outlives its broker, and shows the intake', async () => {
   const page = await openPage(gateway, '#/bucket/intake')
   await page.getByText('Nothing waits').waitFor()
@@ -140,11 +160,21 @@ test('a gateway outlives its broker, and shows the intake', async () => {
   await expect.poll(() => stat(page, 'Lag')).toContain('Unknown')
 })
 
-test('a Worker over a bucket alone lists and verifies it in pages', async () => {
+test('a Worker over a bucket alone opens on the archive, reads it and verifies it', async () => {
   const worker = await workerOnR2({ store: broker.store, environment: {}, brokers: [], auth: null })
   onTestFinished(() => worker.stop())
-  const page = await openPage(worker, '#/bucket')
+  const page = await openPage(worker)
   await expect.poll(() => stat(page, 'Records')).toContain('912')
+  await screenshot(page, 'bucket-alone')
+  const areas = page.getByRole('navigation', { name: 'Console' }).getByRole('link')
+  expect(await areas.allInnerTexts()).toEqual(['Overview', 'Topics', 'Bucket'])
+  await page.getByRole('link', { name: CLICKS }).click()
+  await page.getByRole('link', { name: 'Browse records' }).click()
+  await page.getByText('/cart').first().waitFor()
+  await screenshot(page, 'bucket-alone-records')
+  await page.goto(`${worker.url}/#/tables`)
+  await page.getByText('This needs a broker').waitFor()
+  await page.getByRole('link', { name: 'Open the bucket' }).click()
   await tab(page, 'Verify')
   await click(page, 'Verify')
   await page.getByText('No damage was found').waitFor()
@@ -185,7 +215,7 @@ test('a mirror that lags or fails is named, and the rest still shows', async () 
   await tab(page, 'Archive')
   await page.getByText('The store cold is left out here').waitFor()
   expect(await stat(page, 'Records')).toContain('912')
-  await checkView(page, 'bucket-failing')
+  await screenshot(page, 'bucket-failing')
   fs.rmSync(cold)
   fs.renameSync(`${cold}-away`, cold)
   await row(page, 'orders').getByText('3 behind').waitFor()
