@@ -37,11 +37,13 @@ export function ExportView(): JSX.Element {
   const may = useMay()
   return (
     <Loaded resource={topics}>
-      {(all) => {
-        const readable = all.filter(({ name }) => may('read', 'topic', name))
-        if (readable.length > 0) return <Form topics={readable} />
-        return <Empty icon="download" title="There is no topic that you may read" />
-      }}
+      {(all) =>
+        all.length > 0 && may('read', 'topic') ? (
+          <Form topics={all} />
+        ) : (
+          <Empty icon="download" title="There is no topic that you may read" />
+        )
+      }
     </Loaded>
   )
 }

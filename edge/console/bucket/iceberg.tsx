@@ -221,8 +221,7 @@ function Details({ topic, state }: { readonly topic: string; readonly state: Sta
       <Section title="Query it" actions={choices}>
         <Code label={`the lines for ${engine}`} text={lines} />
         <p class="quiet">
-          {isSecured &&
-            `${engine === 'DuckDB' ? `Replace ${TOKEN} with` : `Set ${TOKEN} to`} an API key or a token. `}
+          {isSecured && `${TOKEN} stands for an API key or a token. `}
           The engine needs its own access to the files in <code>{metadata.location}</code>
         </p>
       </Section>

@@ -89,10 +89,11 @@ export function VerifyView(props: ViewProps & { readonly verifier: Verifier }): 
   const [store, storeControl] = useStoreChoice(props.stores)
   const [topic, setTopic] = useParam('topic')
   const [depth, setDepth] = useChoice('depth', ['bytes', 'names'])
-  const may = useMay()
+  // Asking for the rights on every topic would take many requests. A run skips what is refused.
+  const mayRead = useMay()('read', 'topic')
   const listing = scan.listings.find((one) => one.store.name === store.name)
   const isChosen = (row: { readonly topic: string }): boolean =>
-    (topic === '' || row.topic === topic) && may('read', 'topic', row.topic)
+    mayRead && (topic === '' || row.topic === topic)
   const chosen = listing?.partitions.filter(isChosen) ?? []
   const places = [...(listing?.findings.filter(isChosen) ?? []), ...chosen]
   const bytes = sumOf(chosen, (row) => row.objectBytes)

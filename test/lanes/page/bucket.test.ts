@@ -1,5 +1,5 @@
-// Tests the views of the bucket: at a broker, at a gateway whose broker then dies, over damaged and
-// failing stores, and in a Worker that has only a copy of the bucket. The tests build on each other.
+// Tests the views of the bucket: at a broker, at a gateway whose broker then dies, over damaged
+// and failing stores, and in a Worker with only the bucket. The tests build on each other.
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
