@@ -39,7 +39,13 @@ const AREAS: readonly Area[] = [
   { name: 'tables', label: 'Tables', icon: 'table', View: TablesArea },
   { name: 'schemas', label: 'Schemas', icon: 'schema', View: SchemasArea },
   { name: 'bucket', label: 'Bucket', icon: 'bucket', View: BucketArea },
-  { name: 'security', label: 'Security', icon: 'shield', View: SecurityArea, isOffered: offersSecurity },
+  {
+    name: 'security',
+    label: 'Security',
+    icon: 'shield',
+    View: SecurityArea,
+    isOffered: offersSecurity,
+  },
 ]
 
 /** The areas that a gateway over a bucket alone can serve. */

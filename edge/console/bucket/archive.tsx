@@ -37,7 +37,10 @@ export function ArchiveView(props: ViewProps & { readonly pageSize?: number }): 
     <Scanned scan={scan}>
       <Unreadable scan={scan} />
       {topics.length === 0 ? (
-        <NotArchived title={mayAll ? 'Nothing is archived yet' : 'Nothing that you may read is archived'} topic="TOPIC" />
+        <NotArchived
+          title={mayAll ? 'Nothing is archived yet' : 'Nothing that you may read is archived'}
+          topic="TOPIC"
+        />
       ) : (
         <>
           <Totals scan={scan} count={plural(topics.length, 'topic')} />

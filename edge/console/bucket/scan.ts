@@ -4,6 +4,8 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import type { ArchivePage, StoreInfo } from '../../inventory/types.ts'
 import { api, asApiError, url, type ApiError } from '../app/api.ts'
 import { pause } from '../app/hooks.ts'
+import { isRefused } from '../app/session.ts'
+import { useStore } from '../app/store.ts'
 import { partitionsOf, type Listing, type PartitionRow } from './inventory.ts'
 
 /** The pause between passes, for each page that the last one took. */
@@ -80,7 +82,8 @@ export function useScan(stores: readonly StoreInfo[], topic: string | null): Sca
       })
     }
     return () => closed.abort()
-  }, [key])
+    // A pass that an expired login has ended starts again after the next one.
+  }, [key, useStore(isRefused)])
   return useMemo(() => {
     const scans = state.key === key ? state.scans : undefined
     const listings = stores.map((store) => scans?.get(store.name) ?? unread(store))
