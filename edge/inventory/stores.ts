@@ -17,6 +17,7 @@ import type { StoreInfo } from './types.ts'
 
 /** A store that takes longer counts as failed, so that the others are still listed in time. */
 const PROBE_MS = 4_000
+const UNCLAIMED = 'has no cluster.json: check that it exists, and that all brokers have this store'
 
 function bucketOf({ archive }: GatewayDeps): BucketPorts {
   if (archive !== undefined) return archive.bucket
@@ -72,7 +73,10 @@ export function stores(context: Context, deps: GatewayDeps): Promise<StoreInfo[]
     try {
       // Some stores report a missing bucket only to a listing.
       const { objects } = await store.list({ prefix: META_PREFIX, limit: 100 })
-      const isEncrypted = typeof (await readOwner(store))?.keyId === 'string'
+      const owner = await readOwner(store)
+      // A wrong prefix or a directory that is gone would otherwise look like an empty archive.
+      if (owner === null) throw new OperatingError('absent', `${url} ${UNCLAIMED}`)
+      const isEncrypted = typeof owner.keyId === 'string'
       const snapshotMs = objects.at(-1)?.modifiedMs ?? -1
       return { ...info, isEncrypted, snapshotMs: snapshotMs < 0 ? null : snapshotMs, error: null }
     } catch (cause) {

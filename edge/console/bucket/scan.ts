@@ -2,7 +2,7 @@
 // they arrive. Later passes replace the list at their end, and a long list is read less often.
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import type { ArchivePage, StoreInfo } from '../../inventory/types.ts'
-import { api, asApiError, url, type ApiError } from '../app/api.ts'
+import { ApiError, api, asApiError, url } from '../app/api.ts'
 import { pause } from '../app/hooks.ts'
 import { isRefused } from '../app/session.ts'
 import { useStore } from '../app/store.ts'
@@ -86,7 +86,12 @@ export function useScan(stores: readonly StoreInfo[], topic: string | null): Sca
   }, [key, useStore(isRefused)])
   return useMemo(() => {
     const scans = state.key === key ? state.scans : undefined
-    const listings = stores.map((store) => scans?.get(store.name) ?? unread(store))
+    const listings = stores.map((store): StoreScan => {
+      const scan = scans?.get(store.name) ?? unread(store)
+      if (store.error === null || scan.partitions.length + scan.findings.length > 0) return scan
+      const problem = { title: `The store ${store.name} cannot be used`, detail: store.error }
+      return { ...unread(store), error: new ApiError(503, problem) }
+    })
     return { listings, partitions: partitionsOf(listings) }
-  }, [state, key])
+  }, [state, key, stores.map(({ error }) => error).join()])
 }

@@ -117,7 +117,7 @@ function StoreCard({ store, scan }: { readonly store: StoreInfo; readonly scan: 
         facts={[
           ['Type', KINDS[kind]],
           ['URL', url && <code>{url}</code>],
-          ['Segments', own && formatBytes(sumOf(own, (row) => row.objectBytes))],
+          ['Size', own && formatBytes(sumOf(own, (row) => row.objectBytes))],
           ['Primary of', count(false)],
           ['Mirror of', scan.listings.length > 1 ? count(true) : null],
           ['Last snapshot', error === null ? snapshotMs ? <Ago ms={snapshotMs} /> : 'None' : null],

@@ -234,7 +234,7 @@ function objectOf({ key }: Finding): string {
 const COLUMNS: readonly Column<Finding>[] = [
   { id: 'topic', label: 'Topic', cell: ({ topic }) => cut(topic, 60) },
   { id: 'partition', label: 'Partition', numeric: true, cell: ({ partition }) => partition },
-  { id: 'object', label: 'Object', cell: objectOf },
+  { id: 'object', label: 'Object', optional: true, cell: objectOf },
   {
     id: 'fault',
     label: 'Fault',
@@ -242,7 +242,7 @@ const COLUMNS: readonly Column<Finding>[] = [
     cell: ({ fault, text, key }) => (
       <span title={text}>
         <Badge tone="bad">{fault === 'missing' ? 'Missing' : 'Damaged'}</Badge>{' '}
-        {text.replace(`Cannot use ${key}: `, '')}
+        {fault !== 'missing' && text.replace(`Cannot use ${key}: `, '')}
       </span>
     ),
   },

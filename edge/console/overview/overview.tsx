@@ -107,13 +107,15 @@ function Limited({ error }: { error: NonNullable<Resource<unknown>['error']> }):
           <ArchiveSection />
         </>
       ) : (
-        <Empty icon="lock" title="The cluster's status is not available to you" actions={topics}>
-          {error.message}
-        </Empty>
+        <>
+          <Empty icon="lock" title="The cluster's status is not available to you" actions={topics}>
+            {error.message}
+          </Empty>
+          <Card title="Connect over HTTP">
+            <Connect brokers={[]} />
+          </Card>
+        </>
       )}
-      <Card title="Connect over HTTP">
-        <Connect brokers={[]} />
-      </Card>
     </Page>
   )
 }

@@ -115,6 +115,8 @@ describe('the list of stores', () => {
     expect(await listed(send)).toMatchObject([{ error: null }, { error: 'The store is down' }])
     await jsonOf(await send('GET /v1/bucket/topics/orders'))
     await jsonOf(await send('GET /v1/bucket/topics/orders?store=cold'), 503)
+    const empty = as(stage.gateway({ store: openMemoryStore() }), ADMIN)
+    expect((await listed(empty))[0]?.error).toContain('no cluster.json')
     const keyless = as(stage.gateway({ store: main }), ADMIN)
     expect((await listed(keyless))[0]?.error).toContain('needs master key')
     const step = await keyless('GET /v1/bucket/topics/orders/partitions/0/verification')
