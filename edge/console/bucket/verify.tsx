@@ -89,10 +89,11 @@ export function VerifyView(props: ViewProps & { readonly verifier: Verifier }): 
   const [store, storeControl] = useStoreChoice(props.stores)
   const [topic, setTopic] = useParam('topic')
   const [depth, setDepth] = useChoice('depth', ['bytes', 'names'])
-  const may = useMay()
+  // Asking for the rights on every topic would take many requests. A run skips what is refused.
+  const mayRead = useMay()('read', 'topic')
   const listing = scan.listings.find((one) => one.store.name === store.name)
   const isChosen = (row: { readonly topic: string }): boolean =>
-    (topic === '' || row.topic === topic) && may('read', 'topic', row.topic)
+    mayRead && (topic === '' || row.topic === topic)
   const chosen = listing?.partitions.filter(isChosen) ?? []
   const places = [...(listing?.findings.filter(isChosen) ?? []), ...chosen]
   const bytes = sumOf(chosen, (row) => row.objectBytes)
@@ -233,7 +234,7 @@ function objectOf({ key }: Finding): string {
 const COLUMNS: readonly Column<Finding>[] = [
   { id: 'topic', label: 'Topic', cell: ({ topic }) => cut(topic, 60) },
   { id: 'partition', label: 'Partition', numeric: true, cell: ({ partition }) => partition },
-  { id: 'object', label: 'Object', cell: objectOf },
+  { id: 'object', label: 'Object', optional: true, cell: objectOf },
   {
     id: 'fault',
     label: 'Fault',
@@ -241,7 +242,7 @@ const COLUMNS: readonly Column<Finding>[] = [
     cell: ({ fault, text, key }) => (
       <span title={text}>
         <Badge tone="bad">{fault === 'missing' ? 'Missing' : 'Damaged'}</Badge>{' '}
-        {text.replace(`Cannot use ${key}: `, '')}
+        {fault !== 'missing' && text.replace(`Cannot use ${key}: `, '')}
       </span>
     ),
   },

@@ -115,6 +115,8 @@ describe('the list of stores', () => {
     expect(await listed(send)).toMatchObject([{ error: null }, { error: 'The store is down' }])
     await jsonOf(await send('GET /v1/bucket/topics/orders'))
     await jsonOf(await send('GET /v1/bucket/topics/orders?store=cold'), 503)
+    const empty = as(stage.gateway({ store: openMemoryStore() }), ADMIN)
+    expect((await listed(empty))[0]?.error).toContain('no cluster.json')
     const keyless = as(stage.gateway({ store: main }), ADMIN)
     expect((await listed(keyless))[0]?.error).toContain('needs master key')
     const step = await keyless('GET /v1/bucket/topics/orders/partitions/0/verification')
@@ -152,6 +154,8 @@ describe('the list of archives', () => {
     expect(page).toMatchObject({ partitions: [copy, copy], left: 0 })
     const [own] = await pagesOf(as(open({ isolated: true }), key('orders')), '/v1/bucket/topics?')
     expect(own).toMatchObject({ partitions: [{ isMirror: false }, {}], left: 0, next: null })
+    const [hidden] = await pagesOf(as(open(), key('writer')), '/v1/bucket/topics?')
+    expect(hidden).toEqual({ partitions: [], findings: [], left: 0, next: null })
   })
 
   test.each([
