@@ -13,8 +13,9 @@ import { State, useWindow } from './parts.tsx'
 import { assignmentText } from './ranges.ts'
 import { InUse, Reset } from './reset.tsx'
 
-/** Each answer is a point of the plot. */
-const POLL_MS = 2000
+/** Each answer is a point of the plot. A wide group costs the broker more, so it gets fewer. */
+const POLL_MS = { narrow: 2000, wide: 10_000 }
+const NARROW_PARTITIONS_MAX = 500
 const GROUPS = { label: 'Groups', href: '#/groups' }
 
 /** The view of one group. `tab` is empty, `members` or `reset`. */
@@ -30,10 +31,15 @@ export function GroupView({
   const page = useWindow()
   const query = tab === 'reset' ? {} : { sort, ...page }
   const path = url`/v1/admin/groups/${name}`
-  const resource = useApi<GroupDetail>(path, { query, everyMs: POLL_MS, keep: true })
+  const [everyMs, setEveryMs] = useState(POLL_MS.narrow)
+  const resource = useApi<GroupDetail>(path, { query, everyMs, keep: true })
   const { data } = resource
   const [history, setHistory] = useState(NO_HISTORY)
-  useEffect(() => data && setHistory((old) => withSample(old, Date.now(), data.lag)), [data])
+  useEffect(() => {
+    if (data === undefined) return
+    setHistory((old) => withSample(old, Date.now(), data.lag))
+    setEveryMs(data.partitionCount > NARROW_PARTITIONS_MAX ? POLL_MS.wide : POLL_MS.narrow)
+  }, [data])
   const [isDeleting, setDeleting] = useState(false)
   if (tab === 'reset') {
     return (
@@ -114,7 +120,11 @@ function Group(props: { group: GroupDetail; history: History; tab: string }): JS
     <>
       <Stats>
         <Stat label="Lag" value={formatNumber(lag)} hint={trendText(lag, history)} />
-        <Stat label="Members" value={formatNumber(memberCount)} hint={cut(group.assignor, 40)} />
+        <Stat
+          label="Members"
+          value={formatNumber(memberCount)}
+          hint={memberCount > 0 && group.assignor && `Assigned by ${cut(group.assignor, 40)}`}
+        />
         <Stat
           label="Partitions"
           value={formatNumber(partitionCount)}

@@ -12,7 +12,7 @@ import { placesText } from './ranges.ts'
 const PATH = '/v1/admin/transactions'
 
 const nameOf = (row: TransactionRow): string =>
-  cut(row.transactionalId ?? `Unknown (producer ${row.producerId})`)
+  cut(row.transactionalId ?? `Hanging, of producer ${row.producerId}`)
 
 function partitionsOf({ partitions, partitionCount }: TransactionRow): JSX.Element {
   const rest = partitionCount - partitions.length
@@ -124,7 +124,7 @@ function Abort(props: {
     >
       <Facts
         facts={[
-          ['Id', nameOf(row)],
+          ['Transaction', nameOf(row)],
           ['Partitions', partitionsOf(row)],
           [isHanging ? 'Last write' : 'Began', `${formatDuration(row.ageMs)} ago`],
         ]}

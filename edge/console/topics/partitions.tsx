@@ -86,6 +86,9 @@ function Partitions({ topic, list }: { topic: Topic; list: types.PartitionList }
             <LinkButton kind="quiet" icon="group" href={href(['groups', chosen])}>
               Open group
             </LinkButton>
+            <LinkButton kind="quiet" href={href(['groups'], { topic: topic.name })}>
+              All groups
+            </LinkButton>
           </>
         )}
         {list.hasMoreGroups && (
