@@ -26,7 +26,7 @@ export type Blocker<Open, Known> = Open & {
 const keyOf = (open: OpenBranch): string =>
   `${open.topic}/${open.partition}/${open.currentTxnStartOffset}`
 
-/** Asks the leaders, then the coordinators, and the leaders again if a transaction seems to hang. */
+/** Asks the leaders, then the coordinators, and the leaders again if one seems to hang. */
 export async function blockersOf<Open extends OpenBranch, Known extends Owner>(
   askLeaders: () => Promise<readonly Open[]>,
   askCoordinators: (open: readonly Open[]) => Promise<readonly Known[]>,

@@ -185,7 +185,7 @@ export class Shard implements StateMachine {
     return this.#run(id, (state, context) => transitions.end(state, request, context))
   }
 
-  /** Aborts the transaction that began at `startedMs` and fences its producer, if it is undecided. */
+  /** Aborts the undecided transaction that began at `startedMs`, and fences its producer. */
   abort(id: string, startedMs: number): Promise<Outcome> {
     return this.#run(id, (state, context) =>
       state?.status === 'Ongoing' && state.startedMs === startedMs

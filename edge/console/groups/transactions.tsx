@@ -66,7 +66,7 @@ export function TransactionsArea(): JSX.Element {
   return (
     <Page
       title="Transactions"
-      description="An open transaction holds back the read_committed consumers of its partitions until it ends."
+      description="An open transaction holds back the read_committed consumers of its partitions."
     >
       <Loaded resource={list}>
         {(data) => (
@@ -131,8 +131,8 @@ function Abort(props: {
       />
       <p>
         {isHanging
-          ? 'No coordinator knows this transaction. The abort discards its records in this partition only.'
-          : 'The abort discards its records and offsets in all partitions. Its producer is fenced and must restart.'}
+          ? 'No coordinator knows it. The abort discards its records in this partition only.'
+          : 'The abort discards all its records and offsets, and its producer must restart.'}
       </p>
       {needsForce && (
         <>

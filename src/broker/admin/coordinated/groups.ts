@@ -59,7 +59,7 @@ export class AnyGroupAdmin {
     this.#actor = actor
   }
 
-  /** Lists the matching groups. Describe on the cluster shows all, unless the filter has a topic. */
+  /** Lists matching groups. Describe on the cluster shows all, unless the filter has a topic. */
   list({ topic = '', ...filter }: GroupFilter): Part<GroupSummary> {
     const { access, groups, selfId: coordinator } = this.#actor
     if (topic !== '') demand(this.#actor, Operation.DESCRIBE, TOPIC, topic)
@@ -114,7 +114,7 @@ export class AnyGroupAdmin {
     return { ...group, ...(await this.#read(entry, '')), members, coordinator: this.#actor.selfId }
   }
 
-  /** Sets exactly these positions of a group without members. Needs Read on it and on each topic. */
+  /** Sets these positions of a group without members. Needs Read on it and on each topic. */
   async reset(groupId: string, offsets: readonly NewOffset[]): Promise<void> {
     demand(this.#actor, Operation.READ, GROUP, groupId)
     for (const topic of new Set(offsets.map((at) => at.topic))) {

@@ -25,12 +25,11 @@ export type Open = OpenBranch & ProducerDescription
 
 const ENDED = 'The transaction has ended or is decided, so it cannot be aborted any more'
 
-function check(code: number): void {
-  if (code === ErrorCode.NONE) return
+function errorOf(code: number): KafkaError {
   const hasEnded =
     code === ErrorCode.INVALID_TXN_STATE || code === ErrorCode.CONCURRENT_TRANSACTIONS
-  if (hasEnded) throw new KafkaError(ErrorCode.INVALID_TXN_STATE, ENDED)
-  throw new KafkaError(code, `Cannot abort the transaction: ${errorName(code)}`)
+  if (hasEnded) return new KafkaError(ErrorCode.INVALID_TXN_STATE, ENDED)
+  return new KafkaError(code, `Cannot abort the transaction: ${errorName(code)}`)
 }
 
 /** The operations on transactions. */
@@ -56,7 +55,7 @@ export class TransactionAdmin {
     return { items, searched }
   }
 
-  /** Lists the transactions that are open in the partitions, of topics that the principal may read. */
+  /** Lists the transactions that are open in the partitions that the principal may read. */
   open(): Open[] {
     const { access, partitions } = this.#actor
     const found: Open[] = []
@@ -96,7 +95,7 @@ export class TransactionAdmin {
     await this.#audited(`TransactionalId:${id}`, 'aborted', async () => {
       const { coordinator } = await this.#actor.transactions.service()
       const outcome = await coordinator.with(id, (shard) => shard.abort(id, startedMs))
-      if (typeof outcome === 'number') check(outcome)
+      if (typeof outcome === 'number') throw errorOf(outcome)
       await coordinator.with(id, (shard) => shard.settled(id))
     })
   }
@@ -110,16 +109,16 @@ export class TransactionAdmin {
     const { topic, partition, producerId, firstOffset } = hanging
     await this.#audited(`Topic:${topic}`, { partition, producerId, firstOffset }, async () => {
       if (isInternalTopic(topic) && topic !== OFFSETS_TOPIC)
-        check(ErrorCode.INVALID_TOPIC_EXCEPTION)
+        throw errorOf(ErrorCode.INVALID_TOPIC_EXCEPTION)
       const { markers } = await this.#actor.transactions.service()
       const leader = await this.#actor.leaders.byName(topic, partition)
-      if (typeof leader === 'number') return check(leader)
+      if (typeof leader === 'number') throw errorOf(leader)
       const open = leader.log.state.producers.openTransaction(producerId)
-      if (open?.transactionStart !== firstOffset) return check(ErrorCode.INVALID_TXN_STATE)
-      const marker = { ...open, topic, partition, commit: false, version: 1, stamp: Infinity }
-      check(
-        await markers.write({ ...marker, coordinatorEpoch: Math.max(open.coordinatorEpoch, 0) }),
-      )
+      if (open?.transactionStart !== firstOffset) throw errorOf(ErrorCode.INVALID_TXN_STATE)
+      const coordinatorEpoch = Math.max(open.coordinatorEpoch, 0)
+      const marker = { ...open, coordinatorEpoch, commit: false, version: 1, stamp: Infinity }
+      const code = await markers.write({ ...marker, topic, partition })
+      if (code !== ErrorCode.NONE) throw errorOf(code)
     })
   }
 
