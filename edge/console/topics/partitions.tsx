@@ -1,11 +1,12 @@
 // A topic's figures and its partitions. Each partition has a bar from its first to its last offset.
 // The upper layer is in the bucket and the lower one on disk. A tick marks each group's position.
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import type * as types from '../../../src/ports/admin/topics.ts'
 import { POLL_MS, useLoad } from '../app/hooks.ts'
-import { href, useParam } from '../app/router.ts'
+import { href, setParams, useParam } from '../app/router.ts'
 import { Badge, Loaded, PAGE_SIZE, Select, Stat, Stats, Table, Toolbar } from '../ui/index.ts'
-import { LinkButton, useTableState, type Column } from '../ui/index.ts'
+import { LinkButton, TextField, useTableState, type Column } from '../ui/index.ts'
 import { cut, formatByteRate, formatBytes, formatCompact, formatNumber } from '../ui/index.ts'
 import { retentionText } from './amounts.ts'
 import { Gaps } from './notes.tsx'
@@ -74,6 +75,7 @@ function Partitions({ topic, list }: { topic: Topic; list: types.PartitionList }
   return (
     <>
       <Toolbar end={<Legend chosen={chosen} hasOthers={names.some((name) => name !== chosen)} />}>
+        {list.total > PAGE_SIZE && <Jump />}
         {chosen !== undefined && (
           <>
             <Select
@@ -107,6 +109,17 @@ function Partitions({ topic, list }: { topic: Topic; list: types.PartitionList }
       />
     </>
   )
+}
+
+/** Turns to the page of a partition. */
+function Jump(): JSX.Element {
+  const [text, setText] = useState('')
+  const jump = (typed: string): void => {
+    setText(typed)
+    if (/^\d{1,9}$/.test(typed)) setParams({ page: Math.floor(Number(typed) / PAGE_SIZE) + 1 })
+  }
+  const label = 'Go to partition'
+  return <TextField bare label={label} placeholder={label} value={text} onChange={jump} />
 }
 
 function Legend(props: { chosen: string | undefined; hasOthers: boolean }): JSX.Element {

@@ -50,7 +50,8 @@ const COLUMNS: readonly Column<TopicSetting>[] = [
     label: 'Setting',
     cell: ({ name, description, source, noEffect }) => (
       <div class="setting">
-        <code>{name}</code> {source === 'topic' && <Badge tone="info">changed</Badge>}
+        <code>{name.split(/(?<=\.)/).flatMap((word) => [word, <wbr />])}</code>{' '}
+        {source === 'topic' && <Badge tone="info">changed</Badge>}
         {source === 'cluster' && <Badge>set for the cluster</Badge>}{' '}
         {noEffect !== undefined && <Badge tone="warn">no effect</Badge>}
         <p class="quiet small">{noEffect ?? description}</p>

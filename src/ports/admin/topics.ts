@@ -48,7 +48,7 @@ export interface TopicSummary {
   readonly underReplicated: number
   /** Null without DescribeConfigs. */
   readonly retention: TopicRetention | null
-  /** Null without Read on the topic or Describe on the cluster, or if none of its leaders answers. */
+  /** Null without Read on the topic or Describe on the cluster, or if no leader answers. */
   readonly usage: TopicUsage | null
 }
 
@@ -85,7 +85,7 @@ export interface TopicDetail extends TopicSummary {
 export interface PartitionList {
   readonly total: number
   readonly partitions: readonly PartitionStatus[]
-  /** The first groups by name that have a position on this page and that the caller may describe. */
+  /** The first groups by name with a position on this page that the caller may describe. */
   readonly groups: readonly GroupPositions[]
   readonly hasMoreGroups: boolean
   readonly missing: readonly MissingBroker[]

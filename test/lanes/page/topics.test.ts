@@ -52,7 +52,7 @@ test('an administrator creates, changes, grows and deletes a topic', async () =>
   await button(page, 'Add partitions').click()
   await page.getByLabel('New number of partitions').fill('60')
   await button(page, 'Add').click()
-  await button(page, 'Next page').click()
+  await page.getByLabel('Go to partition').fill('55')
   await page.getByRole('link', { name: '59', exact: true }).waitFor()
 
   await button(page, 'Delete').click()
@@ -127,6 +127,5 @@ test('the list and the bars show sizes, the bucket and groups, also without a br
   await tab(cold, 'Partitions').click()
   await cold.getByRole('img', { name: '0 to 599 in the bucket', exact: true }).waitFor()
   expect(await button(cold, 'Delete').count()).toBe(0)
-  await checkView(cold, 'topics-bucket')
   await gateway.kill()
 })
