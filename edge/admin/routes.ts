@@ -1,24 +1,12 @@
-// Serves the admin routes inside a broker, or forwards them to one in the user's name. The broker
-// validates the request, and its Admin checks the rights and audits the changes.
-import type { Context } from 'hono'
-import { ErrorCode, errorName } from '../../src/base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../src/base/errors.ts'
-import { readBody } from '../body.ts'
-import { callOf } from '../deadline.ts'
+// The admin routes and their OpenAPI description. The first request loads the handler.
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
-import { ProblemError, problemOf, type Problem } from '../problems.ts'
 import type { Route } from '../route.ts'
-import type { BrokerRequest } from '../upstream/brokers.ts'
-import { identityHeaders, toResponse } from '../upstream/relay.ts'
-import { invalidResponse, passedOn } from '../upstream/responses.ts'
-import { adminCallerOf, checkAdmitted } from './caller.ts'
 import { CLUSTER } from './cluster.ts'
 import type { Description } from './description.ts'
 import { GROUPS, TRANSACTIONS } from './groups.ts'
 import { SECURITY } from './security.ts'
 import { TOPICS } from './topics.ts'
-import { parseBody, parseQuery } from './validation.ts'
 
 const DESCRIPTIONS: Readonly<Record<string, Description>> = {
   ...CLUSTER,
@@ -26,86 +14,6 @@ const DESCRIPTIONS: Readonly<Record<string, Description>> = {
   ...TOPICS,
   ...GROUPS,
   ...TRANSACTIONS,
-}
-
-const BODY_BYTES_MAX = 1024 * 1024
-/** A broker marks its responses, so that a proxy's page cannot pass for one. */
-const MARK = 'stratalog-admin'
-const HEADERS = { 'cache-control': 'no-store', [MARK]: '1' }
-
-/** The problems of the Kafka errors that only admin routes meet, by the error's name. */
-const PROBLEMS: readonly (readonly [RegExp, Problem['status'], type: string, title: string])[] = [
-  [/AUTHORIZATION_FAILED|NOT_ALLOWED/, 403, 'forbidden', 'Not allowed'],
-  [/NOT_FOUND|UNKNOWN_TOPIC_ID/, 404, 'unknown-resource', 'No such resource'],
-  [/NOT_CONTROLLER|NOT_AVAILABLE|CONCURRENT/, 503, 'unavailable', 'Service unavailable'],
-  [/DISABLED/, 409, 'disabled', 'The feature is off'],
-  [/NON_EMPTY|SUBSCRIBED|IN_PROGRESS|TXN_STATE|FENCED/, 409, 'conflict', 'Not possible now'],
-  [/INVALID|UNACCEPTABLE|UNSUPPORTED|DUPLICATE/, 400, 'bad-request', 'Bad request'],
-]
-
-function explained(error: unknown): unknown {
-  // The type `not-found` would tell a gateway that the broker lacks the route.
-  if (error instanceof OperatingError && error.kind === 'absent')
-    return explained(new KafkaError(ErrorCode.RESOURCE_NOT_FOUND, error.message))
-  const general = problemOf(error)
-  if (!(error instanceof KafkaError) || general?.status !== 500) return error
-  const found = PROBLEMS.find(([names]) => names.test(errorName(error.code)))
-  if (found === undefined) return error
-  const [, status, type, title] = found
-  const headers = status === 503 ? { 'retry-after': '1' } : {}
-  return new ProblemError({ ...general, status, type, title, headers })
-}
-
-async function handle(
-  deps: GatewayDeps,
-  context: Context,
-  route: string,
-  { query = {}, body: schema, isMonitoring }: Description,
-): Promise<Response> {
-  checkAdmitted(context)
-  const options = { compression: deps.compression, bodyBytesMax: BODY_BYTES_MAX }
-  const body = schema && (await readBody(context, options))
-  if (deps.admin === undefined) return forward(deps, context, Object.keys(query), body)
-  const request = {
-    route,
-    caller: adminCallerOf(context, isMonitoring === true),
-    params: context.req.param(),
-    query: parseQuery(query, context.req.queries()),
-    body: body && parseBody(schema, body),
-  }
-  const response = await deps.admin.serve(request).catch((error: unknown) => {
-    throw explained(error)
-  })
-  if (response === undefined) return context.body(null, 204, HEADERS)
-  return context.body(JSON.stringify(response), 200, { ...HEADERS, 'content-type': JSON_TYPE })
-}
-
-async function forward(
-  { forwarder, clock }: GatewayDeps,
-  context: Context,
-  parameters: readonly string[],
-  body: Uint8Array | undefined,
-): Promise<Response> {
-  if (forwarder === undefined) {
-    const detail = 'This gateway has only a bucket: start it with --brokers to use admin routes.'
-    throw new ProblemError({ status: 501, type: 'needs-broker', title: 'No broker', detail })
-  }
-  const method = context.req.method.replace('HEAD', 'GET') as BrokerRequest['method']
-  const { pathname, searchParams } = new URL(context.req.url)
-  const query = new URLSearchParams([...searchParams].filter(([name]) => parameters.includes(name)))
-  const response = await forwarder
-    .send({
-      method,
-      path: `${pathname.slice(pathname.indexOf('/v1/admin/'))}?${query}`,
-      headers: identityHeaders(context),
-      ...(body && { type: JSON_TYPE, body }),
-      call: method === 'GET' ? callOf(context, clock) : {},
-    })
-    .catch((error: unknown) => {
-      throw passedOn(error, 'this admin route')
-    })
-  if (!response.headers.has(MARK)) throw invalidResponse(method !== 'GET')
-  return toResponse(response.status === 204 ? { ...response, stream: null } : response)
 }
 
 /** Returns the admin routes. */
@@ -125,6 +33,7 @@ export const adminRoutes = (deps: GatewayDeps): Route[] =>
       responses: response
         ? { 200: { description: 'The result', content: { [JSON_TYPE]: response } } }
         : { 204: { description: 'The change is committed' } },
-      handle: (context) => handle(deps, context, route, description),
+      handle: async (context) =>
+        (await import('./handler.ts')).handle(deps, context, route, description),
     }
   })

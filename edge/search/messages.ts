@@ -46,3 +46,10 @@ export type SearchLine =
   | {
       readonly problem: { readonly status: number; readonly title: string; readonly detail: string }
     }
+
+/** Maximum concurrent searches of a gateway. */
+export const SEARCHES_MAX = 8
+/** The default and the maximum of `limit`. */
+export const HITS = { usual: 100, max: 1_000 } as const
+/** A hit has at most this many bytes of its key, of its value and of its headers. */
+export const PREVIEW_BYTES = 4096

@@ -6,8 +6,8 @@ import { ISOLATION } from '../read/isolation.ts'
 import type { Parameter, Route, Schema } from '../route.ts'
 import type { TopicCache } from '../topic-cache.ts'
 import type { RelayRule } from '../upstream/relay.ts'
-import { PREVIEW_BYTES } from './scan.ts'
-import { HITS, SEARCHES_MAX, Searches } from './searches.ts'
+import { HITS, PREVIEW_BYTES, SEARCHES_MAX } from './messages.ts'
+import type { Searches } from './searches.ts'
 
 const OFFSET = { type: 'integer', minimum: 0 }
 
@@ -50,9 +50,12 @@ const LINES =
 
 /** Returns the search route. */
 export function searchRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
-  const shared = new Searches(topics)
-  // Workers are not notified of disconnects, so shared slots would leak.
-  const searches = (): Searches => (deps.isolated === true ? new Searches(topics) : shared)
+  let shared: Searches | undefined
+  const searches = async (): Promise<Searches> => {
+    const { Searches } = await import('./searches.ts')
+    // Workers are not notified of disconnects, so shared slots would leak.
+    return deps.isolated === true ? new Searches(topics) : (shared ??= new Searches(topics))
+  }
   return withDecoding(deps, (source) => [
     {
       method: 'GET',
@@ -68,7 +71,7 @@ export function searchRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
         503: { description: `The gateway runs ${SEARCHES_MAX} searches, or cannot read the topic` },
       },
       handle: async (context) =>
-        (await deps.relay?.get(context, RELAY_RULE)) ?? searches().handle(source, context),
+        (await deps.relay?.get(context, RELAY_RULE)) ?? (await searches()).handle(source, context),
     },
   ])
 }

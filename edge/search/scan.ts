@@ -16,7 +16,7 @@ import type { Caller } from '../auth/caller.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { recordJson } from '../json/records-out.ts'
 import type { Matcher } from './matcher.ts'
-import type { Progress, SearchLine, Skipped } from './messages.ts'
+import { PREVIEW_BYTES, type Progress, type SearchLine, type Skipped } from './messages.ts'
 
 const READ_BYTES = MiB
 /** The decompressed bytes of one step. A larger batch is one step. */
@@ -28,8 +28,6 @@ const REST_MS_MAX = 50
 const PROGRESS_MS = 200
 /** Partitions whose range is looked up ahead of the scan. */
 const LOOKUPS_MAX = 4
-/** A hit has at most this many bytes of its key, of its value and of its headers. */
-export const PREVIEW_BYTES = 4096
 const PREVIEW_HEADERS = 64
 
 /** A parsed search request. */

@@ -12,12 +12,9 @@ import { enumParameter, integerParameter } from '../query.ts'
 import { isolationOf } from '../read/isolation.ts'
 import type { TopicCache } from '../topic-cache.ts'
 import { matcherOf, type Terms } from './matcher.ts'
+import { HITS, SEARCHES_MAX } from './messages.ts'
 import { Scan, lineOf, type Search } from './scan.ts'
 
-/** Maximum concurrent searches of a gateway. */
-export const SEARCHES_MAX = 8
-/** The default and the maximum of `limit`. */
-export const HITS = { usual: 100, max: 1_000 } as const
 const TERM_LENGTH_MAX = 1_024
 /** A search loses its slot after this long without a line, because of its client or its quota. */
 const STALL_MS_MAX = 60_000
