@@ -23,8 +23,8 @@ const READ_BYTES = MiB
 const STEP_BYTES = 256 * 1024
 /** A turn of the event loop that takes longer has served other requests. */
 const IDLE_TURN_MS = 0.25
-/** A rest lasts twice as long as its step, up to this limit. */
-const REST_MS_MAX = 50
+/** A rest lasts twice as long as its steps. Timers would prolong a shorter one. */
+const REST_MS = { min: 2, max: 50 }
 const PROGRESS_MS = 200
 /** Partitions whose range is looked up ahead of the scan. */
 const LOOKUPS_MAX = 4
@@ -71,7 +71,10 @@ export class Scan {
   #hits = 0
   /** Lines that are not sent yet. */
   #text = ''
+  readonly #buffers: Uint8Array[] = []
+  #copies = 0
   #stepBytes = 0
+  #owedMs = 0
   #reportedMs = -Infinity
 
   constructor(deps: GatewayDeps, search: Search) {
@@ -138,7 +141,7 @@ export class Scan {
     const place = { topic, partition }
     try {
       const batches = await upstream.read(place, { from, bytesMax: READ_BYTES, waitMs: 0 }, call)
-      const parts = batches.parts.map((part) => new Uint8Array(part))
+      const parts = this.#copy(batches.parts)
       batches.release()
       if (batches.nextOffset > from) return { parts, next: batches.nextOffset }
       // Compaction may have removed the rest of the range.
@@ -151,6 +154,18 @@ export class Scan {
       if (start <= from) throw error
       return { parts: [], next: start, isDeleted: true }
     }
+  }
+
+  /** Two buffers take turns, because a new one for each read keeps the garbage collector busy. */
+  #copy(parts: readonly Uint8Array[]): Uint8Array[] {
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0)
+    if (bytes === 0 || bytes > READ_BYTES) return parts.map((part) => new Uint8Array(part))
+    const buffer = (this.#buffers[this.#copies++ % 2] ??= new Uint8Array(READ_BYTES))
+    let at = 0
+    return parts.map((part) => {
+      buffer.set(part, at)
+      return buffer.subarray(at, (at += part.length))
+    })
   }
 
   #searchBatch(batch: Uint8Array): void {
@@ -212,7 +227,11 @@ export class Scan {
     const turnMs = clock.monotonicMs()
     await new Promise<void>((resolve) => clock.turn(resolve))
     const isBusy = clock.monotonicMs() - turnMs > IDLE_TURN_MS
-    if (isBusy && workMs > 0) await sleep(clock, Math.min(2 * workMs, REST_MS_MAX), call.signal)
+    if (isBusy) this.#owedMs += 2 * workMs
+    if (this.#owedMs >= REST_MS.min) {
+      await sleep(clock, Math.min(this.#owedMs, REST_MS.max), call.signal)
+      this.#owedMs = 0
+    }
     call.signal.throwIfAborted()
   }
 

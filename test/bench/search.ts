@@ -85,7 +85,7 @@ async function measure(base: string): Promise<void> {
   while ((await fetch(`${base}/other/search`)).status !== 200) await sleep(1)
   const freedMs = Math.round(performance.now() - leftMs)
   console.log(`a ninth search: ${status}, and 200 ${freedMs} ms after the clients have left`)
-  const untilMs = performance.now() + 3_000
+  const untilMs = performance.now() + 2_000
   console.log(`without a search: ${await produce(() => performance.now() < untilMs)}`)
   let isSearching = true
   const searched = search('text=refund').finally(() => (isSearching = false))

@@ -38,8 +38,10 @@ async function holding(records: readonly object[], partitions = 1): Promise<Test
 /** Six batches that each take a read of their own, and each hold one `needle`. */
 async function long(): Promise<TestGateway> {
   const gateway = await openGateway()
-  const batch = build([{ timestampMs: 1, key: null, value: utf8('needle'.padEnd(600_000)) }])
-  for (let count = 0; count < 6; count++) await gateway.upstream.append(PLACE, batch.slice())
+  for (let count = 0; count < 6; count++) {
+    const value = utf8(`${count} needle`.padEnd(600_000))
+    await gateway.upstream.append(PLACE, build([{ timestampMs: 1, key: null, value }]))
+  }
   return gateway
 }
 
@@ -198,7 +200,8 @@ describe('GET /v1/topics/{topic}/search', () => {
     expect([(await open()).status, (await open()).status]).toEqual([200, 503])
     for (const run of stalls) run()
     expect(await stalling?.text()).toContain('has stalled')
-    expect(hitsOf(parse(await (await open()).text()))).toHaveLength(6)
+    const hits = hitsOf(parse(await (await open()).text()))
+    expect(hits.map(({ value }) => (value as string)[0]).join('')).toBe('012345')
     expect([stalls.size, failures]).toEqual([0, []])
   })
 

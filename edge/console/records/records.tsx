@@ -176,9 +176,13 @@ function useSource(selection: Selection, terms: [Mode, string] | null, jumps: nu
     return () => source.stop()
   }, [source])
   // A login reloads everything on the page.
-  useLoad('login', () => Promise.resolve(source.error?.status === 401 && source.start()))
+  useLoad('login', async () => {
+ if (source.error?.status === 401) source.start()
+})
   // Scrolling and filtering make room for more records.
-  useEffect(() => void (source instanceof Tail && source.wake()))
+  useEffect(() => {
+ if (source instanceof Tail) source.wake()
+})
   return { source, render }
 }
 

@@ -60,7 +60,8 @@ export async function persist(
 ): Promise<void> {
   while (!signal.aborted) {
     try {
-      return await attempt()
+      await attempt()
+return
     } catch (cause) {
       if (signal.aborted) return
       const error = asApiError(cause)

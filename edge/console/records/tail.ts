@@ -80,7 +80,10 @@ export class Tail {
     this.#enter('opening')
     const follow = async (): Promise<void> => {
       if (this.tracks.length === 0) await this.#open(stop.signal)
-      for (; !stop.signal.aborted; await pause(AGAIN_MS, stop.signal)) await this.#read(stop.signal)
+      while (!stop.signal.aborted) {
+        await this.#read(stop.signal)
+        await pause(AGAIN_MS, stop.signal)
+      }
     }
     void this.#watch(stop.signal)
     void persist(stop.signal, follow, (error) => {
