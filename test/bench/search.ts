@@ -47,7 +47,8 @@ async function measure(base: string): Promise<void> {
     const last = JSON.parse(text.trim().split('\n').at(-1) ?? '') as SearchLine
     if (!('end' in last) || last.end.next !== null) throw new Error(JSON.stringify(last))
     const speed = `${seconds.toFixed(2)} s, ${Math.round(Number(megabytes) / seconds)} MB/s`
-    return `${query}: first hit after ${Math.round(firstMs)} ms, ${last.end.records} records, ${speed}`
+    const first = `first hit after ${Math.round(firstMs)} ms`
+    return `${query}: ${first}, ${last.end.records} records, ${speed}`
   }
 
   const settings = { 'remote.storage.enable': 'false' }

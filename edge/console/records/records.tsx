@@ -177,12 +177,12 @@ function useSource(selection: Selection, terms: [Mode, string] | null, jumps: nu
   }, [source])
   // A login reloads everything on the page.
   useLoad('login', async () => {
- if (source.error?.status === 401) source.start()
-})
+    if (source.error?.status === 401) source.start()
+  })
   // Scrolling and filtering make room for more records.
   useEffect(() => {
- if (source instanceof Tail) source.wake()
-})
+    if (source instanceof Tail) source.wake()
+  })
   return { source, render }
 }
 

@@ -6,7 +6,7 @@ import type { Scope } from './rows.ts'
 export type Start =
   { readonly kind: 'end' | 'start' } | { readonly kind: 'offset' | 'time'; readonly at: number }
 
-/** The meanings of the search box: the label, the parameter of the route, and the filter's scope. */
+/** The modes of the search box: the label, the route's parameter, and the filter's scope. */
 export const MODES = {
   text: ['Text', 'text', 'all'],
   key: ['Key', 'key', 'key'],

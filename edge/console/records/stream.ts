@@ -61,7 +61,7 @@ export async function persist(
   while (!signal.aborted) {
     try {
       await attempt()
-return
+      return
     } catch (cause) {
       if (signal.aborted) return
       const error = asApiError(cause)
