@@ -77,6 +77,7 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
     'src/security',
     'src/table',
     'src/tier',
+    'src/iceberg',
   ],
 }
 

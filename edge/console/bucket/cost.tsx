@@ -60,8 +60,8 @@ export function CostView({ stores, scan }: ViewProps): JSX.Element {
           title="One copy at each provider"
           description={`US dollars at the list prices of ${main.asOf}, for the first volume tier in
             North America, without free allowances, discounts or taxes. The amounts cover the
-            segments of the topics that you may read. They leave out requests, egress, Iceberg files,
-            the intake and objects that await deletion. Any S3-compatible store is priced like S3.`}
+            segments of the topics that you may read. They leave out requests, egress, Iceberg
+            files, the intake and objects that await deletion. S3-compatible stores count as S3.`}
         >
           <Table
             label="Prices"

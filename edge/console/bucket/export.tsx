@@ -172,7 +172,8 @@ function Download({ path }: { readonly path: string | null }): JSX.Element {
   const save = useAction(async () => {
     if (!hasLogin()) {
       const link = { href: absolute(path ?? ''), download: '' }
-      return Object.assign(document.createElement('a'), link).click()
+      Object.assign(document.createElement('a'), link).click()
+      return
     }
     const { signal } = (stop.current = new AbortController())
     setBytes(0)

@@ -1,5 +1,6 @@
 // Pieces that several views of the bucket share.
 import type { ComponentChildren, JSX } from 'preact'
+import { must } from '../../../src/base/assert.ts'
 import type { StoreInfo } from '../../inventory/types.ts'
 import { useParam } from '../app/router.ts'
 import { Badge, Failure, Loading, Notice, Select, cut, formatNumber, plural } from '../ui/index.ts'
@@ -76,7 +77,7 @@ export function MirrorState(props: { readonly rows: readonly PartitionRow[] }): 
 /** Returns the store that the URL names, and a control for it if there are several. */
 export function useStoreChoice(stores: readonly StoreInfo[]): [StoreInfo, ComponentChildren] {
   const [name, setName] = useParam('store', 'main')
-  const store = stores.find((one) => one.name === name) ?? (stores[0] as StoreInfo)
+  const store = stores.find((one) => one.name === name) ?? must(stores[0], 'There is a store')
   const options = stores.map((one) => one.name)
   const control = <Select label="Store" value={store.name} options={options} onChange={setName} />
   return [store, stores.length > 1 && control]

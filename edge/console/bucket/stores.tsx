@@ -53,6 +53,7 @@ const COLUMNS: readonly Column<Behind>[] = [
 /** The view of stores and mirrors. */
 export function StoresView({ stores, scan }: ViewProps): JSX.Element {
   const lags = scan.partitions.flatMap((row) => row.lags.map((lag) => ({ ...lag, row })))
+  const mirrored = scan.partitions.filter((row) => row.lags.length > 0).length
   const isWhole = scan.listings.every(({ isComplete, error }) => isComplete && !error)
   return (
     <>
@@ -83,8 +84,7 @@ export function StoresView({ stores, scan }: ViewProps): JSX.Element {
                   <NoMirrors title="No archived topic has a mirror" />
                 ) : (
                   <Empty icon="good" title="Every mirror is in sync">
-                    The mirrors of {plural(new Set(lags.map(({ row }) => row)).size, 'partition')}{' '}
-                    end where their primaries do.
+                    The mirrors of {plural(mirrored, 'partition')} end where their primaries do.
                   </Empty>
                 )
               }
