@@ -1,5 +1,6 @@
 // The admin routes and their OpenAPI description. The first request loads the handler.
 import type { GatewayDeps } from '../deps.ts'
+import { LAZY } from '../lazy.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import type { Route } from '../route.ts'
 import { CLUSTER } from './cluster.ts'
@@ -33,7 +34,6 @@ export const adminRoutes = (deps: GatewayDeps): Route[] =>
       responses: response
         ? { 200: { description: 'The result', content: { [JSON_TYPE]: response } } }
         : { 204: { description: 'The change is committed' } },
-      handle: async (context) =>
-        (await import('./handler.ts')).handle(deps, context, route, description),
+      handle: async (context) => (await LAZY.admin()).handle(deps, context, route, description),
     }
   })

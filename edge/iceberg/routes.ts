@@ -1,6 +1,7 @@
 // The routes of the Iceberg REST catalog, which is read-only. The first request loads the handlers.
 import type { Context } from 'hono'
 import type { GatewayDeps } from '../deps.ts'
+import { LAZY } from '../lazy.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import type { Problem } from '../problems.ts'
 import type { Route } from '../route.ts'
@@ -43,5 +44,5 @@ export const icebergRoutes = (deps: GatewayDeps): Route[] =>
     ...(name === 'table' && { quota: 'fetch' }),
     summary,
     responses: { 200: { description: "As in Iceberg's REST specification", content } },
-    handle: async (context) => (await import('./catalog.ts'))[name](context, deps),
+    handle: async (context) => (await LAZY.catalog())[name](context, deps),
   }))

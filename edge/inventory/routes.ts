@@ -1,6 +1,7 @@
 // The routes that describe the bucket. They need no broker, and the first request loads them.
 import { FLAG, INTEGER, TEXT, list, nullable, object } from '../admin/description.ts'
 import type { GatewayDeps } from '../deps.ts'
+import { LAZY } from '../lazy.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import type { Parameter, Route, Schema } from '../route.ts'
 import type * as Handlers from './handlers.ts'
@@ -83,7 +84,7 @@ export function inventoryRoutes(deps: GatewayDeps): Route[] {
       501: { description: 'The gateway has no store' },
     },
     handle: async (context) => {
-      const body = await (await import('./handlers.ts'))[name](context, deps)
+      const body = await (await LAZY.inventory())[name](context, deps)
       return context.json(body, 200, { 'cache-control': 'no-store' })
     },
   })

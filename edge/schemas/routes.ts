@@ -3,6 +3,7 @@
 import type { Context } from 'hono'
 import { SCHEMA_TYPES } from '../../src/ports/gateway/schemas.ts'
 import type { GatewayDeps } from '../deps.ts'
+import { LAZY } from '../lazy.ts'
 import { REGISTRY_TYPE } from '../media-types.ts'
 import type { Problem } from '../problems.ts'
 import type { Parameter, Route, Schema } from '../route.ts'
@@ -107,7 +108,6 @@ export const schemaRoutes = (deps: GatewayDeps): Route[] =>
       responses: {
         200: { description: "As in Confluent's API", content: { [REGISTRY_TYPE]: {} } },
       },
-      handle: async (context) =>
-        (await import('./handler.ts')).handleRegistry(deps, context, route),
+      handle: async (context) => (await LAZY.schemas()).handleRegistry(deps, context, route),
     }
   })

@@ -1,5 +1,6 @@
 // The route that searches a topic next to its data, and its OpenAPI description.
 import type { GatewayDeps } from '../deps.ts'
+import { LAZY } from '../lazy.ts'
 import { LINES_TYPE } from '../media-types.ts'
 import { withDecoding } from '../read/decoding.ts'
 import { ISOLATION } from '../read/isolation.ts'
@@ -52,7 +53,7 @@ const LINES =
 export function searchRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
   let shared: Searches | undefined
   const searches = async (): Promise<Searches> => {
-    const { Searches } = await import('./searches.ts')
+    const { Searches } = await LAZY.search()
     // Workers are not notified of disconnects, so shared slots would leak.
     return deps.isolated === true ? new Searches(topics) : (shared ??= new Searches(topics))
   }
