@@ -13,7 +13,7 @@ import { formatBytes, formatDollars, formatNumber, formatTime, plural } from '..
 import { sumOf, topicsOf, type PartitionRow, type TopicRow } from './inventory.ts'
 import { MirrorState, Scanned, type ViewProps } from './parts.tsx'
 import { useScan, type Scan } from './scan.ts'
-import { shellLine } from './snippets.ts'
+import { alterLine } from './snippets.ts'
 
 /** The archived topics. */
 export function ArchiveView(props: ViewProps & { readonly pageSize?: number }): JSX.Element {
@@ -214,14 +214,13 @@ function Unreadable(props: { readonly scan: Scan; readonly topic?: string }): JS
 }
 
 function NotArchived(props: { readonly title: string; readonly topic: string }): JSX.Element {
-  const setting = ['--config', 'remote.storage.enable=true']
   return (
     <Empty icon="bucket" title={props.title}>
       <p>
         Brokers upload the segments of a topic with this setting, when they are full or ten minutes
         old by default. The records then stay readable without any broker.
       </p>
-      <Code label="command" text={shellLine('stratalog topic alter', props.topic, ...setting)} />
+      <Code label="command" text={alterLine(props.topic, 'remote.storage.enable=true')} />
     </Empty>
   )
 }

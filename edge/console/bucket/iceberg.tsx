@@ -13,7 +13,7 @@ import { Section, Segmented, Stat, Stats, Table, useTableState, type Column } fr
 import { cut, formatBytes, formatNumber, formatTime, plural } from '../ui/index.ts'
 import { countOf, lagOf, typeText, type Lag } from './lake.ts'
 import { absolute, type ViewProps } from './parts.tsx'
-import { ENGINES, TOKEN, linesFor } from './snippets.ts'
+import { ENGINES, TOKEN, alterLine, linesFor } from './snippets.ts'
 
 const TABLES = '/iceberg/v1/namespaces/topics/tables'
 const EVERY_MS = 15_000
@@ -102,7 +102,7 @@ export function IcebergView({ stores }: ViewProps): JSX.Element {
       ) : (
         <>
           <p>One setting makes a topic a table that DuckDB, pyiceberg and Spark can read.</p>
-          <Code label="command" text="stratalog topic alter TOPIC --config iceberg.enable=true" />
+          <Code label="command" text={alterLine('TOPIC', 'iceberg.enable=true')} />
         </>
       )}
     </Empty>

@@ -10,6 +10,10 @@ export const shellLine = (command: string, ...words: readonly string[]): string 
     ),
   ].join(' ')
 
+/** Returns the command that changes a setting of a topic. */
+export const alterLine = (topic: string, setting: string): string =>
+  shellLine('stratalog', 'topic', 'alter', topic, '--config', setting)
+
 /** The variable, or in SQL the placeholder, for an API key or a token. */
 export const TOKEN = 'STRATALOG_TOKEN'
 

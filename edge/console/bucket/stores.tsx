@@ -8,6 +8,7 @@ import type { Column } from '../ui/index.ts'
 import { sumOf, type MirrorLag, type PartitionRow } from './inventory.ts'
 import { Scanned, type ViewProps } from './parts.tsx'
 import type { Scan } from './scan.ts'
+import { alterLine } from './snippets.ts'
 
 const KINDS: Readonly<Record<StoreInfo['kind'], string>> = {
   s3: 'S3 or compatible',
@@ -134,7 +135,7 @@ function NoMirrors({ title }: { readonly title: string }): JSX.Element {
         Give brokers and gateways a second store with <code>--mirror cold=URL</code>, and list both
         for a topic.
       </p>
-      <Code label="command" text="stratalog topic alter TOPIC --config tier.stores=main,cold" />
+      <Code label="command" text={alterLine('TOPIC', 'tier.stores=main,cold')} />
     </Empty>
   )
 }

@@ -263,7 +263,7 @@ function Findings({ store, findings }: { readonly store: StoreInfo; findings: Fi
     >
       <Code
         label="command"
-        text={shellLine(`stratalog tier ${first ? 'skip' : 'recover'}`, ...place, ...flags)}
+        text={shellLine('stratalog', 'tier', first ? 'skip' : 'recover', ...place, ...flags)}
       />
       <Table label="Damage" columns={COLUMNS} rows={findings} rowKey={({ key }) => key} />
     </Section>
