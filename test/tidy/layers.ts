@@ -72,6 +72,7 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
     'edge/client',
     'src/base',
     'src/ports',
+    'src/flow',
     'src/cluster',
     'src/record',
     'src/security',
