@@ -2,6 +2,7 @@
 // cache, until the view's first table row is painted. The broker runs on the same machine.
 //
 //   node test/bench/console.ts [TOPICS]
+import { setTimeout as sleep } from 'node:timers/promises'
 import { buildConsole } from '../../infra/console/build.ts'
 import { createTopics } from '../lanes/page/support/kafka.ts'
 import { launch } from '../lanes/page/support/browser.ts'
@@ -10,6 +11,7 @@ import { startCluster } from '../lanes/page/support/servers.ts'
 
 const TOPICS = Number(process.argv[2] ?? 10_000)
 const RUNS = 5
+const SETTLE_MS = 20_000
 
 /** Runs in the page before its own script. */
 function watch(): void {
@@ -23,12 +25,24 @@ function watch(): void {
   Object.assign(window, { painted })
 }
 
+/** Runs in the page. Lists when each request began and ended. */
+const timeline = (): string =>
+  performance
+    .getEntries()
+    .filter((entry) => entry instanceof PerformanceResourceTiming)
+    .map(({ name, startTime, responseEnd }) => {
+      return `${new URL(name).pathname} ${Math.round(startTime)}–${Math.round(responseEnd)}`
+    })
+    .join(', ')
+
 setup()
 await buildConsole()
 const broker = await startCluster()
 const names = Array.from({ length: TOPICS }, (_, index) => `topic-${index}`)
 await createTopics(broker, names)
 const browser = await launch()
+// The broker and the browser are still busy with their start.
+await sleep(SETTLE_MS)
 for (const place of ['#/', '#/topics']) {
   const times: number[] = []
   for (let run = 0; run < RUNS; run++) {
@@ -36,6 +50,7 @@ for (const place of ['#/', '#/topics']) {
     await page.addInitScript(watch)
     await page.goto(`${broker.url}/${place}`)
     times.push(Math.round(await page.evaluate<number>('painted')))
+    console.log(`  ${await page.evaluate(timeline)}`)
     await page.close()
   }
   const median = times.toSorted((a, b) => a - b)[RUNS >> 1]

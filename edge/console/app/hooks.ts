@@ -1,6 +1,6 @@
 // Hooks that load data and run actions. A load is aborted when its view closes, is retried after a
 // transient failure, and pauses while the tab is hidden.
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { api, ApiError, asApiError, isAway } from './api.ts'
 import { createStore, useStore } from './store.ts'
 import { queryText, type Query } from './url.ts'
@@ -45,7 +45,8 @@ export function useLoad<T>(
   const reloads = useMemo(() => createStore(0), [])
   const latest = useRef(load)
   latest.current = load
-  useEffect(() => {
+  // A plain effect would send the request only after the next paint.
+  useLayoutEffect(() => {
     if (key === null) return undefined
     const closed = new AbortController()
     const poll = async (): Promise<void> => {

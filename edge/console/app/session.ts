@@ -91,7 +91,9 @@ function headerOf(login: Login): string {
 export async function logIn(login: Login): Promise<void> {
   const header = headerOf(login)
   // `fetch` throws for a header with other characters.
-  const answer = /^[ -~]+$/.test(header) ? await sessionOf({ headers: { authorization: header } }) : null
+  const answer = /^[ -~]+$/.test(header)
+    ? await sessionOf({ headers: { authorization: header } })
+    : null
   if (answer === null) {
     const detail =
       'token' in login

@@ -1,6 +1,7 @@
 // The first view: is the cluster well, how busy is it, and how do I connect? It also greets a
 // person who may not see the cluster, and a gateway that has only a bucket.
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import type { ClusterStatus, Traffic } from '../../../src/ports/admin/cluster.ts'
 import { api } from '../app/api.ts'
 import { POLL_MS, reloadAll, useAction, useApi, type Resource } from '../app/hooks.ts'
@@ -13,9 +14,16 @@ import { loadSample } from './sample.ts'
 import { Connect, Welcome } from './start.tsx'
 import { TrafficPlots } from './traffic.tsx'
 
+/** The verdict visits every partition, so a large cluster is asked less often. */
+const LARGE_PARTITIONS = 2000
+const LARGE_POLL_MS = 30_000
+
 /** The view at `#/`. */
 export function OverviewArea(_: AreaProps): JSX.Element {
-  const cluster = useApi<ClusterStatus>('/v1/admin/cluster', { everyMs: POLL_MS })
+  const [isLarge, setLarge] = useState(false)
+  const everyMs = isLarge ? LARGE_POLL_MS : POLL_MS
+  const cluster = useApi<ClusterStatus>('/v1/admin/cluster', { everyMs })
+  if (!isLarge && (cluster.data?.partitions ?? 0) > LARGE_PARTITIONS) setLarge(true)
   const traffic = useApi<Traffic>('/v1/admin/traffic', { everyMs: POLL_MS })
   const [dialog, setDialog] = useParam('dialog')
   const { data: status, error } = cluster
