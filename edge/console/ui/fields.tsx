@@ -62,6 +62,8 @@ export function TextField(
   },
 ): JSX.Element {
   const { label, bare = false, hint, error, onChange, mono, rows, type = 'text', ...rest } = props
+  // Preact's types accept each of these, but not their union.
+  const inputType = type as 'text'
   const shared = {
     class: mono ? 'input mono' : 'input',
     autocomplete: 'off',
@@ -74,7 +76,7 @@ export function TextField(
     <Field label={label} bare={bare} hint={hint} error={error}>
       {(wiring) =>
         rows === undefined ? (
-          <input type={type as 'text'} {...shared} {...wiring} />
+          <input type={inputType} {...shared} {...wiring} />
         ) : (
           <textarea rows={rows} {...shared} {...wiring} />
         )

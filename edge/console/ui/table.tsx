@@ -73,7 +73,9 @@ export function Table<T>(props: TableProps<T>): JSX.Element {
   const { page, from, to } = pageRange({ page: wanted, pageSize, total })
   const turnTo = (next: number) => () => setParams({ [`${prefix}page`]: next === 1 ? null : next })
   // A filter or a deletion can leave the URL past the last page.
-  useEffect(() => void (total > 0 && page !== wanted && turnTo(page)()), [page, wanted, total])
+  useEffect(() => {
+    if (total > 0 && page !== wanted) turnTo(page)()
+  }, [page, wanted, total])
   if (total === 0) return <>{props.empty ?? <Empty title="Nothing to show" />}</>
 
   const head = (column: Column<T>): JSX.Element => {
