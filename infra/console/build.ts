@@ -45,7 +45,8 @@ export async function buildConsole(root = ROOT): Promise<boolean> {
   const sheets = sources.filter((path) => path.endsWith('.css'))
   const style = [PLOT_STYLE, ...new Set([...sheets.filter(isShared), ...sheets])].map(read)
   const notices = BUNDLED_PACKAGES.map((name) => read(`node_modules/${name}/LICENSE`).trim())
-  const script = `/*! Includes ${BUNDLED_PACKAGES.join(' and ')}.\n${notices.join('\n\n')}\n*/${code}`
+  const names = BUNDLED_PACKAGES.join(' and ')
+  const script = `/*! Includes ${names}.\n${notices.join('\n\n')}\n*/${code}`
   const imports = [PLOT_STYLE, ...inputs.filter((path) => !sources.includes(path))].sort()
   const lines = [
     `// ${JSON.stringify({ hash: hashOf(imports), imports } satisfies Stamp)}`,

@@ -5,7 +5,7 @@ export type SortValue = string | number | null | undefined
 
 const COLLATOR = new Intl.Collator('en', { numeric: true })
 
-/** Returns the rows in order. Digits in text compare as numbers, and equal rows keep their order. */
+/** Sorts a copy. Digits in text compare as numbers, and equal rows keep their order. */
 export function sorted<T>(
   rows: readonly T[],
   valueOf: (row: T) => SortValue,
