@@ -16,7 +16,6 @@ const SESSION = object<Session>({
   principal: about('Null if the gateway does not authenticate', nullable(TEXT)),
   mechanism: TEXT,
   expiresAtMs: nullable(INTEGER),
-  hasAcls: FLAG,
   hasBrokers: about('False for a gateway over a bucket alone', FLAG),
   isUnrestricted: about('Whether you have every right', FLAG),
   resources: list(
@@ -44,13 +43,12 @@ export const sessionRoute = ({ admin, forwarder }: GatewayDeps): Route => ({
       (context.req.queries(kind) ?? []).map((name) => ({ kind, name })),
     )
     if (named.length > NAMES_MAX) throw badRequest(`Name at most ${NAMES_MAX} resources.`)
-    const resources = [...RESOURCE_KINDS.map((kind) => ({ kind, name: null })), ...named]
+    const resources = named.length > 0 ? named : RESOURCE_KINDS.map((kind) => ({ kind, name: null }))
     const expiresAtMs = caller?.principal.expiresAtMs ?? Infinity
     const session: Session = {
       principal: caller?.identity.principal ?? null,
       mechanism: caller?.identity.mechanism ?? 'none',
       expiresAtMs: Number.isFinite(expiresAtMs) ? expiresAtMs : null,
-      hasAcls: (caller?.authorizer ?? null) !== null,
       hasBrokers: (admin ?? forwarder) !== undefined,
       isUnrestricted: isUnrestricted(caller),
       resources: resources.map((one) => ({ ...one, rights: rightsOn(caller, one.kind, one.name) })),

@@ -70,7 +70,9 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   const headers = { ...credentials.headers(), ...type, ...options.headers }
   const body = json === undefined ? (options.body ?? null) : JSON.stringify(json)
   const target = `.${path}${queryText(query)}`
-  const response = await fetch(target, { method, headers, body, signal }).catch(() => {
+  // Under the page's own policy some browsers send `Origin: null`, which the gateway refuses.
+  const init = { method, headers, body, signal, referrerPolicy: 'same-origin' } as const
+  const response = await fetch(target, init).catch(() => {
     throw unreachable(options)
   })
   isAway.set(false)

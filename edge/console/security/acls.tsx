@@ -2,6 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Rule } from '../../../src/ports/admin/security.ts'
+import { useDebounced } from '../app/hooks.ts'
 import { useMay } from '../app/rights.ts'
 import { useChoice, useParam } from '../app/router.ts'
 import { Badge, Button, Checkbox, ConfirmDialog, Facts, FormDialog, Notice } from '../ui/index.ts'
@@ -15,36 +16,46 @@ const KINDS = Object.keys(OPERATIONS) as AclDraft['kind'][]
 const TYPES = KINDS.filter((kind) => kind !== 'Subject')
 const PERMISSIONS = ['Allow', 'Deny'] as const
 
+const principalCell = ({ principal }: Rule): JSX.Element => (
+  <span title={principal}>{cut(principal, 48)}</span>
+)
+
 const effectOf = ({ permission, operation }: Rule): JSX.Element => (
   <>
     <Badge tone={permission === 'Deny' ? 'bad' : 'good'}>{permission}</Badge> {operation}
   </>
 )
 
-function resourceOf({ resourceType, resourceName, patternType }: Rule): JSX.Element {
-  if (resourceType === 'Cluster') return <span class="quiet">Cluster</span>
-  const isPrefix = patternType === 'Prefixed'
-  return (
-    <>
-      <span class="quiet">{isPrefix ? `${resourceType} prefix` : resourceType}</span>{' '}
-      <span class="mono">{cut(resourceName)}</span>
-    </>
-  )
-}
-
-const hostOf = ({ host }: Rule): JSX.Element =>
-  host === '*' ? <span class="quiet">Any</span> : <span class="mono">{cut(host, 45)}</span>
+const resourceOf = ({ resourceType, resourceName, patternType, host }: Rule): JSX.Element => (
+  <>
+    <span class="quiet">
+      {resourceType}
+      {patternType === 'Prefixed' && ' prefix'}
+    </span>{' '}
+    {resourceType !== 'Cluster' && <span class="mono">{cut(resourceName)}</span>}{' '}
+    {host !== '*' && <Badge>from {cut(host, 45)}</Badge>}
+  </>
+)
 
 /** The ACLs view. */
 export function Acls(): JSX.Element {
   const mayAlter = useMay()('alter', 'cluster')
   const [principal] = useParam('principal')
+  const [resource] = useParam('resource')
+  const covered = useDebounced(resource)
   const [resourceType] = useChoice('type', ['', ...TYPES])
   const [permission] = useChoice('permission', ['', ...PERMISSIONS])
   const [isAdding, setAdding] = useState(false)
   const [doomed, setDoomed] = useState<Rule | null>(null)
   const filters = (
     <>
+      <TextField
+        bare
+        label="A name that the ACL covers"
+        placeholder="Covers the name"
+        value={resource}
+        onChange={(name) => setFilters({ resource: name })}
+      />
       <Select
         bare
         label="Resource type"
@@ -75,14 +86,13 @@ export function Acls(): JSX.Element {
         path={PATH}
         noun="ACLs"
         feature={AUTHORIZER}
-        query={{ principal, resourceType, permission }}
+        query={{ principal, resource: covered, resourceType, permission }}
         filters={filters}
         action={add}
         columns={[
-          { id: 'principal', label: 'Principal', cell: (rule) => cut(rule.principal, 48) },
+          { id: 'principal', label: 'Principal', cell: principalCell },
           { id: 'operation', label: 'Operation', cell: effectOf },
           { id: 'resource', label: 'Resource', grow: true, cell: resourceOf },
-          { id: 'host', label: 'Host', optional: true, cell: hostOf },
           mayAlter && { id: 'actions', label: '', cell: remove },
         ]}
       >
@@ -93,7 +103,9 @@ export function Acls(): JSX.Element {
         <ConfirmDialog
           title="Delete this ACL"
           action="Delete"
-          onSubmit={() => change(`${PATH}/delete`, { json: { acls: [doomed] } }, 'Deleted the ACL.')}
+          onSubmit={() =>
+            change(`${PATH}/delete`, { json: { acls: [doomed] } }, 'Deleted the ACL.')
+          }
           onClose={() => setDoomed(null)}
         >
           <Facts
@@ -101,7 +113,6 @@ export function Acls(): JSX.Element {
               ['Principal', doomed.principal],
               ['Operation', effectOf(doomed)],
               ['Resource', resourceOf(doomed)],
-              ['Host', hostOf(doomed)],
             ]}
           />
           <p class="quiet">The change applies at once, also to open connections.</p>
@@ -129,7 +140,9 @@ function AddDialog(props: { principal: string; onClose: () => void }): JSX.Eleme
   const acls = rulesOf(draft)
   const hasAll = operations.includes('All')
   const toggle = (operation: string) => (isOn: boolean) =>
-    update({ operations: isOn ? [...operations, operation] : operations.filter((one) => one !== operation) })
+    update({
+      operations: isOn ? [...operations, operation] : operations.filter((one) => one !== operation),
+    })
   const isPowerful =
     kind === 'Cluster' && draft.permission === 'Allow' && (hasAll || operations.includes('Alter'))
   return (

@@ -96,7 +96,8 @@ export function Audit(): JSX.Element {
     const top = before ?? (entries[0]?.offset ?? 0) + 1
     const empty = (
       <Empty icon="search" title="No entries match">
-        {next !== null && 'The search has not reached the oldest entry. The next page continues it.'}
+        {next !== null &&
+          'The search has not reached the oldest entry. The next page continues it.'}
       </Empty>
     )
     return (
@@ -104,6 +105,7 @@ export function Audit(): JSX.Element {
         <Table
           label="Audit log"
           columns={COLUMNS}
+          stacks
           rows={entries}
           rowKey={({ offset }) => offset}
           rowHref={({ offset }) => href(place.path, { ...place.query, before: top, entry: offset })}

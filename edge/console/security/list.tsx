@@ -36,12 +36,14 @@ export function PrincipalFilter(): JSX.Element | null {
 export interface Feature {
   readonly off: string
   readonly settings: string
+  readonly warning?: string
 }
 
 /** ACLs and roles. */
 export const AUTHORIZER: Feature = {
   off: 'The cluster enforces no ACLs',
   settings: 'authorizer.class.name=StandardAuthorizer\nsuper.users=User:admin',
+  warning: 'They then refuse all but super users, so make sure that you can log in as one.',
 }
 
 /** Shows the toolbar and the data, unless the feature is off or the person may not see it. */
@@ -57,7 +59,7 @@ export function Filtered<T>(props: {
     return (
       <Empty icon="shield" title={feature.off}>
         <div class="stack">
-          <p>Add this to the settings of every broker, and restart them one at a time.</p>
+          <p>Add this to the settings of every broker, and restart them. {feature.warning}</p>
           <Code text={feature.settings} label="settings" />
         </div>
       </Empty>
@@ -114,6 +116,7 @@ export function List<Item>(props: {
           columns={props.columns.filter((column) => column !== false)}
           rows={items}
           total={total}
+          stacks
           rowKey={(item) => JSON.stringify(item)}
           empty={empty}
         />

@@ -5,7 +5,7 @@ import type { Entity, EntityQuotas } from '../../../src/ports/admin/security.ts'
 import { CONNECTION_RATE, QUOTA_KEYS } from '../../../src/security/quota/quota.ts'
 import { useMay } from '../app/rights.ts'
 import { Button, ConfirmDialog, FormDialog, Select, TextField } from '../ui/index.ts'
-import { cut, formatByteRate, type Column } from '../ui/index.ts'
+import { cut, formatByteRate } from '../ui/index.ts'
 import { isByteRate, limitOf, limitText } from './drafts.ts'
 import { List, change } from './list.tsx'
 
@@ -35,13 +35,21 @@ function entityText(entity: Entity): string {
   return parts.join(' · ')
 }
 
-const COLUMNS = LIMITS.map(({ key, label, unit }): Column<EntityQuotas> => {
-  const cell = ({ limits: { [key]: value } }: EntityQuotas): JSX.Element | string => {
-    if (value === undefined) return <span class="quiet">–</span>
-    return isByteRate(key) ? formatByteRate(value) : `${value}${unit}`
-  }
-  return { id: key, label, numeric: true, cell }
-})
+const limitsOf = ({ limits }: EntityQuotas): JSX.Element => (
+  <span class="limits">
+    {LIMITS.map(({ key, label, unit }) => {
+      const value = limits[key]
+      return (
+        value !== undefined && (
+          <span>
+            <span class="quiet">{label}</span>{' '}
+            {isByteRate(key) ? formatByteRate(value) : `${value}${unit}`}
+          </span>
+        )
+      )
+    })}
+  </span>
+)
 
 /** The Quotas view. */
 export function Quotas(): JSX.Element {
@@ -51,7 +59,13 @@ export function Quotas(): JSX.Element {
   const actions = (row: EntityQuotas): JSX.Element => (
     <>
       <Button kind="quiet" small icon="edit" label="Edit quotas" onClick={() => setEdited(row)} />
-      <Button kind="quiet" small icon="trash" label="Remove quotas" onClick={() => setDoomed(row)} />
+      <Button
+        kind="quiet"
+        small
+        icon="trash"
+        label="Remove quotas"
+        onClick={() => setDoomed(row)}
+      />
     </>
   )
   const add = mayAlter && (
@@ -70,8 +84,8 @@ export function Quotas(): JSX.Element {
         noun="quotas"
         action={add}
         columns={[
-          { id: 'entity', label: 'Applies to', grow: true, cell: (row) => entityText(row.entity) },
-          ...COLUMNS,
+          { id: 'entity', label: 'Applies to', cell: (row) => entityText(row.entity) },
+          { id: 'limits', label: 'Limits for each broker', grow: true, cell: limitsOf },
           mayAlter && { id: 'actions', label: '', cell: actions },
         ]}
       >

@@ -38,7 +38,10 @@ export function SessionGate({ children }: { readonly children: ComponentChildren
           <LoginForm title="Log in to Stratalog" />
         </div>
       ) : error ? (
-        <Failure error={error} onRetry={reload} />
+        <div class="stack">
+          <Failure error={error} onRetry={reload} />
+          {hasLogin() && <Button onClick={logOut}>Log out</Button>}
+        </div>
       ) : (
         <Loading />
       )}

@@ -109,7 +109,11 @@ export function Users(): JSX.Element {
 function PasswordDialog(props: { user: string | null; onClose: () => void }): JSX.Element {
   const { user, onClose } = props
   const [name, setName] = useState('')
-  const [password, setPassword] = useState(() => hex(crypto.getRandomValues(new Uint8Array(16))))
+  // A random password that is submitted without being copied would lock its owner out.
+  const isOwn = useSession()?.principal === userPrincipal(user ?? '')
+  const [password, setPassword] = useState(() =>
+    isOwn ? '' : hex(crypto.getRandomValues(new Uint8Array(16))),
+  )
   const isShort = password.length < PASSWORD_LENGTH_MIN
   const submit = async (): Promise<void> => {
     if (user === null)
@@ -132,8 +136,10 @@ function PasswordDialog(props: { user: string | null; onClose: () => void }): JS
         mono
         value={password}
         onChange={setPassword}
-        error={isShort ? `Use at least ${PASSWORD_LENGTH_MIN} characters.` : null}
-        hint="Keep this random one or type another. Copy it now: it cannot be shown again."
+        error={
+          isShort && password !== '' ? `Use at least ${PASSWORD_LENGTH_MIN} characters.` : null
+        }
+        hint="Copy it now. It cannot be shown again."
       />
       <div>
         <Copy text={password}>Copy password</Copy>

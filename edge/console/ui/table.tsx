@@ -45,6 +45,8 @@ export interface TableProps<T> {
   /** Makes the first cell a link, and the whole row follow it. */
   readonly rowHref?: (row: T) => string
   readonly isSelected?: (row: T) => boolean
+  /** On a phone, wraps each row instead of scrolling. Its cells must be clear without a heading. */
+  readonly stacks?: boolean
   /** Replaces a table without rows. */
   readonly empty?: ComponentChildren
 }
@@ -115,7 +117,7 @@ export function Table<T>(props: TableProps<T>): JSX.Element {
     </tr>
   )
   return (
-    <div class="table">
+    <div class={props.stacks ? 'table stacks' : 'table'}>
       <div class="table-scroll" tabIndex={0} role="group" aria-label={props.label}>
         <table aria-label={props.label}>
           <thead>

@@ -29,12 +29,10 @@ export interface Session {
   readonly mechanism: string
   /** Null if the credential does not expire. */
   readonly expiresAtMs: number | null
-  /** Whether the cluster enforces ACLs. */
-  readonly hasAcls: boolean
   /** False for a gateway over a bucket alone. It does not say that any broker runs. */
   readonly hasBrokers: boolean
   /** Whether the client has every right on every resource. */
   readonly isUnrestricted: boolean
-  /** One entry without a name for each kind, and then the requested names. */
+  /** The requested names. If there are none, one entry without a name for each kind. */
   readonly resources: readonly ResourceRights[]
 }

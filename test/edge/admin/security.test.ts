@@ -6,7 +6,7 @@ import { listed } from '../../../src/broker/http-admin/security/listing.ts'
 import { startBroker } from '../../../src/main.ts'
 import type { AuditPage, Listed, Rule } from '../../../src/ports/admin/security.ts'
 import type { Session } from '../../../src/ports/gateway/session.ts'
-import { ADMIN, basic, bearer, doorAt, key, openStage, statusOf } from '../secured/stage.ts'
+import { ADMIN, basic, bearer, doorAt, key, openStage, ports, statusOf } from '../secured/stage.ts'
 import type { Credentials, Door, Stage } from '../secured/stage.ts'
 import { jsonOf, openGateway } from '../support.ts'
 
@@ -53,7 +53,9 @@ afterAll(async () => {
 
 /** Returns the rights on each resource, such as `{ 'topic orders': 'read,describe' }`. */
 async function rightsAt(at: Door, as: Credentials, query = ''): Promise<Record<string, string>> {
-  const { resources } = await jsonOf<Session>(await at(as, `GET /v1/session?${query}`))
+  const ask = async (names: string) =>
+    (await jsonOf<Session>(await at(as, `GET /v1/session?${names}`))).resources
+  const resources = [...(await ask('')), ...(await ask(query))]
   const held = resources.filter(({ rights }) => rights.length > 0)
   return Object.fromEntries(held.map((one) => [`${one.kind} ${one.name}`, one.rights.join()]))
 }
@@ -97,7 +99,7 @@ test('a gateway has a session over a bucket alone, and without authentication', 
   }
   await expect.poll(alone, WAIT).toMatchObject({ 'topic logs.a': 'read,describe,describeConfigs' })
   const session = await jsonOf<Session>(await (await openGateway()).get('/v1/session'))
-  expect(session).toMatchObject({ principal: null, isUnrestricted: true, hasAcls: false })
+  expect(session).toMatchObject({ principal: null, isUnrestricted: true })
 })
 
 test('a user is created, gets a new password and is deleted, and no secret shows', async () => {
@@ -179,7 +181,8 @@ test('ACLs are filtered, paged and deleted exactly', async () => {
   const prefix = rule({ principal, resourceName: 't100', patternType: 'Prefixed' })
   const all = rule({ principal, resourceName: 't100', operation: 'All', permission: 'Deny' })
   expect(await send('POST /v1/admin/acls', { acls })).toBe(204)
-  const list = (query: string) => get<Listed<Rule>>(`/v1/admin/acls?principal=${principal}&${query}`)
+  const list = (query: string) =>
+    get<Listed<Rule>>(`/v1/admin/acls?principal=${principal}&${query}`)
   expect(await list('offset=100&limit=7')).toEqual({ total: 120, items: acls.slice(100, 107) })
   expect((await list('search=T21')).total).toBe(10)
   const useless = rule({ principal, host: 'example.com' })
@@ -251,15 +254,33 @@ test('without an authorizer a key administers no security, and the rest says wha
   }
 })
 
-test('listed() returns the page that a full sort would', () => {
+test('listed() returns the page that a full sort would', async () => {
   const names = fc.uniqueArray(fc.stringMatching(/^[abA]{1,6}$/), { size: 'medium' })
   const search = fc.constantFrom('', 'ab')
   const listing = fc.record({ search, offset: fc.nat(12), limit: fc.integer({ min: 1, max: 4 }) })
-  fc.assert(
-    fc.property(names, listing, (all, query) => {
+  await fc.assert(
+    fc.asyncProperty(names, listing, async (all, query) => {
       const found = all.filter((name) => name.toLowerCase().includes(query.search)).sort()
       const items = found.slice(query.offset, query.offset + query.limit)
-      expect(listed(all, query, (name) => [name], String)).toEqual({ total: found.length, items })
+      const page = await listed({ query, broker: { ports } }, all, (name) => [name], String)
+      expect(page).toEqual({ total: found.length, items })
     }),
   )
+})
+
+test('listed() pages 200,000 items in short turns', async () => {
+  const all = Array.from({ length: 200_000 }, (_, at) => (at * 7919) % 200_000)
+  let [steps, stepsMax] = [0, 0]
+  const turn = (run: () => void): void => {
+    steps = 0
+    run()
+  }
+  const keyOf = (item: number): number[] => {
+    stepsMax = Math.max(stepsMax, ++steps)
+    return [item]
+  }
+  const query = { search: '', offset: 150_000, limit: 2 }
+  const page = await listed({ query, broker: { ports: { clock: { turn } } } }, all, keyOf, Number)
+  expect(page).toEqual({ total: 200_000, items: [150_000, 150_001] })
+  expect(stepsMax).toBeLessThan(20_000)
 })

@@ -43,6 +43,7 @@ test('a session that ends keeps the URL and the input of a form', async () => {
   const ops = await addUser(broker, 'ops', 'Alter Cluster kafka-cluster')
   const page = await openAs(broker, ops, '#/security/users?search=ops')
   await page.getByRole('button', { name: 'Change the password of ops' }).click()
+  await page.getByLabel('New password').fill('a password of my own')
   await page.getByRole('button', { name: 'Change password' }).click()
   await page.getByText('Changed the password of ops.').waitFor()
 
@@ -76,7 +77,9 @@ test('a token that expires leads back to the login, where a key continues', asyn
   await page.getByRole('button', { name: 'Key or token' }).click()
   const enter = async (token: string): Promise<number> => {
     await page.getByLabel('API key or token').fill(token)
-    const answer = page.waitForResponse((response) => response.request().headers()['authorization'] === `Bearer ${token}`)
+    const answer = page.waitForResponse(
+      (response) => response.request().headers()['authorization'] === `Bearer ${token}`,
+    )
     await page.keyboard.press('Enter')
     return (await answer).status()
   }

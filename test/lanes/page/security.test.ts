@@ -52,7 +52,7 @@ test('an administrator manages a user and finds it in the audit log', async () =
   await submit(page)
   await expect
     .poll(() => page.locator('tbody tr').allTextContents())
-    .toEqual(['Role:analystsAllow ReadTopic prefix sales.Any'])
+    .toEqual(['Role:analystsAllow ReadTopic prefix sales. '])
   await page.getByRole('button', { name: 'Stop filtering' }).click()
   await rows(page, 'User:reader').first().waitFor()
   await checkView(page, 'security-acls')
@@ -67,7 +67,7 @@ test('an administrator manages a user and finds it in the audit log', async () =
   await fill(page, 'Produce rate', '')
   await fill(page, 'Request time', '50')
   await submit(page)
-  await rows(page, `${NAME}––50%`).waitFor()
+  await rows(page, `${NAME}Request time 50%`).waitFor()
   await checkView(page, 'security-quotas')
   await press(page, 'Remove quotas')
   await submit(page)

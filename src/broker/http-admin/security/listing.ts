@@ -1,6 +1,16 @@
 // Filters, sorts and pages a list. A cluster holds up to 200,000 ACLs, and sorting them all would
-// stall the broker. Only the items that can still reach the wanted page are sorted.
+// stall the broker. A partial quicksort orders only the wanted page, and yields to other work.
 import type { Listed, Listing } from '../../../ports/admin/security.ts'
+import type { Clock } from '../../../ports/clock.ts'
+
+/** The items that are handled in one turn of the event loop. */
+const SLICE = 2000
+
+/** A request for a page. */
+interface ListCall {
+  readonly query: Listing
+  readonly broker: { readonly ports: { readonly clock: Pick<Clock, 'turn'> } }
+}
 
 /** Returns a test of whether one of some names contains `search`, in any case. */
 export function containing(search: string): (names: readonly (string | null)[]) => boolean {
@@ -18,28 +28,37 @@ function compare(a: Key, b: Key): number {
   return 0
 }
 
-/** Returns one page. All keys must have the same shape, and differ from each other. */
-export function listed<Item, Shown>(
-  items: Iterable<Item>,
-  { search, offset, limit }: Listing,
+/** Returns one page. All keys must have the same shape. */
+export async function listed<Item, Shown>(
+  { query: { search, offset, limit }, broker }: ListCall,
+  items: readonly Item[],
   keyOf: (item: Item) => Key,
   show: (item: Item) => Shown,
-): Listed<Shown> {
-  const matches = containing(search)
-  const end = offset + limit
-  const kept: { readonly item: Item; readonly key: Key }[] = []
-  const prune = (): void => void kept.sort((a, b) => compare(a.key, b.key)).splice(end)
-  let last: Key | undefined
-  let total = 0
-  for (const item of items) {
-    const key = keyOf(item)
-    if (search !== '' && !matches(key.filter((part) => typeof part === 'string'))) continue
-    total++
-    if (last !== undefined && compare(key, last) > 0) continue
-    if (kept.push({ item, key }) < 2 * end) continue
-    prune()
-    last = kept.at(-1)?.key
+): Promise<Listed<Shown>> {
+  /** Returns the items for which `sideOf` is -1, 0 and 1. */
+  const split = async (pool: readonly Item[], sideOf: (key: Key) => number) => {
+    const sides: [Item[], Item[], Item[]] = [[], [], []]
+    for (let at = 0; at < pool.length; at += SLICE) {
+      if (at > 0) await new Promise<void>((resolve) => broker.ports.clock.turn(resolve))
+      for (const item of pool.slice(at, at + SLICE)) sides[1 + sideOf(keyOf(item))]?.push(item)
+    }
+    return sides
   }
-  prune()
-  return { total, items: kept.slice(offset).map(({ item }) => show(item)) }
+  /** Returns the part of the page that lies in `pool`, whose first item has the rank `first`. */
+  const select = async (pool: readonly Item[], first: number): Promise<Item[]> => {
+    const middle = pool[pool.length >> 1]
+    if (middle === undefined || first >= offset + limit || first + pool.length <= offset) return []
+    const pivot = keyOf(middle)
+    const [low, equal, high] = await split(pool, (key) => compare(key, pivot))
+    const rank = first + low.length
+    return [
+      ...(await select(low, first)),
+      ...equal.filter((_, at) => rank + at >= offset && rank + at < offset + limit),
+      ...(await select(high, rank + equal.length)),
+    ]
+  }
+  const matches = containing(search)
+  const isOut = (key: Key): number => Number(!matches(key.filter((one) => typeof one === 'string')))
+  const found = search === '' ? items : (await split(items, isOut))[1]
+  return { total: found.length, items: (await select(found, 0)).map(show) }
 }

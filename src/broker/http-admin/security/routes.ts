@@ -93,15 +93,15 @@ const entityOrder = ({ user, clientId, ip }: Entity): (string | number)[] =>
 /** The routes of security. */
 export const SECURITY: Area<SecurityRoutes> = {
   routes: {
-    'GET /v1/admin/users': ({ admin, broker, query }) =>
+    'GET /v1/admin/users': (call) =>
       listed(
-        admin.users.describe(),
-        query,
+        call,
+        call.admin.users.describe(),
         ({ user }) => [user],
         ({ user, credentials = [] }) => ({
           name: user,
           mechanisms: credentials.flatMap(({ mechanism }) => scramMechanism(mechanism)?.name ?? []),
-          isSuperUser: broker.api.guard.authorizer.isSuperUser(userPrincipal(user)),
+          isSuperUser: call.broker.api.guard.authorizer.isSuperUser(userPrincipal(user)),
         }),
       ),
     'POST /v1/admin/users': (call) => {
@@ -123,18 +123,18 @@ export const SECURITY: Area<SecurityRoutes> = {
         throw invalid('You cannot delete yourself. Log in as another administrator.')
       succeeded(await call.admin.users.replace(name, []))
     },
-    'GET /v1/admin/roles': ({ admin, query }) =>
+    'GET /v1/admin/roles': (call) =>
       listed(
-        admin.acls.roles(),
-        query,
+        call,
+        call.admin.acls.roles(),
         ({ role, principal }) => [role, principal],
         ({ role, principal }) => ({ role, principal }),
       ),
     'POST /v1/admin/roles': async ({ admin, body }) => {
       succeeded((await admin.acls.alterRoles([body]))[0])
     },
-    'GET /v1/admin/acls': ({ admin, query }) =>
-      listed(admin.acls.list(filterOf(query)), query, aclOrder, ruleOf),
+    'GET /v1/admin/acls': (call) =>
+      listed(call, call.admin.acls.list(filterOf(call.query)), aclOrder, ruleOf),
     'POST /v1/admin/acls': async (call) => {
       demand(call, Operation.ALTER)
       const acls = call.body.acls.map(aclOf)
@@ -149,10 +149,12 @@ export const SECURITY: Area<SecurityRoutes> = {
       const outcomes = await admin.acls.delete(body.acls.map(aclOf))
       return { deleted: outcomes.flatMap((outcome) => succeeded(outcome).acls).length }
     },
-    'GET /v1/admin/quotas': ({ admin, query }) =>
+    'GET /v1/admin/quotas': (call) =>
       listed(
-        admin.quotas.list().map(({ entity, values }) => ({ entity: entityOf(entity), values })),
-        query,
+        call,
+        call.admin.quotas
+          .list()
+          .map(({ entity, values }) => ({ entity: entityOf(entity), values })),
         ({ entity }) => entityOrder(entity),
         ({ entity, values }) => {
           return { entity, limits: Object.fromEntries(values.map((one) => [one.key, one.value])) }
