@@ -43,7 +43,8 @@ export const sessionRoute = ({ admin, forwarder }: GatewayDeps): Route => ({
       (context.req.queries(kind) ?? []).map((name) => ({ kind, name })),
     )
     if (named.length > NAMES_MAX) throw badRequest(`Name at most ${NAMES_MAX} resources.`)
-    const resources = named.length > 0 ? named : RESOURCE_KINDS.map((kind) => ({ kind, name: null }))
+    const resources =
+      named.length > 0 ? named : RESOURCE_KINDS.map((kind) => ({ kind, name: null }))
     const expiresAtMs = caller?.principal.expiresAtMs ?? Infinity
     const session: Session = {
       principal: caller?.identity.principal ?? null,
