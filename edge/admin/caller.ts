@@ -6,6 +6,9 @@
 //   An anonymous client    of a secured cluster without an authorizer has all grants, and no more.
 //   A token or a link      is refused.
 //
+// Keys, JWTs and anonymous clients may have no way in over Kafka. For them,
+// `allow.everyone.if.no.acl.found` therefore opens only what it opens on the other routes.
+//
 // The guard has already refused other sites' requests with a credential that a browser remembers.
 import type { Context } from 'hono'
 import type { AdminCaller, Permit } from '../../src/ports/admin/routes.ts'
@@ -13,7 +16,7 @@ import { Operation, ResourceType } from '../../src/security/acl/acl.ts'
 import { HTTP_LISTENER } from '../../src/security/gateway-policy.ts'
 import { anonymousIdentity } from '../../src/security/identity.ts'
 import { callerOf, credentialsOf } from '../auth/guard.ts'
-import { ACTIONS, type Action, type Grant } from '../auth/permissions.ts'
+import { ACTIONS, covers, type Action, type Grant } from '../auth/permissions.ts'
 import { forbidden } from '../problems.ts'
 import { forwardedGrants } from '../upstream/relay.ts'
 
@@ -38,6 +41,17 @@ const limitOf = (grants: readonly Grant[], isMonitoring: boolean): Permit[] => [
   ...(isMonitoring ? [{ resourceType: CLUSTER, operation: DESCRIBE, names: '*' }] : []),
 ]
 
+const ALL_GRANTS: readonly Grant[] = ACTIONS.map((action) => ({ action, topics: '*' }))
+
+type Limit = readonly Grant[] | null
+
+const within = (outer: readonly Grant[], inner: readonly Grant[]): Grant[] =>
+  inner.filter((wanted) => outer.some((held) => covers(held, wanted)))
+
+/** Returns what both allow. Null allows everything. */
+const common = (a: Limit, b: Limit): Limit =>
+  a && b ? [...within(a, b), ...within(b, a)] : (a ?? b)
+
 /** Throws a 403 problem for a token or a link. */
 export function checkAdmitted(context: Context): void {
   const caller = callerOf(context)
@@ -54,7 +68,13 @@ export function adminCallerOf(context: Context, isMonitoring: boolean): AdminCal
     anonymousIdentity({ host: credentialsOf(context).host, listener: HTTP_LISTENER })
   const isAnonymous = caller?.principal.mechanism === 'none'
   const grants = caller?.principal.grants ?? null
-  const own = isAnonymous ? ACTIONS.map((action) => ({ action, topics: '*' })) : grants
-  const only = (caller?.authorizer === null ? own : null) ?? forwardedGrants(context)
-  return { identity, granted: permitsOf(grants ?? []), limit: only && limitOf(only, isMonitoring) }
+  const own = isAnonymous ? ALL_GRANTS : grants
+  const only = common(caller?.authorizer === null ? own : null, forwardedGrants(context))
+  const isGuest = own !== null && caller?.authorizer?.policy.allowsIfNoAcl === true
+  return {
+    identity,
+    granted: permitsOf(grants ?? []),
+    limit: only && limitOf(only, isMonitoring),
+    withoutAcl: isGuest ? limitOf(ALL_GRANTS, isMonitoring) : null,
+  }
 }

@@ -85,12 +85,15 @@ export function rightsOn(
   // The shortest name that each grant covers represents it.
   const names =
     named === null ? ['', ...held.map(({ topics }) => topics.replace('*', ''))] : [named]
+  // On admin routes, a resource without ACLs is open only to cluster users.
+  const isUser = principal.grants === null && principal.mechanism !== 'none'
+  const needsAcl = !isUser && named !== null && authorizer?.covers(type, named) === false
   return rights.filter((right) => {
     const need = needs[right] ?? null
     if (need !== null && names.some((one) => caller.may(need, one))) return true
     const isCovered =
       need === null
-        ? principal.scope === undefined
+        ? principal.scope === undefined && !needsAcl
         : names.some((one) => isInScope(principal, need, one))
     if (authorizer === null || !isCovered) return false
     const operation = need === 'readSubject' ? Operation.DESCRIBE : OPERATIONS[right]

@@ -18,18 +18,24 @@ const covers = (permits: readonly Permit[], { operation, resourceType, name }: A
 /** Returns the rights of one request. `action` is its route. */
 export function rightsOf(
   { guard, audit }: { readonly guard: Guard; readonly audit: Audit },
-  { identity, granted, limit }: AdminCaller,
+  { identity, granted, limit, withoutAcl }: AdminCaller,
   action: string,
 ): Rights {
   const access = guard.access(identity, action)
-  if (granted.length === 0 && limit === null) return access
+  if (granted.length === 0 && limit === null && withoutAcl === null) return access
+  const { authorizer } = guard
   const isWithinLimit = (attempt: Attempt): boolean => limit === null || covers(limit, attempt)
+  const lacksAcl = (attempt: Attempt): boolean =>
+    withoutAcl !== null &&
+    !covers(withoutAcl, attempt) &&
+    !authorizer.isSuperUser(identity.principal) &&
+    !authorizer.covers(attempt.resourceType, attempt.name)
   const allows: Rights['allows'] = (operation, resourceType, name = CLUSTER_NAME) => {
     const attempt = { operation, resourceType, name }
-    if (!isWithinLimit(attempt)) return false
+    if (!isWithinLimit(attempt) || lacksAcl(attempt)) return false
     if (access.allows(operation, resourceType, name)) return true
     if (!covers(granted, attempt)) return false
-    return guard.authorizer.denyingAcl(identity, operation, resourceType, name) === null
+    return authorizer.denyingAcl(identity, operation, resourceType, name) === null
   }
   const record: Rights['record'] = (attempt, isAllowed) => {
     // The guard logs the ACL that would help, so it gets only the refusals that an ACL can lift.

@@ -33,6 +33,8 @@ export interface AdminCaller {
   readonly granted: readonly Permit[]
   /** Unless it is null, nothing else is allowed, whatever the ACLs say. */
   readonly limit: readonly Permit[] | null
+  /** Unless it is null, nothing else is allowed on a resource that has no ACL. */
+  readonly withoutAcl: readonly Permit[] | null
 }
 
 /** A request that fits the description of its route. */

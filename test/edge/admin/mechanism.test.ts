@@ -3,10 +3,11 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { startBroker } from '../../../src/main.ts'
-import { Operation, ResourceType } from '../../../src/security/acl/acl.ts'
+import type { Session } from '../../../src/ports/gateway/session.ts'
+import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl/acl.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
 import { ADMIN, authWith, basic, bearer, doorAt, key, openStage } from '../secured/stage.ts'
-import { statusOf, type Door, type Stage } from '../secured/stage.ts'
+import { passwordOf, statusOf, type Credentials, type Door, type Stage } from '../secured/stage.ts'
 import { jsonOf } from '../support.ts'
 
 const GROW = 'POST /v1/admin/topics/t/partitions'
@@ -107,6 +108,39 @@ test('without an authorizer, a key has its grants and an anonymous client no use
     const user = { name: 'eve', password: 'a long password' }
     expect(await statusOf(open.builtIn({}, 'POST /v1/admin/users', user))).toBe(403)
     expect(await statusOf(open.builtIn(ADMIN, 'POST /v1/admin/users', user))).toBe(204)
+    // A gateway sends this until it learns that the cluster is secured.
+    for (const gateway of [key('boss'), {}]) {
+      const as = { ...gateway, 'stratalog-grants': 'read:t' }
+      expect(await statusOf(open.builtIn(as, 'POST /v1/admin/topics/t/settings', CHANGE))).toBe(403)
+    }
+  } finally {
+    await open.close()
+  }
+})
+
+test('a cluster without ACLs is open to its users, but not to keys and strangers', async () => {
+  const settings = { 'allow.everyone.if.no.acl.found': 'true', 'http.anonymous.allow': 'true' }
+  const open = await openStage({ users: ['ada'], keys: KEYS, settings })
+  try {
+    await statusOf(open.builtIn(ADMIN, 'PUT /v1/topics/t', { partitions: 1 }))
+    const takeOver = (door: Door, as: Credentials): Promise<number> =>
+      statusOf(door(as, 'PUT /v1/admin/users/admin/password', { password: passwordOf('admin') }))
+    for (const [door, as] of [
+      [open.builtIn, {}],
+      [open.builtIn, key('reader')],
+      [open.gateway(), key('reader')],
+    ] as const) {
+      expect(await takeOver(door, as)).toBe(403)
+      expect(await statusOf(door(as, 'GET /v1/admin/acls'))).toBe(403)
+      expect(await statusOf(door(as, 'GET /v1/admin/cluster'))).toBe(200)
+      expect(await statusOf(door(as, 'GET /v1/admin/topics/t/settings'))).toBe(200)
+      const { resources } = await jsonOf<Session>(await door(as, 'GET /v1/session'))
+      expect(resources.find(({ kind }) => kind === 'cluster')?.rights).not.toContain('alter')
+    }
+    expect(await statusOf(open.builtIn(basic('ada'), GROW, { count: 2 }))).toBe(204)
+    const cluster = { resourceType: ResourceType.CLUSTER, resourceName: CLUSTER_NAME }
+    await open.add({ ...cluster, principal: 'User:reader', operation: Operation.ALTER })
+    expect(await takeOver(open.builtIn, key('reader'))).toBe(204)
   } finally {
     await open.close()
   }
