@@ -68,7 +68,8 @@ const GROUP = object<groups.GroupDetail>({
   may: object({ reset: FLAG, delete: FLAG }),
 })
 
-const NEW_OFFSET = { ...PLACE, offset: INT64 }
+const TOPIC_ID = about('Refuse a later topic of the same name', text(0, 64))
+const NEW_OFFSET = { ...PLACE, topicId: TOPIC_ID, offset: INT64 }
 const PLANNED = object<groups.PlannedOffset>({
   ...NEW_OFFSET,
   before: COUNT,
@@ -110,7 +111,9 @@ export const GROUPS: Descriptions<groups.GroupRoutes> = {
   },
   'POST /v1/admin/groups/{group}/reset': {
     summary: 'Set the offsets of a group that has no members',
-    body: object<groups.Reset>({ offsets: list(object<groups.NewOffset>(NEW_OFFSET), RESET_MAX) }),
+    body: object<groups.Reset>({
+      offsets: list(object<groups.NewOffset>(NEW_OFFSET, 'topicId'), RESET_MAX),
+    }),
   },
 }
 

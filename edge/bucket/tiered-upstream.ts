@@ -117,8 +117,8 @@ export class TieredUpstream implements Upstream {
     return created
   }
 
-  async deleteTopic(name: string, call?: Call): Promise<void> {
-    await this.#write(name, call, () => this.#brokers.deleteTopic(name, call))
+  async deleteTopic(name: string, call?: Call, id?: string): Promise<void> {
+    await this.#write(name, call, () => this.#brokers.deleteTopic(name, call, id))
     this.#names.delete(name)
   }
 

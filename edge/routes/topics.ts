@@ -106,10 +106,11 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
       path: '/v1/topics/{topic}',
       needs: 'delete',
       summary: 'Delete a topic and all its records',
+      parameters: [{ name: 'id', in: 'query', description: 'Return 404 unless it has this id' }],
       responses: { 204: { description: 'The topic was deleted' } },
       handle: async (context) => {
         const name = nameOf(context)
-        await upstream.deleteTopic(name)
+        await upstream.deleteTopic(name, {}, context.req.query('id'))
         await callerOf(context)?.changed(`Topic:${name}`, 'deleted')
         topics.invalidate(name)
         return context.body(null, 204)

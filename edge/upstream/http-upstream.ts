@@ -72,8 +72,9 @@ export class HttpUpstream implements Upstream {
     throw new KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS, 'The topic already exists')
   }
 
-  async deleteTopic(name: string, call: Call = {}): Promise<void> {
-    await this.#brokers.send({ method: 'DELETE', path: topicPath(name), call })
+  async deleteTopic(name: string, call: Call = {}, id?: string): Promise<void> {
+    const query = id === undefined ? '' : `?id=${encodeURIComponent(id)}`
+    await this.#brokers.send({ method: 'DELETE', path: topicPath(name) + query, call })
   }
 
   async append(to: Place, batch: Uint8Array, call: Call = {}): Promise<Appended> {

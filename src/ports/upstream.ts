@@ -173,7 +173,8 @@ export interface Upstream {
    * not exist and `auto.create.topics.enable` is off.
    */
   autoCreateTopic(name: string, call?: Call): Promise<TopicInfo | null>
-  deleteTopic(name: string, call?: Call): Promise<void>
+  /** With an `id`, a later topic of the same name counts as unknown. */
+  deleteTopic(name: string, call?: Call, id?: string): Promise<void>
   /** Sets some settings of a topic. Only the upstream inside a broker can. */
   configureTopic?(name: string, settings: NewTopicInfo['settings']): Promise<void>
   /**

@@ -139,7 +139,7 @@ function Preview(props: {
   const { group, path, onDone } = props
   const plan = useApi<ResetPlan>(props.source)
   const apply = useAction(async (planned: ResetPlan['offsets']) => {
-    const offsets = planned.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
+    const offsets = planned.map(({ before: _, start: __, end: ___, ...offset }) => offset)
     await api(path, { method: 'POST', json: { offsets } })
     toast(`Reset ${plural(offsets.length, 'partition')} of ${group.group}.`)
     navigate(href(['groups', group.group]))

@@ -1,7 +1,7 @@
 // The dialogs that create, grow and delete a topic.
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { Growth, TopicSummary } from '../../../src/ports/admin/topics.ts'
+import type { Growth, TopicDetail, TopicSummary } from '../../../src/ports/admin/topics.ts'
 import { api, ApiError, request, url } from '../app/api.ts'
 import { reloadAll } from '../app/hooks.ts'
 import { href, navigate } from '../app/router.ts'
@@ -118,10 +118,11 @@ export function GrowDialog(props: Closing & { readonly topic: TopicSummary }): J
 }
 
 /** Deletes a topic once its name is typed, and returns to the list. */
-export function DeleteDialog(props: Closing & { readonly topic: TopicSummary }): JSX.Element {
-  const { name, partitions, usage } = props.topic
+export function DeleteDialog(props: Closing & { readonly topic: TopicDetail }): JSX.Element {
+  // The page may find a later topic of the same name while the dialog is open.
+  const [{ id, name, partitions, usage }] = useState(props.topic)
   const remove = async (): Promise<void> => {
-    await api(url`/v1/topics/${name}`, { method: 'DELETE' })
+    await api(url`/v1/topics/${name}`, { method: 'DELETE', query: { id } })
     toast(`Deleted ${name}.`)
     navigate(href(['topics']), { replace: true })
   }

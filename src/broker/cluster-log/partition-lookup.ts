@@ -22,6 +22,13 @@ export const unknownTopic = (): KafkaError =>
     'There is no topic of this name: create it first',
   )
 
+/** Creates the error for a topic id whose name now belongs to another topic. */
+export const replacedTopic = (): KafkaError =>
+  new KafkaError(
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    'The topic was deleted and created again, so nothing has changed: look at the new one first.',
+  )
+
 /** Builds the error for an unknown partition of an existing topic. */
 export const unknownPartition = (): KafkaError =>
   new KafkaError(

@@ -26,7 +26,7 @@ import type {
 } from '../../ports/upstream.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { TopicAdmin } from '../admin/topics.ts'
-import { unknownTopic } from '../cluster-log/partition-lookup.ts'
+import { replacedTopic, unknownTopic } from '../cluster-log/partition-lookup.ts'
 import type { Waits } from '../cluster-log/waits.ts'
 import { Groups, type GroupsDeps } from './groups.ts'
 
@@ -112,12 +112,19 @@ export class BrokerUpstream implements Upstream {
     return this.#visible(name, call)
   }
 
-  async deleteTopic(name: string, { signal }: Call = {}): Promise<void> {
+  async deleteTopic(name: string, { signal }: Call = {}, id?: string): Promise<void> {
     this.#waits.check(signal)
     rejectInternal(name)
     const text = 'Topics cannot be deleted here: see the setting delete.topic.enable'
     const disabled = errorOutcome(ErrorCode.TOPIC_DELETION_DISABLED, text)
-    const [deleted] = await this.#deps.admin.delete([{ name, topicId: null }], disabled)
+    if (id !== undefined) {
+      await this.#deps.log.fresh.catchUp()
+      const current = this.#deps.image().topicByName(name)
+      if (current?.id !== id) throw current ? replacedTopic() : unknownTopic()
+    }
+    const topic = id === undefined ? { name, topicId: null } : { name: null, topicId: id }
+    const [deleted] = await this.#deps.admin.delete([topic], disabled)
+    if (deleted?.code === ErrorCode.UNKNOWN_TOPIC_ID) throw unknownTopic()
     throwIfFailed(deleted)
   }
 

@@ -130,6 +130,8 @@ export interface ResetQuery {
 /** A new position. */
 export interface NewOffset {
   readonly topic: string
+  /** With it, the offset cannot reach a later topic of the same name. */
+  readonly topicId?: string
   readonly partition: number
   readonly offset: number
 }

@@ -14,7 +14,7 @@ import type { ShareGroup } from '../../../group/share/group.ts'
 import type { StreamsGroup } from '../../../group/streams/group.ts'
 import type { GroupFilter, GroupSummary, NewOffset } from '../../../ports/admin/groups.ts'
 import { Operation, ResourceType } from '../../../security/acl/acl.ts'
-import { unknownPartition } from '../../cluster-log/partition-lookup.ts'
+import { replacedTopic, unknownPartition } from '../../cluster-log/partition-lookup.ts'
 import { hasPartition, topicLookup } from '../../groups/group-topics.ts'
 import { attempt, demand, record, type Actor, type Change } from '../actor.ts'
 import { orKafkaError } from '../request-error.ts'
@@ -129,9 +129,10 @@ export class AnyGroupAdmin {
     const { groups, shareStates, image } = this.#actor
     const { group } = await this.#find(groupId)
     const lookup = topicLookup(image)
-    const starts = offsets.map(({ topic: name, partition, offset: startOffset }) => {
+    const starts = offsets.map(({ topic: name, topicId, partition, offset: startOffset }) => {
       const topic = lookup.byName(name) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (isHiddenTopic(name) || !hasPartition(topic, partition)) throw unknownPartition()
+      if (topic.topicId !== (topicId ?? topic.topicId)) throw replacedTopic()
       return { topic, partition, startOffset }
     })
     if (group.memberCount > 0) check(ErrorCode.NON_EMPTY_GROUP)

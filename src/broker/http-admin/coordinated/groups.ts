@@ -205,6 +205,8 @@ async function planReset(call: AdminCall, query: api.ResetQuery): Promise<api.Re
     throw invalid("A reset to a time or an offset, or a shift, needs 'value'. Others take none.")
   if (value < 0 && to !== 'shift') throw invalid("Only a shift takes a negative 'value'.")
   const scope = await scopeOf(call, query)
+  // The ids are older than the offsets, so a topic that is replaced meanwhile refuses the reset.
+  const image = call.broker.api.image()
   const { positions } = await atCoordinator(call, DESCRIBE, call.param('group'), Operation.DESCRIBE)
   const old = new Map(positions.map((at) => [keyOf(at), at.offset]))
   const places = (scope ?? positions.map(({ topic, partition }) => ({ topic, partition })))
@@ -226,7 +228,8 @@ async function planReset(call: AdminCall, query: api.ResetQuery): Promise<api.Re
     const { start, end } = range
     const [time = end, shift] = [atTime.get(place), (before ?? 0) + value]
     const wanted = { earliest: start, latest: end, time, offset: value, shift }[to]
-    return { ...place, before, offset: resetOffset(wanted, range), start, end }
+    const topicId = image.topicByName(place.topic)?.id ?? ''
+    return { ...place, topicId, before, offset: resetOffset(wanted, range), start, end }
   })
   return { offsets }
 }

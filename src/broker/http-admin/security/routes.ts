@@ -20,8 +20,10 @@ import { listed } from './listing.ts'
 const invalid = (text: string): KafkaError => new KafkaError(ErrorCode.INVALID_REQUEST, text)
 
 /** Throws unless the caller may alter users, and the user exists or not, as `shouldExist` says. */
-function demandUser(scope: Scope, name: string, shouldExist: boolean): void {
+async function demandUser(scope: Scope, name: string, shouldExist: boolean): Promise<void> {
   demand(scope, Operation.ALTER)
+  // An old image would let a new user replace another, or a new password revive a deleted user.
+  await scope.broker.log.fresh.catchUp()
   if (scope.broker.api.image().security.credentials.has(name) === shouldExist) return
   throw shouldExist
     ? new KafkaError(ErrorCode.RESOURCE_NOT_FOUND, 'There is no such user.')
@@ -104,21 +106,21 @@ export const SECURITY: Area<SecurityRoutes> = {
           isSuperUser: call.broker.api.guard.authorizer.isSuperUser(userPrincipal(user)),
         }),
       ),
-    'POST /v1/admin/users': (call) => {
+    'POST /v1/admin/users': async (call) => {
       const { name, password } = call.body
-      demandUser(call, name, false)
+      await demandUser(call, name, false)
       // Basic authentication ends a name at a colon, and URLs drop these segments.
       if (/:|^\.\.?$/.test(name))
         throw invalid("A user name here has no ':' and is not '.' or '..'.")
       return setPassword(call, name, password)
     },
-    'PUT /v1/admin/users/{user}/password': (call) => {
-      demandUser(call, call.param('user'), true)
+    'PUT /v1/admin/users/{user}/password': async (call) => {
+      await demandUser(call, call.param('user'), true)
       return setPassword(call, call.param('user'), call.body.password)
     },
     'DELETE /v1/admin/users/{user}': async (call) => {
       const name = call.param('user')
-      demandUser(call, name, true)
+      await demandUser(call, name, true)
       if (userPrincipal(name) === call.access.identity.principal)
         throw invalid('You cannot delete yourself. Log in as another administrator.')
       succeeded(await call.admin.users.replace(name, []))
