@@ -7,6 +7,8 @@ const RECORDS_MAX = 10_000
 const LENGTH_MAX = 64_000_000
 /** Records are evicted in groups of this size, because each eviction copies the list. */
 const SLACK = 500
+/** A longer list only appends, because each insertion moves records. */
+const MERGED_MAX = 2_000
 /** A larger record keeps only the start of its parts. A multiple of 4, as base64 needs. */
 const RECORD_LENGTH_MAX = 256_000
 const HEADERS_MAX = 64
@@ -46,6 +48,15 @@ function shortened(record: LogRecord): LogRecord {
   })
 }
 
+const append = (list: LogRecord[], record: LogRecord): void => void list.push(record)
+
+/** A partition keeps the order of its offsets, whatever its timestamps say. */
+function merge(list: LogRecord[], record: LogRecord): void {
+  const isEarlier = ({ partition, timestamp }: LogRecord): boolean =>
+    partition === record.partition || timestamp <= record.timestamp
+  list.splice(list.findLastIndex(isEarlier) + 1, 0, record)
+}
+
 /** The rows of one list. */
 export class Rows {
   all: LogRecord[] = []
@@ -78,14 +89,16 @@ export class Rows {
     this.shown = this.all.filter((record) => this.#passes(record))
   }
 
-  add(records: readonly LogRecord[]): void {
+  /** With `byTime` the records go before the later ones of other partitions. */
+  add(records: readonly LogRecord[], { byTime = false } = {}): void {
     for (const whole of records) {
+      const put = byTime && this.all.length < MERGED_MAX ? merge : append
       const length = lengthOf(whole)
       const record = length > RECORD_LENGTH_MAX ? shortened(whole) : whole
       if (record !== whole) this.#lengths.set(record, length)
-      this.all.push(record)
+      put(this.all, record)
       this.#length += lengthOf(record)
-      if (this.#passes(whole)) this.shown.push(record)
+      if (this.#passes(whole)) put(this.shown, record)
     }
     if (this.all.length > RECORDS_MAX + SLACK || this.#length > LENGTH_MAX) this.#evict()
   }

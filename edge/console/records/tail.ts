@@ -173,7 +173,8 @@ export class Tail {
       // Catch-up reads would distort the rate.
       if (this.isLive) this.#taken += added.length
       for (const record of added) if (this.#recentLength) this.#recentLength -= lengthOf(record)
-      this.rows.add(added)
+      // Earlier records arrive one partition after the other.
+      this.rows.add(added, { byTime: !this.isLive })
     }
     const track = this.tracks.find((one) => one.partition === partition)
     if (track !== undefined) track.at = nextOffset

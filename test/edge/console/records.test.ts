@@ -31,6 +31,17 @@ describe('formatted()', () => {
 })
 
 describe('Rows', () => {
+  test('merges partitions by time, and keeps the order within each', () => {
+    const rows = new Rows()
+    for (const [partition, times] of [[10, 30, 50], [20, 40, 5]].entries()) {
+      const records = recordsOf(3, String).map((one) => {
+        return { ...one, partition, timestamp: times[one.offset] ?? 0 }
+      })
+      rows.add(records, { byTime: true })
+    }
+    expect(rows.shown.map(({ timestamp }) => timestamp)).toEqual([10, 20, 30, 40, 5, 50])
+  })
+
   test('evicts the records that fail the filter first', () => {
     const rows = new Rows()
     rows.filter('RARE', 'all')
