@@ -137,7 +137,7 @@ function Records(props: { selection: Selection; jumps: number; onJump: () => voi
             isLive={tail?.isLive === true}
             onMoved={render}
           >
-            <Nothing source={source} />
+            <Nothing source={source} partitions={partitions} />
           </List>
           {chosen !== undefined && (
             <Detail

@@ -50,9 +50,11 @@ export function TailStatus(props: {
   else if (tail.state === 'reading' && !rows.hasRoom) state = ['Scroll down for more', 'info']
   const passing =
     rows.shown.length === rows.all.length ? '' : `${formatNumber(rows.shown.length)} of `
+  const held = tail.tracks.reduce((sum, track) => sum + (track.held ?? 0), 0)
   const counts = [
     passing + plural(rows.all.length, 'record'),
     ...(behind > rate ? [`${formatNumber(behind)} to come`] : []),
+    ...(held > 0 ? [`${formatNumber(held)} held back by an open transaction`] : []),
     ...(rate > 0 ? [`${formatNumber(rate)} a second`] : []),
   ]
   return (
@@ -136,7 +138,8 @@ export function Notices({ source }: { readonly source: Source }): JSX.Element {
 }
 
 /** The reason for an empty list. */
-export function Nothing({ source }: { readonly source: Source }): JSX.Element {
+export function Nothing(props: { readonly source: Source; readonly partitions: number }): JSX.Element {
+  const { source, partitions } = props
   const { error, state } = source
   if (error !== undefined) return <Failure error={error} />
   if (source instanceof Search) {
@@ -154,8 +157,10 @@ export function Nothing({ source }: { readonly source: Source }): JSX.Element {
   }
   if (state === 'paused') return <Empty icon="pause" title="No records were loaded" />
   if (state === 'opening' || source.behind > 0) return <Loading />
+  const { length } = source.tracks
+  const where = length === 1 ? 'in this partition' : 'in these partitions'
   return source.tracks.every(({ bounds }) => bounds.start === bounds.end) ? (
-    <Empty icon="topic" title="No records yet">
+    <Empty icon="topic" title={`No records ${length < partitions ? where : 'yet'}`}>
       They show here as soon as they are written.
     </Empty>
   ) : (

@@ -29,6 +29,8 @@ export interface Track {
   readonly partition: number
   bounds: Bounds
   at: number
+  /** The offsets after `bounds.end` that an open transaction holds back. */
+  held?: number
 }
 
 interface TailEvent {
@@ -206,14 +208,23 @@ export class Tail {
       const isStuck = (track: Track, index: number): boolean =>
         track.at === before[index] && track.at < track.bounds.end && this.rows.hasRoom
       const stuck = this.tracks.filter(isStuck).slice(0, BARS_MAX)
-      await forEachConcurrent(this.tracks.slice(0, BARS_MAX), REQUESTS_MAX, async (track) => {
-        track.bounds = await this.#get<Bounds>(track.partition, '', signal)
-      }).catch(() => undefined)
+      const watched = this.tracks.slice(0, BARS_MAX).entries()
+      await forEachConcurrent(watched, REQUESTS_MAX, ([index, track]) =>
+        this.#measure(track, track.at === before[index], signal),
+      ).catch(() => undefined)
       await forEachConcurrent(stuck, 1, (track) => this.#crossMarkers(track, signal)).catch(
         () => undefined,
       )
       this.#changed()
     }
+  }
+
+  /** A partition that seems idle may be waiting for a transaction. */
+  async #measure(track: Track, isIdle: boolean, signal: AbortSignal): Promise<void> {
+    const get = (rest: string): Promise<Bounds> => this.#get(track.partition, rest, signal)
+    const all = isIdle ? await get('?isolation=read_uncommitted') : undefined
+    track.bounds = all?.end === track.bounds.end ? all : await get('')
+    track.held = Math.max(0, (all?.end ?? 0) - track.bounds.end)
   }
 
   /** A stream sends no event for markers and aborted records, which would count as lag forever. */

@@ -9,6 +9,7 @@ import { expect, test } from 'vitest'
 import { checkView, logIn, openPage, readerOf, screenshot } from './harness.ts'
 import { sharedBroker, sharedSecuredBroker, startCluster, startGateway } from './harness.ts'
 import type { Server } from './harness.ts'
+import { kafkaOf } from './support/kafka.ts'
 
 const order = (id: number): object => ({
   key: `customer-${id % 97}`,
@@ -98,6 +99,16 @@ test('records show as they arrive, as text, and a pause loses none', async () =>
   await page.goto(`${broker.url}/#topic=live&offset=504`)
   await page.getByTitle('Partition 0: 0 to 505').waitFor()
   await state(page, 'Live')
+
+  const producer = kafkaOf(broker).producer({ transactionalId: 'live', idempotent: true })
+  await producer.connect()
+  const transaction = await producer.transaction()
+  await transaction.send({ topic: 'live', messages: [{ value: 'late' }] })
+  await page.getByText('1 held back by an open transaction').waitFor()
+  await transaction.commit()
+  await producer.disconnect()
+  await row(page, 'late').waitFor()
+  await page.getByText('held back').waitFor({ state: 'hidden' })
 
   await page.goto(`${broker.url}/#topic=lvie`)
   await page.getByText(/^No such topic/).waitFor()
