@@ -44,7 +44,7 @@ export function GroupView({
   if (tab === 'reset') {
     return (
       <Page title="Reset offsets" crumbs={[GROUPS, { label: name, href: href(['groups', name]) }]}>
-        <Loaded resource={resource}>
+        <Loaded resource={resource} what="group">
           {(group) => <Reset group={group} onDone={resource.reload} />}
         </Loaded>
       </Page>
@@ -77,7 +77,7 @@ export function GroupView({
   )
   return (
     <Page title={name} crumbs={[GROUPS]} badges={badges} actions={actions}>
-      <Loaded resource={resource}>
+      <Loaded resource={resource} what="group">
         {(group) => <Group group={group} history={history} tab={tab} />}
       </Loaded>
       {isDeleting && data && (

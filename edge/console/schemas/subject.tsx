@@ -65,7 +65,7 @@ export function Subject(props: { readonly subject: string; readonly tab: string 
       badges={versions.data && <SettingsBadges settings={settings} />}
       actions={actions}
     >
-      <Loaded resource={versions}>
+      <Loaded resource={versions} what="subject">
         {(data) => (
           <>
             <Tabs

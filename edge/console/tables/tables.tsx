@@ -113,7 +113,7 @@ function OneTable({ name, path }: AreaProps & { name: string }): JSX.Element {
       badges={state.data && <Badge>{CONFLICTS[state.data.conflicts][0]}</Badge>}
       actions={add}
     >
-      <Loaded resource={state}>
+      <Loaded resource={state} what="table">
         {(table) => (
           <>
             <Tabs

@@ -36,7 +36,7 @@ function TopicPage({ name, tab }: { name: string; tab: string | undefined }): JS
   if (error !== undefined && !error.isTransient) {
     return (
       <Page title={name} crumbs={crumbs}>
-        <Failure error={error} onRetry={resource.reload} />
+        <Failure error={error} onRetry={resource.reload} what="topic" />
       </Page>
     )
   }

@@ -1,6 +1,6 @@
 // What a view shows instead of data, or above it: loading, empty, forbidden and failed states.
 import type { ComponentChildren, JSX } from 'preact'
-import type { ApiError } from '../app/api.ts'
+import { ApiError } from '../app/api.ts'
 import type { Resource } from '../app/hooks.ts'
 import { Button, LinkButton } from './button.tsx'
 import { cut } from './format.ts'
@@ -70,8 +70,14 @@ export function Loading({ label = 'Loading' }: { readonly label?: string }): JSX
 export function Failure(props: {
   readonly error: ApiError
   readonly onRetry?: () => void
+  /** What the URL names, such as `topic`. The API's words for a 404 are meant for programmers. */
+  readonly what?: string | undefined
 }): JSX.Element {
-  const { error, onRetry } = props
+  const { error, onRetry, what } = props
+  if (error.status === 404 && what !== undefined) {
+    const detail = 'Check its name. It may have been deleted.'
+    return <Failure error={new ApiError(404, { title: `No such ${what}`, detail })} />
+  }
   const icon = ({ 401: 'lock', 403: 'lock', 404: 'search', 501: 'info' } as const)[error.status]
   const retry = onRetry && icon === undefined && <Button onClick={onRetry}>Try again</Button>
   return (
@@ -86,10 +92,12 @@ export function Failure(props: {
 /** Renders a resource's data, or its loading or failed state. Stale data stays, with a warning. */
 export function Loaded<T>(props: {
   readonly resource: Resource<T>
+  /** See `Failure`. */
+  readonly what?: string
   readonly children: (data: T) => ComponentChildren
 }): JSX.Element {
   const { data, error, reload } = props.resource
-  if (data === undefined) return error ? <Failure error={error} onRetry={reload} /> : <Loading />
+  if (data === undefined) return error ? <Failure error={error} onRetry={reload} what={props.what} /> : <Loading />
   return (
     <>
       {/* The frame's banner reports a server that does not answer. */}

@@ -117,7 +117,7 @@ test('an administrator resets and deletes a group, and a reader only looks', asy
   await button(admin, 'Delete group').click()
   await admin.getByRole('heading', { name: 'Groups' }).waitFor()
   expect(await offsets()).toEqual([])
-  await reader.getByText('There is no such group').waitFor()
+  await reader.getByText('No such group').waitFor()
 })
 
 test('an open transaction is listed and aborted', async () => {
