@@ -9,6 +9,10 @@ const NAMES = ['Ada', 'Alan', 'Barbara', 'Edsger', 'Frances', 'Grace', 'Leslie',
 const CITIES = ['Lisbon', 'Nairobi', 'Osaka', 'Toronto']
 const PRODUCTS = ['kettle', 'lamp', 'notebook', 'teapot', 'umbrella']
 const STATES = ['paid', 'paid', 'shipped', 'open', 'paid', 'shipped', 'refunded']
+/** Both reach the bucket sooner than by default, so that its views soon have something to show. */
+const ARCHIVED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '10000' }
+const ICEBERG = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '10000' }
+const SETTINGS: Readonly<Record<string, object>> = { 'sample-orders': ARCHIVED, 'sample-payments': ICEBERG }
 const PAYMENT = {
   type: 'record',
   name: 'Payment',
@@ -26,7 +30,9 @@ const cents = (n: number): number => 490 + ((n * 7919) % 120) * 100
 /** Creates the topics, the schema, the table and the group. */
 export async function loadSample(send: Send, nowMs: number): Promise<void> {
   const fill = async (name: string, count: number, record: (n: number) => object, query = '') => {
-    await send('PUT', `/v1/topics/${name}`, { partitions: 3 })
+    const create = (settings = {}) => send('PUT', `/v1/topics/${name}`, { partitions: 3, settings })
+    // A cluster without a bucket refuses the settings.
+    await create(SETTINGS[name]).catch(() => create())
     const records = Array.from({ length: count }, (_, n) => ({
       timestamp: Math.round(nowMs - HOUR_MS * (1 - (n + 1) / count)),
       ...record(n),
