@@ -69,7 +69,7 @@ export function GroupView({
         </LinkButton>
       )}
       {data?.may.delete && (
-        <Button icon="trash" onClick={() => setDeleting(true)}>
+        <Button kind="danger" icon="trash" onClick={() => setDeleting(true)}>
           Delete
         </Button>
       )}

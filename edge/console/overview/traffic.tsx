@@ -10,7 +10,7 @@ export function TrafficPlots({ traffic }: { readonly traffic: Traffic | undefine
   const timesMs = since(traffic?.timesMs)
   const lines = (all: Record<string, Series | undefined>) =>
     Object.entries(all).map(([label, values]) => ({ label, values: since(values) }))
-  const bytes = lines({ Produced: traffic?.produceBytes, Fetched: traffic?.fetchBytes })
+  const bytes = lines({ Produced: traffic?.produceBytes, Consumed: traffic?.fetchBytes })
   const requests = lines({ Produce: traffic?.produceRequests, Fetch: traffic?.fetchRequests })
   const latency = lines({
     p99: traffic?.produceP99Ms,

@@ -158,7 +158,7 @@ const positionOf = ({ marks }: Row): number => marks.find((mark) => mark.isChose
 const LAG: readonly Column<Row>[] = [
   {
     id: 'position',
-    label: 'Position',
+    label: 'Committed',
     numeric: true,
     optional: true,
     cell: (row) => formatNumber(positionOf(row)),

@@ -64,7 +64,7 @@ const COLUMNS: readonly Column<TopicSetting>[] = [
     label: 'Default',
     optional: true,
     cell: ({ name, source, default: value }) =>
-      source === 'topic' && <Value {...{ name, value }} />,
+      source === 'topic' ? <Value {...{ name, value }} /> : <span class="quiet">Same</span>,
   },
 ]
 

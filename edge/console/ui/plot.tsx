@@ -100,7 +100,7 @@ function optionsOf(
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 } },
     hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },
     scales: {
-      x: { range: (_, from, to) => [Math.min(from, to - SPAN_MS_MIN), to] },
+      x: { range: timeRange },
       y: { range: (_, _min, max) => [0, max > 0 ? max * 1.1 : 1] },
     },
     axes: [
@@ -125,6 +125,12 @@ function optionsOf(
       })),
     ],
   }
+}
+
+/** The axis ends at the last value. uPlot would extend it into the future after a single one. */
+function timeRange({ data: [timesMs] }: UPlot): UPlot.Range.MinMax {
+  const toMs = timesMs[timesMs.length - 1] ?? Date.now()
+  return [Math.min(timesMs[0] ?? toMs, toMs - SPAN_MS_MIN), toMs]
 }
 
 /** A value between two gaps has no line, so it is drawn as a point. */
