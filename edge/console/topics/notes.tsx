@@ -2,6 +2,7 @@
 import type { JSX } from 'preact'
 import type { MissingBroker } from '../../../src/ports/admin/routes.ts'
 import type { TopicSummary } from '../../../src/ports/admin/topics.ts'
+import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
 import { Badge, formatNumber, Notice } from '../ui/index.ts'
 import type { Limit } from './source.ts'
 
@@ -50,6 +51,7 @@ export function TopicBadges({ topic }: { readonly topic: TopicSummary }): JSX.El
           {formatNumber(underReplicated)} under-replicated
         </Badge>
       )}
+      {topic.name === AUDIT_TOPIC && <Badge>internal</Badge>}
       {retention?.isTable && <Badge>table</Badge>}
       {retention?.isArchived && <Badge title="Its records go to the bucket">archived</Badge>}
     </>

@@ -2,7 +2,7 @@
 // task checks nothing and adds no audit events.
 import { VERSION } from '../../base/version.ts'
 import { brokerHealth } from '../../cluster/health/broker-health.ts'
-import { isHiddenTopic } from '../../cluster/topic-name.ts'
+import { isInternalTopic } from '../../cluster/topic-name.ts'
 import type { BrokerDisk, ClusterRoutes, Traffic } from '../../ports/admin/cluster.ts'
 import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
 import { Operation } from '../../security/acl/acl.ts'
@@ -82,7 +82,7 @@ export const CLUSTER: Area<ClusterRoutes> = {
       const { image, quorum, reports } = survey
       const { answers, missing } = await call.everywhere(DISK, null, reports.keys())
       const silent = image.brokers().filter(({ id }) => !reports.has(id))
-      const topics = [...image.allTopics()].filter(({ name }) => !isHiddenTopic(name))
+      const topics = [...image.allTopics()].filter(({ name }) => !isInternalTopic(name))
       return {
         clusterId: image.clusterId,
         version: VERSION,

@@ -16,7 +16,7 @@ export interface ClusterStatus {
   readonly isHealthy: boolean
   /** Null while the metadata quorum has no leader. */
   readonly controller: number | null
-  /** The counts leave out the internal topics that gateways hide. */
+  /** The counts leave out the internal topics, such as the audit log. */
   readonly topics: number
   readonly partitions: number
   /** Most urgent first. */
