@@ -7,6 +7,7 @@ import { url } from '../app/api.ts'
 import { useApi, useLoad } from '../app/hooks.ts'
 import { useMay } from '../app/rights.ts'
 import { setParams, usePlace } from '../app/router.ts'
+import { useSession } from '../app/session.ts'
 import { Button, Checkbox, download, Loaded, Notice, Toolbar } from '../ui/index.ts'
 import { formatNumber } from '../ui/index.ts'
 import { PartitionControl, SearchControl, StartControl } from './controls.tsx'
@@ -33,8 +34,9 @@ export function RecordsView({ topic }: { readonly topic: string }): JSX.Element 
   const [jumps, setJumps] = useState(0)
   const info = useApi<TopicInfo>(url`/v1/topics/${topic}`, { everyMs: TOPIC_MS })
   // Without a broker or the right to see schemas, records are shown as they are stored.
+  const registry = useSession()?.hasBrokers === false ? null : '/subjects'
   const subjects =
-    useApi<string[]>('/subjects', { query: { subjectPrefix: `${topic}-` } }).data ?? []
+    useApi<string[]>(registry, { query: { subjectPrefix: `${topic}-` } }).data ?? []
   const hasSchema = subjects.includes(`${topic}-value`) || subjects.includes(`${topic}-key`)
   const decode = query['decode'] === undefined ? hasSchema : query['decode'] === 'true'
   const jump = (): void => setJumps((count) => count + 1)

@@ -157,6 +157,7 @@ export function Nothing(props: { readonly source: Source; readonly partitions: n
   }
   if (state === 'paused') return <Empty icon="pause" title="No records were loaded" />
   if (state === 'opening' || source.behind > 0) return <Loading />
+  if (isArchiveOnly(source)) return <Empty icon="bucket" title="The bucket has no records here" />
   const { length } = source.tracks
   const where = length === 1 ? 'in this partition' : 'in these partitions'
   return source.tracks.every(({ bounds }) => bounds.start === bounds.end) ? (
