@@ -12,7 +12,10 @@ const STATES = ['paid', 'paid', 'shipped', 'open', 'paid', 'shipped', 'refunded'
 /** Both reach the bucket sooner than by default, so that its views soon have something to show. */
 const ARCHIVED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '10000' }
 const ICEBERG = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '10000' }
-const SETTINGS: Readonly<Record<string, object>> = { 'sample-orders': ARCHIVED, 'sample-payments': ICEBERG }
+const SETTINGS: Readonly<Record<string, object>> = {
+  'sample-orders': ARCHIVED,
+  'sample-payments': ICEBERG,
+}
 const PAYMENT = {
   type: 'record',
   name: 'Payment',

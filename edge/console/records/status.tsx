@@ -138,7 +138,10 @@ export function Notices({ source }: { readonly source: Source }): JSX.Element {
 }
 
 /** The reason for an empty list. */
-export function Nothing(props: { readonly source: Source; readonly partitions: number }): JSX.Element {
+export function Nothing(props: {
+  readonly source: Source
+  readonly partitions: number
+}): JSX.Element {
   const { source, partitions } = props
   const { error, state } = source
   if (error !== undefined) return <Failure error={error} />

@@ -97,7 +97,8 @@ export function Loaded<T>(props: {
   readonly children: (data: T) => ComponentChildren
 }): JSX.Element {
   const { data, error, reload } = props.resource
-  if (data === undefined) return error ? <Failure error={error} onRetry={reload} what={props.what} /> : <Loading />
+  if (data === undefined)
+    return error ? <Failure error={error} onRetry={reload} what={props.what} /> : <Loading />
   return (
     <>
       {/* The frame's banner reports a server that does not answer. */}

@@ -33,7 +33,10 @@ describe('formatted()', () => {
 describe('Rows', () => {
   test('merges partitions by time, and keeps the order within each', () => {
     const rows = new Rows()
-    for (const [partition, times] of [[10, 30, 50], [20, 40, 5]].entries()) {
+    for (const [partition, times] of [
+      [10, 30, 50],
+      [20, 40, 5],
+    ].entries()) {
       const records = recordsOf(3, String).map((one) => {
         return { ...one, partition, timestamp: times[one.offset] ?? 0 }
       })
