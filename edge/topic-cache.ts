@@ -115,6 +115,12 @@ export class TopicCache {
     return this.#load(name, autoCreate, call)
   }
 
+  /** Like `find`, but ignores the cached entry. */
+  async reload(name: string, call: Call): Promise<CachedTopic> {
+    checkTopicName(name)
+    return this.#load(name, false, call)
+  }
+
   /**
    * Returns topic metadata that includes `partition`, refreshing it in case the partition was just
    * added. Throws a 404 problem if the partition does not exist.

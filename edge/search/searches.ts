@@ -83,7 +83,8 @@ export class Searches {
       caller: callerOf(context),
     }
     const call = callOf(context, deps.clock)
-    const topic = await this.#topics.find(req.param('topic') ?? '', false, call)
+    // With an old count of partitions, a search would miss the new ones and report no gap.
+    const topic = await this.#topics.reload(req.param('topic') ?? '', call)
     const partitions = topic.selectPartitions(req.query('partitions') ?? 'all', Infinity)
     partitions.sort((a, b) => a - b)
     await this.#topics.requirePartition(partitions.at(-1) ?? 0, topic, call)

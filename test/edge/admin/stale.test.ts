@@ -79,3 +79,14 @@ test('a broker that lags neither replaces a new user nor revives a deleted one',
       ),
     ).toBe(404)
   }))
+
+test('a search covers the partitions that were added a moment ago', () =>
+  Stage.run(async (stage, cluster) => {
+    const [http, other] = [stage.standalone(), stage.builtIn(1)]
+    const search = async () => (await http(`${ORDERS}/search?text=needle`)).text()
+    expect(await search()).not.toContain('needle')
+    await send(other, 'POST', '/v1/admin/topics/orders/partitions', { count: 4 })
+    await cluster.sleep(1000)
+    await jsonOf(await post(other, 3, 'needle'))
+    expect(await search()).toContain('needle')
+  }))
