@@ -12,15 +12,15 @@
 // The guard has already refused other sites' requests with a credential that a browser remembers.
 import type { Context } from 'hono'
 import type { AdminCaller, Permit } from '../../src/ports/admin/routes.ts'
-import { Operation, ResourceType } from '../../src/security/acl/acl.ts'
+import { CLUSTER_NAME, Operation, ResourceType } from '../../src/security/acl/acl.ts'
 import { HTTP_LISTENER } from '../../src/security/gateway-policy.ts'
 import { anonymousIdentity } from '../../src/security/identity.ts'
-import { callerOf, credentialsOf } from '../auth/guard.ts'
+import { callerOf, credentialsOf, gatewayOf } from '../auth/guard.ts'
 import { ACTIONS, covers, type Action, type Grant } from '../auth/permissions.ts'
 import { forbidden } from '../problems.ts'
 import { forwardedGrants } from '../upstream/relay.ts'
 
-const { READ, WRITE, CREATE, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS } = Operation
+const { READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS } = Operation
 const { TOPIC, GROUP, CLUSTER } = ResourceType
 
 /** The operations that a grant gives on the other routes. Describe also reveals offsets. */
@@ -58,6 +58,18 @@ export function checkAdmitted(context: Context): void {
   if (caller?.principal.scope === undefined) return
   caller.refused(null, 'a token or link cannot use admin routes')
   throw forbidden('use admin routes', 'use an API key or a password')
+}
+
+/**
+ * Throws a 403 problem if a gateway that may not alter the cluster has forwarded the request. A
+ * gateway can name any user, so its stolen password could otherwise create lasting rights.
+ */
+export function checkGatewayAlters(context: Context): void {
+  const gateway = gatewayOf(context)
+  if (gateway?.authorizer?.allows(gateway.identity, ALTER, CLUSTER, CLUSTER_NAME) !== false) return
+  callerOf(context)?.refused(null, 'the gateway lacks Alter on the cluster')
+  const remedy = `use a broker, or allow ${gateway.identity.principal} to alter the cluster`
+  throw forbidden('change security through this gateway', remedy)
 }
 
 /** Returns the client of an admitted request. */

@@ -11,8 +11,9 @@ import { ProblemError, problemOf, type Problem } from '../problems.ts'
 import type { BrokerRequest } from '../upstream/brokers.ts'
 import { identityHeaders, toResponse } from '../upstream/relay.ts'
 import { invalidResponse, passedOn } from '../upstream/responses.ts'
-import { adminCallerOf, checkAdmitted } from './caller.ts'
+import { adminCallerOf, checkAdmitted, checkGatewayAlters } from './caller.ts'
 import type { Description } from './description.ts'
+import { SECURITY } from './security.ts'
 import { parseBody, parseQuery } from './validation.ts'
 
 const BODY_BYTES_MAX = 1024 * 1024
@@ -51,6 +52,7 @@ export async function handle(
   { query = {}, body: schema, isMonitoring }: Description,
 ): Promise<Response> {
   checkAdmitted(context)
+  if (route in SECURITY && !route.startsWith('GET')) checkGatewayAlters(context)
   const options = { compression: deps.compression, bodyBytesMax: BODY_BYTES_MAX }
   const body = schema && (await readBody(context, options))
   if (deps.admin === undefined) return forward(deps, context, Object.keys(query), body)

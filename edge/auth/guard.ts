@@ -69,6 +69,7 @@ interface Connection {
 }
 
 const CALLER = 'caller'
+const GATEWAY = 'gateway'
 const QUOTAS = 'quotas'
 const METERED = 'metered'
 
@@ -123,6 +124,7 @@ async function identify(guard: Guard, context: Context, route: GuardedRoute): Pr
   if (assertion === undefined || route.needs === 'trust') return direct
   const asserted = callerFor(gateways.parse(assertion), listenerVia(found.user))
   asserted.verify()
+  context.set(GATEWAY, direct)
   return asserted
 }
 
@@ -202,6 +204,10 @@ export async function received(context: Context, caller: Caller, bytes: number):
 /** Returns the request's caller, or undefined if authentication is off. */
 export const callerOf = (context: Context): Caller | undefined =>
   context.get(CALLER) as Caller | undefined
+
+/** Returns the trusted gateway that acts for the request's caller, if any. */
+export const gatewayOf = (context: Context): Caller | undefined =>
+  context.get(GATEWAY) as Caller | undefined
 
 /** Whether the caller has a right. Nothing is audited. */
 export const may = (context: Context, need: Need, name: string): boolean =>

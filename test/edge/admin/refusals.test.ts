@@ -82,6 +82,16 @@ test('an open gateway refuses other sites', async () => {
   for (const origin of SITES) await expectAll(door, { origin }, 'foreign-origin')
 })
 
+test('a gateway that may not alter the cluster changes no security for a super user', async () => {
+  const changes = REQUESTS.filter(({ line }) => /^[^G].*\/(users|roles|acls|quotas)/.test(line))
+  const door = stage.gateway()
+  expect(changes).toHaveLength(7)
+  for (const { line, body } of changes) {
+    const { detail } = await jsonOf(await door(ADMIN, line, body), 403)
+    expect(detail, line).toContain('allow User:gateway to alter the cluster')
+  }
+})
+
 describe.each(['a broker', 'a gateway'])('%s', (kind) => {
   let door: Door
   beforeAll(() => void (door = kind === 'a broker' ? stage.builtIn : stage.gateway()))

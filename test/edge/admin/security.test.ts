@@ -6,7 +6,8 @@ import { listed } from '../../../src/broker/http-admin/security/listing.ts'
 import { startBroker } from '../../../src/main.ts'
 import type { AuditPage, Listed, Rule } from '../../../src/ports/admin/security.ts'
 import type { Session } from '../../../src/ports/gateway/session.ts'
-import { ADMIN, basic, bearer, doorAt, key, openStage, ports, statusOf } from '../secured/stage.ts'
+import { ADMIN, GATEWAY_ALTERS, basic, bearer, doorAt, key } from '../secured/stage.ts'
+import { openStage, ports, statusOf } from '../secured/stage.ts'
 import type { Credentials, Door, Stage } from '../secured/stage.ts'
 import { jsonOf, openGateway } from '../support.ts'
 
@@ -45,6 +46,9 @@ beforeAll(async () => {
   const join = [stage.broker.internal]
   second = await startBroker({ memory: true, logLevel: 'silent', nodeId: 2, join, settings })
   door = stage.gateway({ brokers: [`http://127.0.0.1:${second.http.port}`] })
+  await stage.add(GATEWAY_ALTERS)
+  const user = { name: 'admin', password: 'a password' }
+  await vi.waitFor(async () => expect(await send('POST /v1/admin/users', user)).toBe(409), WAIT)
 })
 afterAll(async () => {
   await second.close()

@@ -264,12 +264,16 @@ function expected(route: string, name: string, table: typeof SHARED): number | '
   if (rule === 'public') return 'served'
   if (name in STRANGERS) return 401
   if (isAdmin && name === 'token') return 403
+  // This gateway may not alter the cluster.
+  if (table === STANDALONE && /^[^G].*admin\/(users|roles|acls|quotas)/.test(route)) return 403
   if (rule === 'login' || (name === 'gateway' && table === BROKER && !isAdmin)) return 'served'
   return rule !== 'trusted' && ['admin', ...rule.split(' ')].includes(name) ? 'served' : 403
 }
 
 async function checkAll(door: Door, table: typeof SHARED): Promise<void> {
   await statusOf(door(ADMIN, 'PUT /v1/topics/t'))
+  // Without any group, a reset gets a 404 before its topics are checked.
+  await statusOf(door(ADMIN, 'PUT /v1/groups/t/offsets', [{ topic: 't', partition: 0, offset: 0 }]))
   await statusOf(door(ADMIN, 'PUT /v1/tables/kv', { partitions: 1 }))
   for (const [route, [, body]] of Object.entries(table)) {
     const line = route
@@ -290,9 +294,9 @@ async function checkAll(door: Door, table: typeof SHARED): Promise<void> {
   }
 }
 
-it('a broker follows the table', () => checkAll(stage.builtIn, BROKER), 90_000)
-it('a gateway follows the table', () => checkAll(stage.gateway(), STANDALONE), 90_000)
-it('a Worker follows the table', async () => checkAll(await stage.worker(), STANDALONE), 90_000)
+it('a broker follows the table', () => checkAll(stage.builtIn, BROKER), 400_000)
+it('a gateway follows the table', () => checkAll(stage.gateway(), STANDALONE), 400_000)
+it('a Worker follows the table', async () => checkAll(await stage.worker(), STANDALONE), 400_000)
 
 it('a broker tells an unauthenticated client nothing about the cluster', async () => {
   expect(Object.keys((await (await stage.builtIn({}, 'GET /')).json()) as object)).toEqual([

@@ -14,7 +14,7 @@ import { createClock } from '../../../src/platform/clock.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { createHashing } from '../../../src/platform/hashing.ts'
-import type { Acl } from '../../../src/security/acl/acl.ts'
+import { Operation, ResourceType, type Acl } from '../../../src/security/acl/acl.ts'
 import { initialCredentialLines } from '../../../src/security/sasl/initial-credentials.ts'
 import * as m17 from '../../../src/wire/messages/17-sasl-handshake.ts'
 import * as m30 from '../../../src/wire/messages/30-create-acls.ts'
@@ -123,6 +123,14 @@ function adminOf(client: Client) {
       succeeded((await client.call(api, 0, { deletions: [{ name, mechanism: 1 }] })).results)
     },
   }
+}
+
+/** The ACL with which a gateway may forward changes of security. */
+export const GATEWAY_ALTERS = {
+  principal: 'User:gateway',
+  resourceType: ResourceType.CLUSTER,
+  resourceName: 'kafka-cluster',
+  operation: Operation.ALTER,
 }
 
 export interface StageOptions {
