@@ -48,7 +48,10 @@ export function Draft(props: {
       json,
       isRead: true,
     })
-    if (!isRegistering || messages.length > 0) return setVerdict({ asked, reasons: messages })
+    if (!isRegistering || messages.length > 0) {
+      setVerdict({ asked, reasons: messages })
+      return
+    }
     const added = await api<Version>(path, { method: 'POST', json })
     toast(`The schema is version ${added.version}, with the id ${added.id}.`)
     reloadAll()

@@ -252,7 +252,10 @@ function Delete(props: {
     const path = `/subjects/${segmentOf(subject)}${version ? `/versions/${version}` : ''}`
     await api(path, { method: 'DELETE', query: { permanent: isPermanent } })
     toast(`Deleted ${version === undefined ? subject : what}${isPermanent ? ' permanently' : ''}.`)
-    if (version === undefined) return navigate(href(['schemas']))
+    if (version === undefined) {
+      navigate(href(['schemas']))
+      return
+    }
     setParams({ version: isPermanent ? null : version })
     reloadAll()
   }

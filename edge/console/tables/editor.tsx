@@ -71,7 +71,8 @@ export function Editor(props: {
     const write = { key, value, ttlMs, seen: conflict ? conflict.current : seen }
     if (await writeKey(table.name, write)) {
       toast('Saved the key.')
-      return props.onSaved(key)
+      props.onSaved(key)
+      return
     }
     setConfirmed(false)
     setFound({ key, current: await readKey(table.name, key) })

@@ -177,7 +177,13 @@ function EditDialog(props: {
     onChange: setText,
   }
   return (
-    <FormDialog title={name} action="Save" disabled={!!fault} onSubmit={save} onClose={onClose}>
+    <FormDialog
+      title={name}
+      action="Save"
+      disabled={Boolean(fault)}
+      onSubmit={save}
+      onClose={onClose}
+    >
       <p>
         {setting.description} {setting.noEffect}
       </p>

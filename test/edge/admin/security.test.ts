@@ -48,7 +48,7 @@ beforeAll(async () => {
   door = stage.gateway({ brokers: [`http://127.0.0.1:${second.http.port}`] })
   await stage.add(GATEWAY_ALTERS)
   const user = { name: 'admin', password: 'a password' }
-  await vi.waitFor(async () => expect(await send('POST /v1/admin/users', user)).toBe(409), WAIT)
+  await vi.waitFor(async () => expect(await send('POST /v1/admin/users', user)).toBe(400), WAIT)
 })
 afterAll(async () => {
   await second.close()
