@@ -1,6 +1,6 @@
 // Runs every command that a message recommends, against real brokers on loopback. Only placeholders
 // are replaced. The environment names the brokers, as it does for an operator.
-import { readdirSync, writeFileSync } from 'node:fs'
+import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
@@ -105,7 +105,10 @@ const SITUATIONS: readonly (readonly [RegExp, () => Promise<void>])[] = [
 
 const situationOf = (line: string): number => SITUATIONS.findIndex(([start]) => start.test(line))
 const written = advice.filter((one) => one.hasProgram).map(({ line }) => line)
-const lines = [...new Set(written)].sort((a, b) => situationOf(a) - situationOf(b))
+const isStart = (line: string): boolean => line.startsWith('start --config')
+const lines = [...new Set(written)]
+  .filter((line) => !isStart(line))
+  .sort((a, b) => situationOf(a) - situationOf(b))
 
 beforeAll(async () => {
   process.chdir(secured.folder)
@@ -164,6 +167,11 @@ test('adviceIn() finds quoted, trailing, joined and bare commands', () => {
 
 test('Every recommended command starts with the name of the program', () => {
   expect(advice.filter(({ hasProgram }) => !hasProgram)).toEqual([])
+})
+
+test('A recommended start is one of the security guide, whose test runs it', () => {
+  const guide = readFileSync(join(root, 'docs/security.md'), 'utf8')
+  for (const line of written.filter(isStart)) expect(guide).toContain(`stratalog ${line}\n`)
 })
 
 test('The command in the log line of a denial deletes that ACL alone', async () => {

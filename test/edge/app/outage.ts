@@ -81,7 +81,7 @@ export const OUTAGE: Cases = {
   },
 
   'the bucket is listed and verified': async ({ open }) => {
-    expect(await open.getJson('/v1/bucket/stores')).toMatchObject([{ kind: 's3', error: null }])
+    expect(await open.getJson('/v1/bucket/stores')).toMatchObject([{ name: 'main', error: null }])
     expect(await open.getJson('/v1/bucket/intake')).toMatchObject({ isCut: false })
     const topic = '/v1/bucket/topics/history'
     const { partitions } = await jsonOf<ArchivePage>(await open.get(topic))

@@ -48,7 +48,7 @@ export async function addUser(
 
 const readers = new WeakMap<Cluster, Promise<Person>>()
 
-/** Returns a user who may read all topics, see all groups, settings and the cluster, and no more. */
+/** Returns a user who may only read all topics, and see all groups, settings and the cluster. */
 export function readerOf(cluster: Cluster): Promise<Person> {
   const rights = ['Read Topic *', 'DescribeConfigs Topic *', 'Describe Group *']
   const reader =
