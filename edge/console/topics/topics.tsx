@@ -33,7 +33,8 @@ function TopicPage({ name, tab }: { name: string; tab: string | undefined }): JS
   const tabs = TABS.filter(({ id, right }) => id === tab || may(right, 'topic', name))
   const current = tab ?? tabs[0]?.id ?? 'partitions'
   const crumbs = [{ label: 'Topics', href: href(['topics']) }]
-  if (error !== undefined && !error.isTransient) {
+  // After a 401 the topic is still there, and the view keeps its input behind the login.
+  if (topic === undefined && error !== undefined && !error.isTransient) {
     return (
       <Page title={name} crumbs={crumbs}>
         <Failure error={error} onRetry={resource.reload} what="topic" />

@@ -63,6 +63,23 @@ test('a session that ends keeps the URL and the input of a form', async () => {
   expect(page.url()).toBe(`${broker.url}/#/security/roles`)
 })
 
+test('a session that ends keeps a record that is being written', async () => {
+  const broker = await sharedSecuredBroker()
+  await broker.send('PUT', '/v1/topics/drafts', {})
+  const writer = await addUser(broker, 'drafter', 'Read Topic drafts', 'Write Topic drafts')
+  const page = await openAs(broker, writer, '#/topics/drafts')
+  await page.getByRole('button', { name: 'Produce' }).click()
+  await page.getByLabel('Value', { exact: true }).fill('my draft')
+  const refused = page.waitForResponse(
+    (response) => response.url().endsWith('/admin/topics/drafts') && response.status() === 401,
+  )
+  await broker.send('PUT', '/v1/admin/users/drafter/password', { password: writer.password })
+  await refused
+  await logIn(page, writer)
+  await page.getByRole('dialog').getByRole('button', { name: 'Produce' }).click()
+  await page.getByRole('option', { name: 'my draft' }).waitFor()
+})
+
 test('a token that expires leads back to the login, where a key continues', async () => {
   const broker = await sharedBroker()
   const key = 'sl_login_0123456789abcdefghij'
