@@ -27,7 +27,11 @@ const TOPIC_MS = 15_000
 const RENDER_MS = 50
 
 /** The view at `#/topics/{topic}/records`. */
-export function RecordsView({ topic }: { readonly topic: string }): JSX.Element {
+export function RecordsView(props: {
+  readonly topic: string
+  readonly isReadOnly: boolean
+}): JSX.Element {
+  const { topic, isReadOnly } = props
   const { query } = usePlace()
   const may = useMay()
   const [isProducing, setProducing] = useState(false)
@@ -41,7 +45,7 @@ export function RecordsView({ topic }: { readonly topic: string }): JSX.Element 
   const jump = (): void => setJumps((count) => count + 1)
   const view = ({ partitions }: TopicInfo): JSX.Element => {
     const selection = { topic, partitions, decode, ...positionOf(query, partitions) }
-    const produce = may('write', 'topic', topic) && (
+    const produce = !isReadOnly && may('write', 'topic', topic) && (
       <Button kind="primary" icon="plus" label="Produce" onClick={() => setProducing(true)}>
         <span class="optional">Produce</span>
       </Button>

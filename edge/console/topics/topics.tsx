@@ -58,7 +58,7 @@ function TopicPage({ name, tab }: { name: string; tab: string | undefined }): JS
         }))}
       />
       {current === 'records' ? (
-        <RecordsView topic={name} />
+        <RecordsView topic={name} isReadOnly={topic?.may.write === false} />
       ) : (
         <Loaded resource={resource}>
           {(data) =>

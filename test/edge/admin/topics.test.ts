@@ -109,6 +109,14 @@ test('a setting is checked, changed and reset', () =>
     expect(await current()).toEqual(initial)
   }))
 
+test("the registry's topic can be read and configured, and no more", () =>
+  Stage.run(async (stage) => {
+    const http = stage.builtIn(1)
+    await jsonOf(await send(http, 'POST', '/subjects/s/versions', { schema: '"string"' }))
+    const { may } = await get<types.TopicDetail>(http, `${TOPICS}/_schemas`)
+    expect(may).toEqual({ read: true, write: false, grow: false, configure: true, delete: false })
+  }))
+
 test('a broker that hangs, is dead or is older gives a partial answer that says so', () =>
   Stage.run(async (stage, cluster) => {
     const http = stage.builtIn(1)

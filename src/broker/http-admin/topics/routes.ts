@@ -1,7 +1,7 @@
 // The handlers of the admin routes of topics.
 import { ConfigOperation, ResourceType as ConfigType } from '../../../cluster/decide/configs.ts'
 import { NO_CONFIGS, type TopicImage } from '../../../cluster/image.ts'
-import { isHiddenTopic, isInternalTopic } from '../../../cluster/topic-name.ts'
+import { isHiddenTopic, isInternalTopic, isRegistryTopic } from '../../../cluster/topic-name.ts'
 import { ConfigSource, type ResolvedSetting } from '../../../config/settings.ts'
 import type * as types from '../../../ports/admin/topics.ts'
 import { Operation, ResourceType } from '../../../security/acl/acl.ts'
@@ -33,15 +33,16 @@ async function topicOf(call: Call, operation: number = Operation.DESCRIBE): Prom
   return topic
 }
 
-function rightsOn({ access, broker }: Call, name: string): types.TopicDetail['may'] {
+function rightsOn({ access, broker }: Call, topic: TopicImage): types.TopicDetail['may'] {
+  const { name } = topic
   const may = (operation: number): boolean => access.allows(operation, TOPIC, name)
-  const isOwn = !isInternalTopic(name)
+  const isOwn = !isInternalTopic(name) && !isRegistryTopic(topic)
   const mayDelete = may(Operation.DELETE) || access.allows(Operation.DELETE, CLUSTER)
   return {
     read: may(Operation.READ),
     write: isOwn && may(Operation.WRITE),
     grow: isOwn && may(Operation.ALTER),
-    configure: isOwn && may(Operation.ALTER_CONFIGS),
+    configure: !isInternalTopic(name) && may(Operation.ALTER_CONFIGS),
     delete: isOwn && mayDelete && broker.settings.broker.allowsTopicDeletion,
   }
 }
@@ -79,7 +80,7 @@ export const TOPICS: Area<types.TopicRoutes> = {
       return {
         id: topic.id,
         ...summary,
-        may: rightsOn(call, topic.name),
+        may: rightsOn(call, topic),
         missing: measured.missing,
       }
     },
