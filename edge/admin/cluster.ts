@@ -41,6 +41,7 @@ export const CLUSTER: Descriptions<types.ClusterRoutes> = {
       controller: nullable(INTEGER),
       topics: INTEGER,
       partitions: INTEGER,
+      internalPartitions: INTEGER,
       problems: list(PROBLEM),
       brokers: list(BROKER),
       missing: MISSING,

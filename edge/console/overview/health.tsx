@@ -34,7 +34,7 @@ export function Problems(props: { readonly problems: readonly ClusterProblem[] }
         <Notice
           key={`${kind} ${broker}`}
           tone={severity === 'fail' ? 'bad' : 'warn'}
-          title={cut(text.charAt(0).toUpperCase() + text.slice(1), 500)}
+          title={cut(titleOf(text), 500)}
         >
           {withCommands(advice)}
         </Notice>
@@ -46,6 +46,14 @@ export function Problems(props: { readonly problems: readonly ClusterProblem[] }
       )}
     </section>
   )
+}
+
+/** Turns `1 partition(s) are offline` into a sentence. */
+function titleOf(text: string): string {
+  const worded = /\b1 [a-z ]+\(s\)/.test(text)
+    ? text.replace('(s) are', ' is').replace('(s) have', ' has').replace('(s)', '')
+    : text.replace('(s)', 's')
+  return worded.charAt(0).toUpperCase() + worded.slice(1)
 }
 
 /** Sets the parts in single quotes as code. */

@@ -61,7 +61,9 @@ function Cluster(props: { status: ClusterStatus; traffic: Resource<Traffic> }): 
   const live = sum(({ state }) => Number(state === 'live'))
   const unknown = sum(({ disk }) => Number(disk === null))
   const absent = traffic?.missing.map(({ broker }) => broker) ?? []
-  const gap = absent.length > 0 && `The plots lack broker ${absent.join(', ')}.`
+  const gap =
+    absent.length > 0 &&
+    `The plots lack broker${absent.length > 1 ? 's' : ''} ${absent.join(', ')}.`
   return (
     <>
       {problems.length > 0 && <Problems problems={problems} />}
@@ -80,7 +82,11 @@ function Cluster(props: { status: ClusterStatus; traffic: Resource<Traffic> }): 
           value={formatNumber(topics)}
           hint={<a href={href(['topics'])}>Browse topics</a>}
         />
-        <Stat label="Partitions" value={formatNumber(partitions)} hint="Without internal topics" />
+        <Stat
+          label="Partitions"
+          value={formatNumber(partitions)}
+          hint={`And ${formatNumber(props.status.internalPartitions)} internal`}
+        />
         <Stat
           label="On disk"
           value={formatBytes(sum(({ disk }) => disk?.usedBytes))}

@@ -82,14 +82,17 @@ export const CLUSTER: Area<ClusterRoutes> = {
       const { image, quorum, reports } = survey
       const { answers, missing } = await call.everywhere(DISK, null, reports.keys())
       const silent = image.brokers().filter(({ id }) => !reports.has(id))
-      const topics = [...image.allTopics()].filter(({ name }) => !isInternalTopic(name))
+      const all = [...image.allTopics()]
+      const countOf = (some: typeof all): number => sum(some.map((one) => one.partitions.size))
+      const topics = all.filter(({ name }) => !isInternalTopic(name))
       return {
         clusterId: image.clusterId,
         version: VERSION,
         isHealthy,
         controller: quorum?.leader ?? null,
         topics: topics.length,
-        partitions: sum(topics.map(({ partitions }) => partitions.size)),
+        partitions: countOf(topics),
+        internalPartitions: countOf(all) - countOf(topics),
         problems: problems.map(({ kind, severity, broker, text, advice }) => {
           return { kind, severity, broker, text, advice }
         }),

@@ -134,7 +134,7 @@ export class AdminService {
       const error: unknown = result.reason
       const isOutdated = error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
       if (!isOutdated && !(error instanceof OperatingError)) throw error
-      return missing.push({ broker, reason: error.message })
+      return missing.push({ broker, reason: error.message.replace(/\.?$/, '.') })
     })
     return { answers, missing }
   }

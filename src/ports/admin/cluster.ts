@@ -19,6 +19,8 @@ export interface ClusterStatus {
   /** The counts leave out the internal topics, such as the audit log. */
   readonly topics: number
   readonly partitions: number
+  /** Problems and the brokers' counts include these too. */
+  readonly internalPartitions: number
   /** Most urgent first. */
   readonly problems: readonly ClusterProblem[]
   readonly brokers: readonly BrokerStatus[]
