@@ -8,13 +8,14 @@ const BOOTSTRAP_MAX = 3
 export function snippetsOf(
   listeners: readonly BrokerListener[],
   http: string,
+  hasLogin: boolean,
 ): Record<string, string> {
   const protocol = listeners[0]?.protocol
   const bootstrap = listeners
     .filter((listener) => listener.protocol === protocol)
     .slice(0, BOOTSTRAP_MAX)
     .map(({ address }) => address)
-  const login = protocol === 'PLAINTEXT' || protocol === undefined ? '' : ' -u USER'
+  const login = hasLogin ? ' -u USER' : ''
   const curl = [
     `curl${login} ${http}v1/topics/hello/records --json '{"value": "Hello"}'`,
     `curl${login} -N '${http}v1/topics/hello/tail?from=start'`,

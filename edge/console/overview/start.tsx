@@ -4,13 +4,14 @@ import type { BrokerStatus } from '../../../src/ports/admin/cluster.ts'
 import type { Action } from '../app/hooks.ts'
 import { useMay } from '../app/rights.ts'
 import { href, useParam } from '../app/router.ts'
+import { hasLogin } from '../app/session.ts'
 import { Button, Card, Code, ErrorNotice, Grid, LinkButton, Segmented } from '../ui/index.ts'
 import { snippetsOf } from './snippets.ts'
 
 /** Shows the settings of each common client. Without brokers it shows only HTTP. */
 export function Connect({ brokers }: { readonly brokers: readonly BrokerStatus[] }): JSX.Element {
   const listeners = brokers.flatMap(({ listeners }) => listeners)
-  const snippets = snippetsOf(listeners, new URL('.', location.href).href)
+  const snippets = snippetsOf(listeners, new URL('.', location.href).href, hasLogin())
   const names = Object.keys(snippets)
   const [wanted, setClient] = useParam('client')
   const client = names.find((name) => name === wanted) ?? names[0] ?? ''

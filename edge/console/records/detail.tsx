@@ -6,7 +6,7 @@ import { api, ApiError, credentials, url } from '../app/api.ts'
 import { useLoad } from '../app/hooks.ts'
 import { href } from '../app/router.ts'
 import { Button, Code, Copy, cut, download, ErrorNotice, Facts, Loading } from '../ui/index.ts'
-import { formatBytes, formatNumber } from '../ui/index.ts'
+import { formatBytes, formatNumber, formatTime } from '../ui/index.ts'
 import { bytesOf, DUMP_BYTES, formatted, textOf } from './bytes.ts'
 import type { Selection } from './selection.ts'
 
@@ -56,7 +56,11 @@ export function Detail({ selection, id, listed, localStart, onClose }: DetailPro
         <>
           <Facts
             facts={[
-              ['Time', record.timestamp < 0 ? 'None' : new Date(record.timestamp).toJSON()],
+              [
+                'Time',
+                record.timestamp < 0 ? 'None' : formatTime(record.timestamp, { millis: true }),
+              ],
+              ['Unix time', record.timestamp < 0 ? null : `${record.timestamp} ms`],
               ['Read from', offset < localStart ? 'The archive' : null],
             ]}
           />

@@ -60,7 +60,7 @@ function Subjects(): JSX.Element {
     filter || page > 1 || deletedOnly ? (
       <Empty icon="search" title="No subject matches" />
     ) : (
-      <Empty icon="schema" title="No schemas yet">
+      <Empty icon="schema" title="No schemas to show">
         Serializers register their schemas here. Give them{' '}
         <code>schema.registry.url={new URL('.', location.href).href.slice(0, -1)}</code>
       </Empty>

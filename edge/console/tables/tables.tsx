@@ -60,7 +60,7 @@ function TableList(): JSX.Element {
   )
   const list = (all: Listed[]): JSX.Element =>
     all.length === 0 ? (
-      <Empty icon="table" title="No tables yet">
+      <Empty icon="table" title="No tables to show">
         A table is a compacted topic that you can read and write by key.
       </Empty>
     ) : (
