@@ -73,9 +73,10 @@ test('a session that ends keeps a record that is being written', async () => {
   const refused = page.waitForResponse(
     (response) => response.url().endsWith('/admin/topics/drafts') && response.status() === 401,
   )
-  await broker.send('PUT', '/v1/admin/users/drafter/password', { password: writer.password })
+  const password = 'another long password'
+  await broker.send('PUT', '/v1/admin/users/drafter/password', { password })
   await refused
-  await logIn(page, writer)
+  await logIn(page, { ...writer, password })
   await page.getByRole('dialog').getByRole('button', { name: 'Produce' }).click()
   await page.getByRole('option', { name: 'my draft' }).waitFor()
 })
