@@ -42,10 +42,15 @@ export function GroupView({
   }, [data])
   const [isDeleting, setDeleting] = useState(false)
   if (tab === 'reset') {
+    // The jump of a reset would pass for a trend.
+    const restart = (): void => {
+      setHistory(NO_HISTORY)
+      resource.reload()
+    }
     return (
       <Page title="Reset offsets" crumbs={[GROUPS, { label: name, href: href(['groups', name]) }]}>
         <Loaded resource={resource} what="group">
-          {(group) => <Reset group={group} onDone={resource.reload} />}
+          {(group) => <Reset group={group} onDone={restart} />}
         </Loaded>
       </Page>
     )
