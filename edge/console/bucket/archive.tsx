@@ -155,6 +155,7 @@ function sharedColumns<T extends TopicRow | PartitionRow>(
     },
     {
       ...figure('newest', 'Newest', (row: T) => row.toMs ?? 0),
+      optional: true,
       cell: (row) => <Ago ms={row.toMs} />,
     },
     ...(partitions.some((row) => row.isMirror || row.lags.length > 0) ? [mirrors] : []),

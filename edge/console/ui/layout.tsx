@@ -1,6 +1,6 @@
 // The structure of a view: a Page holds Tabs, Toolbars, Cards and Sections, and spaces them evenly.
 import type { ComponentChildren, JSX } from 'preact'
-import { useEffect, useRef } from 'preact/hooks'
+import { useEffect } from 'preact/hooks'
 import { cut, formatCompact } from './format.ts'
 
 /** A link with its text. */
@@ -56,14 +56,8 @@ export function Tabs(props: {
   readonly current: string
   readonly label?: string
 }): JSX.Element {
-  const nav = useRef<HTMLElement>(null)
-  // A phone has no room for all tabs.
-  useEffect(() => {
-    const current = nav.current?.querySelector('[aria-current]')
-    current?.scrollIntoView({ block: 'nearest', inline: 'nearest' })
-  }, [props.current])
   return (
-    <nav ref={nav} class="tabs" aria-label={props.label ?? 'Sections'}>
+    <nav class="tabs" aria-label={props.label ?? 'Sections'}>
       {props.tabs.map(({ id, label, href, count }) => (
         <a key={id} href={href} aria-current={id === props.current ? 'page' : undefined}>
           {label}
