@@ -124,7 +124,9 @@ function useWindow({ rows, filter, chosen, isLive, onMoved }: ListProps, index: 
     if (view.top !== applied.current) element.scrollTop = applied.current = view.top
   })
   const onScroll = (): void => {
-    const { scrollTop, clientHeight, scrollHeight } = scroller.current as HTMLElement
+    // A scroll is reported with the next frame, when the list may be gone.
+    if (scroller.current === null) return
+    const { scrollTop, clientHeight, scrollHeight } = scroller.current
     if (Math.abs(scrollTop - view.top) < 1) return
     // A list that shrinks scrolls too, but stays at its end.
     const isAtEnd = scrollTop + clientHeight >= scrollHeight - 1
