@@ -48,6 +48,8 @@ for (const place of ['#/', '#/topics']) {
   for (let run = 0; run < RUNS; run++) {
     const page = await browser.newPage()
     await page.addInitScript(watch)
+    // A new window loads the browser's own pages, which would compete for the cores.
+    await sleep(1500)
     await page.goto(`${broker.url}/${place}`)
     times.push(Math.round(await page.evaluate<number>('painted')))
     console.log(`  ${await page.evaluate(timeline)}`)
