@@ -152,6 +152,12 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
     'ok',
     'User:cy {"deleted":[],"set":[{"mechanism":"SCRAM-SHA-256","iterations":4096}]}',
   ],
+  'users.replace': [
+    (a) => a.users.replace('cy', []),
+    CLUSTER,
+    'ok',
+    'User:cy {"deleted":["SCRAM-SHA-256"],"set":[]}',
+  ],
   'tokens.list': [(a) => a.tokens.list(), 'empty', 'ok'],
   'tokens.create': [
     (a) => a.tokens.create(namedUser('User:cy'), [], -1),
