@@ -12,3 +12,12 @@ export const BYTES_TYPE = 'application/octet-stream'
 export const EVENTS_TYPE = 'text/event-stream'
 /** The media type of Confluent's schema registry API. */
 export const REGISTRY_TYPE = 'application/vnd.schemaregistry.v1+json'
+
+/** The headers of a response whose parts must reach the client at once. */
+export const streamHeaders = (type: string): Record<string, string> => ({
+  'content-type': type,
+  'cache-control': 'no-store',
+  'x-content-type-options': 'nosniff',
+  // Stop nginx from buffering.
+  'x-accel-buffering': 'no',
+})

@@ -15,6 +15,11 @@ export interface Parameter {
   readonly schema?: Schema
 }
 
+/** Describes a query parameter. */
+export const query = (name: string, description: string, schema?: Schema): Parameter => {
+  return { name, in: 'query', description, ...(schema && { schema }) }
+}
+
 /** The description of one method on one path. */
 export interface Operation {
   readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'

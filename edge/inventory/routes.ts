@@ -3,12 +3,11 @@ import { FLAG, INTEGER, TEXT, list, nullable, object } from '../admin/descriptio
 import type { GatewayDeps } from '../deps.ts'
 import { LAZY } from '../lazy.ts'
 import { JSON_TYPE } from '../media-types.ts'
-import type { Parameter, Route, Schema } from '../route.ts'
+import { query, type Parameter, type Route, type Schema } from '../route.ts'
 import type * as Handlers from './handlers.ts'
 import type { ArchivePage, ArchivedPartition, Finding, IntakeReport } from './types.ts'
 import type { IntakeTotals, Rejection, StoreInfo, VerificationStep } from './types.ts'
 
-const query = (name: string, description: string): Parameter => ({ name, in: 'query', description })
 const STORE = query('store', "The name of a store. Defaults to 'main'")
 const CURSOR = query('cursor', "The previous response's next")
 

@@ -4,7 +4,7 @@ import type { Context } from 'hono'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE, JSON_TYPE } from '../media-types.ts'
 import { badRequest } from '../problems.ts'
-import type { Parameter, ResponseSpec, Route, Schema } from '../route.ts'
+import { query, type Parameter, type ResponseSpec, type Route, type Schema } from '../route.ts'
 import { INTAKE_ACCEPTED } from '../schemas.ts'
 import type * as Handlers from '../tables/handlers.ts'
 import { TABLE_SCHEMAS, type TableSchema } from '../tables/schemas.ts'
@@ -20,9 +20,6 @@ const KEY = `${TABLE}/keys/{key}`
 const HARMLESS = /^(consistency|intake|mode)$/
 const UNSIGNED = { type: 'integer', minimum: 0 }
 
-const query = (name: string, description: string, schema?: Schema): Parameter => {
-  return { name, in: 'query', description, ...(schema && { schema }) }
-}
 const header = (name: string, description: string): Parameter => {
   return { name, in: 'header', description }
 }

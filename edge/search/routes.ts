@@ -4,17 +4,13 @@ import { LAZY } from '../lazy.ts'
 import { LINES_TYPE } from '../media-types.ts'
 import { withDecoding } from '../read/decoding.ts'
 import { ISOLATION } from '../read/isolation.ts'
-import type { Parameter, Route, Schema } from '../route.ts'
+import { query, type Parameter, type Route } from '../route.ts'
 import type { TopicCache } from '../topic-cache.ts'
 import type { RelayRule } from '../upstream/relay.ts'
 import { HITS, PREVIEW_BYTES, SEARCHES_MAX } from './messages.ts'
 import type { Searches } from './searches.ts'
 
 const OFFSET = { type: 'integer', minimum: 0 }
-
-const query = (name: string, description: string, schema?: Schema): Parameter => {
-  return { name, in: 'query', description, ...(schema && { schema }) }
-}
 
 const PARAMETERS: readonly Parameter[] = [
   query('text', 'Only records with this text in the key, the value or a header, in any case'),

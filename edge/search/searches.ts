@@ -6,7 +6,7 @@ import { parseRange } from '../archive/range.ts'
 import { callerOf } from '../auth/guard.ts'
 import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
-import { LINES_TYPE } from '../media-types.ts'
+import { LINES_TYPE, streamHeaders } from '../media-types.ts'
 import { badRequest, problemOf } from '../problems.ts'
 import { enumParameter, integerParameter } from '../query.ts'
 import { isolationOf } from '../read/isolation.ts'
@@ -19,13 +19,7 @@ const TERM_LENGTH_MAX = 1_024
 /** A search loses its slot after this long without a line, because of its client or its quota. */
 const STALL_MS_MAX = 60_000
 
-const HEADERS = {
-  'content-type': LINES_TYPE,
-  'cache-control': 'no-store',
-  'x-content-type-options': 'nosniff',
-  // Stop nginx from buffering lines.
-  'x-accel-buffering': 'no',
-}
+const HEADERS = streamHeaders(LINES_TYPE)
 
 /** Runs the searches of one gateway and limits their number. */
 export class Searches {

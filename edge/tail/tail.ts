@@ -10,7 +10,7 @@ import type { ServerHooks } from '../../src/ports/web-socket.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
 import { callerOf } from '../auth/guard.ts'
 import type { GatewayDeps } from '../deps.ts'
-import { EVENTS_TYPE } from '../media-types.ts'
+import { EVENTS_TYPE, streamHeaders } from '../media-types.ts'
 import { badRequest } from '../problems.ts'
 import { parseTime, parseUnsigned } from '../query.ts'
 import { isolationOf } from '../read/isolation.ts'
@@ -44,13 +44,7 @@ const FROZEN_LIFETIME_MS = 20_000
 /** WebSockets live this many times longer, so their clients reauthenticate about once an hour. */
 const SOCKET_LIFETIME_FACTOR = 60
 
-const HEADERS = {
-  'content-type': EVENTS_TYPE,
-  'cache-control': 'no-store',
-  'x-content-type-options': 'nosniff',
-  // Stop nginx from buffering events.
-  'x-accel-buffering': 'no',
-}
+const HEADERS = streamHeaders(EVENTS_TYPE)
 
 /** Creates a stream, which must call `closed` when it ends. */
 export type Opener = (

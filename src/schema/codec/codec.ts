@@ -9,7 +9,7 @@ export const DEPTH_MAX = 100
 /** A payload or a JSON text that does not fit its schema. */
 export class PayloadError extends Error {
   override name = 'PayloadError'
-  /** What is wrong, without the field: `must be a string`. */
+  /** The fault without its field: `must be a string`. */
   readonly reason: string
   /** The path of the value, as in `items[2].price`, or '' for the whole payload. */
   field = ''
