@@ -19,6 +19,9 @@ export const SECURITY_FEATURE: MetadataRecord & FeatureUpdate = {
 /** The level of `stratalog.version` for self-repair, five voters and the `failover` record. */
 export const HEALING_LEVEL = 3
 
+/** The level of `stratalog.version` for the formats that came after release 0.3.0. */
+export const CONSISTENCY_LEVEL = 4
+
 /** Finalizes the level that tables need. An older broker would accept misplaced keys. */
 export const TABLE_FEATURE: typeof SECURITY_FEATURE = { ...SECURITY_FEATURE, level: 3 }
 
@@ -52,7 +55,7 @@ export const OFFERED_FEATURES: readonly FeatureUpdate[] = [
 
 /** The features of this build. `stratalog.version` 1 replicates by epochs, and 2 adds security. */
 export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
-  { name: STRATALOG_FEATURE, min: 1, max: HEALING_LEVEL },
+  { name: STRATALOG_FEATURE, min: 1, max: CONSISTENCY_LEVEL },
   ...OFFERED_FEATURES.map(({ name, level }) => ({ name, min: 0, max: level })),
 ]
 
