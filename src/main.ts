@@ -23,7 +23,7 @@ import type { ValidationPorts } from './broker/append/prevalidator.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
-import type { Restored } from './broker/tier/restore.ts'
+import type { Restored, RestoreTarget } from './broker/tier/restore.ts'
 import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
 import { haltingClock } from './flow/halting.ts'
 import { ROUTING } from './cluster/gateway-routing.ts'
@@ -551,11 +551,14 @@ async function openStores(
 /** Builds a broker's data directory from a bucket. See broker/tier/restore.ts. */
 export async function restoreInto(
   store: ObjectStore,
-  options: { readonly dataDir: string; readonly nodeId: number; readonly keyring?: Keyring | null },
+  options: RestoreTarget,
   onWarning: (message: string) => void,
 ): Promise<Restored> {
   const { restoreCluster } = await import('./broker/tier/restore.ts')
-  const disk = await openDisk(path.resolve(options.dataDir), { written: true })
+  const disk =
+    options.isDryRun === true
+      ? (await import('./platform/memory-disk.ts')).createMemoryDisk(1)
+      : await openDisk(path.resolve(options.dataDir), { written: true })
   const settings = new Settings(new Map([['node.id', String(options.nodeId)]]))
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const telemetry = createTelemetry({ level: 'warn', processMetrics: false })
@@ -565,7 +568,7 @@ export async function restoreInto(
       store,
       diskEncryption: diskEncryption(options.keyring ?? null, settings, telemetry),
     }
-    return await restoreCluster({ ...ports, ...storage, telemetry }, settings, onWarning)
+    return await restoreCluster({ ...ports, ...storage, telemetry }, settings, onWarning, options)
   } finally {
     telemetry.close()
   }

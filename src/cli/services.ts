@@ -1,6 +1,6 @@
 // The interfaces through which commands use the rest of the program. wiring.ts implements them, and
 // tests supply fakes. A command whose service is absent is omitted from the help.
-import type { Restored } from '../broker/tier/restore.ts'
+import type { Restored, RestoreTarget } from '../broker/tier/restore.ts'
 import type { ExplainedSetting } from '../config/explain.ts'
 import type { Keyring } from '../encryption/keyring.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -88,7 +88,7 @@ export interface TierTools {
   /** Builds a data directory from a bucket. Calls `onWarning` for each item that it skips. */
   restore(
     store: ObjectStore,
-    into: { readonly dataDir: string; readonly nodeId: number; readonly keyring?: Keyring | null },
+    into: RestoreTarget,
     onWarning: (message: string) => void,
   ): Promise<Restored>
 }

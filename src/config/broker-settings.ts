@@ -292,6 +292,9 @@ const tier: readonly Setting[] = [
       min: 10,
     },
   ),
+  long('tier.restore.window.ms', 604_800_000, 'How far back `tier restore --at` can go.', {
+    min: 0,
+  }),
   long(
     'intake.check.interval.ms',
     10_000,

@@ -127,6 +127,7 @@ export interface BrokerSettings {
   readonly tierScrubMs: number
   readonly tierScrubBytesPerSecond: number
   readonly tierSnapshotMs: number
+  readonly tierRestoreWindowMs: number
   readonly intakeCheckMs: number
   readonly intakeReceiptsMs: number
   readonly tierUploadsMax: number
@@ -317,6 +318,7 @@ export const brokerValues = (
     tierScrubMs: number('tier.scrub.interval.ms'),
     tierScrubBytesPerSecond: number('tier.scrub.bytes.per.second'),
     tierSnapshotMs: number('tier.snapshot.interval.ms'),
+    tierRestoreWindowMs: number('tier.restore.window.ms'),
     intakeCheckMs: number('intake.check.interval.ms'),
     intakeReceiptsMs: number('intake.receipts.ms'),
     tierUploadsMax: number('tier.uploads.max'),

@@ -29,6 +29,10 @@ export const PEER_METHODS = {
   ForwardCommitOffsets: [65, 'forward'],
   // src/broker/tier/
   AppendIntake: [52, 'forward'],
+  // src/broker/moments/
+  HoldCommits: [53, 'calls'],
+  ReadPositions: [54, 'forward'],
+  ReleaseCommits: [55, 'calls'],
   // src/broker/cluster-log/
   ForwardAppend: [60, 'forward'],
   ForwardRead: [61, 'forward'],

@@ -4,6 +4,7 @@
 //
 //   cluster.json                                      the cluster that owns the bucket
 //   meta/<sequence>-<nonce>.snap                      metadata snapshots; the newest wins
+//   moments/<sequence>-<time>-<nonce>                 see cut/moments.ts
 //   brokers/<id>-<incarnation>                        presence marker of a broker in a cluster
 //   gone/<topicId>                                    deletion marker of a topic
 //   hints/<hash of the topic name>/<partition>        see read-hint.ts
@@ -11,6 +12,7 @@
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
 //   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg       or .enc, if encrypted
+//   <xx>/<topicId>/aside/                             see cut/aside.ts
 //   <xx>/<topicId>/iceberg/                           see iceberg/head.ts
 //
 // Offsets are padded to 20 digits so that keys sort in offset order.
@@ -23,6 +25,9 @@ import type { ObjectStore } from '../ports/object-store.ts'
 export const CLUSTER_KEY = 'cluster.json'
 /** Key prefix of metadata snapshots. */
 export const META_PREFIX = 'meta/'
+
+/** Key prefix of moments. */
+export const MOMENTS_PREFIX = 'moments/'
 
 /** Key prefix of presence markers. */
 export const BROKERS_PREFIX = 'brokers/'
@@ -50,6 +55,9 @@ export const topicPrefix = (topicId: string): string => `${topicId.substring(0, 
 
 /** Key prefix of a topic's Iceberg tables. It sorts after the topic's partitions. */
 export const icebergPrefix = (topicId: string): string => `${topicPrefix(topicId)}iceberg/`
+
+/** Key prefix of the records that restores have left out of a topic. */
+export const asidePrefix = (topicId: string): string => `${topicPrefix(topicId)}aside/`
 
 /** Key prefix of all objects of a partition. */
 export const partitionPrefix = ({ topicId, partition }: ArchiveIdentity): string =>
@@ -136,3 +144,7 @@ export function parseKey(key: string): ParsedKey | null {
     name: isEncryptedSegment(key) ? { ...name, isEncrypted: true } : name,
   }
 }
+
+/** The kind of a head, page or segment, in a partition's archive or set aside by a restore. */
+export const kindOfKey = (key: string): ParsedKey['kind'] | undefined =>
+  parseKey(key.replace(/\/aside\/\d+-\d+\//, '/'))?.kind

@@ -194,7 +194,8 @@ describe('restoreCluster()', () => {
     expect(end).toBeGreaterThan(late.baseOffset)
     const moved = await Promise.all(Object.keys(places).map((group) => committed(group, topic)))
     expect(moved).toEqual([archived - 1, end, end, end])
-    expect(await committed('done', plain)).toBe(0)
+    expect(await committed('done', plain)).toBe((await listOffset(client, plain, -1)).offset)
+    expect(await committed('done', plain)).toBeGreaterThanOrEqual(1_000_000_000)
     const next = await produce(client, topic, batchOf(['on']))
     expect([next.errorCode, next.baseOffset]).toEqual([0, end])
     // A fetch from any offset in the gap returns the new record.

@@ -9,7 +9,7 @@ import type { Input } from '../../wire/schema.ts'
 const CALL_MS = 2500
 
 interface Calling {
-  readonly member: { readonly peers: Peers }
+  readonly member: { readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call'> }
   readonly ports: { readonly clock: Clock }
 }
 

@@ -150,7 +150,8 @@ class SweptReplica implements SweptPartition, CompactedPartition {
   }
 
   uploadLimit(): number {
-    return this.#replica.view.tier?.compactionLimit(this.limit()) ?? Infinity
+    const uploaded = this.#replica.view.tier?.compactionLimit(this.limit()) ?? Infinity
+    return Math.min(uploaded, this.#partitions.restorableFrom(this.#replica))
   }
 
   purgeLimit(): Promise<number> {

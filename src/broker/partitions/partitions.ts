@@ -68,6 +68,8 @@ export class Partitions {
   readonly admission: Admission
   /** The offset from which a service that reads a replica still needs its tombstones. */
   tombstonesNeededFrom: (replica: Replica) => number = () => Infinity
+  /** The offset from which a restore may still leave records out, so they must cancel no others. */
+  restorableFrom: (replica: Replica) => number = () => Infinity
   readonly #deps: ReplicationDeps
   readonly #replication: Replication
   readonly #backlog: Backlog

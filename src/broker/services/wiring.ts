@@ -200,8 +200,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(schemas)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
-    const sources = { coordinators, shareStates, security: security.http, log, tables }
-    services.add(tiering.service(partitions, sources))
+    const sources = { coordinators, shareStates, transactions, log, tables }
+    services.add(tiering.service(partitions, { ...sources, security: security.http }))
   }
   services.add(tables)
   services.add(listener)

@@ -2,10 +2,12 @@
 // old life. It then restores topics, settings and group offsets. Archived records stay in
 // the bucket, and only compacted logs return to the disk. The result is a single broker.
 //
-// Records that were acknowledged but not archived are lost, and their offsets are never reused.
-// Each partition resumes after an offset gap. Groups that had caught up move past the gap.
+// Transactions, groups and queues return to a consistent cut (restore-plan.ts). Records that were
+// acknowledged but not archived are lost, and their offsets are never reused. Each partition
+// resumes after an offset gap. Groups that had caught up move past the gap.
 //
-//   read snapshot ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark directory clean
+//   read snapshot ▶ plan ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark directory clean
+import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import {
@@ -32,6 +34,7 @@ import {
   isHiddenTopic,
 } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
+import type { Keyring } from '../../encryption/keyring.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { packBatch } from '../../coordinator/batches.ts'
 import { partitionFor } from '../../coordinator/hash.ts'
@@ -47,9 +50,11 @@ import type { Telemetry } from '../../ports/telemetry.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { checkOwner, readOwner, takeOver } from '../../tier/bucket/claim.ts'
 import {
+  beginEmpty,
   beginPartition,
-  checkRestorable,
+  previewPartition,
   restorePartition,
+  type PartitionOutcome,
   type RestoredPartition,
   type RestorePartitionPorts,
 } from '../../tier/bucket/restore-partition.ts'
@@ -59,8 +64,11 @@ import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot
 import { DataDirectory } from '../data-directory.ts'
 import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { groupLimits } from '../groups/group-limits.ts'
+import { keyOf } from '../moments/context.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { saveLife } from './bucket-claims.ts'
+import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
+import { behindOf, leftOutOf, warningsOf, type LeftOut, type Outcome } from './restore-report.ts'
 import { restoredStates, withRestoredIds, type RestoredTopics } from './restore-shares.ts'
 
 /** The ports that a restore needs. */
@@ -75,11 +83,25 @@ export interface RestorePorts {
   readonly store: ObjectStore
 }
 
+/** The directory that a restore builds, and how. */
+export interface RestoreTarget extends RestoreOptions {
+  readonly dataDir: string
+  readonly nodeId: number
+  readonly keyring?: Keyring | null
+}
+
 /** Summary of a completed restore. */
 export interface Restored {
   readonly clusterId: string
   /** Creation time of the snapshot, in Unix milliseconds. */
   readonly snapshotMs: number
+  /** The time of the cut, in Unix milliseconds. Null if the restore used none. */
+  readonly cutMs: number | null
+  /** The archived records that were set aside. */
+  readonly leftOut: readonly LeftOut[]
+  /** Topics that lack records from before the cut, and the newest earlier time when none does. */
+  readonly behindTopics: readonly string[]
+  readonly completeMs: number | null
   readonly topics: number
   readonly partitions: number
   /** Archived records that can be read again. */
@@ -106,18 +128,19 @@ const REPLICA_COUNTS: ReadonlySet<string> = new Set([
 ])
 
 const SHARE_ADVICE =
-  'Share groups resume as of the snapshot, and get later records again. A group that first read ' +
-  'a partition after the snapshot starts at its share.auto.offset.reset, and skips the backlog ' +
-  'if that is latest: reset its offsets before you start its consumers'
+  'Queues resume at a time whose output is archived, and get later records again. A share group ' +
+  'that first read a partition after that starts at its share.auto.offset.reset, and skips the ' +
+  'backlog if that is latest: reset its offsets before you start its consumers'
 
 /**
- * Restores into `given.disk`, which must be empty. Calls `warn` for each damaged snapshot and each
- * setting that it removes.
+ * Restores into `given.disk`, which must be empty. Calls `warn` for each damaged snapshot, each
+ * setting that it removes, and each way in which the result is not one whole moment.
  */
 export async function restoreCluster(
   given: RestorePorts,
   settings: Settings,
   warn: (message: string) => void,
+  options: RestoreOptions = {},
 ): Promise<Restored> {
   const { disk, store, crypto } = given
   if ((await disk.list('')).length > 0) {
@@ -126,10 +149,59 @@ export async function restoreCluster(
       'Cannot restore: the data directory is not empty; give a new one',
     )
   }
-  const snapshot = await readSnapshot(given, warn)
-  const { clusterId } = snapshot
+  const { snapshot, generation } = await readSnapshot(given, warn)
   const image = decodeSnapshot(snapshot.metadata)
-  await checkKeys({ store, crypto }, image)
+  const sources = { store, crypto, image, groups: snapshot.groups, generation, warn }
+  const plan = await planRestore(sources, options)
+  // A missing key or a damaged object must fail the restore before the old cluster is fenced.
+  const previews = new Map<string, PartitionOutcome>()
+  await forEachConcurrent(plan.manifests, RESTORE_CONCURRENCY, async ([key, manifest]) => {
+    previews.set(key, (await previewPartition({ store, crypto, ...plan }, manifest)).outcome)
+  })
+  const { found, groupRecords } =
+    options.isDryRun === true
+      ? { found: previews, groupRecords: plan.groups.length }
+      : await writeDirectory(given, settings, { image, plan, warn, clusterId: snapshot.clusterId })
+  const outcome = { image, plan, found }
+  for (const message of warningsOf(outcome)) warn(message)
+  if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) warn(SHARE_ADVICE)
+  const users = notedUsers(image.security)
+  const isSecured = snapshot.policy !== undefined || image.security.acls.size > 0
+  for (const message of userAdvice(users, isSecured)) warn(message)
+  const kept = keptTopics(image, found)
+  return {
+    clusterId: snapshot.clusterId,
+    snapshotMs: snapshot.madeMs,
+    cutMs: plan.cut?.atMs ?? null,
+    leftOut: leftOutOf(outcome),
+    behindTopics: behindOf(outcome),
+    completeMs: plan.completeMs,
+    topics: image.topicNames().length,
+    partitions: kept.reduce((sum, { partitions }) => sum + partitions.size, 0),
+    records: [...found.values()].reduce((sum, { records }) => sum + records, 0),
+    groupRecords,
+    emptyTopics: emptyTopics(image, found)
+      .map(({ name }) => name)
+      .sort(),
+    ...(users.others.length > 0 && { usersToCreate: users.others }),
+  }
+}
+
+/** A restore that is under way. */
+interface Restoring {
+  readonly clusterId: string
+  readonly image: ClusterImage
+  readonly plan: RestorePlan
+  readonly warn: (message: string) => void
+}
+
+/** Takes the bucket over, and writes the data directory. */
+async function writeDirectory(
+  given: RestorePorts,
+  settings: Settings,
+  { clusterId, image, plan, warn }: Restoring,
+): Promise<{ found: Map<string, RestoredPartition>; groupRecords: number }> {
+  const { disk, store, crypto } = given
   const { life, generation } = await takeOver(store, crypto)
   const { nodeId } = settings.broker
   const directory = await DataDirectory.open(disk, {
@@ -148,7 +220,11 @@ export async function restoreCluster(
       if (settings.topic(configs).isCompacting) return true
       return compacted !== undefined && !configs.has('cleanup.policy')
     }
-    const found = await restorePartitions({ ...ports, generation, isCompacted }, image)
+    const found = await restorePartitions(
+      { ...ports, ...plan, generation, isCompacted },
+      image,
+      plan,
+    )
     const node = await MetadataNode.open({
       ...ports,
       nodeId,
@@ -156,39 +232,33 @@ export async function restoreCluster(
       onFailure: () => undefined,
     })
     try {
-      const emptyTopics = await writeMetadata(node, image, found, { nodeId, crypto, warn })
+      await writeMetadata(node, image, found, { nodeId, crypto, warn })
       // The snapshot may predate the registry's topic, which then has no gap to show the loss.
       const restores = { name: RESTORES_PROPERTY, value: String(generation) }
       await node.propose(
         encodeEntry([{ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, ...restores }]),
       )
       const restored = node.image()
+      const idOf = (oldId: string): string | undefined =>
+        restored.topicByName(image.topicById(oldId)?.name ?? '')?.id
+      const starts = await startEmptyTopics(ports, { image, plan, found }, restored)
       const topics: RestoredTopics = {
-        idOf: (oldId) => restored.topicByName(image.topicById(oldId)?.name ?? '')?.id,
-        rangeOf: (id, index) => found.get(keyOf(id, index)) ?? { archivedEnd: 0, nextOffset: 0 },
+        idOf,
+        rangeOf: (id, index) =>
+          found.get(keyOf(id, index)) ?? {
+            archivedEnd: 0,
+            nextOffset: starts.get(keyOf(id, index)) ?? 0,
+          },
       }
-      const groups = snapshot.groups.map((entry) =>
-        withRestoredIds(movedOffset(entry, restored, found), topics),
+      const groups = plan.groups.map((entry) =>
+        withRestoredIds(movedOffset(entry, restored, topics), topics),
       )
       const groupRecords = await writeLogs(ports, settings, restored, {
         [OFFSETS_TOPIC]: (count) => groupLogs(groups, settings, count),
-        [SHARE_STATE_TOPIC]: (count) => restoredStates(snapshot.groups, topics, count),
+        [SHARE_STATE_TOPIC]: (count) => restoredStates(plan.groups, topics, count),
       })
-      if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) warn(SHARE_ADVICE)
-      const users = notedUsers(image.security)
-      const isSecured = snapshot.policy !== undefined || image.security.acls.size > 0
-      for (const message of userAdvice(users, isSecured)) warn(message)
       isComplete = true
-      return {
-        clusterId,
-        snapshotMs: snapshot.madeMs,
-        topics: image.topicNames().length,
-        partitions: found.size,
-        records: [...found.values()].reduce((sum, { records }) => sum + records, 0),
-        groupRecords,
-        emptyTopics,
-        ...(users.others.length > 0 && { usersToCreate: users.others }),
-      }
+      return { found, groupRecords }
     } finally {
       await node.close()
     }
@@ -196,6 +266,37 @@ export async function restoreCluster(
     await directory.close(isComplete)
   }
 }
+
+/** Gives the topics without an archive their gaps. Returns their next offsets, under the new ids. */
+async function startEmptyTopics(
+  ports: RestorePorts,
+  { image, plan, found }: Outcome,
+  restored: ClusterImage,
+): Promise<Map<string, number>> {
+  const starts = new Map<string, number>()
+  const empty = emptyTopics(image, found).flatMap((old) => {
+    const { id, partitions } = must(restored.topicByName(old.name), 'Every topic is restored')
+    return Array.from(partitions.values(), (partition) => ({ old, topicId: id, partition }))
+  })
+  await forEachConcurrent(empty, RESTORE_CONCURRENCY, async ({ old, topicId, partition }) => {
+    const { index } = partition
+    const reached = plan.knownEnd({ topicId: old.id, partition: index })
+    const gaps = { epoch: leaderEpoch(partition.leaderEpoch), reached }
+    starts.set(keyOf(topicId, index), await beginEmpty(ports, { topicId, index }, gaps))
+  })
+  return starts
+}
+
+/** Whether a topic keeps its id. The registry needs its gap, or it would issue lost ids again. */
+const isKept = (topic: TopicImage, found: ReadonlyMap<string, unknown>): boolean =>
+  isRegistryTopic(topic) ||
+  [...topic.partitions.keys()].some((index) => found.has(keyOf(topic.id, index)))
+
+const keptTopics = (image: ClusterImage, found: ReadonlyMap<string, unknown>): TopicImage[] =>
+  [...image.allTopics()].filter((topic) => isKept(topic, found))
+
+const emptyTopics = (image: ClusterImage, found: ReadonlyMap<string, unknown>): TopicImage[] =>
+  [...image.allTopics()].filter((topic) => !isHiddenTopic(topic.name) && !isKept(topic, found))
 
 /** Tells the operator which logins return and which do not. */
 function* userAdvice(users: NotedUsers, isSecured: boolean): Generator<string> {
@@ -228,7 +329,7 @@ function* userAdvice(users: NotedUsers, isSecured: boolean): Generator<string> {
 async function readSnapshot(
   { store, crypto }: RestorePorts,
   warn: (message: string) => void,
-): Promise<ClusterSnapshot> {
+): Promise<{ snapshot: ClusterSnapshot; generation: number }> {
   const { url } = store.traits
   const owner = await readOwner(store)
   if (owner === null) {
@@ -248,29 +349,14 @@ async function readSnapshot(
     )
   }
   checkOwner(url, owner, { clusterId: snapshot.clusterId, life: null, generation: 0 })
-  return snapshot
+  return { snapshot, generation: owner.generation }
 }
-
-/** Fails before the old cluster is fenced if the restore needs a master key that it lacks. */
-async function checkKeys(
-  ports: Pick<RestorePorts, 'store' | 'crypto'>,
-  image: ClusterImage,
-): Promise<void> {
-  if ((await readOwner(ports.store))?.keyId === undefined) return
-  const partitions = [...image.allTopics()].flatMap((topic) =>
-    [...topic.partitions.values()].map(({ index }) => ({ topicId: topic.id, partition: index })),
-  )
-  await forEachConcurrent(partitions, RESTORE_CONCURRENCY, (identity) =>
-    checkRestorable(ports, identity),
-  )
-}
-
-const keyOf = (topicId: string, index: number): string => `${topicId}/${index}`
 
 /** Restores every archived partition. The result is keyed by `keyOf`. */
 async function restorePartitions(
   ports: RestorePartitionPorts,
   image: ClusterImage,
+  plan: RestorePlan,
 ): Promise<Map<string, RestoredPartition>> {
   const wanted: { topic: TopicImage; partition: PartitionImage }[] = []
   for (const topic of image.allTopics()) {
@@ -281,22 +367,20 @@ async function restorePartitions(
     topicId: topic.id,
     topicName: topic.name,
     partition: partition.index,
-    epoch: leaderEpoch(partition.leaderEpoch),
+    // A moment tells its records from a gap by the epoch, so the gap needs a later one.
+    epoch: leaderEpoch(
+      Math.max(
+        partition.leaderEpoch,
+        plan.newestOf({ topicId: topic.id, partition: partition.index })?.epoch ?? 0,
+      ),
+    ),
   })
   await forEachConcurrent(wanted, RESTORE_CONCURRENCY, async (entry) => {
     const restored = await restorePartition(ports, ownerOf(entry))
     if (restored !== null) found.set(keyOf(entry.topic.id, entry.partition.index), restored)
   })
-  // A topic that keeps its id also needs its unarchived partitions initialised. The schema
-  // registry needs its offset gap in any case, or it would issue the lost ids again.
-  const kept = new Set(
-    wanted
-      .filter(
-        ({ topic, partition }) =>
-          isRegistryTopic(topic) || found.has(keyOf(topic.id, partition.index)),
-      )
-      .map(({ topic }) => topic.id),
-  )
+  // A topic that keeps its id also needs its unarchived partitions initialised.
+  const kept = new Set(keptTopics(image, found).map(({ id }) => id))
   const missing = wanted.filter(
     ({ topic, partition }) => kept.has(topic.id) && !found.has(keyOf(topic.id, partition.index)),
   )
@@ -309,7 +393,7 @@ async function restorePartitions(
   return found
 }
 
-/** Writes the metadata with this node as leader. Returns the topics that have no archive. */
+/** Writes the metadata with this node as leader. */
 async function writeMetadata(
   node: MetadataNode,
   image: ClusterImage,
@@ -319,15 +403,11 @@ async function writeMetadata(
     crypto,
     warn,
   }: { readonly nodeId: number; readonly crypto: Crypto; readonly warn: (message: string) => void },
-): Promise<string[]> {
-  // Empty topics get new ids. Under the old id, reused offsets would refer to different records.
+): Promise<void> {
+  // Empty topics get new ids, so that a broker of the old life cannot archive under theirs.
   const ids = new Map<string, string>()
-  const empty: string[] = []
   for (const topic of image.allTopics()) {
-    const isKept = [...topic.partitions.values()].some(({ index }) =>
-      found.has(keyOf(topic.id, index)),
-    )
-    if (isKept) continue
+    if (isKept(topic, found)) continue
     ids.set(topic.id, crypto.uuid())
     if (image.property(icebergMark(topic.id)) !== undefined) {
       warn(
@@ -335,7 +415,6 @@ async function writeMetadata(
           `under ${icebergPrefix(topic.id)} until you delete it`,
       )
     }
-    if (!isHiddenTopic(topic.name)) empty.push(topic.name)
   }
   const records: MetadataRecord[] = []
   const wasCluster = !image.isAlone
@@ -358,7 +437,6 @@ async function writeMetadata(
     const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
     await node.propose(encodeEntry(chunk))
   }
-  return empty.sort()
 }
 
 const needsReplicas = ({ name, value }: MetadataRecord & { readonly kind: 'config' }): boolean =>
@@ -389,8 +467,8 @@ function restoredRecord(
       // Properties, such as the bucket's life, belong to the old cluster.
       if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) {
         // A topic that keeps its id keeps its Iceberg table.
-        const isKept = found.has(keyOf(record.name.slice(-36), 0))
-        return isKept && record.name.startsWith(icebergMark('')) ? record : null
+        const hasArchive = found.has(keyOf(record.name.slice(-36), 0))
+        return hasArchive && record.name.startsWith(icebergMark('')) ? record : null
       }
       return record.owner === 'topic' ? { ...record, ownerId: idOf(record.ownerId) } : record
     case 'partition':
@@ -409,20 +487,15 @@ function restoredRecord(
 }
 
 /**
- * Moves a committed offset at or beyond the archive's end to the partition's next offset, which is
- * 0 for an empty topic. The group then has no false lag and misses no new records. Earlier offsets
- * remain valid.
+ * Moves a committed offset at or beyond the archive's end to the partition's next offset. The
+ * group then has no false lag and misses no new records. Earlier offsets remain valid.
  */
-function movedOffset(
-  stored: KeyValue,
-  image: ClusterImage,
-  found: ReadonlyMap<string, RestoredPartition>,
-): KeyValue {
+function movedOffset(stored: KeyValue, image: ClusterImage, topics: RestoredTopics): KeyValue {
   const record = decodeRecord(stored.key, stored.value)
   if (record?.kind !== 'offset' || record.committed === null) return stored
   const topic = image.topicByName(record.topic)
   if (topic === undefined) return stored
-  const { archivedEnd = 0, nextOffset = 0 } = found.get(keyOf(topic.id, record.partition)) ?? {}
+  const { archivedEnd, nextOffset } = topics.rangeOf(topic.id, record.partition)
   const { committed } = record
   if (committed.offset < archivedEnd) return stored
   // Clear the leader epoch. It refers to lost records and would make clients rewind.

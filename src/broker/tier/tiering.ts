@@ -1,5 +1,5 @@
-// Connects a broker to its object stores. It runs the tier, cluster snapshots, the scrubber, intake
-// drains and the cleanup of deleted topics.
+// Connects a broker to its object stores. It runs the tier, cluster snapshots and moments, the
+// scrubber, intake drains and the cleanup of deleted topics.
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -13,6 +13,8 @@ import { LayeredCache } from '../../tier/cache/layered-cache.ts'
 import { MemoryCache } from '../../tier/cache/memory-cache.ts'
 import { Tier, type TierDeps, type TieredPartition } from '../../tier/tier.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
+import type { MomentSources } from '../moments/context.ts'
+import { Recorder } from '../moments/recorder.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { BucketClaims } from './bucket-claims.ts'
 import { registerCosts, type CostSources } from './costs.ts'
@@ -34,8 +36,8 @@ export type TieringPorts = Omit<
 > & { readonly member: TierMember }
 
 /** The parts of a running broker that tiering uses. */
-export interface TieringSources extends SnapshotSources {
-  readonly log: IntakeDrainsDeps['log']
+export interface TieringSources extends Pick<SnapshotSources, 'security'>, MomentSources {
+  readonly log: IntakeDrainsDeps['log'] & MomentSources['log']
   readonly tables: IntakeDrainsDeps['tables']
 }
 
@@ -52,6 +54,7 @@ export class Tiering {
   readonly #removed: ReadonlyMap<string, RemovedTopics>
   #scrubber: Scrubber | null = null
   readonly #snapshots: Snapshots
+  #recorder: Recorder | null = null
   #intake: IntakeDrains | null = null
   #hints: readonly ReadHints[] = []
   #sharing: readonly StoreSharing[] = []
@@ -134,8 +137,12 @@ export class Tiering {
    * still the controller. Uploads go on until `close`.
    */
   service(partitions: Partitions, sources: TieringSources): Service {
-    const hints = (): Promise<unknown> => Promise.all(this.#hints.map((each) => each.flush()))
-    const close = (isClean: boolean): Promise<void> => this.#snapshots.close(isClean, hints)
+    const finish = (): Promise<unknown> =>
+      Promise.all([this.#recorder?.finish(), ...this.#hints.map((each) => each.flush())])
+    const close = (isClean: boolean): Promise<void> => {
+      this.#recorder?.close()
+      return this.#snapshots.close(isClean, finish)
+    }
     return {
       start: () => this.#start(partitions, sources),
       onMetadata: (delta) => this.#onMetadata(delta),
@@ -148,6 +155,18 @@ export class Tiering {
     const { clock, member } = this.#ports
     this.#startSharing(partitions)
     this.#snapshots.start(sources)
+    this.#recorder = new Recorder({
+      ...sources,
+      ports: this.#ports,
+      member,
+      settings: this.#settings,
+      partitions,
+      stores: this.tier.stores,
+      failureLog: this.tier.failureLog,
+      generation: () => this.#claims.generation,
+      background: this.#background,
+    })
+    this.#recorder.start()
     registerCosts(this.#ports.telemetry, {
       stores: this.tier.stores,
       image: () => member.image(),

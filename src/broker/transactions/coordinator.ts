@@ -14,6 +14,7 @@ import { isStorable } from '../../group/records.ts'
 import { Shard, type Outcome, type ShardLimits, type ShardPorts } from '../../transaction/shard.ts'
 import { holderOf, includes, topicsOf, type TopicPartitions } from '../../transaction/state.ts'
 import { orKafkaError } from '../admin/request-error.ts'
+import { CommitGate } from './commit-gate.ts'
 import type { TransactionDeps } from './context.ts'
 import type { MarkerSender } from './marker-sender.ts'
 import type { Branch, Census, Continuation, Inquiry, Membership, Session } from './methods.ts'
@@ -34,6 +35,7 @@ const continuation = (outcome: Outcome): Continuation =>
 /** The coordinator of the transactional ids that hash to this broker. */
 export class TransactionCoordinator {
   readonly runtime: CoordinatorRuntime<Shard>
+  readonly gate: CommitGate
   readonly #deps: TransactionDeps
   readonly #markers: MarkerSender
   readonly #report: ShardPorts['report']
@@ -48,6 +50,7 @@ export class TransactionCoordinator {
       COORDINATOR_LIMITS,
       { name: 'transaction', create: (writer, index) => this.#createShard(writer, index) },
     )
+    this.gate = new CommitGate(deps.ports.clock, this.runtime)
   }
 
   /** The coordinators' topic. One that a client created counts only with the feature. */
@@ -137,7 +140,8 @@ export class TransactionCoordinator {
   async end(session: Session, commit: boolean, version: number): Promise<Continuation> {
     const id = session.transactionalId
     const request = { ...session, commit, version }
-    return continuation(await this.with(id, (shard) => shard.end(id, request)))
+    const decide = (): Promise<Outcome> => this.with(id, (shard) => shard.end(id, request))
+    return continuation(await (commit ? this.gate.pass(decide) : decide()))
   }
 
   /** Finds the branches that belong to a transaction of this coordinator. */

@@ -106,6 +106,13 @@ export class Producers {
     return this.#entries.size
   }
 
+  /** Whether a tracked producer has ended a transaction here. */
+  get hasMarkers(): boolean {
+    for (const { coordinatorEpoch } of this.#entries.values())
+      if (coordinatorEpoch >= 0) return true
+    return false
+  }
+
   /** Whether the producer is tracked. */
   has(producerId: number): boolean {
     return this.#entries.has(producerId)

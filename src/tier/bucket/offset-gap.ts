@@ -58,6 +58,17 @@ export class OffsetGap {
   }
 }
 
+/** Consecutive gaps from `base` to an offset at least GAP_OFFSETS_MIN beyond `reached`. */
+export function gapsBetween(base: Offset, reached: number): OffsetGap[] {
+  const gaps = [new OffsetGap(base)]
+  for (let { end } = new OffsetGap(base); end < reached + GAP_OFFSETS_MIN;) {
+    const gap = new OffsetGap(end)
+    gaps.push(gap)
+    end = gap.end
+  }
+  return gaps
+}
+
 /** Builds a sealed segment with one empty batch for `[from, to)`, at most 2³¹ − 1 offsets. */
 export function gapSegment(
   tools: GapTools,

@@ -1,35 +1,38 @@
 // Restores one partition from its archive. The records stay in the bucket, and a compacted log
 // also returns to the disk.
 //
-// 1. Upload an offset gap that covers records acknowledged but never archived.
-// 2. Write a manifest with the gap and the next leader epoch. This fences the previous leader.
-// 3. Write the gap segment and the start offsets to local disk, as a running log would.
+// 1. Set aside the records beyond the cut, and upload the part of their first segment that stays.
+// 2. Upload an offset gap that covers those records, and those acknowledged but never archived.
+// 3. Write a manifest with the gap and the next leader epoch. This fences the previous leader.
+// 4. Write the gap segment and the start offsets to local disk, as a running log would.
+import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { Reader } from '../../base/reader.ts'
-import { leaderEpoch, type LeaderEpoch, type Offset } from '../../base/units.ts'
+import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import { Directories } from '../../log/store/directories.ts'
-import { partitionDirectory } from '../../log/store/log-host.ts'
+import { partitionDirectory, type PartitionIdentity } from '../../log/store/log-host.ts'
 import { saveLogStart } from '../../log/partition/log-start.ts'
 import { segmentPath } from '../../log/segment/segment.ts'
-import { decodeProducers } from '../../log/state/producer-snapshot.ts'
-import { Producers, type ProducerLimits } from '../../log/state/producers.ts'
+import { UNLIMITED_PRODUCERS } from '../../log/state/producer-snapshot.ts'
+import { Producers } from '../../log/state/producers.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { downloadSegments, type DownloadPorts } from '../compacted/download.ts'
+import { setAside } from '../cut/aside.ts'
+import { Shortener, type Cutting, type Shortened } from '../cut/shorten.ts'
 import { headKey, newObjectId, segmentKey, type ArchiveIdentity } from '../keys.ts'
-import { withLineage, withSegments } from '../manifest/change.ts'
-import type { SegmentEntry } from '../manifest/entry.ts'
+import { trimmed, withLineage, withSegments } from '../manifest/change.ts'
+import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, archiveSize, type Manifest } from '../manifest/manifest.ts'
-import { readArchiveEnd } from '../read/archive-end.ts'
 import { PageCache } from '../read/page-cache.ts'
 import { SplicedFile } from '../upload/spliced-file.ts'
 import { readHead } from '../manifest/head.ts'
 import { PartitionArchive, type ArchiveOwner } from '../upload/partition-archive.ts'
 import { putSegment } from '../upload/put-object.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
+import { deleteKeys } from './bulk-operations.ts'
 import { saveLocalManifest } from './local-manifest.ts'
-import { OffsetGap, type GapTools } from './offset-gap.ts'
+import { gapsBetween, type GapTools, type OffsetGap } from './offset-gap.ts'
 
 /** Dependencies of a partition restore. */
 export interface RestorePartitionPorts extends GapTools {
@@ -39,37 +42,42 @@ export interface RestorePartitionPorts extends GapTools {
   readonly generation: number
   /** Whether the partition needs its whole log on disk. By default none does. */
   isCompacted?(manifest: Manifest): boolean
+  /** How to end the partition. By default it keeps its whole archive. */
+  cuttingOf?(identity: ArchiveIdentity): Cutting | null
+  /** An offset that the partition has reached, whether or not its archive has. */
+  knownEnd?(identity: ArchiveIdentity): number
 }
 
-/** The result of a partition restore. */
-export interface RestoredPartition {
-  /** The epoch written to the manifest. The partition continues in this epoch or a later one. */
-  readonly epoch: LeaderEpoch
-  /** Number of archived records. */
+/** The state in which a restore leaves a partition. */
+export interface PartitionOutcome extends Pick<Shortened, 'isTransactional' | 'isPastCut'> {
+  /** Number of archived records that stay, and of those beyond the cut. Markers count. */
   readonly records: number
+  readonly leftOut: number
+  readonly logStart: Offset
+  /** The start of the oldest open transaction, or `archivedEnd`. The broker aborts them all. */
+  readonly stableEnd: Offset
   /** Exclusive end of the offsets that may have a record. */
   readonly archivedEnd: Offset
   /** Offset of the first new record. */
   readonly nextOffset: Offset
 }
 
+/** The result of a partition restore. */
+export interface RestoredPartition extends PartitionOutcome {
+  /** The epoch written to the manifest. The partition continues in this epoch or a later one. */
+  readonly epoch: LeaderEpoch
+}
+
+/** The steps of a partition restore, and their result. */
+export interface PlannedPartition {
+  readonly outcome: PartitionOutcome
+  readonly shortened: Shortened
+  readonly gaps: readonly OffsetGap[]
+}
+
 const PAGES_BYTES = 1 << 24
 /** Attempts before a restore gives up racing a leader of the old life. */
 const ATTEMPTS_MAX = 8
-/** Limits that accept every stored producer, whatever the current settings. */
-const ANY_PRODUCERS: ProducerLimits = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
-
-/** Reads the objects that `restorePartition` needs, without writing. Throws like it. */
-export async function checkRestorable(
-  { store, crypto }: Pick<RestorePartitionPorts, 'store' | 'crypto'>,
-  identity: ArchiveIdentity,
-): Promise<void> {
-  const key = headKey(identity)
-  const found = await store.get(key)
-  if (found === null) return
-  const pages = new PageCache(crypto, PAGES_BYTES)
-  await readArchiveEnd({ store, crypto, pages }, readHead(crypto, key, identity, found.bytes))
-}
 
 /** Restores a partition. Returns null if it has no manifest. */
 export async function restorePartition(
@@ -98,6 +106,30 @@ export async function beginPartition(
   )
 }
 
+/** Works out how `restorePartition` would leave an archive, and writes nothing. */
+export async function previewPartition(
+  ports: Pick<RestorePartitionPorts, 'store' | 'crypto' | 'cuttingOf' | 'knownEnd'>,
+  manifest: Manifest,
+): Promise<PlannedPartition> {
+  const pages = new PageCache(ports.crypto, PAGES_BYTES)
+  const cutting = ports.cuttingOf?.(manifest) ?? null
+  const shortened = await new Shortener({ ...ports, pages }, manifest).shorten(cutting)
+  const { end, producers, records, isTransactional, isPastCut } = shortened
+  const gaps = gapsBetween(end, Math.max(archiveEnd(manifest), ports.knownEnd?.(manifest) ?? 0))
+  const open = producers.parts.open.firstUndecided() ?? end
+  const outcome = {
+    records,
+    logStart: manifest.logStart,
+    stableEnd: offset(Math.max(open, manifest.logStart)),
+    archivedEnd: end,
+    nextOffset: must(gaps.at(-1), 'A last gap').end,
+    leftOut: archiveSize(trimmed(manifest, manifest.logStart).manifest).records - records,
+    isTransactional,
+    isPastCut,
+  }
+  return { outcome, shortened, gaps }
+}
+
 /** Raises the epoch and appends the gap in one write, so the new epoch never lacks the gap. */
 async function takeOver(
   ports: RestorePartitionPorts,
@@ -107,28 +139,40 @@ async function takeOver(
   const { store, crypto, generation } = ports
   const pages = new PageCache(crypto, PAGES_BYTES)
   const deps = { store, crypto, pages, generation: () => generation }
-  const archive = new PartitionArchive(deps, { ...owner, epoch })
+  const writer = { ...owner, epoch }
+  const archive = new PartitionArchive(deps, writer)
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const before = await archive.load()
-    const gap = new OffsetGap(archiveEnd(before))
-    const { base: archivedEnd, end: nextOffset } = gap
-    const encoded = (await readArchiveEnd(deps, before)).producers
-    const producers =
-      encoded === null
-        ? new Producers(ANY_PRODUCERS)
-        : decodeProducers(new Reader(encoded), ANY_PRODUCERS)
-    const segment = gap.segment(ports, epoch, producers)
-    const entry = await putGap(ports, { ...owner, epoch }, segment)
+    const { outcome, shortened, gaps } = await previewPartition(ports, before)
+    const { end, kept, part, removed, producers } = shortened
+    const aside = { ...owner, restore: generation, end, from: outcome.stableEnd }
+    if (outcome.leftOut > 0) await setAside(deps, before, aside)
+    const added = part === null ? [] : [await putFile(ports, writer, part)]
+    const segments = gaps.map((gap) => gap.segment(ports, epoch, producers))
+    for (const [i, { base }] of gaps.entries()) {
+      const file = new SplicedFile('a gap', segments.slice(i, i + 1))
+      added.push(await putFile(ports, writer, { base, file }))
+    }
     const manifest = await archive.change((current) => {
       const canTakeOver = current.sequence === 0 || current.writerEpoch < epoch
-      if (!canTakeOver || archiveEnd(current) !== archivedEnd) return null
-      const lineage = [{ epoch, start: archivedEnd }]
+      if (!canTakeOver || current.nonce !== before.nonce) return null
       // Restoring from a mirror promotes it to primary.
-      return { ...withLineage(withSegments(current, [entry]), lineage), isCopy: false }
+      return { ...withLineage(withSegments(kept, added), [{ epoch, start: end }]), isCopy: false }
     })
-    if (manifest.entries.at(-1)?.nonce === entry.nonce) {
-      await writeLocalFiles({ ...ports, pages }, manifest, archivedEnd, segment)
-      return { epoch, records: archiveSize(manifest).records, archivedEnd, nextOffset }
+    const last = must(added.at(-1), 'A gap')
+    if (manifest.entries.at(-1)?.nonce === last.nonce) {
+      // A reader with the earlier head must fail, and `tier recover` must not adopt these again.
+      await deleteKeys(
+        store,
+        removed.map((entry) => entryKey(owner, entry)),
+      )
+      await writeLocalFiles(
+        { ...ports, pages },
+        manifest,
+        last.base,
+        must(segments.at(-1), 'A gap'),
+      )
+      return { ...outcome, epoch }
     }
     if (manifest.writerEpoch >= epoch) break
   }
@@ -139,22 +183,18 @@ async function takeOver(
   )
 }
 
-/** Uploads a gap segment and returns its manifest entry. */
-async function putGap(
+/** Uploads a segment and returns its manifest entry, which starts at `base`. */
+async function putFile(
   { store, crypto }: RestorePartitionPorts,
   owner: ArchiveOwner,
-  segment: Uint8Array,
+  { base, file }: { readonly base: Offset; readonly file: SplicedFile },
 ): Promise<SegmentEntry> {
-  const object = await SegmentObject.open(crypto, new SplicedFile('a gap', [segment]))
-  const { epoch } = owner
-  const { baseOffset: base } = object.footer
-  const id = newObjectId(crypto, store)
+  const object = await SegmentObject.open(crypto, file)
+  const name = { epoch: owner.epoch, ...newObjectId(crypto, store) }
+  const key = segmentKey(owner, { ...name, base: object.footer.baseOffset })
   const slots = new Semaphore({ unitsMax: 1, waitersMax: 0 })
-  await putSegment(
-    { store, crypto, slots },
-    { key: segmentKey(owner, { base, epoch, ...id }), object },
-  )
-  return object.entry({ epoch, ...id, base })
+  await putSegment({ store, crypto, slots }, { key, object })
+  return object.entry({ ...name, base })
 }
 
 /** Writes the files that the log needs to open: gap segment, start offsets and manifest copy. */
@@ -171,14 +211,39 @@ async function writeLocalFiles(
   await new Directories(disk).make(directory)
   const isWhole = ports.isCompacted?.(manifest) === true
   if (isWhole) await downloadSegments(ports, manifest, base)
-  const file = await disk.open(segmentPath(identity, base), { mode: 'create' })
+  await writeSegment(disk, segmentPath(identity, base), segment)
+  // Syncs the directory as well.
+  await saveLogStart(disk, directory, { log: logStart, local: isWhole ? logStart : base })
+  await saveLocalManifest({ disk, crypto }, manifest)
+}
+
+/**
+ * Writes the log of a partition that has no archive: only gaps, from offset 0 to beyond `reached`.
+ * A consumer with any former position thus gets the new records. Returns the next offset.
+ */
+export async function beginEmpty(
+  ports: GapTools & { readonly disk: Disk },
+  identity: PartitionIdentity,
+  { epoch, reached }: { readonly epoch: LeaderEpoch; readonly reached: number },
+): Promise<Offset> {
+  const { disk } = ports
+  const directory = partitionDirectory(identity)
+  await new Directories(disk).make(directory)
+  const gaps = gapsBetween(offset(0), reached)
+  for (const gap of gaps) {
+    const segment = gap.segment(ports, epoch, new Producers(UNLIMITED_PRODUCERS))
+    await writeSegment(disk, segmentPath(identity, gap.base), segment)
+  }
+  await disk.syncDirectory(directory)
+  return must(gaps.at(-1), 'A last gap').end
+}
+
+async function writeSegment(disk: Disk, path: string, segment: Uint8Array): Promise<void> {
+  const file = await disk.open(path, { mode: 'create' })
   try {
     await file.writeBehind(0, segment)
     await file.sync()
   } finally {
     await file.close()
   }
-  // Syncs the directory as well.
-  await saveLogStart(disk, directory, { log: logStart, local: isWhole ? logStart : base })
-  await saveLocalManifest({ disk, crypto }, manifest)
 }

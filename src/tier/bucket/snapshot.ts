@@ -8,6 +8,8 @@
 // Strings and byte arrays start with a uvarint length. A value stores length + 1, or 0 for null.
 import { hex } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
+import type { Reader } from '../../base/reader.ts'
+import type { Writer } from '../../base/writer.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { listAll } from './bulk-operations.ts'
@@ -41,6 +43,28 @@ const FORMAT: EnvelopeFormat = { name: 'a snapshot', magic: 0x53544d53, version:
 /** Number of snapshots to retain. */
 const SNAPSHOTS_MAX = 5
 
+/** Writes a list of group records. */
+export function writeGroups(to: Writer, groups: readonly GroupState[]): void {
+  to.uvarint(groups.length)
+  for (const { key, value } of groups) {
+    to.uvarint(key.length)
+    to.raw(key)
+    to.uvarint(value === null ? 0 : value.length + 1)
+    if (value !== null) to.raw(value)
+  }
+}
+
+/** Reads a list of group records into new memory. Throws FormatError if it is damaged. */
+export function readGroups(from: Reader): GroupState[] {
+  const count = from.uvarint()
+  if (count * 2 > from.left) throw new FormatError('A snapshot has an impossible count')
+  return Array.from({ length: count }, (): GroupState => {
+    const key = new Uint8Array(from.raw(from.uvarint()))
+    const length = from.uvarint()
+    return { key, value: length === 0 ? null : new Uint8Array(from.raw(length - 1)) }
+  })
+}
+
 /** Encodes a snapshot as an object. */
 export function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot): Uint8Array {
   const { policy } = snapshot
@@ -52,12 +76,7 @@ export function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot)
     to.int64(snapshot.madeMs)
     bytes(new TextEncoder().encode(snapshot.clusterId))
     bytes(snapshot.metadata)
-    to.uvarint(snapshot.groups.length)
-    for (const { key, value } of snapshot.groups) {
-      bytes(key)
-      to.uvarint(value === null ? 0 : value.length + 1)
-      if (value !== null) to.raw(value)
-    }
+    writeGroups(to, snapshot.groups)
     if (policy) bytes(policy)
   })
 }
@@ -71,13 +90,7 @@ export function decodeClusterSnapshot(crypto: Crypto, bytes: Uint8Array): Cluste
   const madeMs = from.int64()
   const clusterId = from.text(from.uvarint())
   const metadata = readCopy(from.uvarint())
-  const count = from.uvarint()
-  if (count * 2 > from.left) throw new FormatError('A snapshot has an impossible count')
-  const groups = Array.from({ length: count }, (): GroupState => {
-    const key = readCopy(from.uvarint())
-    const length = from.uvarint()
-    return { key, value: length === 0 ? null : readCopy(length - 1) }
-  })
+  const groups = readGroups(from)
   const policy = envelopeVersion(bytes) < 2 ? null : readCopy(from.uvarint())
   if (from.left > 0) throw new FormatError('A snapshot has bytes left over')
   return { madeMs, clusterId, metadata, groups, ...(policy && { policy }) }

@@ -21,15 +21,27 @@ import { UNPOOLED_MEMORY } from '../read/read-memory.ts'
 import { readTrailer } from '../repair/survey.ts'
 import { ArchiveCopy } from './archive-copy.ts'
 
-/** Dependencies of `downloadSegments`. */
-export interface DownloadPorts {
-  readonly disk: Disk
+/** The ports that read an archive without a broker. */
+export interface ArchivePorts {
   readonly store: ObjectStore
   readonly crypto: Crypto
   readonly pages: PageCache
 }
 
+/** Dependencies of `downloadSegments`. */
+export interface DownloadPorts extends ArchivePorts {
+  readonly disk: Disk
+}
+
 const IN_FLIGHT_BYTES = 64 * MiB
+
+/** Opens one version of an archive for a single pass, without a cache. */
+export function openArchive(ports: ArchivePorts, manifest: Manifest): ArchiveCopy {
+  const inFlightBytes = new Semaphore({ unitsMax: IN_FLIGHT_BYTES, waitersMax: 64 })
+  const reading = { crypto: ports.crypto, memory: UNPOOLED_MEMORY, cache: null, inFlightBytes }
+  const blocks = new BlockReader(reading, { aheadBytesMax: 0 })
+  return new ArchiveCopy({ ...ports, blocks }, manifest)
+}
 
 /**
  * Writes and syncs the segments of `manifest` below `end`. The partition's directory must exist.
@@ -40,10 +52,7 @@ export async function downloadSegments(
   manifest: Manifest,
   end: Offset,
 ): Promise<void> {
-  const inFlightBytes = new Semaphore({ unitsMax: IN_FLIGHT_BYTES, waitersMax: 64 })
-  const reading = { crypto: ports.crypto, memory: UNPOOLED_MEMORY, cache: null, inFlightBytes }
-  const blocks = new BlockReader(reading, { aheadBytesMax: 0 })
-  const copy = new ArchiveCopy({ ...ports, blocks }, manifest)
+  const copy = openArchive(ports, manifest)
   for (const entry of await copy.entries()) {
     if (entry.end > manifest.logStart && entry.base < end) await download(ports, copy, entry)
   }

@@ -133,7 +133,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
       // The active segment was not archived. An empty batch covers its offsets.
       expect(batches.slice(0, back.length - 1)).toEqual(back.slice(0, -1))
     }
-    // Offsets in restored topics survive. Topics that were not archived start empty.
+    // Offsets in restored topics survive. Topics that were not archived start after a gap.
     const kept = (all: GroupOffsets): GroupOffsets =>
       Object.fromEntries(
         Object.entries(all).map(([group, offsets]) => [
@@ -141,7 +141,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
           Object.fromEntries(
             Object.entries(offsets).map(([place, text]) => [
               place,
-              place.startsWith('tiered/') ? text : text.replace(/^\d+/, '0'),
+              place.startsWith('tiered/') ? text : text.replace(/^\d+/, '1000000000'),
             ]),
           ),
         ]),

@@ -373,7 +373,7 @@ test('after a restore, a group gets the archived records that were not done, and
     expect(await offsets(c)).toEqual([
       `tiered-0 1 ${next - 2}`,
       `tiered-1 ${next} 1`,
-      'jobs-0 0 0',
+      'jobs-0 1000000000 0',
       'jobs-1 -1 -1',
     ])
     const delivered: number[] = []

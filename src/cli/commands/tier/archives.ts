@@ -1,6 +1,7 @@
 // Helpers for the `tier` commands that open a store and find its archived partitions. The newest
 // cluster snapshot lists all partitions in one read. Without a snapshot, or with --scan, the
 // helpers list all keys instead.
+import type { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { leaderEpoch } from '../../../base/units.ts'
 import { decodeSnapshot } from '../../../cluster/snapshot.ts'
@@ -33,6 +34,13 @@ export const KEY_FILE_OPTION = [
   '--key-file <file>',
   'master keys (default: as in the environment of a broker)',
 ] as const
+
+/** Adds the flags of StoreFlags. */
+export const withStore = (command: Command): Command =>
+  command
+    .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
+    .option(...KEY_FILE_OPTION)
+    .option('--json', 'print JSON')
 
 /** Returns the words that pass `--key-file` on to a suggested command. */
 export const keyFileWords = ({ keyFile }: StoreFlags): string[] =>

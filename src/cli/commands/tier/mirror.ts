@@ -5,6 +5,7 @@ import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { claimBucket } from '../../../tier/bucket/claim.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
+import { copyMoments } from '../../../tier/cut/moments.ts'
 import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'
 import { copyArchive } from '../../../tier/mirror/copy-archive.ts'
 import type { Io } from '../../io.ts'
@@ -88,6 +89,7 @@ async function mirror(
     throw new OperatingError('absent', `Topic ${topic} is not archived in ${flags.store}`)
   }
   await copySnapshot(from, to, crypto)
+  if (topic === undefined) await copyMoments(from, to)
   const summary = { partitions, segments, copied: flags.json === true ? bytes : megabytes(bytes) }
   await printFields(io, summary, flags.json === true)
 }

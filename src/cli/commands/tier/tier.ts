@@ -1,4 +1,4 @@
-// Registers the `tier` commands and implements `ls`, `verify` and `restore`. They access the bucket
+// Registers the `tier` commands and implements `ls` and `verify`. They access the bucket
 // at `--store URL` directly and need no broker. Credentials come from the environment.
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
@@ -7,32 +7,24 @@ import { isHarmful, formatFindings } from '../../../tier/audit/report.ts'
 import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import { summaryOf, totalsOf, type ArchiveTotals } from '../../../tier/manifest/summary.ts'
 import type { Io } from '../../io.ts'
-import {
-  megabytes,
-  printFields,
-  printRows,
-  printStatus,
-  startProgress,
-  type Row,
-} from '../../output.ts'
+import { megabytes, printRows, printStatus, startProgress, type Row } from '../../output.ts'
 import type { Services } from '../../services.ts'
-import { wholeNumber } from '../../values.ts'
 import { pricesOf } from '../../../tier/cost/prices.ts'
 import { storageCost } from '../../../tier/cost/cost.ts'
-import { commandLine } from '../../shell.ts'
 import {
-  KEY_FILE_OPTION,
   archives,
   manifestsOf,
-  readArchiveOwner,
   withReadProgress,
+  withStore,
   withTier,
   type StoreFlags,
 } from './archives.ts'
 import { doctorCommand } from './doctor.ts'
+import { exportCommand } from './export.ts'
 import { mirrorCommand } from './mirror.ts'
 import { dollars, planCommand } from './plan.ts'
 import { recoverCommand } from './recover.ts'
+import { restoreCommand } from './restore.ts'
 import { skipCommand } from './skip.ts'
 
 /** The `tier` command with its subcommands. */
@@ -42,18 +34,13 @@ export function tierCommand(io: Io, tier: NonNullable<Services['tier']>): Comman
     .addCommand(lsCommand(io, tier))
     .addCommand(verifyCommand(io, tier))
     .addCommand(restoreCommand(io, tier))
+    .addCommand(exportCommand(io, tier))
     .addCommand(mirrorCommand(io, tier))
     .addCommand(skipCommand(io, tier))
     .addCommand(recoverCommand(io, tier))
     .addCommand(planCommand(io))
     .addCommand(doctorCommand(io, tier))
 }
-
-const withStore = (command: Command): Command =>
-  command
-    .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
-    .option(...KEY_FILE_OPTION)
-    .option('--json', 'print JSON')
 
 const isFinding = (result: Manifest | AuditFinding): result is AuditFinding => 'fault' in result
 
@@ -177,36 +164,4 @@ async function printFindings(
   const { segments, bytes, records } = totals
   const summary = `${segments} segments, ${records} records, ${megabytes(bytes)}`
   await printStatus(io, false, `verified ${summary}: ${findings.filter(isHarmful).length} findings`)
-}
-
-interface RestoreFlags extends StoreFlags {
-  readonly dataDir: string
-  readonly nodeId: string
-}
-
-function restoreCommand(io: Io, services: NonNullable<Services['tier']>): Command {
-  return withStore(new Command('restore'))
-    .description('build the data directory of a new broker from an archive')
-    .requiredOption('--data-dir <dir>', 'a new or empty directory')
-    .option('--node-id <n>', 'id of the broker that will use it', '1')
-    .action(async (flags: RestoreFlags) => {
-      const nodeId = wholeNumber(flags.nodeId, '--node-id', { min: 0, max: 0x7fffffff })
-      await withTier(services, flags, async ({ restore, store, keyring }) => {
-        await readArchiveOwner(store)
-        const into = { dataDir: flags.dataDir, nodeId, keyring }
-        const restored = await restore(store, into, (text) => {
-          void io.err.write(`${text}\n`)
-        })
-        const { snapshotMs, ...rest } = restored
-        const summary = { ...rest, snapshot: timeText(snapshotMs) }
-        await printFields(io, summary, flags.json === true)
-        const { dataDir, store: url } = flags
-        const options = ['--data-dir', dataDir, '--store', url]
-        if (flags.keyFile !== undefined)
-          options.push('--set', `encryption.key.file=${flags.keyFile}`)
-        if (nodeId !== 1) options.push('--node-id', String(nodeId))
-        const start = commandLine('stratalog', 'start', ...options)
-        await printStatus(io, flags.json === true, `start it with: ${start}`)
-      })
-    })
 }

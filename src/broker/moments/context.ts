@@ -1,0 +1,59 @@
+// The parts of a broker that the recording of moments uses, and the facts that both sides share.
+import { CONSISTENCY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
+import type { Settings } from '../../config/settings.ts'
+import type { FailureLog } from '../../flow/failure-log.ts'
+import type { Peers } from '../../peer/peers.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { Crypto } from '../../ports/crypto.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import type { ClaimedStore } from '../../tier/tier-store.ts'
+import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import type { Coordinators } from '../groups/coordinators.ts'
+import type { Partitions } from '../partitions/partitions.ts'
+import type { ShareStates } from '../share-state/share-states.ts'
+import type { Transactions } from '../transactions/transactions.ts'
+
+/** The services whose state a moment holds. */
+export interface MomentSources {
+  readonly coordinators: Pick<Coordinators, 'collect'>
+  readonly shareStates: Pick<ShareStates, 'archive'>
+  readonly transactions: Pick<Transactions, 'service'>
+  readonly log: Pick<ClusterLog, 'fresh'>
+}
+
+/** Dependencies of the recording of moments. */
+export interface MomentDeps extends MomentSources {
+  readonly ports: { readonly clock: Clock; readonly crypto: Crypto; readonly telemetry: Telemetry }
+  readonly member: {
+    image(): ClusterImage
+    readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call'>
+    readonly isController: boolean
+  }
+  readonly settings: Settings
+  readonly partitions: Partitions
+  readonly stores: readonly ClaimedStore[]
+  readonly failureLog: FailureLog
+  /** The cluster's restore count, or null if not yet known. */
+  generation(): number | null
+  background(name: string, work: Promise<void>): void
+}
+
+/** Whether every broker takes part in moments. */
+export const recordsMoments = (image: ClusterImage): boolean =>
+  image.isAlone || hasLevel(image, CONSISTENCY_LEVEL)
+
+/** A number that rises whenever a coordinator of groups or transactions appears or moves. */
+export function coordinatorEpochs(image: ClusterImage): number {
+  let sum = 0
+  for (const name of [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) {
+    for (const { leaderEpoch } of image.topicByName(name)?.partitions.values() ?? []) {
+      sum += leaderEpoch + 1
+    }
+  }
+  return sum
+}
+
+/** Identifies a partition in a map. */
+export const keyOf = (topicId: string, index: number): string => `${topicId}/${index}`

@@ -1,0 +1,103 @@
+// Every broker's part in a moment. It holds the commits of its coordinators and reports the
+// partitions that it leads. It also keeps compaction below the cut: a record beyond the cut must
+// not cancel an older one, because a restore would then lose both.
+import { isHiddenTopic } from '../../cluster/topic-name.ts'
+import type { PartitionLog } from '../../log/partition/partition-log.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
+import type { Partition } from '../../replication/partition.ts'
+import { archiveEnd } from '../../tier/manifest/manifest.ts'
+import { serveMethod, type Caller } from '../cluster-log/serve-method.ts'
+import type { CommitGate } from '../transactions/commit-gate.ts'
+import { coordinatorEpochs, keyOf, recordsMoments, type MomentDeps } from './context.ts'
+import { HOLD_COMMITS, READ_POSITIONS, RELEASE_COMMITS, type Report } from './methods.ts'
+
+/** The calls to the participant of any broker. */
+export interface Participants {
+  readonly hold: CallerOf<typeof HOLD_COMMITS>
+  readonly read: CallerOf<typeof READ_POSITIONS>
+  readonly release: CallerOf<typeof RELEASE_COMMITS>
+}
+
+type CallerOf<Method> = Method extends PeerMethod<infer Q, infer R> ? Caller<Q, R> : never
+
+/** Compaction stops waiting for a cut that stands still for this many times its usual age. */
+const PATIENCE = 2
+const WAIT_MS_MIN = 60_000
+
+/** Serves the controller, and limits compaction. */
+export function serveMoments(deps: MomentDeps): Participants {
+  let gate: CommitGate | null = null
+  let limits = new Map<string, number>()
+  const limitOf = compactionLimiter(deps, (key) => limits.get(key) ?? 0)
+  deps.partitions.restorableFrom = ({ log }) => limitOf(log)
+  return {
+    hold: serveMethod(deps, HOLD_COMMITS, async ({ token, epochs }) => {
+      gate = (await deps.transactions.service()).coordinator.gate
+      const isCurrent = coordinatorEpochs(deps.member.image()) === epochs
+      return { isHeld: isCurrent && (await gate.hold(token)) }
+    }),
+    read: serveMethod(deps, READ_POSITIONS, async () => ({ reports: await readPositions(deps) })),
+    release: serveMethod(deps, RELEASE_COMMITS, (request) => {
+      limits = new Map(request.limits.map((one) => [keyOf(one.topicId, one.index), one.stable]))
+      return Promise.resolve({ isHeld: gate?.release(request.token) === true })
+    }),
+  }
+}
+
+async function readPositions({ member, partitions, stores }: MomentDeps): Promise<Report[]> {
+  const reports: Report[] = []
+  const names = stores.map(({ name }) => name)
+  for (const topic of [...member.image().allTopics()]) {
+    const entry = isHiddenTopic(topic.name) ? null : partitions.byId(topic.id)
+    if (entry === null) continue
+    for (const { index, leader: id } of topic.partitions.values()) {
+      if (id !== member.peers.selfId) continue
+      const isClosed = partitions.isClosed(entry, index)
+      const leader = isClosed ? await partitions.lead(entry, index) : entry.leaders[index]
+      if (leader?.isOpen !== true) continue
+      const report = reportOf(leader, names)
+      // After a crash, later markers could otherwise take offsets below the reported end.
+      const pinning = report.isTransactional ? leader.pinOffsets(report.end) : null
+      if (pinning === null || (await pinning)) reports.push(report)
+    }
+  }
+  return reports
+}
+
+function reportOf(leader: Partition, stores: readonly string[]): Report {
+  const { topicId, index, leaderEpoch: epoch, log, tier } = leader
+  const { logStart: start, lastStable, highWatermark: end } = leader.offsets
+  const ends = new Map(log.settings.stores.map((store) => [store, 0]))
+  for (const { store, manifest } of tier?.manifests() ?? []) ends.set(store, archiveEnd(manifest))
+  // Until the leader has found its archive, any store may be the one.
+  if (ends.size === 0) for (const store of stores) ends.set(store, 0)
+  const archives =
+    log.settings.archive === null ? [] : Array.from(ends, ([store, end]) => ({ store, end }))
+  const isTransactional = log.state.producers.hasMarkers
+  const stable = Math.min(lastStable, end)
+  return { topicId, index, epoch, start, stable, end, isTransactional, archives }
+}
+
+/** Returns the offset up to which a log may be compacted. A stalled cut must not fill the disk. */
+function compactionLimiter(
+  { member, ports, settings }: MomentDeps,
+  limitOf: (key: string) => number,
+): (log: PartitionLog) => number {
+  const waits = new WeakMap<PartitionLog, { readonly limit: number; readonly sinceMs: number }>()
+  return (log) => {
+    const { archive } = log.settings
+    if (archive === null || !recordsMoments(member.image())) return Infinity
+    const limit = limitOf(keyOf(log.identity.topicId, log.identity.index))
+    if (limit >= log.active.base || !log.state.producers.hasMarkers) {
+      waits.delete(log)
+      return Infinity
+    }
+    const nowMs = ports.clock.monotonicMs()
+    const wait = waits.get(log)
+    if (wait?.limit !== limit) waits.set(log, { limit, sinceMs: nowMs })
+    const { tierSnapshotMs, tierCheckMs } = settings.broker
+    const usualMs = archive.lagMaxMs + tierCheckMs + 3 * tierSnapshotMs
+    const waitMs = Math.max(PATIENCE * usualMs, WAIT_MS_MIN)
+    return wait?.limit === limit && nowMs - wait.sinceMs >= waitMs ? Infinity : limit
+  }
+}

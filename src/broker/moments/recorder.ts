@@ -1,0 +1,148 @@
+// A restore must return to a state that has existed, but partitions are archived at different
+// paces. The controller therefore records a moment in every snapshot interval: capture.ts reads it
+// from all brokers (participant.ts), and store-moments.ts keeps it in each bucket. A restore picks
+// one by the rules of tier/cut/cut.ts. This file has the schedule and the metric.
+import { OperatingError } from '../../base/errors.ts'
+import { backoffMs } from '../../flow/backoff.ts'
+import type { Cancel } from '../../ports/clock.ts'
+import type { Labels } from '../../ports/telemetry.ts'
+import type { Positions } from '../../tier/cut/cut.ts'
+import { capture, type Capture } from './capture.ts'
+import { keyOf, recordsMoments, type MomentDeps } from './context.ts'
+import type { CompactionLimit } from './methods.ts'
+import { serveMoments, type Participants } from './participant.ts'
+import { StoreMoments } from './store-moments.ts'
+
+/** Interval at which a broker checks whether it has become the controller. */
+const STANDBY_MS = 500
+/** A failed capture may have delayed commits, so its retries back off up to the interval. */
+const RETRY_MS = 500
+/** A failover fails a few captures. Only a longer series is logged. */
+const QUIET_FAILURES = 6
+
+/** Records the cluster's moments while this broker is the controller. */
+export class Recorder {
+  readonly #deps: MomentDeps
+  readonly #stores: readonly StoreMoments[]
+  readonly #brokers: Participants
+  /** The state of a cluster that had no topics at this broker's start. */
+  readonly #origin: Positions | null
+  #cancel: Cancel = () => undefined
+  #running: Promise<void> = Promise.resolve()
+  #failures = 0
+  /** Wall time of the last capture, or of the first attempt. Null on other brokers. */
+  #capturedMs: number | null = null
+  #isClosed = false
+
+  /** Serves the controller from now on. */
+  constructor(deps: MomentDeps) {
+    this.#deps = deps
+    this.#stores = deps.stores.map((bucket) => new StoreMoments(deps, bucket))
+    this.#brokers = serveMoments(deps)
+    const isNew = deps.member.image().topicNames().length === 0
+    this.#origin = isNew ? { atMs: Math.floor(deps.ports.clock.wallMs()), topics: [] } : null
+  }
+
+  start(): void {
+    this.#deps.ports.telemetry.gauge(
+      'stratalog_tier_cut_age_seconds',
+      'Age of the moment to which a restore would return transactions. Only the controller has it.',
+      () => this.#ages(),
+    )
+    this.#schedule(STANDBY_MS)
+  }
+
+  /** Stops the schedule. */
+  close(): void {
+    this.#isClosed = true
+    this.#cancel()
+  }
+
+  /** Records a last moment after `close`. */
+  async finish(): Promise<void> {
+    await this.#running
+    await this.#round()
+  }
+
+  #schedule(delayMs: number): void {
+    const { ports, settings } = this.#deps
+    if (this.#isClosed) return
+    this.#cancel = ports.clock.after(Math.min(delayMs, settings.broker.tierSnapshotMs), () => {
+      this.#running = this.#round().then((pauseMs) => this.#schedule(pauseMs))
+      this.#deps.background('record a moment', this.#running)
+    })
+  }
+
+  /** Resolves to the pause before the next round. */
+  async #round(): Promise<number> {
+    const { member, ports, settings, failureLog } = this.#deps
+    const generation = this.#deps.generation()
+    const ready = this.#stores.filter(({ bucket }) => bucket.claimed)
+    if (!member.isController || !recordsMoments(member.image())) {
+      for (const store of this.#stores) store.reset()
+      this.#capturedMs = null
+      return STANDBY_MS
+    }
+    if (generation === null || ready.length === 0) return STANDBY_MS
+    const startedMs = ports.clock.monotonicMs()
+    const everyMs = settings.broker.tierSnapshotMs
+    const captured = await this.#capture()
+    if (captured === null)
+      return backoffMs(this.#failures, { firstMs: RETRY_MS, waitMsMax: everyMs })
+    const record = async (store: StoreMoments): Promise<void> => {
+      try {
+        await store.record(captured, generation, this.#origin)
+        failureLog.clear(store)
+      } catch (error) {
+        if (!(error instanceof OperatingError)) throw error
+        if (error.kind !== 'closed') failureLog.report(store, error, { store: store.bucket.name })
+      }
+    }
+    await Promise.all(ready.map(record))
+    // A capture that takes most of the interval must not hold commits all the time.
+    return Math.max(everyMs - (ports.clock.monotonicMs() - startedMs), everyMs / 2)
+  }
+
+  async #capture(): Promise<Capture | null> {
+    const { clock, telemetry } = this.#deps.ports
+    this.#capturedMs ??= clock.wallMs()
+    try {
+      const captured = await capture(this.#deps, this.#brokers, this.#limits())
+      this.#failures = 0
+      this.#capturedMs = captured.atMs
+      return captured
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error
+      if (++this.#failures === QUIET_FAILURES) {
+        telemetry.log('warn', 'the cut for restores is not advancing', { reason: error.message })
+      }
+      return null
+    }
+  }
+
+  /** The lowest stable offset of each compacted partition among the stores' cuts. */
+  #limits(): CompactionLimit[] {
+    const { member, settings } = this.#deps
+    const limits = new Map<string, CompactionLimit>()
+    for (const { id: topicId, positions } of this.#stores.flatMap(({ cut }) => cut?.topics ?? [])) {
+      const configs = member.image().topicById(topicId)?.configs
+      if (configs === undefined || !settings.topic(configs).isCompacting) continue
+      for (const [index, { stable, isCopied }] of positions.entries()) {
+        const known = limits.get(keyOf(topicId, index))?.stable ?? Infinity
+        if (isCopied && stable < known)
+          limits.set(keyOf(topicId, index), { topicId, index, stable })
+      }
+    }
+    return [...limits.values()]
+  }
+
+  /** The age is known at each capture. It grows in between only if the next one is overdue. */
+  *#ages(): Generator<readonly [Labels, number]> {
+    if (this.#capturedMs === null) return
+    const { ports, settings } = this.#deps
+    const atMs = Math.max(this.#capturedMs, ports.clock.wallMs() - settings.broker.tierSnapshotMs)
+    for (const { bucket, cutMs } of this.#stores) {
+      yield [{ store: bucket.name }, Math.max(atMs - (cutMs ?? this.#capturedMs), 0) / 1000]
+    }
+  }
+}

@@ -1,0 +1,148 @@
+// Tells the operator what a restore leaves out, and which topics it cannot return whole. All
+// functions are pure, so a dry run says the same as the restore.
+import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
+import { TRANSACTIONS_TOPIC, isHiddenTopic } from '../../cluster/topic-name.ts'
+import { decodeRecord } from '../../group/records.ts'
+import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
+import { lacking, type TopicPositions } from '../../tier/cut/cut.ts'
+import { keyOf } from '../moments/context.ts'
+import type { RestorePlan } from './restore-plan.ts'
+
+/** The archived records of one partition that lie beyond the cut. */
+export interface LeftOut {
+  readonly topic: string
+  readonly partition: number
+  /** The first offset that the restored partition lacks. */
+  readonly from: number
+  /** Markers count as records. */
+  readonly records: number
+}
+
+/** A plan and the partitions that it gives, by `keyOf`. */
+export interface Outcome {
+  readonly image: ClusterImage
+  readonly plan: RestorePlan
+  readonly found: ReadonlyMap<string, PartitionOutcome>
+}
+
+const timeText = (ms: number): string => new Date(ms).toISOString()
+
+const userTopics = (image: ClusterImage): TopicImage[] =>
+  [...image.allTopics()].filter(({ name }) => !isHiddenTopic(name))
+
+/** Lists the partitions that end before their archives did. */
+export const leftOutOf = ({ image, found }: Outcome): LeftOut[] =>
+  userTopics(image)
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
+    .flatMap(({ id, name, partitions }) =>
+      Array.from({ length: partitions.size }, (_, partition) => {
+        const { archivedEnd = 0, leftOut = 0 } = found.get(keyOf(id, partition)) ?? {}
+        return { topic: name, partition, from: archivedEnd, records: leftOut }
+      }),
+    )
+    .filter(({ records }) => records > 0)
+
+/** The topics that lack records from before the cut, because those were not archived in time. */
+export const behindOf = ({ plan }: Outcome): string[] =>
+  plan.cut === null
+    ? []
+    : lacking(plan.cut, plan.extentOf)
+        .map(({ name }) => name)
+        .sort()
+
+/** Yields one warning for each way in which the result is not one whole moment. */
+export function* warningsOf(outcome: Outcome): Generator<string> {
+  for (const [names, text] of findings(outcome)) {
+    if (names.length > 0) yield `${text}: ${[...new Set(names)].sort().join(', ')}`
+  }
+}
+
+function* findings(outcome: Outcome): Generator<readonly [readonly string[], string]> {
+  const { image, plan, found } = outcome
+  const { cut, options } = plan
+  const isTimed = options.atMs !== undefined
+  const topicsWith = (
+    test: (one: PartitionOutcome | undefined, isTransactional: boolean) => boolean,
+  ): string[] =>
+    userTopics(image)
+      .filter(({ id: topicId, partitions }) =>
+        [...partitions.keys()].some((partition) => {
+          const one = found.get(keyOf(topicId, partition))
+          const seen =
+            one?.isTransactional ?? plan.cuttingOf({ topicId, partition })?.isTransactional
+          return test(one, seen === true)
+        }),
+      )
+      .map(({ name }) => name)
+  if (cut === null) {
+    const hasTransactions = image.topicByName(TRANSACTIONS_TOPIC) !== undefined
+    const text = `${withoutCut(plan)}. Transactions may be torn, and groups ahead of their output`
+    // Without a moment, nothing tells whether an empty topic had transactions.
+    const isAffected = (one: PartitionOutcome | undefined, isTransactional: boolean): boolean =>
+      isTimed || isTransactional || (hasTransactions && (one?.records ?? 0) === 0)
+    yield [topicsWith(isAffected), `${text}. These topics are affected`]
+    return
+  }
+  const unarchived = cut.topics.filter(
+    ({ id, positions }) =>
+      image.topicById(id) !== undefined &&
+      positions.some(
+        (one) => !one.isCopied && one.end > one.start && (isTimed || one.isTransactional),
+      ),
+  )
+  yield [
+    unarchived.map(({ name }) => name),
+    'These topics were not tiered to this store, so the cut lacks their records and their part of any transaction',
+  ]
+  const gone = cut.topics.filter(
+    ({ id, positions }) =>
+      image.topicById(id) === undefined && positions.some((one) => isTimed || one.isTransactional),
+  )
+  yield [gone.map(({ name }) => name), 'These topics existed at the cut, but were deleted since']
+  yield [
+    topicsWith((one) => one?.isPastCut === true),
+    'Compaction has passed the cut, so these topics return to a later state and may have part of a later transaction',
+  ]
+  yield [
+    trimmedTopics(outcome),
+    'These topics have since lost records that they had at the cut, to retention or DeleteRecords',
+  ]
+  yield [
+    plan.newGroups,
+    'These groups first committed in a partition after the cut. They start there at their ' +
+      'auto.offset.reset, and skip records if that is latest',
+  ]
+  if (isTimed) yield [behindOf(outcome), 'These topics were not archived up to the cut']
+}
+
+function withoutCut({ options, newest }: RestorePlan): string {
+  if (options.isLatest === true) return 'With --latest, each partition keeps its whole archive'
+  const reason =
+    newest === null
+      ? 'The bucket has no moments, as if an older release wrote it'
+      : 'The bucket has no moment whose transactions are all archived'
+  if (options.atMs === undefined) return `${reason}, so each partition keeps its whole archive`
+  return `${reason}${newest ? ` up to ${timeText(options.atMs)}` : ''}, so timestamps decide`
+}
+
+/** The topics that no longer have the records which a group or an earlier time needs. */
+function trimmedTopics({ image, plan, found }: Outcome): string[] {
+  const startOf = (id: string, index: number): number => found.get(keyOf(id, index))?.logStart ?? 0
+  const topics = plan.cut?.topics ?? []
+  const hasLost = ({ id, positions }: TopicPositions): boolean =>
+    positions.some(({ start, end }, index) => start < Math.min(startOf(id, index), end))
+  const names = topics
+    .filter((one) => plan.options.atMs !== undefined && hasLost(one))
+    .map(({ name }) => name)
+  // Kafka Streams deletes the records of a repartition topic as soon as it has committed them.
+  const byName = new Map(topics.map((topic) => [topic.name, topic]))
+  for (const { key, value } of image.topicByName(TRANSACTIONS_TOPIC) ? plan.groups : []) {
+    const record = decodeRecord(key, value)
+    if (record?.kind !== 'offset' || record.committed === null) continue
+    const { id = '', positions = [] } = byName.get(record.topic) ?? {}
+    const { start = Infinity, end = 0 } = positions[record.partition] ?? {}
+    const next = Math.max(record.committed.offset, start)
+    if (next < Math.min(startOf(id, record.partition), end)) names.push(record.topic)
+  }
+  return names
+}

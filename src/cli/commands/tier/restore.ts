@@ -1,0 +1,104 @@
+// `tier restore` builds the data directory of a new broker from a bucket. It prints the cut to
+// which it returns and the records that it leaves out. `--dry-run` prints the same and writes nothing.
+import { Command } from 'commander'
+import { UsageError } from '../../../base/errors.ts'
+import type { Restored } from '../../../broker/tier/restore.ts'
+import type { Io } from '../../io.ts'
+import { printFields, printRows, printStatus } from '../../output.ts'
+import type { Services } from '../../services.ts'
+import { commandLine } from '../../shell.ts'
+import { position, wholeNumber } from '../../values.ts'
+import { keyFileWords, readArchiveOwner, withStore, withTier, type StoreFlags } from './archives.ts'
+
+interface RestoreFlags extends StoreFlags {
+  readonly dataDir?: string
+  readonly nodeId: string
+  readonly at?: string
+  readonly latest?: true
+  readonly dryRun?: true
+}
+
+const timeText = (ms: number | null): string | null =>
+  ms === null ? null : new Date(ms).toISOString()
+
+/** The `tier restore` command. */
+export function restoreCommand(io: Io, services: NonNullable<Services['tier']>): Command {
+  return withStore(new Command('restore'))
+    .description('build the data directory of a new broker from an archive')
+    .option('--data-dir <dir>', 'a new or empty directory; required without --dry-run')
+    .option('--node-id <n>', 'id of the broker that will use it', '1')
+    .option('--at <time>', 'return to an earlier time: 2026-01-31T12:00:00Z, or -15m')
+    .option('--latest', 'keep all archived records, even if that tears transactions')
+    .option('--dry-run', 'print the cut and the records that it leaves out, and change nothing')
+    .action(async (flags: RestoreFlags) => {
+      const nodeId = wholeNumber(flags.nodeId, '--node-id', { min: 0, max: 0x7fffffff })
+      const { dataDir = '', latest: isLatest, dryRun: isDryRun } = flags
+      if (dataDir === '' && !isDryRun) {
+        throw new UsageError("required option '--data-dir <dir>' not specified")
+      }
+      const target = { dataDir, nodeId, atMs: timeOf(flags), isLatest, isDryRun }
+      await withTier(services, flags, async ({ restore, store, keyring }) => {
+        await readArchiveOwner(store)
+        const restored = await restore(store, { ...target, keyring }, (text) => {
+          void io.err.write(`${text}\n`)
+        })
+        await print(io, flags, restored)
+        const options = ['--data-dir', dataDir, '--store', flags.store]
+        if (flags.keyFile !== undefined)
+          options.push('--set', `encryption.key.file=${flags.keyFile}`)
+        if (nodeId !== 1) options.push('--node-id', String(nodeId))
+        const start = `start it with: ${commandLine('stratalog', 'start', ...options)}`
+        await printStatus(
+          io,
+          flags.json === true,
+          isDryRun ? 'dry run: nothing was changed' : start,
+        )
+      })
+    })
+}
+
+/** A time without a zone would mean another moment on each machine, so it is refused. */
+function timeOf({ at, latest }: RestoreFlags): number | undefined {
+  if (at === undefined) return undefined
+  if (latest) throw new UsageError('Give either --at or --latest')
+  const nowMs = Date.now()
+  const isTime = /^-\d+[smhd]$|^\d{4}-\d\d-\d\d[T ].*(Z|[+-]\d\d:?\d\d)$/i.test(at)
+  const parsed =
+    isTime && (at.startsWith('-') || Date.parse(at) >= 0) ? position(at, '--at', nowMs) : null
+  if (parsed?.kind !== 'time') {
+    throw new UsageError(
+      `--at takes a time with a zone, such as 2026-01-31T12:00:00Z, or -15m; not '${at}'`,
+    )
+  }
+  if (parsed.timeMs > nowMs) throw new UsageError(`--at ${at} is in the future`)
+  return parsed.timeMs
+}
+
+async function print(io: Io, flags: RestoreFlags, restored: Restored): Promise<void> {
+  const { snapshotMs, cutMs, completeMs, leftOut, behindTopics, ...rest } = restored
+  const summary = { ...rest, snapshot: timeText(snapshotMs), cut: timeText(cutMs) }
+  const complete = timeText(completeMs)
+  if (flags.json === true) {
+    return io.out.write(
+      `${JSON.stringify({ ...summary, behindTopics, complete, leftOut }, null, 2)}\n`,
+    )
+  }
+  await printFields(io, summary, false)
+  if (behindTopics.length > 0) {
+    const advice = complete === null ? '' : ` With --at ${complete} none is.`
+    await io.out.write(
+      `The newest records of these topics were not archived, and are lost: ${behindTopics.join(', ')}\n` +
+        `A group that wrote such records is ahead of its output.${advice}\n`,
+    )
+  }
+  const [first] = leftOut
+  if (first === undefined) return
+  await io.out.write('These archived records lie beyond the cut. They stay in the bucket:\n')
+  await printRows(
+    io,
+    leftOut.map((row) => ({ ...row })),
+    { json: false, empty: '' },
+  )
+  const words = ['tier', 'export', first.topic, '--store', flags.store, ...keyFileWords(flags)]
+  if (!flags.dryRun) await io.out.write(`export them with: ${commandLine('stratalog', ...words)}\n`)
+}

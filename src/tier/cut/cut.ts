@@ -1,0 +1,145 @@
+// Each partition is archived at its own pace, so the ends of the archives form no state that ever
+// existed. The controller therefore records moments: the end of every partition, read while no
+// transaction is committing. The newest moment whose commits are all in a copy is that copy's cut.
+//
+//   moments              1         2         3
+//   invoices   ──────────┼────C────┼────C────┼─C──▶ archived up to here
+//   ledger     ──────────┼────C────┼─▶       ·
+//
+// The cut is moment 2. Each partition ends before its first commit marker (C) after the cut, and
+// the transactions that are open there abort. A partition without such a marker keeps everything.
+//
+// All functions are pure. They know neither buckets nor batches, so any copy of a log can use them.
+import { assert } from '../../base/assert.ts'
+
+/** One partition at a moment. */
+export interface Position {
+  /** The leader epoch in which the offsets were read. */
+  readonly epoch: number
+  /** The log start offset, the last stable offset and the high watermark. */
+  readonly start: number
+  readonly stable: number
+  readonly end: number
+  /** Whether the log has recent transaction markers. */
+  readonly isTransactional: boolean
+  /** Whether the copy is meant to have the partition. */
+  readonly isCopied: boolean
+}
+
+/** One topic at a moment. */
+export interface TopicPositions {
+  readonly id: string
+  readonly name: string
+  /** By partition. */
+  readonly positions: readonly Position[]
+}
+
+/** The partitions at a time when every transaction had all of its commit markers, or none. */
+export interface Positions {
+  /** Unix milliseconds. */
+  readonly atMs: number
+  readonly topics: readonly TopicPositions[]
+}
+
+/** The part of a partition that a copy has. */
+export interface Extent {
+  /** Exclusive end offset. */
+  readonly end: number
+  /** The starts of the copy's leader epochs, ascending. */
+  readonly lineage: readonly { readonly epoch: number; readonly start: number }[]
+}
+
+/** Returns the extent of a partition, or null if its topic no longer exists. */
+export type ExtentOf = (topicId: string, partition: number) => Extent | null
+
+/** Whether the copy has all records up to the position, and not a gap or others in their place. */
+export function holds({ end, lineage }: Extent, position: Position): boolean {
+  assert(position.stable <= position.end, 'The stable offset is at most the high watermark')
+  if (position.end <= position.start) return true
+  const successor = lineage.find(({ epoch }) => epoch > position.epoch)
+  return position.end <= Math.min(end, successor?.start ?? end)
+}
+
+/** The topics with a partition that passes `counts`, and whose records the copy lacks in part. */
+export const lacking = (
+  { topics }: Positions,
+  extentOf: ExtentOf,
+  counts: (position: Position) => boolean = () => true,
+): TopicPositions[] =>
+  topics.filter(({ id, positions }) =>
+    positions.some((position, index) => {
+      const extent = position.isCopied && counts(position) ? extentOf(id, index) : null
+      return extent !== null && !holds(extent, position)
+    }),
+  )
+
+/** Whether the copy has every transaction that had committed at the moment. */
+export const isCut = (moment: Positions, extentOf: ExtentOf): boolean =>
+  lacking(moment, extentOf, ({ isTransactional }) => isTransactional).length === 0
+
+/** A batch, as the choice of a partition's end sees it. */
+export interface BatchFacts {
+  readonly base: number
+  readonly isCommit: boolean
+  /** Its largest timestamp, or -1 if it has none. */
+  readonly timestampMs: number
+}
+
+/** The time to return to, with the ends of one partition at the moments before and after it. */
+export interface TimeBound {
+  readonly atMs: number
+  readonly before: { readonly atMs: number; readonly end: number }
+  /** Infinity without a later moment. */
+  readonly afterEnd: number
+}
+
+/** The ranges in which a partition's end is searched. */
+export interface EndRule {
+  /** The partition's end at the cut, or Infinity if commit markers do not matter. */
+  readonly cutEnd: number
+  readonly time: TimeBound | null
+}
+
+/** A batch may be this much older than its append and still tell the time. */
+const LINGER_MS = 1000
+
+/** The first offset at which `isLeftOut` can be true. */
+export const searchStart = ({ cutEnd, time }: EndRule): number =>
+  Math.min(cutEnd, time?.before.end ?? Infinity)
+
+/**
+ * Whether the partition ends before this batch, unless it has ended earlier. Between two moments
+ * only timestamps tell the time. A producer may set any, so one from outside the interval ends it.
+ */
+export function isLeftOut({ cutEnd, time }: EndRule, batch: BatchFacts): boolean {
+  const { base, timestampMs } = batch
+  if (batch.isCommit && base >= cutEnd) return true
+  if (time === null || base < time.before.end) return false
+  return (
+    base >= time.afterEnd || timestampMs > time.atMs || timestampMs < time.before.atMs - LINGER_MS
+  )
+}
+
+/** The distance between two kept moments is at most this part of their age. */
+const PRECISION = 0.01
+
+/**
+ * Selects the moments to delete, given their times in the order of writing. Recent moments are
+ * dense and old ones sparse. The cut at index `cut` stays, and so does the last one before the window.
+ */
+export function expendable(
+  timesMs: readonly number[],
+  { windowMs, cut }: { readonly windowMs: number; readonly cut: number },
+): number[] {
+  const nowMs = timesMs.at(-1) ?? 0
+  const found: number[] = []
+  let newerMs = nowMs
+  for (let at = timesMs.length - 2; at >= 0; at--) {
+    const ageMs = nowMs - newerMs
+    const gapMs = newerMs - (timesMs[at - 1] ?? -Infinity)
+    const isSpare = (ageMs > windowMs && at < cut) || Math.abs(gapMs) <= ageMs * PRECISION
+    if (isSpare && at !== cut) found.push(at)
+    else newerMs = timesMs[at] ?? newerMs
+  }
+  return found
+}

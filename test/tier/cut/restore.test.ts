@@ -1,0 +1,365 @@
+// Restores whole clusters at a cut, at an earlier time, and from buckets that cannot give a whole
+// answer. test/simulator has the same with random workloads and faults.
+import { expect, test } from 'vitest'
+import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
+import { must } from '../../../src/base/assert.ts'
+import type { RestoreOptions } from '../../../src/broker/tier/restore-plan.ts'
+import { restoreCluster, type Restored } from '../../../src/broker/tier/restore.ts'
+import { Settings } from '../../../src/config/settings.ts'
+import { auditHead } from '../../../src/tier/audit/audit-head.ts'
+import { auditPartition } from '../../../src/tier/audit/audit-partition.ts'
+import { deletePrefix } from '../../../src/tier/bucket/bulk-operations.ts'
+import { asideBatches, listAsides } from '../../../src/tier/cut/aside.ts'
+import { PageCache } from '../../../src/tier/read/page-cache.ts'
+import { simCrypto } from '../../sim/crypto.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
+import { SimCluster } from '../../simulator/cluster.ts'
+import { TOOLS, decodeBatches } from '../../simulator/records.ts'
+
+const SETTINGS = {
+  'tier.snapshot.interval.ms': '1000',
+  'tier.check.interval.ms': '200',
+  'log.cleaner.backoff.ms': '500',
+}
+const lag = (ms: number) => ({
+  'remote.storage.enable': 'true',
+  'tier.upload.max.lag.ms': String(ms),
+})
+const [FAST, SLOW, NEVER] = [lag(1000), lag(30_000), lag(86_400_000)]
+const COMPACTED = { ...FAST, 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0' }
+
+interface Page {
+  readonly records: readonly { readonly key: string | null; readonly value: string }[]
+  readonly nextOffset: number
+  readonly end: number
+}
+
+/** A cluster, and the means to use and to restore it. */
+class World {
+  readonly cluster: SimCluster
+  readonly ids = new Map<string, string>()
+  warnings: string[] = []
+
+  constructor(cluster: SimCluster) {
+    this.cluster = cluster
+  }
+
+  async create(topics: Record<string, Record<string, string>>): Promise<void> {
+    for (const [name, configs] of Object.entries(topics)) {
+      this.ids.set(name, (await this.cluster.client.createTopic(name, { configs })).topicId)
+    }
+  }
+
+  async call<T>(path: string, body?: object): Promise<T> {
+    const { broker, clock } = must(this.cluster.running[0], 'A broker runs')
+    const gateway = createGateway({
+      ...TOOLS,
+      clock,
+      crypto: simCrypto(this.cluster.prng.fork(), TOOLS.crypto),
+      upstream: broker.upstream,
+      transactor: broker.transactor,
+      limits: GATEWAY_LIMITS,
+      failed: () => undefined,
+    })
+    const headers = { 'content-type': 'application/json' }
+    const init = body && { method: 'POST', headers, body: JSON.stringify(body) }
+    const response = await gateway.request(`/v1/${path}`, init)
+    expect([path, response.ok]).toEqual([path, true])
+    return (await response.json()) as T
+  }
+
+  /** Commits the values `[from, to)` to `topics`, one each half second, with the group's offset. */
+  async bill(from: number, to: number, topics: readonly string[]): Promise<void> {
+    for (let n = from; n < to; n++) {
+      const records = Object.fromEntries(
+        topics.map((name) => [name, [{ key: 'k', value: `${n}` }]]),
+      )
+      const offsets = [{ topic: 'orders', partition: 0, offset: n + 1 }]
+      await this.call('transactions', { records, group: 'billing', offsets })
+      await this.cluster.sleep(500)
+    }
+  }
+
+  async produce(topic: string, values: readonly string[]): Promise<number> {
+    const ref = { name: topic, topicId: this.#idOf(topic) }
+    return this.cluster.client.produce(ref, values)
+  }
+
+  #idOf(topic: string): string {
+    return must(this.cluster.running[0]?.broker.member.image().topicByName(topic), 'A topic').id
+  }
+
+  async read(topic: string): Promise<string[]> {
+    const values: string[] = []
+    for (let from = 'from=start'; ;) {
+      const page = await this.call<Page>(`topics/${topic}/partitions/0/records?${from}`)
+      values.push(...page.records.map(({ value }) => value))
+      if (page.nextOffset >= page.end) return values
+      from = `offset=${page.nextOffset}`
+    }
+  }
+
+  async billed(): Promise<number> {
+    return (await this.call<{ offset: number }[]>('groups/billing/offsets'))[0]?.offset ?? 0
+  }
+
+  /** Loses all disks, restores, and starts the result. A dry run only reports. */
+  async restore(options: RestoreOptions = {}): Promise<Restored> {
+    const { cluster } = this
+    for (const machine of cluster.running) machine.wipe()
+    const machine = cluster.addMachine()
+    const ports = {
+      ...this.#ports,
+      disk: machine.disk,
+      clock: cluster.clock,
+      telemetry: new SimTelemetry(() => undefined),
+    }
+    this.warnings = []
+    const settings = new Settings(new Map(Object.entries(machine.settings)))
+    const restored = await restoreCluster(
+      ports,
+      settings,
+      (text) => this.warnings.push(text),
+      options,
+    )
+    if (options.isDryRun === true) return restored
+    await machine.start()
+    await cluster.sleep(3000)
+    for (const topicId of this.ids.values()) {
+      const head = await auditHead(ports, { topicId, partition: 0 })
+      if (head === null || 'fault' in head) continue
+      for await (const finding of auditPartition(ports, head, { depth: 'bytes' })) {
+        expect(finding.fault).toBe('orphaned')
+      }
+    }
+    return restored
+  }
+
+  get #ports() {
+    const { prng, bucket } = this.cluster
+    return { ...TOOLS, crypto: simCrypto(prng.fork(), TOOLS.crypto), store: bucket.connect() }
+  }
+
+  async leftOut(topic: string): Promise<(string | null)[]> {
+    const ports = { ...this.#ports, pages: new PageCache(TOOLS.crypto, 1 << 20) }
+    const values = []
+    for (const aside of await listAsides(ports.store, must(this.ids.get(topic), 'A topic'))) {
+      for await (const batch of asideBatches(ports, aside)) {
+        values.push(...decodeBatches(batch, 0).records.map(({ value }) => value))
+      }
+    }
+    return values
+  }
+}
+
+const numbers = (from: number, to: number): string[] =>
+  Array.from({ length: to - from }, (_, i) => `${from + i}`)
+
+const world =
+  (brokers: number, steps: (it: World) => Promise<void>, settings = {}) =>
+  () =>
+    SimCluster.run({ brokers, settings: { ...SETTINGS, ...settings } }, async (cluster) => {
+      const it = new World(cluster)
+      await it.create({ orders: FAST })
+      await it.produce('orders', numbers(0, 200))
+      await steps(it)
+    })
+
+/** Bills 100 orders in 50 seconds. The ledger is archived once, after 30 of them. */
+async function unevenly(it: World, invoices = FAST): Promise<void> {
+  await it.create({ invoices, ledger: SLOW })
+  await it.bill(0, 100, ['invoices', 'ledger'])
+}
+
+test.each([1, 3])(
+  '%i brokers return to whole transactions, and the rest can be exported',
+  (brokers) =>
+    world(brokers, async (it) => {
+      await unevenly(it)
+      await it.produce('orders', ['late'])
+      await it.cluster.sleep(2500)
+      const controller = must(
+        it.cluster.running.find(({ broker }) => broker.member.isController),
+        'One',
+      )
+      const ageS = controller.telemetry.metric('stratalog_tier_cut_age_seconds')
+      const lostMs = it.cluster.clock.wallMs()
+      const keys = it.cluster.bucket.keys()
+      const preview = await it.restore({ isDryRun: true })
+      expect(it.cluster.bucket.keys()).toEqual(keys)
+      const restored = await it.restore()
+      expect(restored).toEqual({ ...preview, groupRecords: restored.groupRecords })
+      expect(it.warnings).toEqual([])
+      expect(Math.abs(ageS * 1000 - (lostMs - (restored.cutMs ?? 0)))).toBeLessThanOrEqual(1000)
+
+      const billed = await it.billed()
+      expect(billed).toBeGreaterThan(50)
+      expect(billed).toBeLessThan(62)
+      expect(await it.read('invoices')).toEqual(numbers(0, billed))
+      expect(await it.read('ledger')).toEqual(numbers(0, billed))
+      expect(await it.read('orders')).toEqual([...numbers(0, 200), 'late'])
+      expect(await it.leftOut('invoices')).toEqual(numbers(billed, 100))
+      await it.bill(billed, 70, ['invoices', 'ledger'])
+      expect(await it.read('invoices')).toEqual(numbers(0, 70))
+    })(),
+)
+
+test(
+  'A second restore does not take the gap of the first for archived records',
+  world(1, async (it) => {
+    await unevenly(it)
+    const { cutMs } = await it.restore()
+    const billed = await it.billed()
+    for (const machine of it.cluster.running) machine.wipe()
+    // As if the restored broker had never started.
+    const store = it.cluster.bucket.connect()
+    await store.delete(
+      it.cluster.bucket
+        .keys('moments/')
+        .filter((key) => Number(key.split('-')[1]) > it.cluster.clock.wallMs() - 3100),
+    )
+    expect((await it.restore()).cutMs).toBe(cutMs)
+    expect([await it.billed(), await it.read('invoices')]).toEqual([billed, numbers(0, billed)])
+  }),
+)
+
+test(
+  'Compaction stays below the cut, so a key keeps the value that it had there',
+  world(3, async (it) => {
+    await unevenly(it, COMPACTED)
+    await it.restore()
+    expect(it.warnings).toEqual([])
+    const values = await it.read('invoices')
+    expect(values.at(-1)).toBe(`${(await it.billed()) - 1}`)
+    expect(values.length).toBeLessThan(await it.billed())
+  }),
+)
+
+test(
+  'Compaction does not wait for ever for a stalled cut, and the restore then names the topic',
+  world(1, async (it) => {
+    await it.create({ invoices: COMPACTED, ledger: NEVER })
+    await it.bill(0, 160, ['invoices', 'ledger'])
+    await it.restore()
+    expect(it.warnings).toContainEqual(expect.stringMatching(/^Compaction has passed.*: invoices$/))
+    expect((await it.read('invoices')).length).toBeGreaterThan(0)
+  }),
+)
+
+test(
+  'An earlier time drops later records whatever their timestamps, and their offsets stay taken',
+  world(3, async (it) => {
+    await it.create({ invoices: FAST, ledger: FAST, notes: {} })
+    await it.produce('notes', ['unarchived'])
+    await it.bill(0, 10, ['invoices', 'ledger'])
+    await it.cluster.sleep(2000)
+    await it.produce('orders', ['good'])
+    const atMs = it.cluster.clock.wallMs()
+    await it.cluster.sleep(5)
+    await it.produce('orders', ['nonsense'])
+    await it.bill(10, 20, ['invoices', 'ledger'])
+    await it.create({ later: FAST })
+    await it.produce('later', ['nonsense'])
+    await it.cluster.sleep(5000)
+    await it.restore({ atMs })
+    expect(it.warnings).toEqual([expect.stringMatching(/not tiered.*: notes$/)])
+    expect([await it.billed(), await it.read('ledger')]).toEqual([10, numbers(0, 10)])
+    expect([(await it.read('orders')).at(-1), await it.read('later')]).toEqual(['good', []])
+    expect(await it.leftOut('orders')).toEqual(['nonsense'])
+
+    // The same time again, from the next life.
+    const last = await it.produce('orders', ['more'])
+    await it.cluster.sleep(5000)
+    await it.restore({ atMs })
+    expect((await it.read('orders')).at(-1)).toBe('good')
+    expect(await it.leftOut('orders')).toEqual(['nonsense', 'more'])
+    expect(await it.produce('orders', ['new'])).toBeGreaterThan(last + 1e9)
+  }),
+)
+
+test(
+  'A topic that comes back empty repeats no offset, even if its life recorded nothing',
+  world(1, async (it) => {
+    await it.create({ notes: {} })
+    let last = await it.produce('notes', ['first'])
+    for (const forgets of [false, true, true]) {
+      await it.cluster.sleep(2000)
+      for (const machine of it.cluster.running) machine.wipe()
+      if (forgets) await deletePrefix(it.cluster.bucket.connect(), 'moments/')
+      await it.restore()
+      const next = await it.produce('notes', ['new'])
+      expect(next).toBeGreaterThan(last)
+      expect(await it.read('notes')).toEqual(['new'])
+      last = next
+    }
+  }),
+)
+
+test.each([
+  ['an older release wrote the bucket', {}, /older release.*torn.*: invoices, ledger$/],
+  ['the operator asks for everything', { isLatest: true }, /--latest.*torn.*: invoices, ledger$/],
+])('The restore names the topics with transactions if %s', (_, options: RestoreOptions, warning) =>
+  world(1, async (it) => {
+    await unevenly(it)
+    for (const machine of it.cluster.running) machine.wipe()
+    if (!options.isLatest) await deletePrefix(it.cluster.bucket.connect(), 'moments/')
+    expect((await it.restore(options)).leftOut).toEqual([])
+    expect(it.warnings).toEqual([expect.stringMatching(warning)])
+    expect((await it.read('invoices')).length).toBeGreaterThan(90)
+  })(),
+)
+
+test(
+  'The restore names an output that was not tiered, and a group that is newer than the cut',
+  world(1, async (it) => {
+    await it.create({ invoices: SLOW, ledger: {} })
+    await it.bill(0, 80, ['invoices', 'ledger'])
+    await it.call('transactions', {
+      group: 'late',
+      offsets: [{ topic: 'orders', partition: 0, offset: 5 }],
+    })
+    await it.cluster.sleep(2000)
+    await it.restore()
+    expect(it.warnings).toEqual([
+      expect.stringMatching(/not tiered.*: ledger$/),
+      expect.stringMatching(/first committed.*: late$/),
+    ])
+  }),
+)
+
+test(
+  'A cluster that holds back its feature level records no moments',
+  world(
+    3,
+    async (it) => {
+      await it.cluster.sleep(5000)
+      expect(it.cluster.bucket.keys('moments/')).toEqual([])
+    },
+    { 'auto.feature.upgrade.enable': 'false' },
+  ),
+)
+
+test(
+  'Commits go on if the controller dies during a hold, and its successor records moments',
+  world(3, async (it) => {
+    await it.create({ invoices: FAST })
+    await it.bill(0, 4, ['invoices'])
+    const gates = await Promise.all(
+      it.cluster.running.map(
+        async ({ broker }) => (await broker.transactions.service()).coordinator.gate,
+      ),
+    )
+    for (const gate of gates) await it.cluster.until(() => gate.hold(0.5))
+    await it.bill(4, 5, ['invoices'])
+    expect(gates.map((gate) => gate.release(0.5))).toEqual([false, false, false])
+    must(
+      it.cluster.running.find(({ broker }) => broker.member.isController),
+      'One',
+    ).wipe()
+    await it.cluster.sleep(5000)
+    await it.bill(5, 10, ['invoices'])
+    await it.cluster.sleep(5000)
+    await it.restore()
+    expect([await it.billed(), await it.read('invoices')]).toEqual([10, numbers(0, 10)])
+  }),
+)
