@@ -1,6 +1,6 @@
 // Reads one moment of a running cluster. The order makes it consistent:
 //
-//   queues ▶ hold commits ▶ groups ▶ partitions ▶ release commits ▶ check that no leader has changed
+//   queues ▶ hold commits ▶ groups ▶ partitions ▶ release commits ▶ check the leaders
 //
 // A worker writes its output before it settles a job or commits an offset, so the partitions that
 // are read afterwards have that output. A transaction's offsets and records appear with its commit

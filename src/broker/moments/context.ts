@@ -12,14 +12,14 @@ import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import type { Coordinators } from '../groups/coordinators.ts'
 import type { Partitions } from '../partitions/partitions.ts'
-import type { ShareStates } from '../share-state/share-states.ts'
-import type { Transactions } from '../transactions/transactions.ts'
+import type { SnapshotSources } from '../tier/snapshots.ts'
+import type { TransactionService } from '../transactions/service.ts'
 
 /** The services whose state a moment holds. */
 export interface MomentSources {
   readonly coordinators: Pick<Coordinators, 'collect'>
-  readonly shareStates: Pick<ShareStates, 'archive'>
-  readonly transactions: Pick<Transactions, 'service'>
+  readonly shareStates: NonNullable<SnapshotSources['shareStates']>
+  readonly transactions: { service(): Promise<Pick<TransactionService, 'coordinator'>> }
   readonly log: Pick<ClusterLog, 'fresh'>
 }
 

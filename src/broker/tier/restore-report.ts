@@ -25,8 +25,6 @@ export interface Outcome {
   readonly found: ReadonlyMap<string, PartitionOutcome>
 }
 
-const timeText = (ms: number): string => new Date(ms).toISOString()
-
 const userTopics = (image: ClusterImage): TopicImage[] =>
   [...image.allTopics()].filter(({ name }) => !isHiddenTopic(name))
 
@@ -92,7 +90,8 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
   )
   yield [
     unarchived.map(({ name }) => name),
-    'These topics were not tiered to this store, so the cut lacks their records and their part of any transaction',
+    'These topics were not tiered to this store, so the cut lacks their records and their part ' +
+      'of any transaction',
   ]
   const gone = cut.topics.filter(
     ({ id, positions }) =>
@@ -101,7 +100,8 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
   yield [gone.map(({ name }) => name), 'These topics existed at the cut, but were deleted since']
   yield [
     topicsWith((one) => one?.isPastCut === true),
-    'Compaction has passed the cut, so these topics return to a later state and may have part of a later transaction',
+    'Compaction has passed the cut, so these topics return to a later state and may have part ' +
+      'of a later transaction',
   ]
   yield [
     trimmedTopics(outcome),
@@ -122,7 +122,7 @@ function withoutCut({ options, newest }: RestorePlan): string {
       ? 'The bucket has no moments, as if an older release wrote it'
       : 'The bucket has no moment whose transactions are all archived'
   if (options.atMs === undefined) return `${reason}, so each partition keeps its whole archive`
-  return `${reason}${newest ? ` up to ${timeText(options.atMs)}` : ''}, so timestamps decide`
+  return `${reason}${newest ? ' before that time' : ''}, so timestamps decide`
 }
 
 /** The topics that no longer have the records which a group or an earlier time needs. */

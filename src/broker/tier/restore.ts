@@ -6,7 +6,7 @@
 // acknowledged but not archived are lost, and their offsets are never reused. Each partition
 // resumes after an offset gap. Groups that had caught up move past the gap.
 //
-//   read snapshot ▶ plan ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark directory clean
+//   read snapshot ▶ plan ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark as clean
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
@@ -267,7 +267,7 @@ async function writeDirectory(
   }
 }
 
-/** Gives the topics without an archive their gaps. Returns their next offsets, under the new ids. */
+/** Gives the topics without an archive their gaps. Returns their next offsets by new id. */
 async function startEmptyTopics(
   ports: RestorePorts,
   { image, plan, found }: Outcome,

@@ -2,7 +2,7 @@
 // every gate is closed and drained, each transaction has all of its commit markers or none.
 // Writes and aborts go on. A gate opens by itself if the controller does not return.
 //
-//   open ──hold──▶ draining ──earlier commits have their markers──▶ held ──release or timeout──▶ open
+//   open ──hold──▶ draining ──earlier commits are complete──▶ held ──release or timeout──▶ open
 import type { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'

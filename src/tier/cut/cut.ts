@@ -125,7 +125,7 @@ const PRECISION = 0.01
 
 /**
  * Selects the moments to delete, given their times in the order of writing. Recent moments are
- * dense and old ones sparse. The cut at index `cut` stays, and so does the last one before the window.
+ * dense and old ones sparse. The one at index `cut` stays, and the last one before the window.
  */
 export function expendable(
   timesMs: readonly number[],

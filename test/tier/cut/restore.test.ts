@@ -208,16 +208,13 @@ test(
   'A second restore does not take the gap of the first for archived records',
   world(1, async (it) => {
     await unevenly(it)
+    const recorded = new Set(it.cluster.bucket.keys('moments/'))
     const { cutMs } = await it.restore()
     const billed = await it.billed()
     for (const machine of it.cluster.running) machine.wipe()
     // As if the restored broker had never started.
     const store = it.cluster.bucket.connect()
-    await store.delete(
-      it.cluster.bucket
-        .keys('moments/')
-        .filter((key) => Number(key.split('-')[1]) > it.cluster.clock.wallMs() - 3100),
-    )
+    await store.delete(it.cluster.bucket.keys('moments/').filter((key) => !recorded.has(key)))
     expect((await it.restore()).cutMs).toBe(cutMs)
     expect([await it.billed(), await it.read('invoices')]).toEqual([billed, numbers(0, billed)])
   }),

@@ -1,5 +1,5 @@
 // `tier restore` builds the data directory of a new broker from a bucket. It prints the cut to
-// which it returns and the records that it leaves out. `--dry-run` prints the same and writes nothing.
+// which it returns and the records that it leaves out. `--dry-run` only prints them.
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { Restored } from '../../../broker/tier/restore.ts'
@@ -87,7 +87,8 @@ async function print(io: Io, flags: RestoreFlags, restored: Restored): Promise<v
   if (behindTopics.length > 0) {
     const advice = complete === null ? '' : ` With --at ${complete} none is.`
     await io.out.write(
-      `The newest records of these topics were not archived, and are lost: ${behindTopics.join(', ')}\n` +
+      'The newest records of these topics were not archived, and are lost: ' +
+        `${behindTopics.join(', ')}\n` +
         `A group that wrote such records is ahead of its output.${advice}\n`,
     )
   }

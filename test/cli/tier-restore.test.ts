@@ -1,0 +1,98 @@
+// Tests `tier restore --at`, `--dry-run` and `tier export` on a real broker's encrypted bucket.
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { services } from '../../src/cli/wiring.ts'
+import { batchOf, Lab, until } from '../broker/harness.ts'
+import { createTopic, listOffset, produce } from '../broker/requests.ts'
+import { runCli } from './harness.ts'
+
+const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-restore-'))
+const bucket = join(folder, 'bucket')
+const keys = join(folder, 'master.keys')
+const EARLIEST_PENDING = -6
+let at = ''
+
+const tier = (...words: string[]) =>
+  runCli(['tier', ...words, '--store', `file://${bucket}`, '--key-file', keys], { services })
+
+const files = (pattern: RegExp): string[] =>
+  fs
+    .readdirSync(bucket, { recursive: true })
+    .map((name) => join(bucket, String(name)))
+    .filter((name) => pattern.test(name) && fs.statSync(name).isFile())
+    .sort()
+
+beforeAll(async () => {
+  await runCli(['key', 'generate', keys], { services })
+  const lab = await Lab.disk({
+    'store.url': `file://${bucket}`,
+    'encryption.key.file': keys,
+    'tier.check.interval.ms': '20',
+    'tier.snapshot.interval.ms': '20',
+  })
+  const client = await lab.client()
+  const configs = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+  const topic = await createTopic(client, { name: 'prices', configs })
+  await produce(client, topic, batchOf(['good']))
+  const writtenMs = Date.now()
+  const timesMs = (): Promise<number[]> =>
+    Promise.resolve(files(/moments\/[\w-]+$/).map((name) => Number(name.split('-').at(-2))))
+  // The controller writes a moment only after a change.
+  await createTopic(client, { name: 'other' })
+  await until(timesMs, (all) => all.some((ms) => ms > writtenMs))
+  const atMs = Date.now()
+  at = new Date(atMs).toISOString()
+  await until(
+    () => Promise.resolve(Date.now()),
+    (nowMs) => nowMs > atMs,
+  )
+  await produce(client, topic, batchOf(['nonsense']))
+  await until(
+    async () => (await listOffset(client, topic, EARLIEST_PENDING, { version: 11 })).offset,
+    (offset) => offset >= 2,
+  )
+  await lab.close()
+})
+afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
+
+test.each([
+  [['--at', '2026-01-31T12:00:00'], 'a time with a zone'],
+  [['--at', '2026-13-45T12:00:00Z'], 'a time with a zone'],
+  [['--at', 'start'], 'a time with a zone'],
+  [['--at', '9999-01-01T00:00:00Z'], 'is in the future'],
+  [['--at', '-1h', '--latest'], 'either --at or --latest'],
+])('tier restore refuses %j', async (words, text) => {
+  const { code, err } = await tier('restore', '--dry-run', ...words)
+  expect([code, err]).toEqual([2, expect.stringContaining(text)])
+})
+
+test('tier restore previews an earlier time, returns to it and keeps the rest for export', async () => {
+  expect((await tier('restore')).err).toContain('--data-dir')
+  expect((await tier('export', 'prices')).err).toContain('No restore has left records')
+  const before = files(/./)
+  const preview = await tier('restore', '--at', at, '--dry-run')
+  expect(preview.out).toMatch(/^cut: +\d{4}-.*^prices +0 +1 +1$.*nothing was changed/ms)
+  expect(files(/./)).toEqual(before)
+
+  const dataDir = join(folder, 'data')
+  const restored = await tier('restore', '--at', at, '--data-dir', dataDir, '--json')
+  const leftOut = [{ topic: 'prices', partition: 0, from: 1, records: 1 }]
+  expect(JSON.parse(restored.out)).toMatchObject({ records: 1, leftOut })
+  expect((await tier('verify', '--scan')).out).toContain('1 records')
+  expect(JSON.parse((await tier('export', 'prices')).out)).toMatchObject({
+    offset: 1,
+    value: 'nonsense',
+  })
+  expect((await tier('export', 'prices', '--format', 'raw', '--restore', '1')).out).toBe(
+    'nonsense\n',
+  )
+  expect(files(/aside|moments/).length).toBeGreaterThan(2)
+  for (const name of files(/aside|moments/)) {
+    expect(fs.readFileSync(name, 'latin1')).not.toMatch(/nonsense|prices/)
+  }
+
+  expect((await tier('export', 'prices', '--delete')).out).toBe('deleted 2 objects\n')
+  expect(files(/aside/)).toEqual([])
+})
