@@ -11,6 +11,7 @@ import type { Queues } from '../src/ports/gateway/queues.ts'
 import type { SchemaRegistry } from '../src/ports/gateway/schemas.ts'
 import type { Tables } from '../src/ports/gateway/tables.ts'
 import type { Transactor } from '../src/ports/gateway/transactor.ts'
+import type { Telemetry } from '../src/ports/telemetry.ts'
 import type { Upstream } from '../src/ports/upstream.ts'
 import type { Brokers } from './upstream/brokers.ts'
 import type { Relay } from './upstream/relay.ts'
@@ -91,6 +92,8 @@ export interface GatewayDeps {
   readonly relay?: Relay
   /** Whether the runtime decodes headers as UTF-8, as Workers do. Otherwise they are Latin-1. */
   readonly decodesHeaders?: boolean
+  /** The log of a standalone gateway. */
+  readonly log?: Telemetry['log']
   /** Called with an unexpected exception. The client receives a 500 without details. */
   failed(error: unknown, method: string, path: string): void
 }

@@ -5,6 +5,7 @@ import type * as catalog from './iceberg/catalog.ts'
 import type * as inventory from './inventory/handlers.ts'
 import type * as schemas from './schemas/handler.ts'
 import type * as search from './search/searches.ts'
+import type * as tables from './tables/handlers.ts'
 
 /** The loader of each handler. */
 export const LAZY = {
@@ -13,4 +14,5 @@ export const LAZY = {
   inventory: (): Promise<typeof inventory> => import('./inventory/handlers.ts'),
   schemas: (): Promise<typeof schemas> => import('./schemas/handler.ts'),
   search: (): Promise<typeof search> => import('./search/searches.ts'),
+  tables: (): Promise<typeof tables> => import('./tables/handlers.ts'),
 }

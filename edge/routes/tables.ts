@@ -2,6 +2,7 @@
 // request loads them.
 import type { Context } from 'hono'
 import type { GatewayDeps } from '../deps.ts'
+import { LAZY } from '../lazy.ts'
 import { EVENTS_TYPE, JSON_TYPE } from '../media-types.ts'
 import { badRequest } from '../problems.ts'
 import { query, type Parameter, type ResponseSpec, type Route, type Schema } from '../route.ts'
@@ -263,7 +264,7 @@ export function tableRoutes(deps: GatewayDeps, topics: TopicCache, tail: Tail): 
   return Object.entries(ROUTES).map(([name, route]) => ({
     ...route,
     handle: async (context: Context): Promise<Response> => {
-      handlers ??= await import('../tables/handlers.ts')
+      handlers ??= await LAZY.tables()
       try {
         if (route.method !== 'GET') checkParameters(context, route)
         return await handlers[name as Name](services, context)

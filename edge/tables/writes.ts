@@ -8,7 +8,7 @@ import { readBody } from '../body.ts'
 import { badRequest } from '../problems.ts'
 import { enumParameter, integerParameter } from '../query.ts'
 import { forwardWrite, type TableDeps } from './forward.ts'
-import { writeOrStore } from './intake.ts'
+import { writeOrStore, type Once } from './intake.ts'
 import { checkedType, parseChanges } from './json-in.ts'
 import { TTL, checkedStep, conditionOf, keyOf, tableOf } from './parameters.ts'
 import { CONDITION_FAILED, JSON_HEADERS, responseOf, resultProblem } from './responses.ts'
@@ -22,7 +22,7 @@ function commit(
   services: TableDeps,
   context: Context,
   changes: readonly Change[],
-  requestId: string | undefined,
+  { requestId, sentMs }: Once,
 ): Promise<Written> {
   const table = tableOf(context)
   const caller = callerOf(context)
@@ -35,7 +35,7 @@ function commit(
     )
   }
   const isAtomic = enumParameter(context, 'atomic', ['true', 'false'], 'true') === 'true'
-  const call = { table, requestId, isAtomic }
+  const call = { table, requestId, sentMs, isAtomic }
   return services.deps.tables?.write(call, changes) ?? forwardWrite(services, call, changes)
 }
 
@@ -59,7 +59,7 @@ async function change(
   const seen = context.req.header('stratalog-context')
   callerOf(context)?.charge('produce', key.length)
   const changes = [{ kind, key, value, by, ifRevision, ttlMs, context: seen }]
-  const write = (id: string | undefined): Promise<Written> => commit(services, context, changes, id)
+  const write = (once: Once): Promise<Written> => commit(services, context, changes, once)
   const written = await writeOrStore(services, context, changes, write)
   if (written instanceof Response) return written
   const { isApplied, results } = written
@@ -96,7 +96,7 @@ export async function batch(services: TableDeps, context: Context): Promise<Resp
     throw badRequest("A batch takes 'ifRevision' and 'context' in its changes, not in headers.")
   }
   const changes = parseChanges(await bodyOf(services, context))
-  const write = (id: string | undefined): Promise<Written> => commit(services, context, changes, id)
+  const write = (once: Once): Promise<Written> => commit(services, context, changes, once)
   const written = await writeOrStore(services, context, changes, write)
   if (written instanceof Response) return written
   const { isApplied, results } = written

@@ -7,7 +7,7 @@ import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { isClosed } from '../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../base/units.ts'
-import { leaderEpoch, offset } from '../base/units.ts'
+import { MiB, leaderEpoch, offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { ProducerMarker } from '../log/state/producers.ts'
 import type { LogStore } from '../log/store/log-store.ts'
@@ -47,6 +47,15 @@ const CONFIRM_WAIT_MS = 1000
 const DELETE_WAIT_MS = 10_000
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
+
+/** A gateway acknowledges no larger request. */
+const ACKNOWLEDGED_BYTES_MAX = 16 * MiB
+
+/** The rules for an acknowledged batch. It has aged since, and the size limit may have fallen. */
+const lenient = (rules: TopicRules): Mutable<TopicRules> => {
+  const maxBytes = Math.max(rules.maxBytes, ACKNOWLEDGED_BYTES_MAX)
+  return { ...rules, maxBytes, beforeMaxMs: Infinity }
+}
 
 const NOT_LEADER: Refusal = { code: ErrorCode.NOT_LEADER_OR_FOLLOWER, message: null }
 const NOT_OPEN: Refusal = {
@@ -185,6 +194,7 @@ export class Leader implements Partition {
     produceVersion: number,
     needsQuorum = true,
     validated?: Validated,
+    isAcknowledged = false,
   ): AppendOutcome {
     const outcome = clearOutcome(this.#outcome)
     const refusal = this.#refusalFor(needsQuorum)
@@ -195,18 +205,19 @@ export class Leader implements Partition {
     if (this.#store.full) {
       return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker has too little free disk')
     }
-    const rules = this.#rules
+    const rules = isAcknowledged ? lenient(this.#rules) : this.#rules
     const nowMs = this.#store.clock.wallMs()
     rules.nowMs = nowMs
     rules.produceVersion = produceVersion
-    const verdict = validated?.rules === rules ? validated.verdict : this.#verdict
+    const holds = validated?.rules === this.#rules && !(isAcknowledged && validated.verdict.code)
+    const verdict = holds ? validated.verdict : this.#verdict
     if (verdict === this.#verdict) validateBatch(batch, rules, this.#tools, verdict)
     if (verdict.code !== 0) {
       outcome.badRecordIndexes = verdict.badIndexes
       return this.#reject(verdict.code, verdict.message)
     }
     if (verdict.producerId >= 0 && this.#checkProducer(verdict)) return outcome
-    return this.#appendValid(batch, verdict, nowMs)
+    return this.#appendValid(batch, verdict, rules)
   }
 
   /** Checks producer state. For a duplicate or rejection, sets the outcome and returns true. */
@@ -239,9 +250,9 @@ export class Leader implements Partition {
     )
   }
 
-  #appendValid(batch: Uint8Array, verdict: BatchVerdict, nowMs: number): AppendOutcome {
+  #appendValid(batch: Uint8Array, verdict: BatchVerdict, rules: TopicRules): AppendOutcome {
     const outcome = this.#outcome
-    const rules = this.#rules
+    const { nowMs } = rules
     let stored = batch
     if (rules.compression !== 'producer' && rules.compression !== verdict.codec) {
       stored = recompress(batch, rules.compression, this.#tools, rules.decompressedMax)

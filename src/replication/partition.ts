@@ -135,12 +135,14 @@ export interface Partition {
    * call order. `batch` is stamped in place and copied before it returns. The outcome is reused by
    * the next append to this partition. Without `needsQuorum`, missing replicas do not reject it.
    * Request paths call it through `Admission`. `validated` must belong to the same bytes.
+   * A batch that `isAcknowledged` from the intake has passed the limits of size and age then.
    */
   append(
     batch: Uint8Array,
     produceVersion: number,
     needsQuorum?: boolean,
     validated?: Validated,
+    isAcknowledged?: boolean,
   ): AppendOutcome
   /** Appends a batch built by the broker, such as group records, without validating it. */
   appendOwn(batch: Uint8Array): AppendOutcome

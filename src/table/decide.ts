@@ -31,6 +31,8 @@ export interface Situation {
   readonly bytesMax: number
   /** The time at which a gateway stored the write in the intake. */
   readonly acceptedMs?: number | undefined
+  /** The time at which a gateway sent a direct write. */
+  readonly sentMs?: number | undefined
 }
 
 /** The rows to append, and the result once they are committed. */
@@ -124,10 +126,11 @@ const hasLost = ({ table, acceptedMs }: Situation, last: Row | null): boolean =>
 function resolved(
   change: Change,
   { plain, last, revision }: { plain: NewRow; last: Row | null; revision: number },
-  { table, nowMs, bytesMax, acceptedMs }: Situation,
+  { table, nowMs, bytesMax, acceptedMs, sentMs }: Situation,
 ): NewRow {
-  if (table.conflicts === 'last-write-wins' && acceptedMs !== undefined) {
-    return { ...plain, causal: writtenAt(Math.min(acceptedMs, nowMs)) }
+  const writtenMs = acceptedMs === undefined ? sentMs : Math.min(acceptedMs, nowMs)
+  if (table.conflicts === 'last-write-wins' && writtenMs !== undefined) {
+    return { ...plain, causal: writtenAt(writtenMs) }
   }
   if (table.conflicts !== 'siblings') return plain
   // The mode may have changed since another broker checked the request.
@@ -138,15 +141,24 @@ function resolved(
   const isDrained = acceptedMs !== undefined
   const write = { key, value, context, revision, isDrained, bytesMax }
   const row = { ...plain, ...writeSibling(table.id, last, write) }
-  if (kind === 'put' || row.value === null || last === null) return row
+  if (row.value === null || last === null) return row
+  if (kind === 'put') {
+    // Siblings live as long as the newest put says, and one from the intake may be older.
+    const { timestampMs, expiresMs, value: newer } = last
+    const isOlder = isDrained && newer !== null && timestampMs > row.timestampMs
+    return isOlder ? { ...row, timestampMs, expiresMs } : row
+  }
   return { ...row, expiresMs: expiryOf(last, table.ttlMs) ?? last.expiresMs }
 }
 
-function rowAfter(change: Change, before: Row | null, { nowMs }: Situation): NewRow {
+function rowAfter(change: Change, before: Row | null, situation: Situation): NewRow {
   const { kind, key, value, ttlMs } = change
-  const empty = tombstoneOf(key, nowMs)
-  if (kind === 'delete') return empty
-  const expiresMs = ttlMs === undefined ? null : ttlMs === 0 ? NEVER : nowMs + ttlMs
+  const { nowMs, acceptedMs = nowMs } = situation
+  // A tombstone's retention starts now, because older puts may still wait in another store.
+  if (kind === 'delete') return tombstoneOf(key, nowMs)
+  const writtenMs = Math.min(acceptedMs, nowMs)
+  const empty = tombstoneOf(key, writtenMs)
+  const expiresMs = ttlMs === undefined ? null : ttlMs === 0 ? NEVER : writtenMs + ttlMs
   if (kind === 'put' && value !== undefined) {
     return { ...empty, expiresMs, contentType: value.contentType, value: value.bytes }
   }

@@ -86,8 +86,8 @@ export class Admission {
   }
 
   /**
-   * Appends the batch unless a rule refuses it. See `Partition.append`. With `isInOrder` the caller
-   * guarantees that no earlier batch of the producer will follow.
+   * Appends the batch unless a rule refuses it. See `Partition.append`. The caller of a batch
+   * that `isFromIntake` guarantees that no earlier batch of the producer will follow.
    */
   append(
     to: Partition,
@@ -95,7 +95,7 @@ export class Admission {
     version: number,
     needsQuorum: boolean,
     transactionalId: string | null,
-    isInOrder = false,
+    isFromIntake = false,
     validated?: Validated,
   ): AppendOutcome {
     let refusal: Refusal | null = null
@@ -105,14 +105,14 @@ export class Admission {
           ? NO_TRANSACTION
           : this.transactions.refusal(to, batch, transactionalId, version)
     }
-    if (refusal === null && !isInOrder && this.order.overtakes(batch, to)) refusal = OVERTAKES
+    if (refusal === null && !isFromIntake && this.order.overtakes(batch, to)) refusal = OVERTAKES
     for (let i = 0; refusal === null && i < this.checks.length; i++) {
       refusal = (this.checks[i] as AppendCheck).refusal(to, batch)
     }
     if (refusal !== null) {
       return { ...this.reject(to.index, batch, refusal.code, refusal.message), ...refusal }
     }
-    const outcome = to.append(batch, version, needsQuorum, validated)
+    const outcome = to.append(batch, version, needsQuorum, validated, isFromIntake)
     if (outcome.code !== 0) this.order.rejected(batch, to.index, outcome.code)
     return outcome
   }

@@ -34,7 +34,7 @@ export class Writes {
   constructor(deps: TablesDeps, router: TableRouter) {
     this.#deps = deps
     this.#batches = new Batches(deps, router)
-    this.#once = new OnceWrites(router)
+    this.#once = new OnceWrites(deps, router)
     this.#write = router.define<WriteRequest, Written>({
       method: 'WriteTable',
       kind: 'write',

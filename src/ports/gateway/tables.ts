@@ -150,6 +150,9 @@ export interface WatchStep {
   readonly cursor: string
 }
 
+/** See `TableCall.sentMs`. */
+export const SENT_AGE_MS_MAX = 2000
+
 /** The table and the options of one call. */
 export interface TableCall {
   readonly table: string
@@ -157,6 +160,11 @@ export interface TableCall {
   readonly consistency?: Consistency | undefined
   /** A single put or delete without a condition is applied once for this id. Others ignore it. */
   readonly requestId?: string | undefined
+  /**
+   * The wall time at which a gateway sent the write with `requestId`. It fails with
+   * INVALID_TIMESTAMP unless that is within `SENT_AGE_MS_MAX` of the leader's time.
+   */
+  readonly sentMs?: number | undefined
   /** False lets each partition apply its puts and deletes on its own. Defaults to true. */
   readonly isAtomic?: boolean | undefined
   readonly signal?: AbortSignal | undefined

@@ -1,8 +1,8 @@
-// Last write wins. The time of a write is the wall clock of the machine that acknowledged it: the
-// leader, or the gateway that stored it in the intake.
+// Last write wins. The time of a write is the wall clock of the gateway that could have stored it
+// in the intake, or else that of the leader. One clock thus orders all writes through one gateway.
 //
-// A write that reaches the leader is the last one by definition, so it always wins. A write from
-// the intake loses against a later time. On a tie, the write that reaches the leader last wins.
+// A write that reaches the leader in time is the last one by definition, so it always wins. A write
+// from the intake loses against a later time. On a tie, the one that reaches the leader last wins.
 //
 //   stratalog-causal    format u8 · time i64 ms     Without it, the time is the record's timestamp.
 import { Reader } from '../../base/reader.ts'
@@ -19,7 +19,7 @@ export function writtenMsOf({ causal, timestampMs }: Row): number {
   return Number(new Reader(causal, 1).bigInt64())
 }
 
-/** Returns the causal header of a record whose write is older than the record. */
+/** Returns the causal header of a record whose write has a time of its own. */
 export function writtenAt(timeMs: number): Uint8Array {
   const to = new Writer(HEADER_BYTES)
   to.uint8(FORMAT)

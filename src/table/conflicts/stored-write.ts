@@ -15,7 +15,8 @@ import type { RecordTools } from '../../record/section.ts'
 import { keyFault, keyId, recordOf, recordsOf, rowOf } from '../record.ts'
 
 const encoder = new TextEncoder()
-const WRITE = encoder.encode('stratalog-write')
+/** The name of the header. */
+export const WRITE: Uint8Array = encoder.encode('stratalog-write')
 const FORMAT = 1
 
 /** A write that a gateway has acknowledged. */
