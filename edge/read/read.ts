@@ -63,7 +63,12 @@ export class ReadHandler {
     const { place, call } = await this.#findPartition(context)
     const timeMs = parseTime(context.req.query('time') ?? '')
     if (timeMs === null) throw invalidTime('time')
-    return context.json({ offset: await this.#deps.upstream.offsetAt(place, timeMs, call) })
+    const { upstream, archive } = this.#deps
+    const offset = await upstream.offsetAt(place, timeMs, call)
+    // Without a broker, the search ends with the archive.
+    const bounds = archive && (await upstream.bounds(place, call))
+    const isArchiveEnd = bounds?.isArchiveEnd === true && offset >= bounds.end
+    return context.json({ offset, ...(isArchiveEnd && { isArchiveEnd }) })
   }
 
   /** Announces the position that `records` will read. */

@@ -57,8 +57,15 @@ export function readRoutes(read: ReadHandler): Route[] {
       ],
       responses: {
         200: {
-          description: 'The offset, or the end offset if all records are older',
-          content: { [JSON_TYPE]: { type: 'object', properties: { offset: UNSIGNED } } },
+          description:
+            'The offset, or the end offset if all records are older. With isArchiveEnd, no ' +
+            'broker answered, and the true offset may be higher',
+          content: {
+            [JSON_TYPE]: {
+              type: 'object',
+              properties: { offset: UNSIGNED, isArchiveEnd: { type: 'boolean' } },
+            },
+          },
         },
       },
       handle: (context) => read.offset(context),

@@ -13,7 +13,7 @@ import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import type { TopicCache } from '../topic-cache.ts'
-import type { BrokerRequest } from '../upstream/brokers.ts'
+import { isWrite, type BrokerRequest } from '../upstream/brokers.ts'
 import { toResponse } from '../upstream/relay.ts'
 import { invalidResponse, jsonOf, passedOn, responseOfError } from '../upstream/responses.ts'
 import type { BrokerResponse } from '../upstream/responses.ts'
@@ -24,6 +24,8 @@ const PARAMETERS =
   /^(consistency|minRevision|revision|encoding|prefix|from|to|limit|cursor|descending)$/
 /** A broker marks each response of a table, so a proxy's page cannot pass for a value. */
 export const TABLE_HEADER = 'stratalog-table'
+/** Carries `TableCall.sentMs`. */
+export const SENT_HEADER = 'stratalog-sent'
 const CONDITIONS: Readonly<Record<number, string>> = { [ABSENT]: 'absent', [PRESENT]: 'present' }
 
 /** The services of the table routes. */
@@ -52,7 +54,7 @@ export async function send(
     if (response === null || isResult !== true) throw passedOn(error, 'tables')
   }
   if (response.headers.has(TABLE_HEADER)) return response
-  throw invalidResponse(request.method !== 'GET')
+  throw invalidResponse(isWrite(request))
 }
 
 /** Names the key's partition, so that the request goes to its leader. This is only a hint. */
@@ -88,7 +90,7 @@ export async function forwardRead(
     ...(await placeOf(services, table, key)),
     path: `${pathname.slice(pathname.indexOf('/v1/tables/'))}?${query}`,
     headers,
-    isIdempotent: true,
+    read: query.get('consistency') === 'any' ? 'any' : 'leader',
     call: callOf(context, services.deps.clock),
   }
   const response = await send(services.deps, request, [404, 412])
@@ -102,7 +104,7 @@ export async function forwardRead(
 /** Forwards a write as a batch. Throws like `Tables.write`, or the broker's problem. */
 export async function forwardWrite(
   services: TableDeps,
-  { table, requestId, isAtomic = true }: TableCall,
+  { table, requestId, sentMs, isAtomic = true }: TableCall,
   changes: readonly Change[],
 ): Promise<Written> {
   const items = changes.map(({ kind, key, value, ifRevision, ...rest }) => ({
@@ -117,7 +119,10 @@ export async function forwardWrite(
     path: `/v1/tables/${table}/batch?intake=false&atomic=${isAtomic}`,
     type: JSON_TYPE,
     body: JSON.stringify({ changes: items }),
-    ...(requestId !== undefined && { headers: { 'idempotency-key': requestId } }),
+    headers: {
+      ...(requestId !== undefined && { 'idempotency-key': requestId }),
+      ...(sentMs !== undefined && { [SENT_HEADER]: String(sentMs) }),
+    },
     ...(await placeOf(services, table, changes[0]?.key)),
     call: {},
   }

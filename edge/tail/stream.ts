@@ -7,6 +7,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, isClosed } from '../../src/base/errors.ts'
 import type { Bounds } from '../../src/ports/upstream.ts'
 import type { Caller } from '../auth/caller.ts'
+import { isUnavailable } from '../bucket/tiered-upstream.ts'
 import { problemOf } from '../problems.ts'
 import type { Feed } from './feed.ts'
 import { encode, eventOf, idOf } from './frames.ts'
@@ -64,6 +65,8 @@ export class EventStream {
   #hasDemand = false
   #isReading = false
   #isClosed = false
+  /** After an outage has ended a feed, the offset up to which each track is still delivered. */
+  #lastEnds: readonly number[] | null = null
   /** Index of the track to check first. It rotates so that no partition starves. */
   #first = 0
   /** Time of the last send, on the host's clock. */
@@ -150,16 +153,18 @@ export class EventStream {
   #deliver(): void {
     const tracks = this.#tracks
     if (!this.#hasDemand || !this.#charge(0)) return
+    const failure = tracks.find(({ feed }) => feed.failure !== null)?.feed.failure ?? null
+    // One partition's outage must not withhold the records that the bucket or other leaders have.
+    if (failure !== null) {
+      const isOutage = isUnavailable(failure) && !isClosed(failure)
+      this.#lastEnds ??= tracks.map(({ feed }) => (isOutage ? feed.end : 0))
+    }
     for (let i = 0; i < tracks.length; i++) {
       if (!this.#hasDemand || this.#isReading) return
       const index = (this.#first + i) % tracks.length
       const track = tracks[index] as Track
-      if (track.feed.failure !== null) {
-        this.#fail(track.feed.failure)
-        return
-      }
       // A client that resumes from another gateway may be ahead of this feed, and waits for it.
-      while (track.at < track.feed.end) {
+      while (track.at < (this.#lastEnds?.[index] ?? track.feed.end)) {
         const frame = track.feed.frameAt(track.at)
         if (frame === null) {
           void this.#catchUp(track)
@@ -171,6 +176,7 @@ export class EventStream {
         return
       }
     }
+    if (failure !== null) this.#fail(failure)
   }
 
   #sendFrame(track: Track, frame: Frame): void {

@@ -5,10 +5,11 @@
 //
 // A gateway with a store remembers that the cluster cannot serve a partition. Its requests then
 // fail at once and reach the bucket. One request a second finds out whether a leader is back.
+// Reads that the bucket cannot serve always ask the brokers.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
-import type { Clock } from '../../src/ports/clock.ts'
+import type { Cancel, Clock } from '../../src/ports/clock.ts'
 import {
   QUERY_TIMEOUT_MS,
   withDefaultDeadline,
@@ -29,8 +30,8 @@ const WRITE_TIMEOUT_MS = 35_000
  * Each has already waited for a failover, but the first may be cut off from the leader.
  */
 const REPORTS_MAX = 2
-/** Additional missed health checks before a write is aborted. */
-const WRITE_EXTRA_MISSES = 2
+/** Additional missed health checks before a write or a stream is aborted. */
+const EXTRA_MISSES = 2
 /**
  * Share of the remaining time passed to the broker, so that its error arrives before the deadline.
  */
@@ -63,6 +64,8 @@ export interface BrokerRequest {
   readonly body?: Uint8Array | string
   /** The partition whose leader should get the request. */
   readonly place?: Place
+  /** Marks a read that only brokers can serve, whatever its method, and names who may answer. */
+  readonly read?: 'leader' | 'any'
   /** Whether a write may be repeated although its outcome is unknown. */
   readonly isIdempotent?: boolean
   /** The long-poll time, which extends the deadline. The remainder is appended to the query. */
@@ -70,6 +73,10 @@ export interface BrokerRequest {
   /** The caller's abort signal and deadline. */
   readonly call: Call
 }
+
+/** Whether a request may change anything. */
+export const isWrite = ({ method, read }: BrokerRequest): boolean =>
+  method !== 'GET' && read === undefined
 
 /** Error texts with which Node, Bun and Deno report that no connection was made. */
 const NEVER_SENT: readonly string[] = [
@@ -90,6 +97,14 @@ const NEVER_SENT: readonly string[] = [
 const BAD_CERTIFICATE: readonly string[] = ['_CERT', 'CERT_', 'LEAF_SIGNATURE', 'peer certificate']
 const UNTRUSTED = 'has a certificate that is expired, for another host or not signed by --tls-ca'
 
+/** The options of Brokers. */
+export interface BrokersOptions extends TopologyOptions {
+  /** Marks a Worker, which cannot tell a refused connection from a lost response. */
+  readonly isolated?: boolean
+  /** Receives each `ROUTING.stores` header. */
+  readonly onStores?: ((text: string) => void) | undefined
+}
+
 /** Sends each request to the first broker that can serve it. */
 export class Brokers {
   readonly topology: Topology
@@ -97,13 +112,14 @@ export class Brokers {
   readonly #clock: Clock
   readonly #hasFallback: boolean
   readonly #isIsolated: boolean
+  readonly #onStores: BrokersOptions['onStores']
   /** Outages by route, separately for reads and writes. */
   readonly #outages = new Map<string, Outage>()
   /** When each peer last responded. A proxy's 502 or a failed connection sets it to -Infinity. */
   readonly #respondedMs = new WeakMap<Peer, number>()
 
-  /** `isolated` marks a Worker, which cannot tell a refused connection from a lost response. */
-  constructor(options: TopologyOptions & { readonly isolated?: boolean }) {
+  constructor(options: BrokersOptions) {
+    this.#onStores = options.onStores
     this.topology = new Topology(options)
     this.#fetch = options.fetch
     this.#clock = options.clock
@@ -116,7 +132,8 @@ export class Brokers {
    * all brokers fail, throws the first error. An unknown outcome takes precedence in both cases.
    */
   async send(request: BrokerRequest): Promise<BrokerResponse> {
-    if (!this.#hasFallback || request.place === undefined) return this.#sendToAny(request)
+    const hasFallback = this.#hasFallback && request.place && request.read === undefined
+    if (!hasFallback) return this.#sendToAny(request)
     const key = `${request.method} ${routeOf(request)}`
     const outage = this.#outages.get(key)
     if (outage !== undefined) {
@@ -150,9 +167,9 @@ export class Brokers {
     let reports = 0
     for (const peer of this.topology.candidates(route)) {
       try {
-        if (method !== 'GET' && this.#mayBeDown(peer, isIdempotent)) await this.#check(peer, call)
+        if (isWrite(request) && this.#mayBeDown(peer, isIdempotent)) await this.#check(peer, call)
         const response = await this.#sendTo(peer, attempt, deadlineMs)
-        if (response.status >= 400) throw errorOf(response, method !== 'GET')
+        if (response.status >= 400) throw errorOf(response, isWrite(request))
         this.topology.served(peer, route, response.headers)
         return response
       } catch (error) {
@@ -164,9 +181,12 @@ export class Brokers {
         if (isUnknown || canFailOver(error)) this.topology.failed(peer)
         if (isUnknown ? !isIdempotent : !canFailOver(error)) throw unknownOutcome ?? error
         // A cluster's own report explains more than a broker that is unreachable.
-        const isReport = responseOfError(error)?.headers.has(ROUTING.cluster) === true
+        const headers = responseOfError(error)?.headers
+        const isReport = headers?.has(ROUTING.cluster) === true
         if (isReport || failure === null) failure = error
-        if (isReport && ++reports === REPORTS_MAX) break
+        // A broker speaks only for itself if it is cut off, or if any replica may answer.
+        const isForAll = isReport && !headers.has(ROUTING.isolated) && request.read !== 'any'
+        if (isForAll && ++reports === REPORTS_MAX) break
       }
       const nowMs = this.#clock.monotonicMs()
       if (nowMs >= (method === 'GET' ? deadlineMs : startMs + WRITE_TIMEOUT_MS)) break
@@ -199,7 +219,7 @@ export class Brokers {
   async #sendTo(peer: Peer, request: BrokerRequest, deadlineMs: number): Promise<BrokerResponse> {
     const { url, health, clusterId } = peer
     const { method, path, type, body, waitMs = 0, call } = request
-    const isWrite = method !== 'GET'
+    const isGet = method === 'GET'
     if (health.isUnresponsive && !(await health.hasRecovered()))
       throw unavailable(url, UNRESPONSIVE)
     const controller = new AbortController()
@@ -211,10 +231,10 @@ export class Brokers {
     }
     if (call.signal?.aborted === true) abort()
     call.signal?.addEventListener('abort', abort)
-    const leftMs = isWrite ? WRITE_TIMEOUT_MS : Math.max(deadlineMs - this.#clock.monotonicMs(), 0)
+    const leftMs = isGet ? Math.max(deadlineMs - this.#clock.monotonicMs(), 0) : WRITE_TIMEOUT_MS
     const onTimeout = (): void => abortWith(`has not answered within ${Math.round(leftMs)} ms`)
     const cancel = this.#clock.after(leftMs, onTimeout)
-    const extraMisses = isWrite ? WRITE_EXTRA_MISSES : 0
+    const extraMisses = isWrite(request) ? EXTRA_MISSES : 0
     const unwatch = health.watch(extraMisses, waitMs, () => abortWith(UNRESPONSIVE))
     try {
       const wait = request.waitMs === undefined ? '' : `&waitMs=${waitMs}`
@@ -226,23 +246,26 @@ export class Brokers {
           [ROUTING.route]: routeOf(request),
           ...(clusterId !== null && { [ROUTING.cluster]: clusterId }),
           ...(type !== undefined && { 'content-type': type }),
-          ...(!isWrite && { [TIME_LEFT]: timeLeft(leftMs - waitMs) }),
+          ...(isGet && { [TIME_LEFT]: timeLeft(leftMs - waitMs) }),
         },
         // The cast is safe because batches are never backed by a SharedArrayBuffer.
         ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
       })
       health.recordResponse()
       const { status, headers } = response
+      const stores = headers.get(ROUTING.stores)
+      if (stores !== null) this.#onStores?.(stores)
       this.#respondedMs.set(peer, status === BAD_GATEWAY ? -Infinity : this.#clock.monotonicMs())
       if (request.isStreaming === true && response.ok) {
-        const stream = response.body && withIdleTimeout(response.body, this.#clock)
+        const watch = (onHang: () => void): Cancel => health.watch(EXTRA_MISSES, Infinity, onHang)
+        const stream = response.body && withIdleTimeout(response.body, this.#clock, watch)
         return { status, headers, body: new Uint8Array(0), stream }
       }
       return { status, headers, body: new Uint8Array(await response.arrayBuffer()) }
     } catch (error) {
       if (call.signal?.aborted !== true) this.#respondedMs.set(peer, -Infinity)
       if (mentions(error, BAD_CERTIFICATE)) throw unavailable(url, UNTRUSTED, error)
-      if (isWrite && !mentions(error, NEVER_SENT)) {
+      if (isWrite(request) && !mentions(error, NEVER_SENT)) {
         const text = `The broker at ${hostOf(url)} did not answer, but may have applied the request`
         throw new OperatingError('fenced', text, error)
       }

@@ -14,6 +14,8 @@ import type { Cancel, Clock } from '../../src/ports/clock.ts'
 
 /** Quiet period before the first health check. It doubles after each successful check. */
 const QUIET_MS = 300
+/** The longest quiet period. It keeps a minute's checks within a Worker's subrequest limit. */
+const QUIET_MS_MAX = 4_000
 /** Timeout of a health check. */
 const CHECK_MS = 1_000
 /** How long an unresponsive broker receives no requests. */
@@ -109,7 +111,7 @@ export class HealthMonitor {
     }
     const onResult = (result: CheckResult): void => {
       if (ended.signal.aborted) return
-      if (result === 'response') quietMs *= 2
+      if (result === 'response') quietMs = Math.min(2 * quietMs, QUIET_MS_MAX)
       // A broker that refuses new connections may still finish the requests that it accepted.
       if (result === 'failure') schedule(this.#clock.monotonicMs() + CHECK_MS)
       else poll()

@@ -1,6 +1,11 @@
 // The exchange by which a standalone gateway learns the cluster over HTTP. `GET /brokers` lists the
 // brokers. Headers on ordinary requests keep the leaders current at no extra round trip. A single
-// broker sends no routing headers, and neither does a version without clusters.
+// broker sends only `stores`, and a version without clusters sends no routing headers.
+//
+// Without brokers, a gateway has only the bucket's snapshot. The controller adds the facts that the
+// metadata lacks as a property. Older releases ignore it, and a restore drops it.
+import { ClusterImage, PROPERTY_OWNER } from './image.ts'
+import { RESTORES_PROPERTY } from './topic-name.ts'
 
 /** The names of the routing headers. */
 export const ROUTING = {
@@ -12,6 +17,8 @@ export const ROUTING = {
   leader: 'stratalog-leader',
   /** Response: present if the broker has lost contact with the controller. */
   isolated: 'stratalog-isolated',
+  /** Response: the cluster's id, its number of restores and its stores, separated by spaces. */
+  stores: 'stratalog-stores',
 } as const
 
 /** The response of `GET /brokers`. */
@@ -26,3 +33,29 @@ export interface BrokerList {
     readonly live: boolean
   }[]
 }
+
+const PROPERTY = 'gateway.facts'
+
+/** The parts of a broker's configuration that gateways need. */
+export interface GatewayFacts {
+  /** The names of the stores whose intake the brokers drain. */
+  readonly stores: readonly string[]
+  /** The topic settings whose default a broker setting overrides. */
+  readonly inherited: Readonly<Record<string, string>>
+}
+
+/** Returns the image for a snapshot in the bucket. */
+export function withGatewayFacts(image: ClusterImage, facts: GatewayFacts): ClusterImage {
+  const properties = new Map(image.brokerConfigs(PROPERTY_OWNER))
+  const configs = image.state.brokerConfigs.draft()
+  configs.set(PROPERTY_OWNER, properties.set(PROPERTY, JSON.stringify(facts)))
+  return new ClusterImage({ ...image.state, brokerConfigs: configs.freeze() })
+}
+
+/** Returns the facts in a snapshot's image, or null if an older release wrote it. */
+export const gatewayFactsOf = (image: ClusterImage): GatewayFacts | null =>
+  JSON.parse(image.property(PROPERTY) ?? 'null') as GatewayFacts | null
+
+/** The number of times that the cluster has been restored. */
+export const restoresOf = (image: ClusterImage): number =>
+  Number(image.property(RESTORES_PROPERTY) ?? 0)

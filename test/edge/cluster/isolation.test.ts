@@ -67,7 +67,7 @@ async function batchValues(http: Http, path: string): Promise<string[]> {
   })
 }
 
-async function expectCommitted(http: Http): Promise<void> {
+async function expectCommitted(http: Http, atEnd: object = {}): Promise<void> {
   expect(await json(http, RECORDS)).toMatchObject({ nextOffset: 10, end: 10 })
   expect(await json(http, PARTITION)).toMatchObject({ start: 0, end: 10 })
   for (const path of [RECORDS, `${RECORDS}?format=ndjson&envelope=true`, EXPORT]) {
@@ -76,7 +76,10 @@ async function expectCommitted(http: Http): Promise<void> {
   expect(await text(http, `${RECORDS}?format=ndjson`)).toBe('a\nb\nc\n')
   expect(await text(http, `${RECORDS}?format=raw&offset=3`)).toBe('c')
   expect(await batchValues(http, `${EXPORT}&format=kafka`)).toEqual(COMMITTED)
-  expect(await json(http, `${PARTITION}/offset?time=9000000000000`)).toEqual({ offset: 10 })
+  expect(await json(http, `${PARTITION}/offset?time=9000000000000`)).toEqual({
+    offset: 10,
+    ...atEnd,
+  })
   // One batch per read, from inside each transaction.
   const seen: string[] = []
   for (let at = 0; at < 10; at++) {
@@ -204,7 +207,7 @@ test('the bucket alone serves committed records, and its plans list the aborted 
     const store = { ...watched(stage.store()), sign }
     for (const options of [{}, { brokers: [] }, { isolated: true }]) {
       const http = stage.standalone({ store, ...options })
-      await expectCommitted(http)
+      await expectCommitted(http, { isArchiveEnd: true })
       expect(await values(http, `${RECORDS}?${DIRTY}`)).toEqual(ALL)
       const events = collect(await http(`${ORDERS}/tail?partitions=0&from=start`))
       await cluster.sleep(100)
