@@ -19,10 +19,11 @@ import { blockMemory } from './bucket/block-memory.ts'
 import { TopicDirectory } from './bucket/directory.ts'
 import type { BucketPorts } from './bucket/head-cache.ts'
 import { MirroredInbox } from './bucket/mirrored-inbox.ts'
+import { StoresInUse } from './bucket/stores-in-use.ts'
 import { TieredUpstream } from './bucket/tiered-upstream.ts'
 import { withSharedCache } from './bucket/shared-blocks.ts'
 import { NO_AUTH, guardOf, type AuthSettings } from './auth/settings.ts'
-import { bucketKeyCheck, encryptedBlocks } from './bucket/encryption.ts'
+import { encryptedBlocks, ownerReader } from './bucket/encryption.ts'
 import type { GatewayDeps } from './deps.ts'
 import { remoteSecurity } from './policy/remote-security.ts'
 import { Brokers } from './upstream/brokers.ts'
@@ -85,11 +86,11 @@ const SERVER_LIMITS = { ...ARCHIVE_UPSTREAM_LIMITS, readBytesMax: 6 * MiB }
  */
 export function standaloneDeps(options: StandaloneOptions): StandaloneDeps {
   const { auth, store, brokers: urls, authorization = null, clock, isolated = false } = options
-  const client = urls.length === 0 ? null : brokersOf(options)
   // Secured brokers refuse a gateway without credentials, and so does their snapshot.
-  const enforces = authorization !== null || (client === null && auth !== null)
+  const enforces = authorization !== null || (urls.length === 0 && auth !== null)
   const bucket = store && bucketOf(options, store, !enforces)
   const archived = bucket?.archived ?? null
+  const client = urls.length === 0 ? null : brokersOf(options, archived?.archive.bucket.inUse)
   const { origins, policyAgeMsMax: snapshotAgeMsMax } = auth ?? NO_AUTH
   const sources = { brokers: client, bucket: archived, snapshotAgeMsMax }
   const cluster = enforces ? remoteSecurity({ ...options, ...sources, isolated }) : null
@@ -112,9 +113,10 @@ export function standaloneDeps(options: StandaloneOptions): StandaloneDeps {
   }
 }
 
-function brokersOf(options: StandaloneOptions): Brokers {
+function brokersOf(options: StandaloneOptions, inUse: StoresInUse | undefined): Brokers {
   const { brokers: urls, store, authorization = null, brokerFetch = options.fetch } = options
-  const common = { ...options, urls, hasFallback: store !== null }
+  const onStores = (text: string): void => inUse?.hear(text, options.clock.wallMs())
+  const common = { ...options, urls, hasFallback: store !== null, onStores }
   if (authorization === null) return new Brokers({ ...common, fetch: brokerFetch })
   if (!urls.every(isConfidential)) {
     options.log('warn', 'configuration warning', {
@@ -155,19 +157,27 @@ function bucketOf(
 }
 
 function inboxOf(bucket: BucketPorts, isolated: boolean): IntakeStore {
-  const { replicas, clock, crypto } = bucket
-  const open = ({ store: untimed }: Replica): Inbox => {
+  const { replicas, inUse, clock, crypto } = bucket
+  const open = ({ name, store: untimed }: Replica): Inbox => {
     const store = withDeadlines(untimed, clock, () => clock.monotonicMs() + QUERY_TIMEOUT_MS)
-    return new Inbox({ store, beforeWrite: bucketKeyCheck(store, clock), clock, crypto, isolated })
+    const owner = ownerReader(store, clock)
+    const checkDrained = async (): Promise<void> => inUse.checkOwner(name, await owner())
+    return new Inbox({ store, checkDrained, clock, crypto, isolated })
   }
   if (replicas.length === 1) return open(must(replicas[0], 'There is a main store'))
-  const directoryOf = (replica: Replica): TopicDirectory =>
-    new TopicDirectory({ ...bucket, replicas: [replica] }, ARCHIVE_UPSTREAM_LIMITS)
-  const directories = new Map(replicas.map((replica) => [replica, directoryOf(replica)]))
+  const viewOf = (replica: Replica): { own: StoresInUse; directory: TopicDirectory } => {
+    const own = new StoresInUse()
+    const ports = { ...bucket, replicas: [replica], inUse: own }
+    return { own, directory: new TopicDirectory(ports, ARCHIVE_UPSTREAM_LIMITS) }
+  }
+  const views = new Map(replicas.map((replica) => [replica, viewOf(replica)]))
   return new MirroredInbox({
     clock,
     inboxes: new Map(replicas.map((replica) => [replica, open(replica)])),
-    hasTopic: (replica, id) => must(directories.get(replica), 'A store has topics').hasId(id),
+    async isDrained(replica, topicId) {
+      const { own, directory } = must(views.get(replica), 'A store has topics')
+      return (await directory.hasId(topicId)) && !inUse.hasDropped(replica.name, own)
+    },
   })
 }
 

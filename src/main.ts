@@ -432,6 +432,7 @@ function servingApp(
     health: () => broker.health,
     isHalted: () => supervisor.bug !== null,
     cluster: broker.member,
+    stores: broker.stores,
     probes: broker.probes,
   })
   // The gateway handles all other routes.

@@ -41,6 +41,7 @@ import type { NamedStore } from '../../src/tier/tier-store.ts'
 import { boundedReads } from './bounded-reads.ts'
 import { HeadCache, storeFor, type ArchiveCall, type BucketPorts } from './head-cache.ts'
 import { OtherStores } from './other-stores.ts'
+import { StoresInUse } from './stores-in-use.ts'
 import { replicasOf } from './stores.ts'
 import { wholeBatches } from '../../src/record/whole-batches.ts'
 
@@ -107,7 +108,7 @@ export class Archive {
     this.#ports = ports
     this.#limits = limits
     const { store, mirrors, clock, crypto } = ports
-    this.bucket = { replicas: replicasOf(store, mirrors), clock, crypto }
+    this.bucket = { replicas: replicasOf(store, mirrors), inUse: new StoresInUse(), clock, crypto }
     const names = this.bucket.replicas.map(({ name }) => name)
     this.#others = new OtherStores({ names, crypto, clock })
     this.#heads = new HeadCache(this.bucket, limits.headsBytesMax)

@@ -5,6 +5,7 @@
 // newest snapshot that this gateway has seen in any store counts.
 import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
+import { gatewayFactsOf, restoresOf } from '../../src/cluster/gateway-routing.ts'
 import { decodeSnapshot } from '../../src/cluster/snapshot.ts'
 import { isHiddenTopic } from '../../src/cluster/topic-name.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
@@ -33,6 +34,9 @@ export interface StoredPolicy {
 }
 
 interface Listing {
+  /** Undefined if an older release wrote the snapshot. */
+  readonly stores: readonly string[] | undefined
+  readonly restores: number
   readonly readMs: number
   /** The key that was the newest before the snapshot was read, if it is known. */
   readonly key?: string | undefined
@@ -74,6 +78,19 @@ export class TopicDirectory {
     const cached = (await this.#freshListing(this.#limits.topicsAgeMsMax, call)).topics.get(name)
     if (cached !== undefined && cached.partitions >= partitionsMin) return cached
     return (await this.#freshListing(this.#limits.topicsAgeMsMin, call)).topics.get(name) ?? null
+  }
+
+  /**
+   * Returns the topic that the brokers reported at the wall time `knownMs`, or what a later
+   * snapshot says of its name.
+   */
+  async newerOf(known: TopicInfo, knownMs: number, call: ArchiveCall): Promise<TopicInfo | null> {
+    const { topics, policy, stores } = await this.#freshListing(this.#limits.topicsAgeMsMin, call)
+    if (policy.madeMs <= knownMs) return known
+    const found = topics.get(known.name) ?? null
+    if (found?.id !== known.id) return found
+    // A snapshot of an older release lacks the settings that topics inherit.
+    return { ...known, ...found, settings: { ...(!stores && known.settings), ...found.settings } }
   }
 
   /** Whether the newest snapshot has a topic with this id. */
@@ -122,6 +139,7 @@ export class TopicDirectory {
       )
     }
     this.#listing = listing
+    this.#ports.inUse.read({ ...listing, asOfMs: listing.policy.madeMs })
     return listing
   }
 
@@ -129,9 +147,12 @@ export class TopicDirectory {
   #newest(): Listing {
     const listings = this.#ports.replicas.flatMap((replica) => this.#known.get(replica) ?? [])
     const first = must(listings[0], 'A store returns a list or fails')
+    // Brokers from before a restore may still write snapshots to their own store.
+    const lead = (a: Listing, b: Listing): number =>
+      a.restores - b.restores || a.policy.madeMs - b.policy.madeMs
     return listings
       .filter(({ clusterId }) => clusterId === first.clusterId)
-      .reduce((newest, next) => (next.policy.madeMs > newest.policy.madeMs ? next : newest))
+      .reduce((newest, next) => (lead(next, newest) > 0 ? next : newest))
   }
 
   async #read(store: ObjectStore): Promise<Omit<Listing, 'readMs'>> {
@@ -150,16 +171,18 @@ export class TopicDirectory {
     }
     const { policy: bytes = null, madeMs, clusterId } = snapshot
     const image = decodeSnapshot(snapshot.metadata)
+    const { stores, inherited } = gatewayFactsOf(image) ?? {}
     const topics = new Map<string, TopicInfo>()
     for (const name of image.topicNames()) {
       const topic = image.topicByName(name)
       if (topic === undefined || isHiddenTopic(name)) continue
-      const settings = Object.fromEntries(topic.configs)
+      const settings = { ...inherited, ...Object.fromEntries(topic.configs) }
       const info = { id: topic.id, name, partitions: topic.partitions.size, settings }
       const replicas = topic.partitions.get(0)?.replicas.length ?? 1
       topics.set(name, replicas > 1 ? { ...info, replicas } : info)
     }
     const ids = new Set(Array.from(topics.values(), ({ id }) => id))
-    return { clusterId, topics, ids, damaged, policy: { bytes, madeMs } }
+    const restores = restoresOf(image)
+    return { clusterId, stores, restores, topics, ids, damaged, policy: { bytes, madeMs } }
   }
 }

@@ -4,7 +4,7 @@ import type { Keyring } from '../../src/encryption/keyring.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { SharedBlocks } from '../../src/ports/shared-cache.ts'
-import { readOwner } from '../../src/tier/bucket/claim.ts'
+import { readOwner, type BucketOwner } from '../../src/tier/bucket/claim.ts'
 import { decryptObject, encryptObject } from '../../src/tier/encryption/chunks.ts'
 
 /** The time for which a successful check of the bucket's key stays valid. */
@@ -27,13 +27,18 @@ export function encryptedBlocks(shared: SharedBlocks, keyring: Keyring): SharedB
   }
 }
 
-/** Returns a check that throws MissingKeyError if this process lacks the bucket's master key. */
-export function bucketKeyCheck(store: ObjectStore, clock: Clock): () => Promise<void> {
-  let checkedMs = -Infinity
+/**
+ * Returns a function that reads the bucket's owner, and caches one that exists. It throws
+ * MissingKeyError if this process lacks the bucket's master key.
+ */
+export function ownerReader(store: ObjectStore, clock: Clock): () => Promise<BucketOwner | null> {
+  let owner: BucketOwner | null = null
+  let readMs = -Infinity
   return async () => {
     const nowMs = clock.monotonicMs()
-    if (nowMs - checkedMs < CHECK_AGE_MS_MAX) return
-    await readOwner(store)
-    checkedMs = nowMs
+    if (owner !== null && nowMs - readMs < CHECK_AGE_MS_MAX) return owner
+    owner = await readOwner(store)
+    readMs = nowMs
+    return owner
   }
 }

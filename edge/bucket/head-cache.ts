@@ -2,7 +2,8 @@
 // states the age that it accepts. The cache holds values and never promises, because a Worker
 // cancels I/O when the request that started it ends.
 //
-// With mirrors it prefers the primary's head, and otherwise takes the most complete copy.
+// With mirrors it prefers the primary's head, and otherwise takes the most complete copy. A head
+// from before the last restore does not count: it may list records that the cluster has given up.
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
@@ -13,6 +14,7 @@ import { decodeHead } from '../../src/tier/manifest/head.ts'
 import { archiveEnd, type Manifest } from '../../src/tier/manifest/manifest.ts'
 import { withDeadlines } from '../../src/tier/store/deadlines.ts'
 import type { Replica } from '../../src/tier/store/failover.ts'
+import { outdatedStore, type StoresInUse } from './stores-in-use.ts'
 import { search } from './stores.ts'
 
 /** Approximate overhead of a cache entry. */
@@ -34,6 +36,7 @@ export interface ArchiveCall extends Call {
 export interface BucketPorts {
   /** The main store, and then its mirrors. */
   readonly replicas: readonly Replica[]
+  readonly inUse: StoresInUse
   readonly crypto: Crypto
   readonly clock: Clock
 }
@@ -73,10 +76,12 @@ export class HeadCache {
     call: ArchiveCall = {},
   ): Promise<Manifest | null> {
     const key = headKey(identity)
-    const { clock, replicas } = this.#ports
+    const { clock, replicas, inUse } = this.#ports
     const nowMs = clock.monotonicMs()
     const cached = this.#entries.get(key)
-    if (cached !== undefined && nowMs - cached.readMs < ageMsMax) {
+    const isOutdated = (head: Manifest | null): boolean =>
+      head !== null && head.generation < inUse.restores
+    if (cached !== undefined && nowMs - cached.readMs < ageMsMax && !isOutdated(cached.manifest)) {
       this.#entries.delete(key)
       this.#entries.set(key, cached)
       return cached.manifest
@@ -91,13 +96,16 @@ export class HeadCache {
         this.#holders.set(manifest, replica)
         return { manifest, bytes: found.bytes.length }
       },
-      isFinal: ({ manifest }) => !manifest.isCopy,
+      isFinal: ({ manifest }) => !manifest.isCopy && !isOutdated(manifest),
     })
     const { manifest = null, bytes = 0 } =
       heads.sort(
         ({ manifest: a }, { manifest: b }) =>
           b.generation - a.generation || archiveEnd(b) - archiveEnd(a),
       )[0] ?? {}
+    if (manifest !== null && isOutdated(manifest)) {
+      throw outdatedStore(this.#holders.get(manifest)?.name ?? '')
+    }
     this.#insert(key, { readMs: nowMs, bytes: ENTRY_BYTES + bytes, manifest })
     return manifest
   }

@@ -7,7 +7,7 @@ import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Inbox, IntakeStore } from '../../src/tier/intake/inbox.ts'
-import type { IntakeName } from '../../src/tier/intake/intake-keys.ts'
+import { parseReceipt, type IntakeName } from '../../src/tier/intake/intake-keys.ts'
 import type { IntakeRequest } from '../../src/tier/intake/intake-object.ts'
 import type { Receipt } from '../../src/tier/intake/receipt.ts'
 import type { Replica } from '../../src/tier/store/failover.ts'
@@ -18,8 +18,8 @@ export interface MirroredInboxDeps {
   readonly clock: Clock
   /** The inbox of each store, the main store first. */
   readonly inboxes: ReadonlyMap<Replica, Inbox>
-  /** Whether the store's snapshot has the topic, which shows that the topic's brokers drain it. */
-  hasTopic(replica: Replica, topicId: string): Promise<boolean>
+  /** Whether the topic's brokers drain a mirror, as far as the gateway knows. */
+  isDrained(replica: Replica, topicId: string): Promise<boolean>
 }
 
 /** Stores records in whichever store is available. */
@@ -35,22 +35,19 @@ export class MirroredInbox implements IntakeStore {
   async put(topicId: string, request: IntakeRequest, after?: IntakeName): Promise<string> {
     const holder =
       after &&
-      (await this.#find(async (inbox) => {
+      (await this.#find(async (inbox, replica) => {
         const isPending = await inbox.isPending(after)
-        return isPending === null ? null : { inbox, isPending }
+        return isPending === null ? null : { inbox, replica, isPending }
       }))
-    if (holder?.isPending === true) return holder.inbox.put(topicId, request, after)
     let unknownOutcome: OperatingError | null = null
     const put = async (inbox: Inbox, replica: Replica): Promise<string> => {
-      if (replica !== this.#replicas[0] && !(await this.#deps.hasTopic(replica, topicId))) {
-        const text = `The mirror ${replica.name} lacks the topic: check the brokers' --mirror`
-        throw new OperatingError('retry', text)
-      }
+      await this.#checkDrained(replica, topicId)
       return inbox.put(topicId, request, after).catch((error: unknown) => {
         if (error instanceof OperatingError && error.kind === 'fenced') unknownOutcome ??= error
         throw error
       })
     }
+    if (holder?.isPending === true) return put(holder.inbox, holder.replica)
     try {
       return must(await this.#find(put), 'A store returns a receipt or fails')
     } catch (error) {
@@ -63,7 +60,18 @@ export class MirroredInbox implements IntakeStore {
   }
 
   status(receipt: string): Promise<Receipt | null> {
-    return this.#find((inbox) => inbox.status(receipt))
+    return this.#find(async (inbox, replica) => {
+      const found = await inbox.status(receipt)
+      const topicId = parseReceipt(receipt)?.name.topicId ?? ''
+      if (found?.state === 'pending') await this.#checkDrained(replica, topicId)
+      return found
+    })
+  }
+
+  async #checkDrained(replica: Replica, topicId: string): Promise<void> {
+    if (replica === this.#replicas[0] || (await this.#deps.isDrained(replica, topicId))) return
+    const text = `No broker drains the topic from the mirror ${replica.name}: check their --mirror`
+    throw new OperatingError('retry', text)
   }
 
   async #find<T>(ask: (inbox: Inbox, replica: Replica) => Promise<T | null>): Promise<T | null> {

@@ -55,6 +55,8 @@ const STORE_TIME_SHARE = 0.25
 interface CachedLookup {
   readonly readMs: number
   readonly topic: TopicInfo | null
+  /** The wall time of the brokers' last response about the name. */
+  readonly confirmedMs: number
 }
 
 /** Combines the brokers and their archive into one upstream. */
@@ -88,19 +90,36 @@ export class TieredUpstream implements Upstream {
   async topic(name: string, options: Call = {}): Promise<TopicInfo | null> {
     const readMs = this.#clock.monotonicMs()
     const call = withDefaultDeadline(options, readMs)
+    let confirmedMs = this.#clock.wallMs()
     const topic = await this.#withFallback(this.#brokers.topic(name, call), call, async (cause) => {
-      // Prefer the brokers' last response. It is newer than the snapshot and has their settings.
-      const found = this.#names.get(name)?.topic ?? (await this.#archived.topic(name, call))
+      const known = this.#names.get(name)
+      confirmedMs = known?.confirmedMs ?? -Infinity
+      const found = await this.#topicWithoutBrokers(name, known, call)
       if (found !== null) return found
       throw cause
     })
     this.#names.delete(name)
-    this.#names.set(name, { readMs, topic })
+    this.#names.set(name, { readMs, topic, confirmedMs })
     for (const oldest of this.#names.keys()) {
       if (this.#names.size <= this.#limits.namesMax) break
       this.#names.delete(oldest)
     }
     return topic
+  }
+
+  /** Returns the brokers' last response or the snapshot's entry, whichever is newer. */
+  async #topicWithoutBrokers(
+    name: string,
+    known: CachedLookup | undefined,
+    call: Call,
+  ): Promise<TopicInfo | null> {
+    if (!known?.topic) return this.#archived.topic(name, call)
+    try {
+      return await this.#archived.directory.newerOf(known.topic, known.confirmedMs, call)
+    } catch (error) {
+      if (error instanceof OperatingError) return known.topic
+      throw error
+    }
   }
 
   async createTopic(topic: NewTopicInfo, call?: Call): Promise<TopicInfo> {

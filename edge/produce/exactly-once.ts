@@ -20,11 +20,11 @@ import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { UNCOMMITTED, type Appended, type Place, type Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
+import { isSameBatch } from '../../src/record/compare.ts'
 import { producerIdFrom } from '../../src/record/named-producers.ts'
 import type { SectionSource } from '../../src/record/section.ts'
 import { ProblemError, badRequest } from '../problems.ts'
 import { parseUnsigned } from '../query.ts'
-import { isSameBatch } from './compare.ts'
 import type { Records } from './records.ts'
 
 /** Maximum length of an Idempotency-Key or Producer-Id. */

@@ -21,6 +21,7 @@ import type { IntakeStore } from '../../src/tier/intake/inbox.ts'
 import type { IntakeName } from '../../src/tier/intake/intake-keys.ts'
 import type { IntakeBatch } from '../../src/tier/intake/intake-object.ts'
 import type { CachedTopic } from '../topic-cache.ts'
+import { checkBatch } from './broker-rules.ts'
 import { appendOnce, type Idempotency } from './exactly-once.ts'
 import type { Records } from './records.ts'
 
@@ -35,7 +36,7 @@ const NO_QUORUM: readonly number[] = [
 export interface IntakeDeps extends SectionSource {
   readonly crypto: Pick<Crypto, 'crc32c' | 'sha256' | 'randomBytes'>
   readonly inbox: IntakeStore
-  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>
+  readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs' | 'after'>
 }
 
 /** How long a request waits for brokers to drain its producer's earlier requests. */
@@ -120,30 +121,19 @@ export class Intake {
       if (idempotency === null) batches.push(...this.#plainBatches(topic, partition, records))
       else batches.push(...(await this.#idempotentBatches(topic, idempotency, partition, records)))
     }
+    for (const batch of batches) checkBatch(this.#deps, topic, batch)
     return this.#deps.inbox.put(topic.info.id, batches, after)
   }
 
   /** Validates and stores a client-built batch, and returns the receipt. */
-  acceptBatch(
+  async acceptBatch(
     topic: CachedTopic,
     partition: number,
     batch: Uint8Array,
     after?: IntakeName,
   ): Promise<string> {
     const { crypto, inbox } = this.#deps
-    const isValid =
-      batch.length >= header.HEADER_BYTES &&
-      header.batchLength(batch, 0) === batch.length &&
-      header.magic(batch, 0) === header.MAGIC &&
-      header.crc(batch, 0) === crypto.crc32c(batch.subarray(header.Field.attributes))
-    if (!isValid) {
-      const text = 'The body must be exactly one record batch with magic 2 and a valid checksum'
-      return Promise.reject(new KafkaError(ErrorCode.CORRUPT_MESSAGE, text))
-    }
-    if (batch.length > topic.batchBytesMax) {
-      const text = `The batch exceeds the topic's limit of ${topic.batchBytesMax} bytes`
-      return Promise.reject(new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, text))
-    }
+    checkBatch(this.#deps, topic, { partition, bytes: batch })
     const bytes = new Uint8Array(batch)
     if (header.producerId(bytes, 0) < 0) {
       const view = new DataView(bytes.buffer)

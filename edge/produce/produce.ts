@@ -2,6 +2,7 @@
 // clients do, and appends them. The gateway validates the whole request before it appends the first
 // record.
 import type { Context } from 'hono'
+import { OperatingError } from '../../src/base/errors.ts'
 import { forEachConcurrent } from '../../src/flow/for-each.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
 import type { RecordHeader } from '../../src/record/cursor.ts'
@@ -163,6 +164,7 @@ export class ProduceHandler {
     },
   ): Promise<Response> {
     const intake = mode === 'direct' ? null : this.#intake
+    let unknownOutcome: OperatingError | null = null
     if (mode !== 'intake') {
       const append =
         mode === 'direct' ? () => appendInTurn(this.#deps.clock, actions.append) : actions.append
@@ -173,10 +175,13 @@ export class ProduceHandler {
           : context.body(resultJson(ranges), 200, JSON_HEADERS)
       } catch (error) {
         if (intake?.canAccept(error, actions.isIdempotent) !== true) throw error
+        if (error instanceof OperatingError && error.kind === 'fenced') unknownOutcome = error
       }
     }
     if (intake === null) throw badRequest("This gateway has no intake: omit '?mode=intake'.")
-    const receipt = await actions.take(intake)
+    const receipt = await actions.take(intake).catch((error: unknown) => {
+      throw unknownOutcome ?? error
+    })
     const location = `/v1/receipts/${receipt}`
     return context.json({ receipt, state: 'pending' }, 202, { location })
   }

@@ -44,6 +44,8 @@ export class Broker {
   readonly deliveries: Wired['deliveries']
   readonly security: Security
   readonly probes: HealthProbes
+  /** The main store and the mirrors. */
+  readonly stores: readonly { readonly name: string; readonly claimed: boolean }[]
   /** The upstream for a gateway in the same process. */
   readonly upstream: Upstream
   readonly transactor: Wired['transactor']
@@ -70,6 +72,7 @@ export class Broker {
     this.deliveries = parts.deliveries
     this.security = parts.security
     this.probes = parts.probes
+    this.stores = parts.tiering?.tier.stores ?? []
     this.upstream = parts.upstream
     this.transactor = parts.transactor
     this.queues = parts.queues

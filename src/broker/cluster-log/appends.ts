@@ -49,6 +49,8 @@ export interface AppendCall extends Call {
 export interface AppendOptions extends AppendCall {
   /** Set by the intake drain, which already delivers batches in order. */
   readonly isFromIntake?: boolean
+  /** Fails with OPERATION_NOT_ATTEMPTED instead of starting a producer at this batch. */
+  readonly needsProducer?: boolean
   /** Required for a transactional batch. */
   readonly transactionalId?: string
 }
@@ -83,7 +85,13 @@ export class Appends {
   async append(
     to: Target,
     batch: Uint8Array,
-    { signal, isFromIntake = false, transactionalId, leaderEpoch = -1 }: AppendOptions,
+    {
+      signal,
+      isFromIntake = false,
+      needsProducer,
+      transactionalId,
+      leaderEpoch = -1,
+    }: AppendOptions,
   ): Promise<Appended> {
     const { partitions, clock, waits, metrics } = this.#deps
     const deadlineMs = clock.monotonicMs() + APPEND_MAX_MS
@@ -106,6 +114,10 @@ export class Appends {
       waits.check(signal)
       if (leaderEpoch >= 0) checkEpoch(leader, leaderEpoch)
       if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
+      if (needsProducer === true && !leader.log.state.producers.has(producerId(batch, 0))) {
+        const text = 'Earlier records of this producer may be in the intake of another store'
+        throw new KafkaError(ErrorCode.OPERATION_NOT_ATTEMPTED, text)
+      }
       metrics.requests.value++
       metrics.bytes.value += batch.length
       const outcome = this.#append(leader, batch, id, isFromIntake, ahead?.validated[0])

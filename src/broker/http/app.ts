@@ -8,7 +8,7 @@ import { ROUTING } from '../../cluster/gateway-routing.ts'
 import { jsonError } from './json-error.ts'
 import { metricsFormat, METRICS_TYPES } from './metrics-format.ts'
 import type { MetricsFormat } from './metrics-format.ts'
-import { brokerList, withRouting, type ClusterView } from './routing.ts'
+import { brokerList, withRouting, type ClusterView, type RoutedRequest } from './routing.ts'
 
 /** The broker's current state. The texts are public and must not contain secrets. */
 export interface Health {
@@ -51,6 +51,7 @@ export interface HttpDeps {
   isHalted?(): boolean
   /** Absent while the broker starts. */
   readonly cluster?: ClusterView
+  readonly stores?: RoutedRequest['stores']
   /** Absent while the broker starts. Each probe returns the reason to wait, or null. */
   readonly probes?: {
     whyNotSynced(): Promise<string | null>
@@ -95,6 +96,7 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
       await withRouting(context, next, {
         view: cluster,
         route,
+        stores: deps.stores,
         refusal: () => refused(context, '*', 'trust'),
       })
     if (deps.isHalted?.() === true && context.res.status < 500) {

@@ -2,7 +2,7 @@
 // The information is only a hint, because every broker forwards the requests that it cannot serve.
 // src/cluster/gateway-routing.ts defines the exchange.
 import type { Context, Next } from 'hono'
-import { ROUTING, type BrokerList } from '../../cluster/gateway-routing.ts'
+import { ROUTING, restoresOf, type BrokerList } from '../../cluster/gateway-routing.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { jsonError } from './json-error.ts'
 
@@ -32,6 +32,8 @@ export function brokerList(view: ClusterView): BrokerList {
 export interface RoutedRequest {
   readonly view: ClusterView
   readonly route: string
+  /** This broker's main store and mirrors. */
+  readonly stores: readonly { readonly name: string; readonly claimed: boolean }[] | undefined
   /** Returns the error response of a secured broker for a gateway that it does not trust. */
   refusal(): Promise<Response | null> | undefined
 }
@@ -43,7 +45,7 @@ export interface RoutedRequest {
 export async function withRouting(
   context: Context,
   next: Next,
-  { view, route, refusal }: RoutedRequest,
+  { view, route, stores, refusal }: RoutedRequest,
 ): Promise<void> {
   const expected = context.req.header(ROUTING.cluster)
   if (expected !== undefined && expected !== view.image().clusterId) {
@@ -56,7 +58,13 @@ export async function withRouting(
     return
   }
   await next()
-  addRouting(context.res.headers, view, route)
+  const { headers } = context.res
+  // Before the first claim, a gateway could not recognize any store as this cluster's.
+  if (stores?.some(({ claimed }) => claimed) === true) {
+    const [image, names] = [view.image(), stores.map(({ name }) => name)]
+    headers.set(ROUTING.stores, [image.clusterId, restoresOf(image), ...names].join(' '))
+  }
+  addRouting(headers, view, route)
 }
 
 function addRouting(headers: Headers, view: ClusterView, route: string): void {

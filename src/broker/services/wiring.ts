@@ -200,7 +200,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(schemas)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
-    const sources = { coordinators, shareStates, transactions, log, tables }
+    const sources = { coordinators, shareStates, transactions, log, tables, compression }
     services.add(tiering.service(partitions, { ...sources, security: security.http }))
   }
   services.add(tables)

@@ -11,9 +11,7 @@ import { Rounds } from '../../log/retention/rounds.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
-import type { Appended } from '../../ports/upstream.ts'
-import { Drain } from '../../tier/intake/drain.ts'
-import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
+import { Drain, type DrainDeps } from '../../tier/intake/drain.ts'
 import { withDeadlines } from '../../tier/store/deadlines.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { IntakeRouter, type IntakeRouterDeps } from './intake-router.ts'
@@ -55,6 +53,8 @@ export class IntakeDrains {
   readonly #rejected: Counter
   /** Names of the stores whose intake was not empty at the last poll. */
   readonly #waiting = new Set<string>()
+  /** Names of the stores whose last poll succeeded. */
+  readonly #polled = new Set<string>()
   readonly #router: IntakeRouter
   /** Monotonic time at which this broker started or last took over a partition. */
   #startedMs = Infinity
@@ -96,12 +96,14 @@ export class IntakeDrains {
   }
 
   /**
-   * True if the intake may hold undrained records. A store that has never responded counts only
-   * until SETTLED_MS after startup or a takeover.
+   * True if the intake may hold undrained records. A store that does not respond counts while
+   * another does, in which later records can wait. Otherwise it counts only until SETTLED_MS after
+   * startup or a takeover.
    */
   get mayBeBehind(): boolean {
     const upMs = this.#deps.clock.monotonicMs() - this.#startedMs
-    return this.#waiting.size > 0 || !(upMs > SETTLED_MS)
+    const isPartial = this.#polled.size > 0 && this.#polled.size < this.#rounds.length
+    return this.#waiting.size > 0 || isPartial || !(upMs > SETTLED_MS)
   }
 
   /** Stops polling and waits for running drains. */
@@ -111,24 +113,28 @@ export class IntakeDrains {
 
   /** Returns the function that polls one bucket. */
   #poller(bucket: ClaimedStore): () => Promise<boolean | number> {
-    const { clock, crypto, failureLog, member } = this.#deps
+    const { clock, crypto, failureLog, member, telemetry } = this.#deps
     const { store } = bucket
     const isOurs = (): Promise<boolean> => bucket.confirm()
-    const append = (topicId: string, batch: IntakeBatch): Promise<Appended> =>
-      this.#router.append(topicId, batch)
+    const append: DrainDeps['append'] = (topicId, batch, needsProducer) =>
+      this.#router.append({ topicId, ...batch, needsProducer })
+    const rejected: DrainDeps['rejected'] = (key, requests, why) =>
+      telemetry.log('warn', 'intake request rejected', { store: bucket.name, key, requests, why })
     const drains = (topicId: string): boolean => drainsTopic(member, topicId)
     const others = this.#deps.stores
       .filter((other) => other !== bucket)
       .map((other) => withDeadlines(other.store, clock, () => clock.monotonicMs() + LOOK_MS))
-    const drain = new Drain({ store, others, clock, crypto, isOurs, drains, append })
+    const drain = new Drain({ store, others, clock, crypto, isOurs, drains, append, rejected })
     const { everyMs, receiptsMs } = this.#options
     let prunedMs = clock.wallMs()
     let progressMs = -Infinity
     return async () => {
+      if (!bucket.claimed) this.#polled.delete(bucket.name)
       if (!bucket.claimed) return Math.min(everyMs, FIRST_POLL_MS)
       let madeProgress = false
       try {
         const { committed, rejected, left } = await drain.round()
+        this.#polled.add(bucket.name)
         if (committed + rejected + left > 0) this.#waiting.add(bucket.name)
         else this.#waiting.delete(bucket.name)
         this.#committed.value += committed
@@ -143,6 +149,7 @@ export class IntakeDrains {
         failureLog.clear(drain)
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error
+        this.#polled.delete(bucket.name)
         if (error.kind !== 'closed') failureLog.report(drain, error, { intake: bucket.name })
       }
       if (madeProgress) progressMs = clock.monotonicMs()

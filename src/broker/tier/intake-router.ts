@@ -1,10 +1,13 @@
 // Sends each drained batch to its partition's leader, on any broker. It never retries.
 // A failed batch stays in the intake, and the next round appends it in order.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
-import type { Appended } from '../../ports/upstream.ts'
+import type { Compression } from '../../ports/compression.ts'
+import { UNCOMMITTED, type Appended } from '../../ports/upstream.ts'
+import { isSameBatch } from '../../record/compare.ts'
 import { producerId } from '../../record/header.ts'
 import { isTransient } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
@@ -13,16 +16,26 @@ import { APPENDED, TARGET } from '../cluster-log/methods.ts'
 import { rejectInternal } from '../upstream/broker-upstream.ts'
 import { drainsTopic, hasPeers, type TierMember } from './membership.ts'
 
-const APPEND_INTAKE: PeerMethod<IntakeBatch & { readonly topicId: string }, Appended> = peerMethod(
+/** Both batches of a comparison have passed the limits of their topic. */
+const DECOMPRESSED_BYTES_MAX = 1024 * MiB
+
+/** A batch with its topic. See `DrainDeps.append`. */
+interface Addressed extends IntakeBatch {
+  readonly topicId: string
+  readonly needsProducer: boolean
+}
+
+const APPEND_INTAKE: PeerMethod<Addressed, Appended> = peerMethod(
   'AppendIntake',
-  [...TARGET, ['bytes', 'bytes']],
+  [...TARGET, ['bytes', 'bytes'], ['needsProducer', 'bool', { tag: 0 }]],
   APPENDED,
 )
 
 /** Dependencies of IntakeRouter. */
 export interface IntakeRouterDeps {
   readonly member: TierMember
-  readonly log: Pick<ClusterLog, 'route' | 'appendHere'>
+  readonly log: Pick<ClusterLog, 'route' | 'appendHere' | 'read'>
+  readonly compression: Compression
   /** Merges a put or delete of a table, and calls `append` for any other batch. */
   readonly tables: {
     drain(topicId: string, batch: Uint8Array, append: () => Promise<Appended>): Promise<Appended>
@@ -53,10 +66,10 @@ export class IntakeRouter {
   /** Accepts batches from the drains of other brokers. */
   start(): void {
     const { member } = this.#deps
-    member.peers.handle(APPEND_INTAKE, ({ topicId, ...batch }) => {
+    member.peers.handle(APPEND_INTAKE, (batch) => {
       // This broker's metadata may lag, so an unknown partition is no reason to reject records.
-      if (member.image().partition(topicId, batch.partition) === undefined) throw moved()
-      return this.#appendHere(topicId, batch)
+      if (member.image().partition(batch.topicId, batch.partition) === undefined) throw moved()
+      return this.#appendHere(batch)
     })
   }
 
@@ -64,15 +77,11 @@ export class IntakeRouter {
    * Appends a batch. In a cluster it waits for the partition's first batch, and for the producer's
    * previous one. A leader that is taking over could reject those and accept this one.
    */
-  async append(topicId: string, batch: IntakeBatch): Promise<Appended> {
-    if (!hasPeers(this.#deps.member)) return this.#appendHere(topicId, batch)
-    const place = `${topicId}/${batch.partition}`
+  async append(batch: Addressed): Promise<Appended> {
+    if (!hasPeers(this.#deps.member)) return this.#appendHere(batch)
+    const place = `${batch.topicId}/${batch.partition}`
     const key = `${place}/${producerId(batch.bytes, 0)}`
-    const appended = this.#appendAfter(
-      [this.#first.get(place), this.#last.get(key)],
-      topicId,
-      batch,
-    )
+    const appended = this.#appendAfter([this.#first.get(place), this.#last.get(key)], batch)
     if (!this.#first.has(place)) this.#first.set(place, appended)
     this.#last.set(key, appended)
     try {
@@ -85,9 +94,9 @@ export class IntakeRouter {
 
   async #appendAfter(
     earlier: readonly (Promise<Appended> | undefined)[],
-    topicId: string,
-    batch: IntakeBatch,
+    batch: Addressed,
   ): Promise<Appended> {
+    const { topicId } = batch
     const { member, log } = this.#deps
     for (const previous of earlier) {
       await previous?.catch((error: unknown) => {
@@ -101,19 +110,45 @@ export class IntakeRouter {
       {},
       {
         kind: 'single attempt',
-        local: () => this.#appendHere(topicId, batch),
-        remote: (send) => send(APPEND_INTAKE, { topicId, ...batch }),
+        local: () => this.#appendHere(batch),
+        remote: (send) => send(APPEND_INTAKE, batch),
       },
     )
   }
 
-  async #appendHere(topicId: string, { partition, bytes }: IntakeBatch): Promise<Appended> {
+  async #appendHere(batch: Addressed): Promise<Appended> {
+    const { topicId, partition, bytes, needsProducer } = batch
     const topic = this.#deps.member.image().topicById(topicId)
     if (topic === undefined) throw deleted()
     rejectInternal(topic.name)
     const { tables, log } = this.#deps
-    return tables.drain(topicId, bytes, () =>
-      log.appendHere({ topicId, partition }, bytes, { isFromIntake: true }),
+    return tables.drain(topicId, bytes, async () => {
+      const options = { isFromIntake: true, needsProducer }
+      const appended = await log.appendHere({ topicId, partition }, bytes, options)
+      if (appended.isDuplicate) await this.#checkSame(batch, appended.baseOffset)
+      return appended
+    })
+  }
+
+  /** Rejects a duplicate that has other records than the original, which the log would drop. */
+  async #checkSame({ topicId, partition, bytes }: Addressed, from: number): Promise<void> {
+    const { log, compression } = this.#deps
+    const found = await log
+      .read({ topicId, partition }, { from, bytesMax: 1, waitMs: 0 }, UNCOMMITTED)
+      .catch((error: unknown) => {
+        // An original that is deleted or damaged must not hold up the intake for ever.
+        if (isDamage(error) || (error instanceof KafkaError && !isTransient(error))) return null
+        throw error
+      })
+    try {
+      const source = { compression, decompressedMax: DECOMPRESSED_BYTES_MAX }
+      if (isSameBatch(found?.parts[0], from, bytes, source)) return
+    } finally {
+      found?.release()
+    }
+    throw new KafkaError(
+      ErrorCode.INVALID_RECORD,
+      'The key or sequence was first sent with different records: use a new one for new records',
     )
   }
 }

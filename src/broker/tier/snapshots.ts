@@ -6,6 +6,7 @@
 //   idle ──SOON_MS after a topic change, else everyMs──▶ writing ──done──▶ idle
 //                                                           └──failed──▶ backoff ──▶ writing
 import { OperatingError } from '../../base/errors.ts'
+import { withGatewayFacts } from '../../cluster/gateway-routing.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { userNotes } from '../../cluster/security/user-notes.ts'
 import { encodeBucketSnapshot } from '../../cluster/snapshot.ts'
@@ -57,6 +58,8 @@ export interface SnapshotsDeps {
   readonly member: TierMember
   readonly stores: readonly ClaimedStore[]
   readonly failureLog: FailureLog
+  /** Returns the settings that topics inherit from this broker. */
+  inherited(): Readonly<Record<string, string>>
   background(name: string, work: Promise<void>): void
 }
 
@@ -218,9 +221,11 @@ export class Snapshots {
       ...collected.flatMap((records) => records ?? []),
       ...((await shareStates?.archive(previous)) ?? []),
     ]
+    const stores = this.#deps.stores.map(({ name }) => name)
+    const image = withGatewayFacts(member.image(), { stores, inherited: this.#deps.inherited() })
     return {
       clusterId,
-      metadata: encodeBucketSnapshot(member.image(), userNotes(member.image().security)),
+      metadata: encodeBucketSnapshot(image, userNotes(image.security)),
       groups,
       ...(security && { policy: security.document().bytes }),
     }

@@ -39,6 +39,7 @@ export type TieringPorts = Omit<
 export interface TieringSources extends Pick<SnapshotSources, 'security'>, MomentSources {
   readonly log: IntakeDrainsDeps['log'] & MomentSources['log']
   readonly tables: IntakeDrainsDeps['tables']
+  readonly compression: IntakeDrainsDeps['compression']
 }
 
 /** Owns all of a broker's object store activity. */
@@ -106,6 +107,7 @@ export class Tiering {
         background,
         stores: this.tier.stores,
         failureLog: this.tier.failureLog,
+        inherited: () => settings.inheritedByTopics(),
       },
       values.tierSnapshotMs,
     )
@@ -197,6 +199,7 @@ export class Tiering {
         telemetry,
         log: sources.log,
         tables: sources.tables,
+        compression: sources.compression,
         background,
         stores: this.tier.stores,
         failureLog: this.tier.failureLog,

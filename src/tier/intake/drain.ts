@@ -40,8 +40,13 @@ export interface DrainDeps {
   isOurs(): Promise<boolean>
   /** Whether this broker drains the topic. Defaults to true. Other objects count as left. */
   drains?(topicId: string): boolean
-  /** Appends a batch to a topic, with the semantics of an Upstream. */
-  append(topicId: string, batch: IntakeBatch): Promise<Appended>
+  /**
+   * Appends a batch to a topic, with the semantics of an Upstream. With `needsProducer`, it fails
+   * with OPERATION_NOT_ATTEMPTED unless the log knows the batch's producer.
+   */
+  append(topicId: string, batch: IntakeBatch, needsProducer: boolean): Promise<Appended>
+  /** Reports the rejected requests of an object, which the bucket keeps under `key`. */
+  rejected?(key: string, count: number, why: string): void
 }
 
 /** The result of a round. */
@@ -214,6 +219,8 @@ export class Drain {
     // Quarantine the object unchanged, because its records were acknowledged as durable.
     if (rejected > 0) await store.put(rejectedKey(name), bytes)
     if (changed.length > 0) await store.put(receiptKey(name), encodeReceipts(receipts))
+    const first = changed.find((receipt) => receipt.state === 'rejected')
+    if (first !== undefined) this.#deps.rejected?.(rejectedKey(name), rejected, first.why)
     const committed = changed.length - rejected
     if (outcomes.includes('stopped')) return { committed, rejected, next: 'stop' }
     return { committed, rejected, next: outcomes.includes('later') ? 'wait' : 'remove' }
@@ -241,12 +248,15 @@ export class Drain {
   ): Promise<Outcome> {
     const { name, madeMs } = object
     if (request.some((batch) => isDeferred(deferred, batch))) return 'later'
+    const mayBePreceded = intakes?.mayPrecede(object) === true
     const partitions: CommittedRange[] = []
     const byPartition = [...Map.groupBy(request, ({ partition }) => partition).values()]
     const settled = await Promise.allSettled(
       byPartition.map(async (batches) => {
         for (const batch of batches) {
-          const { baseOffset, endOffset } = await this.#deps.append(name.topicId, batch)
+          const isLater = header.baseSequence(batch.bytes, 0) > 0
+          const appending = this.#deps.append(name.topicId, batch, isLater && mayBePreceded)
+          const { baseOffset, endOffset } = await appending
           partitions.push({ partition: batch.partition, baseOffset, endOffset })
         }
       }),

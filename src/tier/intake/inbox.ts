@@ -24,8 +24,8 @@ export interface InboxDeps {
   readonly crypto: Pick<Crypto, 'crc32c' | 'randomBytes'>
   /** Writes one object per request, for runtimes in which requests cannot await each other. */
   readonly isolated?: boolean
-  /** Runs before each write. An error rejects the requests, which were not stored. */
-  readonly beforeWrite?: () => Promise<void>
+  /** Throws unless brokers can drain what this process writes to the store. */
+  readonly checkDrained?: () => Promise<void>
 }
 
 /** The intake as a gateway uses it. */
@@ -77,7 +77,7 @@ export class Inbox {
     return (await store.head(receiptKey(name))) === null ? null : false
   }
 
-  /** Looks up a receipt. Returns null if it is unknown or has expired. */
+  /** Looks up a receipt. Returns null if it is unknown or has expired. See `checkDrained`. */
   async status(receipt: string): Promise<Receipt | null> {
     const place = parseReceipt(receipt)
     if (place === null) return null
@@ -91,8 +91,9 @@ export class Inbox {
     // between the two reads, so read the receipt again.
     const stored = await readReceipt()
     if (stored !== null) return stored
-    if ((await store.head(intakeKey(name))) !== null) return { state: 'pending' }
-    return readReceipt()
+    if ((await store.head(intakeKey(name))) === null) return readReceipt()
+    await this.#deps.checkDrained?.()
+    return { state: 'pending' }
   }
 
   async #put(topicId: string, requests: readonly IntakeRequest[]): Promise<IntakeName> {
@@ -101,7 +102,7 @@ export class Inbox {
     const body = encodeIntake(crypto, { topicId, madeMs: name.madeMs, requests })
     const put = (): Promise<unknown> =>
       store.put(intakeKey(name), body, { condition: { kind: 'absent' } })
-    await this.#deps.beforeWrite?.()
+    await this.#deps.checkDrained?.()
     // A put without a response may have succeeded. Keys are unique, so one retry settles it. The
     // object is stored whether the retry creates it or finds it.
     await put().catch((error: unknown) => {

@@ -5,6 +5,7 @@
 // A store's first request that continues a producer therefore waits while another store has an
 // older object of its topic. From then on the log knows the producer, and its sequences keep the
 // order. Gateways' clocks differ, so the wait also ends if the other store makes no progress.
+// The log then takes only producers that it knows, until that store answers and has caught up.
 import { OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -26,6 +27,8 @@ const [UNKNOWN, NONE] = ['', '~']
 export interface OtherIntakes {
   /** Returns the objects before the first that must wait for an older one. */
   admit(wave: readonly ReadIntake[]): ReadIntake[]
+  /** Whether the first requests of the object's producers may be in another store. */
+  mayPrecede(object: ReadIntake): boolean
   /** Whether a gap before the object may still be filled. */
   mayFill(object: ReadIntake): boolean
 }
@@ -83,6 +86,7 @@ export class StoreOrder {
         }
         return objects
       },
+      mayPrecede: (object) => oldest.some((key) => key < object.key),
       mayFill: (object) => quietMs < GAP_MS || oldest.some((key) => key < object.key),
     }
   }

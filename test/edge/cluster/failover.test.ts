@@ -1,6 +1,5 @@
 // Uses the HTTP routes of a simulated cluster while the leader dies, hangs, stops or is cut off.
 import { describe, expect, test } from 'vitest'
-import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { ORDERS, Stage, collect, post, valuesOf, type Http } from './stage.ts'
 
@@ -169,5 +168,5 @@ test('a gateway with a store uses the intake for a partition without a leader', 
       status: 503,
       detail: 'The partition has no leader: start its brokers (2)',
     })
-    expect((await produce(stage.standalone({ store: openMemoryStore() }))).status).toBe(202)
+    expect((await produce(stage.standalone({ store: stage.store() }))).status).toBe(202)
   }))

@@ -163,6 +163,7 @@ export class Stage {
     const app = createHttpApp({
       about: () => ({ version: '1', nodeId: id, clusterId: broker.clusterId }),
       cluster: broker.member,
+      stores: broker.stores,
       health: () => broker.health,
       metrics: () => '',
       failed: this.#ports.failed,

@@ -87,6 +87,7 @@ it.each([true, false])(
       clusterId: 'c',
       member: broker.member,
       failureLog: { clear: vi.fn() },
+      inherited: () => ({}),
       clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, after },
       stores: [{ name: 'main', store, claimed: true, confirm: () => Promise.resolve(true) }],
       background: (_: string, started: Promise<void>) => (work = started),

@@ -1,11 +1,11 @@
 // Compares a retried batch with the stored original. Timestamps are ignored because most default to
 // the arrival time of the request. Records that compaction or retention has removed are ignored
 // too.
-import { equalBytes } from '../../src/base/bytes.ts'
-import { baseOffset, batchLength } from '../../src/record/header.ts'
-import { readBatch } from '../../src/record/reader.ts'
-import type { BatchRecord } from '../../src/record/reader.ts'
-import type { SectionSource } from '../../src/record/section.ts'
+import { equalBytes } from '../base/bytes.ts'
+import { baseOffset, batchLength } from './header.ts'
+import { readBatch } from './reader.ts'
+import type { BatchRecord } from './reader.ts'
+import type { SectionSource } from './section.ts'
 
 /**
  * Whether the first batch in `stored` has the same records as `sent`. Also returns true if that

@@ -1,0 +1,74 @@
+// Tracks which stores the brokers use. A gateway's own list may be outdated: brokers drop a mirror,
+// or a restore from a mirror leaves the old main store behind. No broker drains the intake of such
+// a store, and its archives no longer change. Brokers name their stores in every response and in
+// every snapshot, and the newest word counts.
+import { OperatingError } from '../../src/base/errors.ts'
+import type { BucketOwner } from '../../src/tier/bucket/claim.ts'
+
+/** The stores of a cluster at the wall time `asOfMs`. */
+export interface StoreList {
+  readonly clusterId: string
+  /** The number of times that the cluster has been restored. */
+  readonly restores: number
+  /** The brokers' names for their stores. Older releases list none. */
+  readonly stores: readonly string[] | undefined
+  readonly asOfMs: number
+}
+
+/** Creates the error for a store that a restore has left behind. */
+export const outdatedStore = (name: string): OperatingError =>
+  new OperatingError(
+    'retry',
+    `The store ${name} is from before the cluster's last restore: give this gateway and the ` +
+      'brokers the same --store and --mirror',
+  )
+
+/** A gateway's knowledge of the brokers' stores. */
+export class StoresInUse {
+  #list: StoreList | null = null
+  #hasHeard = false
+
+  /** The highest number of restores that is known. */
+  get restores(): number {
+    return this.#list?.restores ?? 0
+  }
+
+  /** Takes in a broker's `ROUTING.stores` header. */
+  hear(text: string, asOfMs: number): void {
+    const [clusterId = '', restores, ...stores] = text.split(' ')
+    this.#hasHeard = true
+    this.#update({ clusterId, restores: Number(restores) || 0, stores, asOfMs })
+  }
+
+  /** Takes in a snapshot, unless it belongs to another cluster than the brokers. */
+  read(list: StoreList): void {
+    if (!this.#hasHeard || list.clusterId === this.#list?.clusterId) this.#update(list)
+  }
+
+  #update({ clusterId, restores, stores, asOfMs }: StoreList): void {
+    const known = this.#list
+    const lead =
+      known?.clusterId === clusterId ? restores - known.restores || asOfMs - known.asOfMs : 0
+    if (lead >= 0) this.#list = { clusterId, restores, stores, asOfMs }
+  }
+
+  /** Throws `retry` if a store's `cluster.json` shows that the brokers do not use it. */
+  checkOwner(name: string, owner: BucketOwner | null): void {
+    if (owner !== null && owner.clusterId === this.#list?.clusterId) {
+      if (owner.generation < this.restores) throw outdatedStore(name)
+    } else if (this.#hasHeard) {
+      const text = `The brokers do not use the store ${name}: check --store and --mirror`
+      throw new OperatingError('retry', text)
+    }
+  }
+
+  /**
+   * Whether the brokers have dropped a mirror. They may call it by another name, so they must also
+   * have dropped some store since the mirror's `own` snapshot.
+   */
+  hasDropped(name: string, own: StoresInUse): boolean {
+    const stores = this.#list?.stores
+    if (stores === undefined || stores.includes(name)) return false
+    return own.#list?.stores?.every((former) => stores.includes(former)) !== true
+  }
+}

@@ -1,0 +1,129 @@
+// A gateway whose stores are no longer those of the brokers must not use them in silence.
+import { expect, test } from 'vitest'
+import { restoreCluster } from '../../../src/broker/tier/restore.ts'
+import { Settings } from '../../../src/config/settings.ts'
+import { simCrypto } from '../../sim/crypto.ts'
+import { SimBucket } from '../../sim/object-store.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
+import type { SimCluster } from '../../simulator/cluster.ts'
+import { TOOLS } from '../../simulator/records.ts'
+import { ORDERS, Stage, post, valuesOf, type Http } from './stage.ts'
+
+const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+
+/** Restarts all brokers with these mirrors. */
+async function restart(cluster: SimCluster, mirrors: Record<string, SimBucket>): Promise<void> {
+  for (const machine of cluster.machines) {
+    machine.kill()
+    machine.mirrors = mirrors
+    machine.settings['store.mirrors'] = Object.keys(mirrors)
+      .map((name) => `${name}=memory:`)
+      .join()
+  }
+  await cluster.startAll()
+  await cluster.sleep(10_000)
+}
+
+/** Runs a scenario with the mirror `cold`. A gateway gets both stores. */
+const run = (
+  scenario: (stage: Stage, cold: SimBucket, gateway: (brokers?: string[]) => Http) => Promise<void>,
+): Promise<void> =>
+  Stage.run(async (stage, cluster) => {
+    const cold = new SimBucket(cluster.scheduler, cluster.prng.fork())
+    await restart(cluster, { cold })
+    await scenario(stage, cold, (brokers = ['http://b1:8080']) => {
+      const mirrors = [{ name: 'cold', store: cold.connect() }]
+      return stage.standalone({ store: stage.store(), mirrors, brokers })
+    })
+  })
+
+const store = (http: Http, topic = 'orders', headers = {}, body = 'a'): Promise<Response> =>
+  http(`/v1/topics/${topic}/records?partition=0&mode=intake`, { method: 'POST', headers, body })
+
+test('a mirror that the brokers have dropped takes no records', () =>
+  run(async ({ cluster }, cold, gateway) => {
+    await restart(cluster, {})
+    const [told, reading, unaware] = [gateway(), gateway([]), gateway([])]
+    for (const http of [told, reading]) expect((await http(ORDERS)).status).toBe(200)
+    cluster.bucket.faults.window('outage', cluster.nowMs)
+    for (const http of [told, reading]) expect((await store(http)).status).toBe(503)
+    expect(cold.keys('intake/')).toEqual([])
+    // This gateway cannot know. Its receipt reports the fault as soon as any gateway can.
+    const { headers } = await store(unaware)
+    cluster.bucket.faults.clear()
+    const receipt = await told(headers.get('location') ?? '')
+    expect([receipt.status, await receipt.text()]).toEqual([
+      503,
+      expect.stringContaining('No broker drains'),
+    ])
+  }))
+
+test('a store that is not that of the brokers takes no records', () =>
+  Stage.run(async (stage, cluster) => {
+    const other = new SimBucket(cluster.scheduler, cluster.prng.fork())
+    await cluster.sleep(3_000)
+    const response = await store(stage.standalone({ store: other.connect() }))
+    expect([response.status, other.keys()]).toEqual([503, []])
+  }))
+
+test('the old main store serves no read and takes no records after a restore from a mirror', () =>
+  run(async (stage, cold, gateway) => {
+    const { cluster } = stage
+    const configs = { ...TIERED, 'tier.stores': 'main,cold' }
+    await cluster.client.createTopic('both', { replicas: [[1]], configs })
+    const write = async (http: Http, body: string): Promise<void> => {
+      expect((await http('/v1/topics/both/records', { method: 'POST', body })).status).toBe(200)
+      await cluster.sleep(15_000)
+    }
+    await write(stage.builtIn(1), 'kept')
+    cold.faults.window('outage', cluster.nowMs)
+    await write(stage.builtIn(1), 'given up')
+    for (const machine of cluster.machines) machine.wipe()
+    cold.faults.clear()
+    const restored = cluster.addMachine()
+    restored.bucket = cold
+    restored.brokerOptions = { http: { host: restored.host, port: 8080 } }
+    const ports = {
+      ...TOOLS,
+      crypto: simCrypto(cluster.prng.fork(), TOOLS.crypto),
+      disk: restored.disk,
+      clock: cluster.clock,
+      telemetry: new SimTelemetry(() => undefined),
+      store: cold.connect(),
+    }
+    await restoreCluster(ports, new Settings(new Map(Object.entries(restored.settings))), () => {})
+    await restored.start()
+    await cluster.sleep(5_000)
+    const brokers = [`http://${restored.host}:8080`]
+    const onlyOld = stage.standalone({ store: stage.store(), brokers })
+    for (const http of [gateway([]), gateway(brokers), onlyOld]) {
+      const read = await http('/v1/topics/both/partitions/0/records?from=start')
+      expect(valuesOf(await read.text())).toEqual(['kept'])
+      expect((await store(http, 'both')).status).toBe(http === onlyOld ? 503 : 202)
+    }
+    expect(cluster.bucket.keys('intake/')).toEqual([])
+  }))
+
+test.each(['the intake', 'a broker'])(
+  'a new producer keeps its first request from a store that is down, if the next goes to %s',
+  (way) =>
+    run(async ({ cluster }, _, gateway) => {
+      const http = gateway()
+      const headersOf = (seq: number): Record<string, string> => {
+        return { 'producer-id': 'p', 'producer-epoch': '0', 'producer-seq': String(seq) }
+      }
+      await cluster.sleep(30_000)
+      expect((await store(http, 'orders', headersOf(0), 'first')).status).toBe(202)
+      cluster.bucket.faults.window('outage', cluster.nowMs)
+      await cluster.sleep(120_000)
+      const path = `${ORDERS}/records?partition=0${way === 'a broker' ? '' : '&mode=intake'}`
+      const second = await http(path, { method: 'POST', headers: headersOf(1), body: 'second' })
+      expect(second.ok).toBe(true)
+      expect((await post(http, 0, 'other')).status).toBe(200)
+      await cluster.sleep(120_000)
+      cluster.bucket.faults.clear()
+      await cluster.sleep(120_000)
+      const read = await http(`${ORDERS}/partitions/0/records?from=start`)
+      expect(valuesOf(await read.text())).toEqual(['other', 'first', 'second'])
+    }),
+)
