@@ -15,7 +15,7 @@ import { Drain, type DrainDeps } from '../../tier/intake/drain.ts'
 import { withDeadlines } from '../../tier/store/deadlines.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { IntakeRouter, type IntakeRouterDeps } from './intake-router.ts'
-import { drainsTopic, hasPeers } from './membership.ts'
+import { drainsTopic, hasPeers, presentId } from './membership.ts'
 
 /** Dependencies of IntakeDrains. */
 export interface IntakeDrainsDeps extends IntakeRouterDeps {
@@ -117,10 +117,10 @@ export class IntakeDrains {
     const { store } = bucket
     const isOurs = (): Promise<boolean> => bucket.confirm()
     const append: DrainDeps['append'] = (topicId, batch, needsProducer) =>
-      this.#router.append({ topicId, ...batch, needsProducer })
+      this.#router.append({ topicId: presentId(member, topicId), ...batch, needsProducer })
     const rejected: DrainDeps['rejected'] = (key, requests, why) =>
       telemetry.log('warn', 'intake request rejected', { store: bucket.name, key, requests, why })
-    const drains = (topicId: string): boolean => drainsTopic(member, topicId)
+    const drains = (topicId: string): boolean => drainsTopic(member, presentId(member, topicId))
     const others = this.#deps.stores
       .filter((other) => other !== bucket)
       .map((other) => withDeadlines(other.store, clock, () => clock.monotonicMs() + LOOK_MS))

@@ -67,6 +67,7 @@ import { groupLimits } from '../groups/group-limits.ts'
 import { keyOf } from '../moments/context.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { saveLife } from './bucket-claims.ts'
+import { SUCCESSOR_PROPERTY } from './membership.ts'
 import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
 import { behindOf, leftOutOf, warningsOf, type LeftOut, type Outcome } from './restore-report.ts'
 import { restoredStates, withRestoredIds, type RestoredTopics } from './restore-shares.ts'
@@ -430,6 +431,11 @@ async function writeMetadata(
     const next = restoredRecord(record, ids, found, nodeId)
     if (next !== null) records.push(next)
   }
+  for (const [old, value] of ids) {
+    if (isHiddenTopic(image.topicById(old)?.name ?? '')) continue
+    const name = SUCCESSOR_PROPERTY + old
+    records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value })
+  }
   if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
   if (image.topicByName(TRANSACTIONS_TOPIC) !== undefined) records.unshift(TRANSACTION_FEATURE)
   if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) records.unshift(SHARE_FEATURE)
@@ -464,7 +470,10 @@ function restoredRecord(
     case 'topic':
       return { ...record, topicId: idOf(record.topicId) }
     case 'config':
-      // Properties, such as the bucket's life, belong to the old cluster.
+      if (record.ownerId === PROPERTY_OWNER && record.name.startsWith(SUCCESSOR_PROPERTY)) {
+        return { ...record, value: idOf(record.value ?? '') }
+      }
+      // Other properties, such as the bucket's life, belong to the old cluster.
       if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) {
         // A topic that keeps its id keeps its Iceberg table.
         const hasArchive = found.has(keyOf(record.name.slice(-36), 0))

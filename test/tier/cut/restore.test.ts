@@ -10,11 +10,12 @@ import { auditHead } from '../../../src/tier/audit/audit-head.ts'
 import { auditPartition } from '../../../src/tier/audit/audit-partition.ts'
 import { deletePrefix } from '../../../src/tier/bucket/bulk-operations.ts'
 import { asideBatches, listAsides } from '../../../src/tier/cut/aside.ts'
+import { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { PageCache } from '../../../src/tier/read/page-cache.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
-import { TOOLS, decodeBatches } from '../../simulator/records.ts'
+import { TOOLS, decodeBatches, encodeBatch } from '../../simulator/records.ts'
 
 const SETTINGS = {
   'tier.snapshot.interval.ms': '1000',
@@ -358,5 +359,24 @@ test(
     await it.cluster.sleep(5000)
     await it.restore()
     expect([await it.billed(), await it.read('invoices')]).toEqual([10, numbers(0, 10)])
+  }),
+)
+
+test(
+  'Records in the intake reach a topic that comes back empty, also after two restores',
+  world(1, async (it) => {
+    await it.create({ notes: {} })
+    await it.cluster.sleep(2000)
+    const { clock, bucket, prng } = it.cluster
+    const crypto = simCrypto(prng.fork(), TOOLS.crypto)
+    const inbox = new Inbox({ store: bucket.connect(), clock, crypto })
+    for (const [producerId, value] of ['first', 'second'].entries()) {
+      for (const machine of it.cluster.running) machine.wipe()
+      const producer = { producerId, producerEpoch: 0, baseSequence: 0 }
+      const bytes = encodeBatch([{ key: 'k', value }], clock.wallMs(), producer)
+      await inbox.put(must(it.ids.get('notes'), 'A topic'), [{ partition: 0, bytes }])
+      await it.restore()
+      expect(await it.read('notes')).toEqual([value])
+    }
   }),
 )
