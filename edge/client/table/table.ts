@@ -24,11 +24,22 @@ export interface TableDefinition {
 /** A table and its state. Progress goes from 0 to 1. */
 export interface TableInfo extends TableDefinition {
   readonly name: string
+  /** The topic id. Older brokers omit it. */
+  readonly id?: string
   readonly keys: number
   readonly progress: number
   readonly indexProgress: Readonly<Record<string, number>>
   /** Why an existing topic cannot become a table. */
   readonly problem?: string
+}
+
+/** Further members of a definition. */
+export interface DefineOptions {
+  readonly settings?: Record<string, string>
+  /** Fails with a 404 unless the table has this id. */
+  readonly ifId?: string
+  /** Fails with a 412 unless the table has exactly these indexes. */
+  readonly ifIndexes?: TableDefinition['indexes']
 }
 
 /** Options of all calls of a table. */
@@ -99,6 +110,12 @@ interface PageJson {
   readonly cursor: string | null
 }
 
+interface GetJson {
+  readonly entries: readonly (EntryJson | null)[]
+}
+
+type Reviver = (name: string, value: unknown, context?: { readonly source?: string }) => unknown
+
 interface Paging {
   readonly limit: number
   readonly cursor: string | undefined
@@ -151,9 +168,7 @@ export class Table<T> {
   }
 
   /** Creates or changes the table. `indexes` replaces all indexes. `settings` are its topic's. */
-  define(
-    definition: Partial<TableDefinition> & { readonly settings?: Record<string, string> } = {},
-  ): Promise<TableDefinition> {
+  define(definition: Partial<TableDefinition> & DefineOptions = {}): Promise<TableDefinition> {
     return this.#send('', {}, definition, 'PUT')
   }
 
@@ -162,15 +177,13 @@ export class Table<T> {
   }
 
   /** Returns null if the key does not exist. */
-  async get(key: Key, options: GetOptions = {}): Promise<Entry<T> | null> {
+  async get(key: Key, options?: GetOptions): Promise<Entry<T> | null> {
     return (await this.getMany([key], options))[0] ?? null
   }
 
   /** Reads up to 1,000 keys, each at its own moment. */
-  async getMany(keys: readonly Key[], options: GetOptions = {}): Promise<(Entry<T> | null)[]> {
-    const body = { keys: keys.map((key) => ({ ...options, key: toJson(key) })) }
-    const { entries } = await this.#send<{ entries: (EntryJson | null)[] }>('/get', {}, body)
-    return entries.map((json) => (json === null || json.deleted ? null : entryOf(json)))
+  getMany(keys: readonly Key[], options?: GetOptions): Promise<(Entry<T> | null)[]> {
+    return this.#get(keys, options)
   }
 
   /** Returns the new revision, or -1 if the write waits in a gateway's intake. */
@@ -194,31 +207,31 @@ export class Table<T> {
     return (await this.#write(change))?.revision ?? null
   }
 
-  /** Reads, calls `next` and swaps, until no other writer comes between. Returns the new value. */
-  async update(
+  /**
+   * Reads, calls `next` and swaps, until no other writer comes between. Returns the new value.
+   * Throws a 409 for a key with siblings, because `next` would see only one of them.
+   */
+  update(
     key: Key,
     next: (value: T | undefined) => T | Promise<T>,
     options?: WriteOptions,
   ): Promise<T> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const entry = await this.get(key)
-      const value = await next(entry?.value)
-      if ((await this.swap(key, entry?.revision ?? 'absent', value, options)) !== null) return value
-      await backOff(attempt - BACKOFF_SHIFT, this.#options.signal)
-    }
-    throw new StratalogError(412, { detail: 'The key changes too often.' })
+    return this.#rewrite(key, options, (values) => {
+      if (values.length < 2) return next(values[0])
+      throw new StratalogError(409, { detail: 'The key has siblings: use merge().' })
+    })
   }
 
-  /** Replaces the siblings of a key by the result of `merge`, and returns it. */
-  async merge(
+  /**
+   * Replaces the values of a key by the result of `merge`, and returns it. A concurrent write stays
+   * as a sibling, or else `merge` is called again.
+   */
+  merge(
     key: Key,
     merge: (values: readonly T[]) => T | Promise<T>,
     options?: WriteOptions,
   ): Promise<T> {
-    const entry = await this.get(key)
-    const value = await merge(entry?.values ?? [])
-    await this.put(key, value, { ...options, context: entry?.context })
-    return value
+    return this.#rewrite(key, options, merge, true)
   }
 
   /** Returns false if `ifRevision` does not hold. */
@@ -308,6 +321,39 @@ export class Table<T> {
     }
   }
 
+  async #get(
+    keys: readonly Key[],
+    options?: GetOptions,
+    fallback?: Reviver,
+  ): Promise<(Entry<T> | null)[]> {
+    const body = { keys: keys.map((key) => ({ ...options, key: toJson(key) })) }
+    const { entries } = await this.#send<GetJson>('/get', {}, body, 'POST', fallback)
+    return entries.map((json) => (json === null || json.deleted ? null : entryOf(json)))
+  }
+
+  /** Replaces only what `next` has seen: by a context if it may, or else by a revision. */
+  async #rewrite(
+    key: Key,
+    options: WriteOptions | undefined,
+    next: (values: readonly T[]) => T | Promise<T>,
+    usesContext?: boolean,
+  ): Promise<T> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      let rounded: string | undefined
+      const [entry] = await this.#get([key], {}, (_, value, { source = '' } = {}) => {
+        if (/^-?\d{16,}$/.test(source) && source !== String(value)) rounded = source
+        return value
+      })
+      if (rounded) throw new TypeError(`${rounded} needs a reviver`)
+      const value = await next(entry?.values ?? [])
+      const context = usesContext ? entry?.context : undefined
+      const ifRevision = context ? undefined : (entry?.revision ?? 'absent')
+      if (await this.#write({ ...options, key, value, context, ifRevision })) return value
+      await backOff(attempt - BACKOFF_SHIFT, this.#options.signal)
+    }
+    throw new StratalogError(412, { detail: 'The key changes too often.' })
+  }
+
   /** Returns undefined if the condition has failed. */
   async #write(change: Change<T>): Promise<Result | undefined> {
     const { applied, results } = await this.batch([change])
@@ -328,8 +374,9 @@ export class Table<T> {
     parameters: Parameters<typeof query>[0] = {},
     json?: object,
     method = json ? 'POST' : 'GET',
+    fallback?: Reviver,
   ): Promise<R> {
-    const { consistency, reviver, signal } = this.#options
+    const { consistency, reviver = fallback, signal } = this.#options
     const url = this.#path + path + query({ ...parameters, consistency })
     const request = { method, signal, ...(json && { body: JSON.stringify(json) }) }
     for (let retries = 0; ; retries++) {

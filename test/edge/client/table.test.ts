@@ -171,3 +171,46 @@ it('a gateway counts the watches that it relays, and ends them cleanly', async (
   stage.proxy.cut()
   await second.text()
 })
+
+it('update() refuses a key with siblings, and keeps them', async () => {
+  const carts = stage.direct.table<string[]>('carts')
+  await carts.define({ conflicts: 'siblings', partitions: 1 })
+  const addBread = () => carts.update('ada', (cart = []) => [...cart, 'bread'])
+  await carts.put('ada', ['milk'])
+  await carts.put('ada', ['jam'])
+  await expect(addBread()).rejects.toMatchObject({
+    status: 409,
+    detail: expect.stringContaining('merge') as string,
+  })
+  await carts.merge('ada', (all) => all.flat().sort())
+  expect(await addBread()).toEqual(['jam', 'milk', 'bread'])
+})
+
+it.each(['ordered', 'last-write-wins', 'siblings'] as const)(
+  'merge() keeps a write that comes after its read, in a table that is %s',
+  async (conflicts) => {
+    const table = stage.direct.table<string[]>(`merged-${conflicts}`)
+    await table.define({ conflicts, partitions: 1 })
+    await table.put('old', [])
+    for (const key of ['old', 'new']) {
+      let other: Promise<number> | undefined
+      await table.merge(key, async (all) => {
+        await (other ??= table.put(key, ['theirs']))
+        return [...all.flat(), 'mine']
+      })
+      expect((await table.get(key))?.values.flat().sort()).toEqual(['mine', 'theirs'])
+    }
+  },
+)
+
+it('update() and merge() do not write back an integer that they have rounded', async () => {
+  const table = stage.direct.table<object>('t')
+  const store = (json: string) =>
+    table.put('big', new TextEncoder().encode(json), { contentType: 'application/json' })
+  await store('{"id": 9007199254740993}')
+  await expect(table.update('big', (old) => ({ ...old }))).rejects.toThrow('reviver')
+  await expect(table.merge('big', ([old]) => ({ ...old }))).rejects.toThrow('reviver')
+  const kept = { id: 2 ** 60, huge: 1e300, half: 0.5 }
+  await store(JSON.stringify(kept).replace('0.5', '0.50'))
+  expect(await table.update('big', (old) => ({ ...old }))).toEqual(kept)
+})
