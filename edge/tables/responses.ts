@@ -23,7 +23,8 @@ export const JSON_HEADERS: Readonly<Record<string, string>> = {
 }
 
 const TOO_LARGE =
-  "The write exceeds the table's max.message.bytes or the limit of a request: write smaller values."
+  "The write exceeds the table's max.message.bytes or the limit of a request, and nothing has " +
+  'changed: write smaller values, or fewer in one batch.'
 const encoder = new TextEncoder()
 
 /** Creates a response that a broker can send without a stream. */

@@ -21,6 +21,7 @@ import type { AppendOutcome, Partition } from '../../replication/partition.ts'
 import type { Replica } from '../../replication/replica.ts'
 import { expiryTombstoneOf, type Decision, type Situation } from '../../table/decide.ts'
 import type { Table } from '../../table/entry.ts'
+import { RECORD_OVERHEAD_BYTES, roomOf, sizeOf } from '../../table/sizes.ts'
 import { expiryOf, keyId, recordOf, type NewRow } from '../../table/record.ts'
 import { hasCode } from '../cluster-log/partition-lookup.ts'
 import type { Applier, ApplierDeps } from './applier.ts'
@@ -37,8 +38,6 @@ const GROUP_KEYS_MAX = 1000
 export const LAG_MAX = 20_000
 /** The time limit of a commit. */
 const COMMIT_MS = 10_000
-/** An upper bound of a record's lengths, deltas and header names. */
-const RECORD_OVERHEAD_BYTES = 96
 /** Validate as the newest Produce version, which allows all codecs. */
 export const PRODUCE_VERSION = 13
 
@@ -221,10 +220,11 @@ export class Lane {
     const nowMs = this.#deps.ports.clock.wallMs()
     const base = leader.offsets.logEnd
     const group: Group = { rows: [], outcomes: [], bytes: HEADER_BYTES }
+    const room = roomOf(leader.rules.maxBytes, leader.rules.compression)
     const add = (rows: readonly NewRow[]): boolean => {
       const bytes = rows.reduce((sum, row) => sum + sizeOf(row), group.bytes)
       const isFirst = group.rows.length + group.outcomes.length === 0
-      if (!isFirst && bytes > leader.rules.maxBytes) return false
+      if (!isFirst && bytes > room) return false
       group.bytes = bytes
       for (const row of rows) states.set(row, base + group.rows.push(row) - 1)
       return true
@@ -267,10 +267,18 @@ export class Lane {
   }
 
   /** Returns the error if the leader has refused the batch. */
-  #append(leader: Partition, { rows }: Group, own: Proposal<unknown>['batch']): Error | null {
+  #append(
+    leader: Partition,
+    { rows, outcomes }: Group,
+    own: Proposal<unknown>['batch'],
+  ): Error | null {
     const { logEnd } = leader.offsets
     const batch = buildBatch(rows.map(recordOf), own?.options ?? {}, this.#deps.ports)
-    const outcome = own?.append?.(leader, batch) ?? leader.append(batch, PRODUCE_VERSION)
+    // A key must expire even if max.message.bytes has become too small for its tombstone.
+    const isExempt = outcomes.length === 0 && batch.length > leader.rules.maxBytes
+    const outcome = isExempt
+      ? leader.appendOwn(batch)
+      : (own?.append?.(leader, batch) ?? leader.append(batch, PRODUCE_VERSION))
     const { code, message, baseOffset, isDuplicate } = outcome
     if (code !== 0) return new KafkaError(code, message ?? `Cannot write: ${errorName(code)}`)
     if (isDuplicate) return new OperatingError('fenced', 'An earlier attempt has written the rows')
@@ -305,13 +313,6 @@ export class Lane {
 }
 
 const UNKNOWN = 'The write was not confirmed and may still take effect: read the key to find out'
-
-const sizeOf = ({ key, value, contentType, causal }: NewRow): number =>
-  RECORD_OVERHEAD_BYTES +
-  key.length +
-  (value?.length ?? 0) +
-  (contentType?.length ?? 0) +
-  (causal?.length ?? 0)
 
 const expiredRow = (row: Row | null, { ttlMs }: Table, nowMs: number): Row | null =>
   row !== null && (expiryOf(row, ttlMs) ?? Infinity) <= nowMs ? row : null

@@ -1,5 +1,6 @@
 // Atomic lists of changes. The changes of one partition are one proposal to its leader's lane.
 import { OperatingError, asError } from '../../base/errors.ts'
+import { NO_CONFIGS } from '../../cluster/image.ts'
 import type { Change, TableCall, Written } from '../../ports/gateway/tables.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import { isUnconditional } from '../../table/conflicts/modes.ts'
@@ -7,6 +8,7 @@ import { decodeWrite, producerOf } from '../../table/conflicts/stored-write.ts'
 import { checkChanges, decide, invalid, isBlind } from '../../table/decide.ts'
 import type { Table } from '../../table/entry.ts'
 import { partitionOf } from '../../table/record.ts'
+import { divide, roomOf } from '../../table/sizes.ts'
 import { isRefusal, type TablesDeps } from './context.ts'
 import * as fields from './fields.ts'
 import { Gathering } from './gathering.ts'
@@ -87,18 +89,31 @@ export class Writes {
     return this.#write({ table, partition }, request, call)
   }
 
-  /** Writes to all partitions at once, without a transaction. */
+  /**
+   * Writes to all partitions at once, without a transaction. A change that a partition might refuse
+   * for good would leave a part that no repetition completes, so its batch is atomic after all.
+   */
   async #writeApart(table: Table, call: TableCall, all: readonly Change[]): Promise<Written> {
     if (!all.every(isUnconditional)) {
       throw invalid('A batch that is not atomic takes only puts and deletes without conditions')
     }
-    const results = new Map<Change, Written['results'][number] | undefined>()
-    const write = async (changes: Change[]): Promise<void> => {
-      const written = await this.write(table, { ...call, isAtomic: true }, changes)
-      for (const [at, change] of changes.entries()) results.set(change, written.results[at])
+    const { member, settings } = this.#deps
+    const topic = settings.topic(member.image().topicById(table.id)?.configs ?? NO_CONFIGS)
+    const room = roomOf(topic.messageBytesMax, topic.compressionType)
+    const groups = Map.groupBy(all, ({ key }) => partitionOf(key, table.partitions))
+    const parts = Array.from(groups.values(), (changes) => divide(changes, room))
+    const atomic = { ...call, isAtomic: true }
+    if (!isBlind(all, table) || !parts.every((part) => part !== null)) {
+      return this.write(table, atomic, all)
     }
-    const parts = Map.groupBy(all, ({ key }) => partitionOf(key, table.partitions))
-    const outcomes = await Promise.allSettled(Array.from(parts.values(), write))
+    const results = new Map<Change, Written['results'][number] | undefined>()
+    const write = async (batches: readonly Change[][]): Promise<void> => {
+      for (const changes of batches) {
+        const written = await this.write(table, atomic, changes)
+        for (const [at, change] of changes.entries()) results.set(change, written.results[at])
+      }
+    }
+    const outcomes = await Promise.allSettled(parts.map(write))
     const errors = outcomes.flatMap((one) => (one.status === 'rejected' ? asError(one.reason) : []))
     const error = errors.find((one) => !isRefusal(one)) ?? errors[0]
     if (error === undefined) {
