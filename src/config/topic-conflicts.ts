@@ -2,6 +2,9 @@
 // LogConfig plus Stratalog's own. A conflict counts only if it involves a topic override.
 import { booleanOf, listItems, numberOf } from './setting.ts'
 
+/** A leader stamps the writes of a table a moment before it validates them. */
+const TABLE_AGE_MS_MIN = 1000
+
 /** The input of the conflict checks. All values are canonical. */
 export interface ConflictContext {
   /** The topic's overrides by name. */
@@ -55,6 +58,15 @@ function* tableConflicts({ configs, text }: ConflictContext): Generator<string> 
   }
   if (text('replication.mode') === 'available') {
     yield 'table.enable=true contradicts replication.mode=available, which can lose records'
+  }
+  if (booleanOf(text('errors.deadletterqueue.group.enable'))) {
+    yield 'A table cannot take dead letters, which ignore the partitions of their keys'
+  }
+  if (numberOf(text('message.timestamp.before.max.ms')) < TABLE_AGE_MS_MIN) {
+    yield (
+      `A table needs message.timestamp.before.max.ms of ${TABLE_AGE_MS_MIN} or more, or it would ` +
+      'refuse its own writes'
+    )
   }
 }
 

@@ -39,6 +39,7 @@ import { schemaRegistry, type BrokerSchemas } from '../schemas/entrance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
 import { createSecurity, type Security } from '../security/security.ts'
 import { ShareStates } from '../share-state/share-states.ts'
+import { guardedController } from '../tables/guard.ts'
 import { tables as tableEntrance, type BrokerTables } from '../tables/entrance.ts'
 import { serveDiagnostics } from '../telemetry/diagnostics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
@@ -78,7 +79,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const { ports, options, settings, services, supervisor } = core
   const { member, partitions, tiering, audit, fileChecks } = core
   const { clock, crypto, compression, telemetry } = ports
-  const { controller, peers } = member
+  const { peers } = member
+  const controller = guardedController(core)
   const image = (): ClusterImage => member.image()
   const background = (name: string, work: Promise<unknown>): void => supervisor.watch(name, work)
 

@@ -21,6 +21,8 @@ test('a table refuses the settings and changes that would break it', () =>
     }
     expect(await refusal('cleanup.policy', 'compact,delete')).toContain('cleanup.policy=compact')
     expect(await refusal('replication.mode', 'available')).toContain('can lose records')
+    expect(await refusal('errors.deadletterqueue.group.enable', 'true')).toContain('dead letters')
+    expect(await refusal('message.timestamp.before.max.ms', '0')).toContain('its own writes')
     expect(await refusal('table.conflicts', 'siblings')).toContain('cannot change')
     expect(await refusal('table.indexes', "a:$.x'--")).toContain('a name and a JSON path')
     expect(await refusal('table.indexes', 'a:$.x,a:$.y')).toContain('twice')
