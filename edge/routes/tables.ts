@@ -122,7 +122,7 @@ const ROUTES: Readonly<Record<Name, Described>> = {
       200: ok('The table existed. Omitted members have kept their values', 'table'),
       201: ok('The table was created', 'table'),
       409: { description: 'The topic has other partitions or replicas, or is not compacted' },
-      412: { description: 'The request has If-None-Match, and the topic exists' },
+      412: { description: 'The topic exists despite If-None-Match, or ifIndexes differs' },
     },
   },
   drop: {
@@ -130,6 +130,7 @@ const ROUTES: Readonly<Record<Name, Described>> = {
     path: TABLE,
     needs: 'delete',
     summary: 'Delete a table and all its keys',
+    parameters: [query('id', 'Respond with 404 unless it has this id')],
     responses: { 204: { description: 'The table was deleted' } },
   },
   scan: {

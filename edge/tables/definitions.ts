@@ -3,12 +3,13 @@
 import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
-import type { NewTopicInfo, TopicInfo } from '../../src/ports/upstream.ts'
+import type { NewTopicInfo, TopicCondition, TopicInfo } from '../../src/ports/upstream.ts'
 import { indexesFault, indexesOf } from '../../src/table/indexes.ts'
 import { callerOf, checkAllowed, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
+import type { JsonReader } from '../json/json-reader.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import { ProblemError, badRequest, type Problem } from '../problems.ts'
 import { PARTITION_MAX } from '../query.ts'
@@ -42,7 +43,18 @@ const EXISTS: Problem = {
   detail: 'A table or topic of this name exists, and nothing has changed: use another name.',
 }
 
+const OTHER_INDEXES: Problem = {
+  status: 412,
+  type: 'condition-failed',
+  title: 'Condition failed',
+  detail: 'The indexes have changed meanwhile, so nothing has changed: look at them again.',
+  headers: HEADERS,
+}
+
 const isTable = ({ settings }: TopicInfo): boolean => wordOf(settings, 'table.enable') === 'true'
+
+const pathsOf = (items: readonly string[]): Record<string, string> =>
+  Object.fromEntries(indexesOf(items).map(({ name, path }) => [name, path]))
 
 function toJson({ name, partitions, replicas = 1, settings: own }: TopicInfo): object {
   const settings = { ...DEFAULTS, ...own }
@@ -54,7 +66,7 @@ function toJson({ name, partitions, replicas = 1, settings: own }: TopicInfo): o
     conflicts: wordOf(settings, 'table.conflicts'),
     ttlMs: Number(settings['table.ttl.ms']),
     historyMs: Number(settings['table.history.ms']),
-    indexes: Object.fromEntries(indexesOf(items).map((index) => [index.name, index.path])),
+    indexes: pathsOf(items),
   }
 }
 
@@ -79,7 +91,7 @@ export async function drop({ deps, topics }: TableDeps, context: Context): Promi
   const name = tableOf(context)
   const topic = await deps.upstream.topic(name)
   if (topic === null || !isTable(topic)) throw unknownTable()
-  await deps.upstream.deleteTopic(name)
+  await deps.upstream.deleteTopic(name, {}, context.req.query('id') ?? topic.id)
   await callerOf(context)?.changed(`Topic:${name}`, 'deleted')
   topics.invalidate(name)
   return context.body(null, 204, HEADERS)
@@ -90,10 +102,11 @@ export async function define({ deps, topics }: TableDeps, context: Context): Pro
   const name = tableOf(context)
   if (!may(context, 'alter', name)) checkAllowed(context, 'create', name)
   const options = { compression: deps.compression, bodyBytesMax: BODY_BYTES_MAX }
-  const wanted = parseDefinition(name, await readBody(context, options))
+  const { wanted, expected } = parseDefinition(name, await readBody(context, options))
   topics.invalidate(name)
   let topic = await deps.upstream.topic(name)
-  if (topic === null && context.req.header('if-match') === undefined) {
+  const hasCondition = Object.keys(expected).length > 0
+  if (topic === null && !hasCondition && context.req.header('if-match') === undefined) {
     const created = await create(deps, context, wanted)
     if (created !== null) return context.json(toJson(created), 201, HEADERS)
     topic = await deps.upstream.topic(name)
@@ -110,11 +123,15 @@ export async function define({ deps, topics }: TableDeps, context: Context): Pro
     // A table must set its policy itself, and the topic may only have inherited it.
     ([setting, value]) => current[setting] !== value || (setting in REQUIRED && !isTable(topic)),
   )
-  const settings = Object.fromEntries(changed)
+  const settings = { ...wanted.settings, ...(!isTable(topic) && REQUIRED) }
+  if (changed.length > 0 || hasCondition) checkAllowed(context, 'alter', name)
+  // Only the controller knows that a setting is unchanged: this broker may lag.
+  if (hasCondition || (Object.keys(settings).length > 0 && may(context, 'alter', name))) {
+    await configure(deps, topic, settings, expected)
+  }
   if (changed.length > 0) {
-    checkAllowed(context, 'alter', name)
-    await configure(deps, name, settings)
-    await callerOf(context)?.changed(`Topic:${name}`, `changed ${JSON.stringify(settings)}`)
+    const text = `changed ${JSON.stringify(Object.fromEntries(changed))}`
+    await callerOf(context)?.changed(`Topic:${name}`, text)
   }
   return context.json(toJson({ ...topic, settings: { ...current, ...settings } }), 200, HEADERS)
 }
@@ -140,21 +157,30 @@ async function create(
 
 async function configure(
   deps: GatewayDeps,
-  name: string,
+  { name, id }: TopicInfo,
   settings: NewTopicInfo['settings'],
+  expected: TopicCondition,
 ): Promise<void> {
   if (deps.upstream.configureTopic !== undefined) {
-    return deps.upstream.configureTopic(name, settings)
+    return deps.upstream
+      .configureTopic(name, settings, { id, ...expected })
+      .catch((error: unknown) => {
+        const isUnmet =
+          error instanceof KafkaError && error.code === ErrorCode.OPERATION_NOT_ATTEMPTED
+        throw isUnmet ? new ProblemError(OTHER_INDEXES) : error
+      })
   }
-  await send(deps, {
+  const ifIndexes = expected.indexes && pathsOf(expected.indexes)
+  const request = {
     method: 'PUT',
     path: `/v1/tables/${name}`,
     type: JSON_TYPE,
     headers: { 'if-match': '*' },
-    body: JSON.stringify({ settings }),
-    isIdempotent: true,
+    body: JSON.stringify({ settings, ifId: expected.id, ifIndexes }),
+    isIdempotent: ifIndexes === undefined,
     call: {},
-  })
+  } as const
+  if ((await send(deps, request, [412])).status === 412) throw new ProblemError(OTHER_INDEXES)
 }
 
 /** Throws a 409 problem if the topic differs in something that this route cannot change. */
@@ -179,7 +205,11 @@ function checkFixed(topic: TopicInfo, wanted: NewTopicInfo): void {
   })
 }
 
-function parseDefinition(name: string, body: Uint8Array): NewTopicInfo {
+function parseDefinition(
+  name: string,
+  body: Uint8Array,
+): { wanted: NewTopicInfo; expected: TopicCondition } {
+  const expected: { id?: string; indexes?: string[] } = {}
   const counts: { partitions?: number; replicas?: number } = {}
   const settings = new Map<string, string>()
   parseObject(body, (reader) => ({
@@ -188,24 +218,27 @@ function parseDefinition(name: string, body: Uint8Array): NewTopicInfo {
     conflicts: () => settings.set('table.conflicts', reader.string()),
     ttlMs: () => settings.set('table.ttl.ms', String(readInteger(reader, TTL))),
     historyMs: () => settings.set('table.history.ms', String(readInteger(reader, TTL))),
-    indexes: () => {
-      const items: string[] = []
-      reader.object((index) => {
-        const item = `${index}:${reader.string()}`
-        if (indexesFault([item]) === null) return items.push(item)
-        throw badRequest(
-          `The index "${index}" needs a name such as sku and a path such as $.a[*].b`,
-        )
-      })
-      const fault = indexesFault(items)
-      if (fault !== null) throw badRequest(`'indexes' is invalid: ${fault}.`)
-      settings.set('table.indexes', items.join(','))
-    },
+    indexes: () => settings.set('table.indexes', readIndexes(reader).join(',')),
+    ifId: () => (expected.id = reader.string()),
+    ifIndexes: () => (expected.indexes = readIndexes(reader)),
     settings: () => reader.object((setting) => settings.set(setting, readSetting(reader))),
   }))
   for (const [setting, value] of Object.entries(REQUIRED)) {
     if ((settings.get(setting) ?? value) === value) settings.delete(setting)
     else throw badRequest(`A table has ${setting}=${value}: omit the setting.`)
   }
-  return { name, ...counts, settings: Object.fromEntries(settings) }
+  return { wanted: { name, ...counts, settings: Object.fromEntries(settings) }, expected }
+}
+
+/** Returns the items of `table.indexes`. */
+function readIndexes(reader: JsonReader): string[] {
+  const items: string[] = []
+  reader.object((index) => {
+    const item = `${index}:${reader.string()}`
+    if (indexesFault([item]) === null) return items.push(item)
+    throw badRequest(`The index "${index}" needs a name such as sku and a path such as $.a[*].b`)
+  })
+  const fault = indexesFault(items)
+  if (fault !== null) throw badRequest(`'indexes' is invalid: ${fault}.`)
+  return items
 }

@@ -59,10 +59,16 @@ const RESULT = object(
 const TABLE = object({ name: { type: 'string' }, ...DEFINITION }, 'name', 'partitions')
 
 const schemas = {
-  newTable: object({ ...DEFINITION, settings: { type: 'object', description: 'Topic settings.' } }),
+  newTable: object({
+    ...DEFINITION,
+    settings: { type: 'object', description: 'Topic settings.' },
+    ifId: text('Respond with 404 unless the table has this id.'),
+    ifIndexes: { ...DEFINITION.indexes, description: 'Respond with 412 unless it has these.' },
+  }),
   table: TABLE,
   tables: array(TABLE),
   state: object({
+    id: text('The id of its topic. A new table of the same name has another.'),
     name: { type: 'string' },
     ...DEFINITION,
     keys: integer('The number of keys.'),

@@ -81,6 +81,14 @@ export interface TopicInfo {
   readonly placement?: readonly Placement[]
 }
 
+/** What the author of a change has seen of a topic. */
+export interface TopicCondition {
+  /** Another id fails with UNKNOWN_TOPIC_OR_PARTITION. */
+  readonly id?: string | undefined
+  /** The items of `table.indexes`, in any order. Others fail with OPERATION_NOT_ATTEMPTED. */
+  readonly indexes?: readonly string[] | undefined
+}
+
 /** The brokers of one partition, by id. */
 export interface Placement {
   readonly partition: number
@@ -176,7 +184,11 @@ export interface Upstream {
   /** With an `id`, a later topic of the same name counts as unknown. */
   deleteTopic(name: string, call?: Call, id?: string): Promise<void>
   /** Sets some settings of a topic. Only the upstream inside a broker can. */
-  configureTopic?(name: string, settings: NewTopicInfo['settings']): Promise<void>
+  configureTopic?(
+    name: string,
+    settings: NewTopicInfo['settings'],
+    expected?: TopicCondition,
+  ): Promise<void>
   /**
    * Appends one record batch (magic 2). The caller must not modify `batch` until the promise
    * settles. The log deduplicates by producer id, epoch and sequence while it retains the

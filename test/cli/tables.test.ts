@@ -64,3 +64,11 @@ it('asks for --url instead of guessing the HTTP port of other brokers', async ()
   ])
   expect([code, err]).toEqual([2, expect.stringContaining('--url')])
 })
+
+it('index keeps the indexes that others add meanwhile', async () => {
+  await out('create many --partitions 1')
+  const names = ['a', 'b', 'c']
+  await Promise.all(names.map((name) => out(`index many --add ${name}=$.${name}`)))
+  const { indexes } = JSON.parse(await out('describe many --json')) as { indexes: object }
+  expect(Object.keys(indexes).sort()).toEqual(names)
+})

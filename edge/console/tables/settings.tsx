@@ -45,8 +45,9 @@ export function TableDialog(props: {
   readonly table?: TableState
   readonly onClose: () => void
 }): JSX.Element {
-  const { table } = props
-  const [initial] = useState(textsOf(table))
+  // The page may find other indexes, or a later table of the same name, while the dialog is open.
+  const [table] = useState(props.table)
+  const initial = textsOf(table)
   const [texts, setTexts] = useState(initial)
   const [conflicts, setConflicts] = useState<ConflictMode>('ordered')
   const field = (name: keyof typeof texts) => ({
@@ -63,7 +64,10 @@ export function TableDialog(props: {
     const edited = Object.entries(parsed).filter(
       ([member]) => texts[member as keyof typeof parsed] !== initial[member as keyof typeof parsed],
     )
-    const fixed = table ? {} : { partitions: Number(texts.partitions), conflicts }
+    const ifIndexes = table?.id && texts.indexes !== initial.indexes ? table.indexes : undefined
+    const fixed = table
+      ? { ifId: table.id, ifIndexes }
+      : { partitions: Number(texts.partitions), conflicts }
     await api(url`/v1/tables/${name}`, {
       method: 'PUT',
       headers: { [table ? 'if-match' : 'if-none-match']: '*' },
@@ -141,10 +145,10 @@ export function TableDialog(props: {
 export function Settings({ table }: { readonly table: TableState }): JSX.Element {
   const may = useMay()
   const { name } = table
-  const [dialog, setDialog] = useState<'change' | 'delete'>()
-  const close = (): void => setDialog(undefined)
+  const [isChanging, setChanging] = useState(false)
+  const [doomed, setDoomed] = useState<TableState>()
   const remove = async (): Promise<void> => {
-    await api(url`/v1/tables/${name}`, { method: 'DELETE' })
+    await api(url`/v1/tables/${name}`, { method: 'DELETE', query: { id: doomed?.id } })
     toast(`Deleted the table ${name}.`)
     navigate(href(['tables']))
   }
@@ -184,24 +188,24 @@ export function Settings({ table }: { readonly table: TableState }): JSX.Element
       </Grid>
       <div class="row">
         {may('alterConfigs', 'topic', name) && (
-          <Button icon="edit" onClick={() => setDialog('change')}>
+          <Button icon="edit" onClick={() => setChanging(true)}>
             Change settings
           </Button>
         )}
         {may('delete', 'topic', name) && (
-          <Button kind="danger" icon="trash" onClick={() => setDialog('delete')}>
+          <Button kind="danger" icon="trash" onClick={() => setDoomed(table)}>
             Delete table
           </Button>
         )}
       </div>
-      {dialog === 'change' && <TableDialog table={table} onClose={close} />}
-      {dialog === 'delete' && (
+      {isChanging && <TableDialog table={table} onClose={() => setChanging(false)} />}
+      {doomed && (
         <ConfirmDialog
           title="Delete this table?"
           action="Delete"
           name={name}
           onSubmit={remove}
-          onClose={close}
+          onClose={() => setDoomed(undefined)}
         >
           <p>This deletes its topic and its {plural(table.keys, 'key')}. It cannot be undone.</p>
         </ConfirmDialog>

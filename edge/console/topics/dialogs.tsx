@@ -1,7 +1,7 @@
 // The dialogs that create, grow and delete a topic.
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { Growth, TopicDetail, TopicSummary } from '../../../src/ports/admin/topics.ts'
+import type { Growth, TopicDetail } from '../../../src/ports/admin/topics.ts'
 import { api, ApiError, request, url } from '../app/api.ts'
 import { reloadAll } from '../app/hooks.ts'
 import { href, navigate } from '../app/router.ts'
@@ -89,11 +89,11 @@ export function CreateDialog({ onClose }: Closing): JSX.Element {
 }
 
 /** Adds partitions. */
-export function GrowDialog(props: Closing & { readonly topic: TopicSummary }): JSX.Element {
-  const { name, partitions } = props.topic
+export function GrowDialog(props: Closing & { readonly topic: TopicDetail }): JSX.Element {
+  const [{ id, name, partitions }] = useState(props.topic)
   const [count, setCount] = useState(String(partitions + 1))
   const grow = async (): Promise<void> => {
-    const json: Growth = { count: Number(count) }
+    const json: Growth = { id, count: Number(count) }
     await api(url`/v1/admin/topics/${name}/partitions`, { method: 'POST', json })
     toast(`${name} now has ${plural(json.count, 'partition')}.`)
     reloadAll()

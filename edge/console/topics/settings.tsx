@@ -126,7 +126,9 @@ function Settings(props: SettingList & { topic: Topic; path: string }): JSX.Elem
         rowKey={({ name }) => name}
         empty={<Empty icon="search" title={nothing} />}
       />
-      {edited && <EditDialog setting={edited} path={path} onClose={() => setEdited(null)} />}
+      {edited && (
+        <EditDialog setting={edited} id={topic.id} path={path} onClose={() => setEdited(null)} />
+      )}
     </>
   )
 }
@@ -145,17 +147,20 @@ function hintOf({ name, type, choices, min, max }: TopicSetting, value: string):
 
 function EditDialog(props: {
   setting: TopicSetting
+  id: string
   path: string
   onClose: () => void
 }): JSX.Element {
   const { setting, path, onClose } = props
+  // The page may find a later topic of the same name while the dialog is open.
+  const [id] = useState(props.id)
   const { name, type, default: fallback } = setting
   const [text, setText] = useState(setting.value)
   const [isReset, setReset] = useState(false)
   const value = isReset ? fallback : valueOf(name, text)
   const settings = { [name]: isReset ? null : value }
   const send = (json: SettingChange, signal?: AbortSignal): Promise<void> =>
-    api(path, { method: 'POST', json, signal })
+    api(path, { method: 'POST', json: { ...json, id }, signal })
   const key = value === setting.value ? null : JSON.stringify(settings)
   const isSettled = useDebounced(key, 400) === key
   const check = useLoad(isSettled ? key : null, (signal) =>

@@ -115,6 +115,7 @@ export class UserAdmin {
   async alter(
     set: readonly NewCredential[],
     deleted: readonly CredentialName[],
+    mustExist?: boolean,
   ): Promise<UserOutcome[]> {
     demand(this.#actor, Operation.ALTER)
     const { authentication, controller } = this.#actor
@@ -130,7 +131,7 @@ export class UserAdmin {
       if ('code' in checked) outcomes.set(item.name, checked)
       else changes.push(checked)
     }
-    const rules = authentication.credentialRules()
+    const rules = { ...authentication.credentialRules(), mustExist }
     const decided = await resultsOf(controller.alterCredentials(changes, rules), changes)
     for (const [at, { user }] of changes.entries())
       outcomes.set(user, must(decided[at], 'Each change has an outcome'))
@@ -151,9 +152,13 @@ export class UserAdmin {
 
   /**
    * Replaces all credentials of a user in one change, so that no mechanism keeps an old password.
-   * An empty `set` deletes the user. Needs Alter on the cluster.
+   * An empty `set` deletes the user. The controller checks `mustExist`. Needs Alter on the cluster.
    */
-  async replace(name: string, set: readonly Omit<NewCredential, 'name'>[]): Promise<Outcome> {
+  async replace(
+    name: string,
+    set: readonly Omit<NewCredential, 'name'>[],
+    mustExist?: boolean,
+  ): Promise<Outcome> {
     demand(this.#actor, Operation.ALTER)
     const { authentication, controller, image } = this.#actor
     const stored = image().security.credentials.get(name)
@@ -164,7 +169,7 @@ export class UserAdmin {
       changeOf(authentication.hashing, { ...item, name }),
     )
     const changes = checked.flatMap((one) => ('code' in one ? [] : one))
-    const rules = authentication.credentialRules()
+    const rules = { ...authentication.credentialRules(), mustExist }
     const outcome =
       checked.find((one) => 'code' in one) ??
       // The controller would apply the valid part of a change. This trial refuses it as a whole.

@@ -1,8 +1,6 @@
 // AlterUserScramCredentials (KIP-554) sets and deletes credentials, with one result per user.
-import {
-  alterUserScramCredentialsRequest,
-  alterUserScramCredentialsResponse,
-} from '../../wire/messages/51-alter-user-scram-credentials.ts'
+import { alterUserScramCredentialsResponse } from '../../wire/messages/51-alter-user-scram-credentials.ts'
+import { UserCondition, alterUsersRequest } from '../../wire/users.ts'
 import { coded, defineAdminApi, type Api } from './shared/api.ts'
 
 /** The AlterUserScramCredentials API. */
@@ -10,11 +8,13 @@ export const alterUserScramCredentialsApi: Api = defineAdminApi({
   key: 51,
   minVersion: 0,
   maxVersion: 0,
-  request: alterUserScramCredentialsRequest,
+  request: alterUsersRequest,
   response: alterUserScramCredentialsResponse,
-  handle: async (admin, { deletions, upsertions }) => ({
-    results: (await admin.users.alter(upsertions, deletions)).map(coded),
-  }),
+  async handle(admin, { deletions, upsertions, condition }) {
+    const mustExist =
+      condition === UserCondition.NONE ? undefined : condition === UserCondition.PRESENT
+    return { results: (await admin.users.alter(upsertions, deletions, mustExist)).map(coded) }
+  },
   failure({ deletions, upsertions }, error) {
     const users = new Set([...deletions, ...upsertions].map(({ name }) => name))
     return { results: [...users].map((user) => ({ user, ...error })) }

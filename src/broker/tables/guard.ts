@@ -50,8 +50,7 @@ const NOTHING: Holding = { isKnown: false, partial: [] }
 export function guardedController(core: Core): ControllerApi {
   const { controller, peers } = core.member
   peers.handle(PROBE, (probe) => holdingHere(core, probe))
-  return {
-    ...controller,
+  return Object.assign(Object.create(controller) as ControllerApi, {
     async alterConfigs(changes, validateOnly) {
       const refusals = await Promise.all(changes.map((change) => conversionRefusal(core, change)))
       const allowed = changes.filter((_, at) => refusals[at] === null)
@@ -77,7 +76,7 @@ export function guardedController(core: Core): ControllerApi {
       )
       return [...(await Promise.all(confirmed)), ...refused]
     },
-  }
+  } satisfies Partial<ControllerApi>)
 }
 
 function tableOf(

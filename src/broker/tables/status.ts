@@ -103,7 +103,7 @@ export class Statuses {
   /** See `Tables.describe`. */
   async describe(table: Table, call: Omit<TableCall, 'table'>): Promise<TableInfo> {
     const { member } = this.#deps
-    const { id, ...described } = table
+    const { id } = table
     const mark = member.image().property(uncheckedMark(id))
     const asked = mark === undefined ? call : { ...call, consistency: undefined }
     const all = await Promise.all(
@@ -126,7 +126,7 @@ export class Statuses {
       misplaced >= 0 ? problemOf(table, at, misplaced) : [],
     )
     return {
-      ...described,
+      ...table,
       replicas: member.image().partition(id, 0)?.replicas.length ?? 0,
       keys: all.reduce((sum, { keys }) => sum + keys, 0),
       progress,

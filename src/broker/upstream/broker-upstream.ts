@@ -21,6 +21,7 @@ import type {
   Place,
   Placement,
   ReadRequest,
+  TopicCondition,
   TopicInfo,
   Upstream,
 } from '../../ports/upstream.ts'
@@ -128,11 +129,15 @@ export class BrokerUpstream implements Upstream {
     throwIfFailed(deleted)
   }
 
-  async configureTopic(resourceName: string, settings: NewTopicInfo['settings']): Promise<void> {
+  async configureTopic(
+    resourceName: string,
+    settings: NewTopicInfo['settings'],
+    expected: TopicCondition = {},
+  ): Promise<void> {
     rejectInternal(resourceName)
     const operation = ConfigOperation.SET
     const steps = Object.entries(settings).map(([name, value]) => ({ name, value, operation }))
-    const change = { resourceType: ResourceType.TOPIC, resourceName, steps }
+    const change = { resourceType: ResourceType.TOPIC, resourceName, steps, expected }
     const [changed] = await this.#deps.controller.alterConfigs([change], false).catch(rethrow)
     throwIfFailed(changed)
   }

@@ -39,16 +39,14 @@ import {
   describeUserScramCredentialsRequest,
   describeUserScramCredentialsResponse,
 } from '../../wire/messages/50-describe-user-scram-credentials.ts'
-import {
-  alterUserScramCredentialsRequest,
-  alterUserScramCredentialsResponse,
-} from '../../wire/messages/51-alter-user-scram-credentials.ts'
+import { alterUserScramCredentialsResponse } from '../../wire/messages/51-alter-user-scram-credentials.ts'
 import {
   alterRolesRequest,
   alterRolesResponse,
   describeRolesRequest,
   describeRolesResponse,
 } from '../../wire/roles.ts'
+import { alterUsersRequest } from '../../wire/users.ts'
 import { operation } from './apis.ts'
 import type { OperationOf } from './apis.ts'
 
@@ -106,9 +104,9 @@ export const describeUserScramCredentials: OperationOf<
 > = operation(describeUserScramCredentialsRequest, describeUserScramCredentialsResponse)
 /** AlterUserScramCredentials. */
 export const alterUserScramCredentials: OperationOf<
-  typeof alterUserScramCredentialsRequest,
+  typeof alterUsersRequest,
   typeof alterUserScramCredentialsResponse
-> = operation(alterUserScramCredentialsRequest, alterUserScramCredentialsResponse)
+> = operation(alterUsersRequest, alterUserScramCredentialsResponse)
 /** DescribeRoles, which only Stratalog serves. */
 export const describeRoles: OperationOf<typeof describeRolesRequest, typeof describeRolesResponse> =
   operation(describeRolesRequest, describeRolesResponse)

@@ -2,6 +2,7 @@
 // per resource, so one invalid setting rejects all changes to that resource. Changing a topic's
 // quorums or durability opens a new leader epoch, because both are fixed within an epoch.
 import { ErrorCode } from '../../base/error-codes.ts'
+import type { TopicCondition } from '../../ports/upstream.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { OK, errorOutcome, findDuplicates, imageWith } from '../decision.ts'
@@ -14,7 +15,7 @@ import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.t
 import { hasLevel } from './features.ts'
 import { icebergRecords } from '../iceberg-rules.ts'
 import { registryRecords, withPinnedSettings } from './internal-topics.ts'
-import { tableRecords } from './tables.ts'
+import { tableRecords, unmetCondition } from './tables.ts'
 
 /** Kafka's codes for config resource types. */
 export const ResourceType = {
@@ -57,6 +58,8 @@ export interface ConfigChange {
   /** The complete new settings. Omitted settings revert to their defaults. */
   readonly replace?: readonly ConfigEntry[]
   readonly steps?: readonly ConfigStep[]
+  /** Conditions on a topic. An older controller ignores them. */
+  readonly expected?: TopicCondition
 }
 
 /** The outcome for one resource. */
@@ -92,12 +95,12 @@ const resolveTarget = (image: ClusterImage, change: ConfigChange): Target | Outc
     const error = validateTopicName(resourceName)
     if (error !== null) return errorOutcome(ErrorCode.INVALID_TOPIC_EXCEPTION, error)
     const topic = image.topicByName(resourceName)
-    return topic === undefined
-      ? errorOutcome(
-          ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-          `The topic '${resourceName}' does not exist.`,
-        )
-      : { owner: 'topic', ownerId: topic.id, configs: topic.configs }
+    if (topic === undefined) {
+      const text = `The topic '${resourceName}' does not exist.`
+      return errorOutcome(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text)
+    }
+    const target = { owner: 'topic', ownerId: topic.id, configs: topic.configs } as const
+    return unmetCondition(topic, change.expected) ?? target
   }
   const scope = SCOPES.get(resourceType)?.scope
   if (scope !== undefined) return scopedTarget(image, scope, resourceName)

@@ -4,8 +4,9 @@
 // which a broker removes once every partition has been checked. Until then the table serves
 // nothing.
 import { ErrorCode } from '../../base/error-codes.ts'
+import type { TopicCondition } from '../../ports/upstream.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
-import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from '../image.ts'
+import { PROPERTY_OWNER, type ClusterImage, type ConfigMap, type TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
 import { TOPIC_ROLES } from '../topic-name.ts'
 import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
@@ -26,6 +27,20 @@ const markRecord = (topicId: string, value: string | null): MetadataRecord => {
 /** Removes the mark of a topic that is no table any more. */
 export const unmarkRecords = (image: ClusterImage, topicId: string): MetadataRecord[] =>
   image.property(uncheckedMark(topicId)) === undefined ? [] : [markRecord(topicId, null)]
+
+/** Returns why a topic is not the one that the author of a change has seen, or null. */
+export function unmetCondition(
+  topic: TopicImage,
+  { id = topic.id, indexes }: TopicCondition = {},
+): Outcome | null {
+  if (id !== topic.id) {
+    const text = 'The topic was deleted and created again, so nothing has changed.'
+    return errorOutcome(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text)
+  }
+  const own = topic.configs.get('table.indexes')?.match(/[^,\s]+/g) ?? []
+  if (indexes === undefined || indexes.toSorted().join() === own.toSorted().join()) return null
+  return errorOutcome(ErrorCode.OPERATION_NOT_ATTEMPTED, 'The table has other indexes.')
+}
 
 /** Returns the records that must precede a topic's new settings, or the reason to refuse them. */
 export function tableRecords(

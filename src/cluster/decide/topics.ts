@@ -23,7 +23,7 @@ import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
 import { REGISTRY_OWNED, registryRecords, withPinnedSettings } from './internal-topics.ts'
 import { movableOf } from './movable.ts'
 import { icebergRecords, icebergRemovalRecords } from '../iceberg-rules.ts'
-import { tableRecords, unmarkRecords } from './tables.ts'
+import { tableRecords, unmarkRecords, unmetCondition } from './tables.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
@@ -75,6 +75,8 @@ export interface NewPartitions {
   /** The new total number of partitions. */
   readonly count: number
   readonly assignments: readonly (readonly number[])[] | null
+  /** The id that the topic must have. */
+  readonly id?: string | undefined
 }
 
 /** The replicas of new partitions. */
@@ -467,6 +469,8 @@ const validateNewPartitions = (
       `The topic '${request.name}' does not exist.`,
     )
   }
+  const unmet = unmetCondition(topic, request)
+  if (unmet !== null) return unmet
   if (topic.name === AUDIT_TOPIC) return AUDIT_READ_ONLY
   if (isRegistryTopic(topic)) return REGISTRY_OWNED
   const currentCount = topic.partitions.size

@@ -22,7 +22,15 @@ export interface CredentialRules {
   readonly superUsers: readonly string[]
   /** The SCRAM mechanisms whose credentials a listener accepts. */
   readonly mechanisms: readonly string[]
+  /** Whether the users must exist, or must not. An older controller ignores it. */
+  readonly mustExist?: boolean | undefined
 }
+
+/** The outcome for a user who does not exist as expected. */
+export const unexpectedUser = (mustExist: boolean): Outcome =>
+  mustExist
+    ? errorOutcome(ErrorCode.RESOURCE_NOT_FOUND, 'There is no such user.')
+    : errorOutcome(ErrorCode.DUPLICATE_RESOURCE, 'The user exists. Change its password instead.')
 
 /** A credential that the cluster applies once for each `id`. */
 export interface SeedCredential extends CredentialChange {
@@ -70,6 +78,12 @@ export function alterCredentials(
   let { security } = image
   const records: SecurityRecord[] = []
   const result = changes.map(({ user, mechanism, credential }) => {
+    const stored = image.security.credentials.get(user)
+    if (rules.mustExist === (stored === undefined)) {
+      // A salt is random, so the same one marks a repetition of this change.
+      const isRepeated = credential !== null && stored?.get(mechanism)?.salt === credential.salt
+      return isRepeated ? OK : unexpectedUser(rules.mustExist)
+    }
     if (credential === null && security.credentials.get(user)?.has(mechanism) !== true) {
       return errorOutcome(
         ErrorCode.RESOURCE_NOT_FOUND,

@@ -123,6 +123,8 @@ export interface GroupPositions {
 
 /** The number of partitions that a topic should have. */
 export interface Growth {
+  /** The id that the topic must have. */
+  readonly id?: string
   readonly count: number
 }
 
@@ -153,6 +155,8 @@ export interface TopicSetting {
 
 /** Changes settings, all or none. */
 export interface SettingChange {
+  /** The id that the topic must have. */
+  readonly id?: string
   /** Null returns a setting to its default. */
   readonly settings: Readonly<Record<string, string | null>>
   /** Whether to check the change without making it. */

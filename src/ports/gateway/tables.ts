@@ -130,6 +130,8 @@ export interface TableSpec {
 
 /** A table and its state. */
 export interface TableInfo extends TableSpec {
+  /** The topic id. */
+  readonly id: string
   readonly name: string
   readonly partitions: number
   readonly replicas: number

@@ -199,3 +199,13 @@ test('the profile of a certificate serves the table commands too', async () => {
   expect(await stage.ok(`table list --json ${profile}`)).toBe('[]\n')
   expect(await stage.fails(`table create t ${profile}`)).toContain('do not allow')
 })
+
+test('of two creations of one user, one succeeds, and its password holds', async () => {
+  const files = ['twin-1', 'twin-2']
+  const outcomes = await Promise.all(
+    files.map((file) => stage.run(`user create twin --save-password ~/${file}`)),
+  )
+  expect(outcomes.map(({ code }) => code).sort()).toEqual([0, 1])
+  const login = `--user twin --password-file ~/${files[outcomes.findIndex(({ code }) => code === 0)]}`
+  for (const bits of [256, 512]) await stage.ok(`topic list ${login} --mechanism SCRAM-SHA-${bits}`)
+})

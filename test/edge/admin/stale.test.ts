@@ -90,3 +90,84 @@ test('a search covers the partitions that were added a moment ago', () =>
     await jsonOf(await post(other, 3, 'needle'))
     expect(await search()).toContain('needle')
   }))
+
+test('of two creations of one user, one succeeds', () =>
+  Stage.run(async (stage) => {
+    const create = (id: number) =>
+      send(stage.builtIn(id), 'POST', '/v1/admin/users', {
+        name: 'u',
+        password: `password of ${id}`,
+      })
+    const responses = await Promise.all([1, 2, 3, 3].map(create))
+    expect(responses.map(({ status }) => status).sort()).toEqual([204, 400, 400, 400])
+  }))
+
+test('a new password does not revive a user who is deleted meanwhile', () =>
+  Stage.run(async (stage, cluster) => {
+    const [http, users, password] = [stage.builtIn(1), '/v1/admin/users', 'a long password']
+    await send(http, 'POST', users, { name: 'u', password })
+    const { controller } = cluster.machine(1).broker.member
+    const { alterCredentials } = controller
+    const other = stage.builtIn(2)
+    controller.alterCredentials = async (...call) => {
+      await send(other, 'DELETE', `${users}/u`)
+      return alterCredentials(...call)
+    }
+    expect((await send(http, 'PUT', `${users}/u/password`, { password })).status).toBe(404)
+    expect(await jsonOf(await http(users))).toMatchObject({ total: 0 })
+  }))
+
+test('a change with an id spares a new topic of the same name', () =>
+  Stage.run(async (stage) => {
+    const [http, path] = [stage.standalone(), '/v1/admin/topics/orders']
+    const change = async (id: string) => [
+      (await send(http, 'POST', `${path}/settings`, { id, settings: { 'retention.ms': '1' } }))
+        .status,
+      (await send(http, 'POST', `${path}/partitions`, { id, count: 4 })).status,
+    ]
+    const idOf = async () => (await jsonOf<TopicDetail>(await http(path))).id
+    const old = await idOf()
+    await recreate(http)
+    expect(await change(old)).toEqual([404, 404])
+    expect(await change(await idOf())).toEqual([204, 204])
+  }))
+
+test('the conditions of a table spare a new table, and indexes that were not seen', () =>
+  Stage.run(async (stage) => {
+    const path = '/v1/tables/t'
+    for (const http of [stage.builtIn(2), stage.standalone()]) {
+      const put = async (body: object) => (await send(http, 'PUT', path, body)).status
+      const described = async () => jsonOf<{ id: string }>(await http(path))
+      await put({ partitions: 1 })
+      const old = (await described()).id
+      await send(http, 'DELETE', path)
+      expect(await put({ ifId: old })).toBe(404)
+      await put({ partitions: 1, indexes: { a: '$.a', b: '$.b' } })
+      expect(await put({ ifId: old, ttlMs: 1 })).toBe(404)
+      expect((await send(http, 'DELETE', `${path}?id=${old}`)).status).toBe(404)
+      expect(await put({ ifIndexes: { a: '$.a' }, indexes: {} })).toBe(412)
+      const { id, ...table } = await described()
+      expect(table).toMatchObject({ ttlMs: 0, indexes: { a: '$.a', b: '$.b' } })
+      expect(await put({ ifId: id, ifIndexes: { b: '$.b', a: '$.a' }, indexes: {} })).toBe(200)
+      expect((await send(http, 'DELETE', `${path}?id=${id}`)).status).toBe(204)
+    }
+  }))
+
+test('a broker that lags does not take a definition for unchanged', () =>
+  Stage.run(async (stage, cluster) => {
+    const controller = cluster.machine(1).broker.member.controllerId
+    const behind = (controller % 3) + 1
+    const define = (id: number, ttlMs: number) =>
+      send(stage.builtIn(id), 'PUT', '/v1/tables/t', { partitions: 1, ttlMs })
+    await define(controller, 5000)
+    cluster.isolate([behind])
+    await define(controller, 9000)
+    const response = define(behind, 5000)
+    await cluster.sleep(50)
+    cluster.heal()
+    expect((await response).status).toBe(200)
+    await cluster.sleep(5000)
+    expect(await jsonOf(await stage.builtIn(controller)('/v1/tables/t'))).toMatchObject({
+      ttlMs: 5000,
+    })
+  }))

@@ -3,6 +3,7 @@
 import { must } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
+import { unexpectedUser } from '../../../cluster/security/credentials.ts'
 import type { AclQuery, Entity, Rule, SecurityRoutes } from '../../../ports/admin/security.ts'
 import { Operation, PatternType, Permission, ResourceType } from '../../../security/acl/acl.ts'
 import type { Acl, AclFilter } from '../../../security/acl/acl.ts'
@@ -22,16 +23,19 @@ const invalid = (text: string): KafkaError => new KafkaError(ErrorCode.INVALID_R
 /** Throws unless the caller may alter users, and the user exists or not, as `shouldExist` says. */
 async function demandUser(scope: Scope, name: string, shouldExist: boolean): Promise<void> {
   demand(scope, Operation.ALTER)
-  // An old image would let a new user replace another, or a new password revive a deleted user.
+  // The controller checks this again, unless it is of an older release.
   await scope.broker.log.fresh.catchUp()
   if (scope.broker.api.image().security.credentials.has(name) === shouldExist) return
-  throw shouldExist
-    ? new KafkaError(ErrorCode.RESOURCE_NOT_FOUND, 'There is no such user.')
-    : new KafkaError(ErrorCode.DUPLICATE_RESOURCE, 'The user exists. Change its password instead.')
+  succeeded(unexpectedUser(shouldExist))
 }
 
 /** Salts the password for each mechanism. Only the salted forms reach Admin. */
-async function setPassword({ admin, broker }: Scope, name: string, password: string) {
+async function setPassword(
+  { admin, broker }: Scope,
+  name: string,
+  password: string,
+  mustExist: boolean,
+) {
   const { hashing, crypto } = broker.ports
   const credentials = []
   for (const mechanism of SCRAM_MECHANISMS) {
@@ -39,7 +43,7 @@ async function setPassword({ admin, broker }: Scope, name: string, password: str
     const saltedPassword = await saltPassword(hashing, mechanism, password, salting)
     credentials.push({ mechanism: mechanism.code, saltedPassword, ...salting })
   }
-  succeeded(await admin.users.replace(name, credentials))
+  succeeded(await admin.users.replace(name, credentials, mustExist))
 }
 
 const code = (codes: Codes, name = 'Any'): number =>
@@ -112,11 +116,11 @@ export const SECURITY: Area<SecurityRoutes> = {
       // Basic authentication ends a name at a colon, and URLs drop these segments.
       if (/:|^\.\.?$/.test(name))
         throw invalid("A user name here has no ':' and is not '.' or '..'.")
-      return setPassword(call, name, password)
+      return setPassword(call, name, password, false)
     },
     'PUT /v1/admin/users/{user}/password': async (call) => {
       await demandUser(call, call.param('user'), true)
-      return setPassword(call, call.param('user'), call.body.password)
+      return setPassword(call, call.param('user'), call.body.password, true)
     },
     'DELETE /v1/admin/users/{user}': async (call) => {
       const name = call.param('user')

@@ -89,7 +89,7 @@ export const TOPICS: Area<types.TopicRoutes> = {
       listPartitions(call, await topicOf(call), call.query),
 
     'POST /v1/admin/topics/{topic}/partitions': async (call) => {
-      const growth = { name: nameOf(call), count: call.body.count, assignments: null }
+      const growth = { name: nameOf(call), ...call.body, assignments: null }
       succeeded((await call.admin.topics.grow([growth]))[0])
     },
 
@@ -106,11 +106,16 @@ export const TOPICS: Area<types.TopicRoutes> = {
     },
 
     'POST /v1/admin/topics/{topic}/settings': async (call) => {
-      const { settings, dryRun = false } = call.body
+      const { id, settings, dryRun = false } = call.body
       const steps = Object.entries(settings).map(([name, value]) => {
         return { name, value, operation: ConfigOperation[value === null ? 'DELETE' : 'SET'] }
       })
-      const change = { resourceType: ConfigType.TOPIC, resourceName: nameOf(call), steps }
+      const change = {
+        resourceType: ConfigType.TOPIC,
+        resourceName: nameOf(call),
+        steps,
+        expected: { id },
+      }
       succeeded((await call.admin.settings.alter([change], dryRun))[0])
     },
   },

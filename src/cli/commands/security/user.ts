@@ -8,6 +8,7 @@ import { createHashing } from '../../../platform/hashing.ts'
 import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl/scram.ts'
 import { SCRAM_MECHANISMS, scramMechanism } from '../../../security/sasl/scram.ts'
 import { userNameProblem } from '../../../security/sasl/user-name.ts'
+import { UserCondition } from '../../../wire/users.ts'
 import type { Client } from '../../client/client.ts'
 import { check, retrying } from '../../client/retry.ts'
 import {
@@ -66,20 +67,26 @@ function passwordCommand(io: Io, verb: 'create' | 'update'): Command {
         // Deliver the password first, because a request that fails may still take effect.
         if (savePassword !== undefined) await writeSecret(savePassword, password)
         else if (file === undefined) await io.out.write(`password: ${password}\n`)
-        await setPassword(client, name, password)
+        await setPassword(client, name, password, verb === 'create')
       })
       await printStatus(io, false, `${verb}d user ${name}`)
     })
 }
 
 /** A request may name a user only once. The default mechanism changes last. */
-async function setPassword(client: Client, name: string, password: string): Promise<void> {
-  for (const mechanism of SCRAM_MECHANISMS.toReversed()) {
+async function setPassword(
+  client: Client,
+  name: string,
+  password: string,
+  isNew: boolean,
+): Promise<void> {
+  for (const [at, mechanism] of SCRAM_MECHANISMS.toReversed().entries()) {
+    const condition = isNew && at === 0 ? UserCondition.ABSENT : UserCondition.PRESENT
     const salting = { salt: randomBytes(SALT_BYTES), iterations: ITERATIONS_MIN }
     const saltedPassword = await saltPassword(createHashing(), mechanism, password, salting)
     const upsertions = [{ name, mechanism: mechanism.code, saltedPassword, ...salting }]
     await retrying(client.stopped, async () => {
-      const { results } = await client.callAny(alterUserScramCredentials, { upsertions })
+      const { results } = await client.callAny(alterUserScramCredentials, { upsertions, condition })
       for (const { errorCode, errorMessage } of results) {
         check(errorCode, `Cannot set the ${mechanism.name} password of ${name}`, errorMessage)
       }

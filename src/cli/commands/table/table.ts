@@ -1,6 +1,7 @@
 // `table create | list | describe | index | drop` manage tables. The commands for keys are in
 // keys.ts. All of them use HTTP, because Kafka's protocol cannot read by key.
 import { Command } from 'commander'
+import { StratalogError } from '../../../../edge/client/error.ts'
 import type { TableDefinition, TableInfo } from '../../../../edge/client/table/table.ts'
 import { backOff } from '../../../../edge/client/transport.ts'
 import { UsageError } from '../../../base/errors.ts'
@@ -14,6 +15,8 @@ import { keyCommands } from './keys.ts'
 const COUNT = { min: 1, max: 1_000_000 }
 /** Limits the backoff between polls to about a second. */
 const POLL_STEPS_MAX = 3
+/** Attempts of a change of indexes that others keep changing. */
+const ATTEMPTS_MAX = 10
 const CONFLICTS = ['ordered', 'siblings', 'last-write-wins'] as const
 
 /** The `table` command with its subcommands. */
@@ -132,11 +135,23 @@ function indexCommand(io: Io): Command {
       if (add.length + remove.length === 0) throw new UsageError('Pass --add or --remove')
       const added = pairsOf(add, '--add')
       const { indexes } = await withTable(name, flags, io, async ({ table }) => {
-        const old = (await table.describe()).indexes
-        const unknown = remove.find((index) => !Object.hasOwn(old, index))
-        if (unknown !== undefined) throw new UsageError(`The table has no index '${unknown}'`)
-        const kept = Object.entries(old).filter(([index]) => !remove.includes(index))
-        return table.define({ indexes: { ...Object.fromEntries(kept), ...added } })
+        for (let attempt = 1; ; attempt++) {
+          const { id, indexes: old } = await table.describe()
+          const unknown = remove.find((index) => !Object.hasOwn(old, index))
+          if (unknown !== undefined) throw new UsageError(`The table has no index '${unknown}'`)
+          const kept = Object.entries(old).filter(([index]) => !remove.includes(index))
+          // A broker that gives no id knows no conditions.
+          const seen = id === undefined ? {} : { ifId: id, ifIndexes: old }
+          try {
+            return await table.define({
+              ...seen,
+              indexes: { ...Object.fromEntries(kept), ...added },
+            })
+          } catch (error) {
+            const isLost = error instanceof StratalogError && error.status === 412
+            if (!isLost || attempt === ATTEMPTS_MAX) throw error
+          }
+        }
       })
       const rows = Object.entries(indexes).map(([index, path]) => ({ index, path }))
       await printRows(io, rows, { json, empty: 'the table has no indexes' })

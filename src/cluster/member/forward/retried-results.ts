@@ -27,9 +27,11 @@ type Corrections = {
 const CORRECTIONS: Corrections = {
   alterCredentials: (results, [changes], { before }) =>
     results.map((result, at) => {
-      const { user = '', mechanism = '' } = changes[at] ?? {}
+      const { user = '', mechanism = '', credential } = changes[at] ?? {}
       const existed = before.security.credentials.get(user)?.has(mechanism) === true
-      return existed && result.code === ErrorCode.RESOURCE_NOT_FOUND ? OK : result
+      return existed && credential === null && result.code === ErrorCode.RESOURCE_NOT_FOUND
+        ? OK
+        : result
     }),
   createTopics: (results, [topics, validateOnly], { before, after }) =>
     results.map((result) => {
@@ -38,8 +40,9 @@ const CORRECTIONS: Corrections = {
       const isNew = topic !== undefined && before.topicByName(name) === undefined
       if (validateOnly || code !== ErrorCode.TOPIC_ALREADY_EXISTS || !isNew) return result
       const partitions = topic.partitions.size
-      const wanted = topics.find((request) => request.name === name)?.partitions
-      if (wanted !== -1 && wanted !== partitions) return result
+      const wanted = topics.find((request) => request.name === name)
+      if (wanted === undefined || ![-1, partitions].includes(wanted.partitions)) return result
+      if (wanted.configs.some((one) => topic.configs.get(one.name) !== one.value)) return result
       const replicas = topic.partitions.get(0)?.replicas.length ?? -1
       return {
         ...result,
