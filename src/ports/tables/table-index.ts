@@ -105,6 +105,8 @@ export interface Searched {
   readonly isLocked: boolean
   /** The name of an index that is not built yet. The result is then empty. */
   readonly unbuilt: string | null
+  /** An index for which a key has too many terms. The result is void then. */
+  readonly overflowing?: string
 }
 
 /**

@@ -44,6 +44,8 @@ export interface SecondaryState extends IndexSpec {
   keysBuilt: number
   /** Whether a key has ever had several terms. */
   hasLists: boolean
+  /** Absent if an earlier release has built the index, which cut long lists of terms. */
+  isUncut?: true
 }
 
 /** The state of an index. It is stored with each commit. */

@@ -160,7 +160,7 @@ class Planner {
 
   #test(condition: Condition): Piece {
     if (condition.op === 'not') return piece`NOT ${this.#test(condition.part)}`
-    if (condition.op === 'range') return this.#hasTerm(condition, TRUE)
+    if (condition.op === 'range') return this.#hasTerm(this.#within(condition))
     const tests = condition.parts.map((part) => this.#test(part))
     if (condition.op === 'and') return piece`(${joined([TRUE, ...tests], 'AND')})`
     return piece`(${joined([piece`0`, ...tests], 'OR')})`
@@ -168,12 +168,16 @@ class Planner {
 
   /** A key with several terms in the range appears at the first. */
   #isFirstTerm(order: TermRange): Piece {
-    return piece`NOT ${this.#hasTerm(order, piece`s.term ${this.#beyond} term`)}`
+    // With two bounds on one side, SQLite may walk all terms of the key.
+    const earlier = this.#search.isDescending
+      ? piece`term > s.term AND term < ${order.to}`
+      : piece`term >= ${order.from} AND term < s.term`
+    return piece`NOT ${this.#hasTerm(piece`id = ${this.#index(order).id} AND ${earlier}`)}`
   }
 
-  #hasTerm(range: TermRange, also: Piece): Piece {
+  #hasTerm(within: Piece): Piece {
     this.#lookups++
-    const where = piece`key = s.key AND ${this.#within(range)} AND ${also}`
+    const where = piece`key = s.key AND ${within}`
     // A scalar subquery, because SQLite may turn EXISTS into a join with another order.
     return piece`((SELECT 1 FROM terms WHERE ${where} LIMIT 1) IS NOT NULL)`
   }

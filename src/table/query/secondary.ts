@@ -10,13 +10,15 @@ import type { Row } from '../../ports/tables/table-index.ts'
 import { valuesOf } from '../conflicts/siblings.ts'
 import { STEP_ROWS, type RowStore } from '../index/rows.ts'
 import type { SecondaryState } from '../index/schema.ts'
-import { documentsOf, pathOf, termsAt, type Path } from './terms.ts'
+import { OVERFLOW, documentsOf, pathOf, termsAt, type Path } from './terms.ts'
 
 /** An entry of a key: the id of an index, and a term. */
 export type TermEntry = readonly [id: number, term: Uint8Array]
 
 /** The most entries that a step writes, besides those of its last key. */
 const STEP_ENTRIES = 512
+/** Earlier releases kept only this many terms of a key. */
+const CUT_TERMS = 256
 
 /** The secondary indexes of an open database. */
 export class Secondary {
@@ -32,13 +34,14 @@ export class Secondary {
     const { state } = this.#rows
     const kept = specs.map(
       (spec): SecondaryState =>
-        this.find(spec) ?? {
+        this.#whole(spec) ?? {
           name: spec.name,
           path: spec.path,
           id: state.nextSecondaryId++,
           buildFrom: state.keys === 0 ? null : [],
           keysBuilt: 0,
           hasLists: false,
+          isUncut: true,
         },
     )
     for (const index of state.secondary) if (!kept.includes(index)) state.dropped.push(index.id)
@@ -48,6 +51,22 @@ export class Secondary {
   /** Returns the index with this name and path. */
   find({ name, path }: IndexSpec): SecondaryState | undefined {
     return this.#rows.state.secondary.find((index) => index.name === name && index.path === path)
+  }
+
+  /** Like `find`, but omits an index that may lack terms. */
+  #whole(spec: IndexSpec): SecondaryState | undefined {
+    const index = this.find(spec)
+    if (index === undefined || index.isUncut) return index
+    const longest = 'SELECT 1 FROM terms WHERE +id = ? GROUP BY key HAVING count(*) >= ? LIMIT 1'
+    if (index.hasLists && this.#rows.sql.get(longest, index.id, CUT_TERMS)) return undefined
+    index.isUncut = true
+    return index
+  }
+
+  /** Whether a key has too many terms for this index. */
+  overflows(spec: IndexSpec): boolean {
+    const text = 'SELECT 1 FROM terms INDEXED BY terms_by_term WHERE id = ? AND term = ? LIMIT 1'
+    return this.#rows.sql.get(text, this.find(spec)?.id ?? -1, OVERFLOW) !== undefined
   }
 
   /** The built share of each index. Only a finished one has 1. */

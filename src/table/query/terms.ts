@@ -9,8 +9,10 @@ import type { Term } from '../../ports/gateway/tables.ts'
 
 /** An index keeps this many bytes of a string. The strings of a filter must be shorter. */
 export const STRING_BYTES_MAX = 512
-/** An index keeps this many distinct terms of a key, in the order of the document. */
-export const TERMS_PER_KEY_MAX = 256
+/** The most distinct terms of a key. A value of the default size limit cannot have more. */
+export const TERMS_PER_KEY_MAX = 250_000
+/** The only term of a key that has too many. No query uses an index that has it. */
+export const OVERFLOW: Uint8Array = Uint8Array.of(6)
 
 const TAGS = { null: 1, false: 2, true: 3, number: 4, string: 5 } as const
 const EVERY = -1
@@ -82,7 +84,7 @@ export function termsAt(documents: readonly unknown[], path: Path): Uint8Array[]
   for (const node of nodes.flat()) {
     if (typeof node === 'object' && node !== null) continue
     const term = encodeTerm(node as Term)
-    if (terms.set(keyId(term), term).size === TERMS_PER_KEY_MAX) break
+    if (terms.set(keyId(term), term).size > TERMS_PER_KEY_MAX) return [OVERFLOW]
   }
   return [...terms.values()]
 }

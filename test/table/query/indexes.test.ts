@@ -37,7 +37,7 @@ describe('termsAt()', () => {
     ['$.a', '{"a":1', []],
     ['$', Uint8Array.of(0x22, 0xff, 0x22), []],
     ['$.a', `{"deep":${deep},"a":1}`, [1]],
-    ['$', JSON.stringify([...Array(300).keys()]), [...Array(256).keys()]],
+    ['$', JSON.stringify([...Array(300).keys()]), [...Array(300).keys()]],
   ])('finds the terms at %s, case %#', (path, value, terms) => {
     expect(indexesFault([`name:${path}`])).toBeNull()
     const documents = documentsOf([typeof value === 'string' ? bytes(value) : value])
@@ -59,6 +59,31 @@ describe('a secondary index', () => {
     expect(keysOf(index, eq(longest))).toEqual(['511'])
     expect(keysOf(index, { op: 'gt', index: 'n', term: longest })).toEqual(['512', '9000'])
     expect(keysOf(index, { op: 'prefix', index: 'n', term: longest })).toHaveLength(3)
+  })
+
+  test('finds a key by the last term of a long list, once in any order', () => {
+    const index = new TestIndex(['n:$'])
+    index.write([row('long', JSON.stringify([...Array(5000).keys()]))])
+    expect(keysOf(index, eq(4999))).toEqual(['long'])
+    for (const isDescending of [false, true]) {
+      const { rows, next } = index.search({ filter: null, orderBy: 'n' }, { isDescending })
+      expect([rows.map(({ term }) => term), next]).toEqual([
+        [encodeTerm(isDescending ? 4999 : 0)],
+        null,
+      ])
+    }
+  })
+
+  test('is built again only if an earlier release has cut a list', () => {
+    const index = new TestIndex(['n:$.n', 'm:$.m'])
+    index.write([row('long', JSON.stringify({ n: [...Array(300).keys()], m: [1, 2] }))])
+    index.sql.run('DELETE FROM terms WHERE term > ?', encodeTerm(255))
+    for (const state of index.database.rows.state.secondary) delete state.isUncut
+    index.reopen()
+    index.declare(['n:$.n', 'm:$.m'])
+    expect(index.call<IndexStatus>('status').indexProgress).toEqual({ n: 0, m: 1 })
+    index.settle()
+    expect(keysOf(index, eq(299))).toEqual(['long'])
   })
 
   test('has the terms of all siblings', () => {

@@ -17,6 +17,7 @@ import { entryOf, type Table } from '../../../table/entry.ts'
 import { countOrderOf, indexNamesOf, queryFault } from '../../../table/query/condition.ts'
 import { pageCursor, pagePosition } from '../../../table/query/cursor.ts'
 import { merge, rowBytes, type Stretch } from '../../../table/query/order.ts'
+import { TERMS_PER_KEY_MAX } from '../../../table/query/terms.ts'
 import { KEY_BYTES_MAX } from '../../../table/record.ts'
 import type { Field } from '../../../wire/schema.ts'
 import { timeUp, type Attempt } from '../context.ts'
@@ -264,6 +265,12 @@ export class Searches {
       const nowMs = isLinearizable ? await replica.sweep(attempt) : this.#clock.wallMs()
       const { offset } = applier
       const found = await applier.read((index) => index.search({ ...search, nowMs }))
+      if (found.overflowing !== undefined) {
+        throw invalid(
+          `A key in partition ${replica.partition} has more than ${TERMS_PER_KEY_MAX} terms for ` +
+            `the index ${found.overflowing}: shorten its value, or change the index`,
+        )
+      }
       if (found.unbuilt !== null) {
         if (pauses++ === BUILD_WAIT.pausesMax) {
           throw timeUp({ ...attempt, isLast: true }, await unbuilt(replica, found.unbuilt))
