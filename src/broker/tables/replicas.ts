@@ -23,6 +23,8 @@ const IDLE_MS = 60_000
 const SWEEP_MS = 5000
 /** An index that has failed for this long is reported. */
 const STUCK_MS = 10_000
+/** A larger step of the wall clock is reported. */
+const JUMP_MS = 5000
 
 interface Held {
   readonly replica: TableReplica
@@ -47,6 +49,8 @@ export class TableReplicas {
   readonly #closing = new Map<string, Promise<void>>()
   #engine: Promise<TableEngine> | null = null
   #hasOrphans = false
+  /** The wall clock minus the monotonic one, at the last tick. */
+  #clockOffsetMs = Infinity
   #cancelTick: Cancel | null = null
 
   constructor(deps: TablesDeps, metrics: TableMetrics) {
@@ -212,6 +216,7 @@ export class TableReplicas {
     this.#cancelTick = this.#deps.ports.clock.after(TICK_MS, () => this.#tick())
     this.#follow()
     const wallMs = this.#deps.ports.clock.wallMs()
+    this.#watchClock(wallMs)
     for (const held of this.#held.values()) {
       const { idle, replica } = held
       this.#steer(replica)
@@ -220,6 +225,16 @@ export class TableReplicas {
       if (held.isBusy || replica.applier.progress < 1) continue
       this.#deps.supervisor.watch('sweep a table', this.#sweep(held))
     }
+  }
+
+  /** A broker cannot tell a wrong jump from a correction, so it follows the clock and says so. */
+  #watchClock(wallMs: number): void {
+    const { clock, telemetry } = this.#deps.ports
+    const offsetMs = wallMs - clock.monotonicMs()
+    const jumpMs = Math.round(offsetMs - this.#clockOffsetMs)
+    this.#clockOffsetMs = offsetMs
+    if (jumpMs < JUMP_MS || this.#held.size === 0) return
+    telemetry.log('warn', 'the clock has jumped ahead, so keys may expire early', { jumpMs })
   }
 
   /** Keeps the leadership away from a replica whose index would make requests wait. */

@@ -180,3 +180,14 @@ test('large values neither stop the expiry nor fail the other writes of a group'
     c.machine(1).clock.jumpWall(6000)
     expect(await table.at().count(table.call, null)).toBe(0)
   }))
+
+test('a jump of the clock that expires keys is reported', () =>
+  withTable({ cluster: { brokers: 1 } }, async (table, c) => {
+    await table.put('lease', 'x', { ttlMs: 600_000 })
+    await c.sleep(10_000)
+    expect(c.logged('keys may expire early')).toEqual([])
+    c.machine(1).clock.jumpWall(3_600_000)
+    await c.sleep(3000)
+    expect(await table.get('lease')).toBeNull()
+    expect(c.logged('keys may expire early')).toMatchObject([{ fields: { jumpMs: 3_600_000 } }])
+  }))
