@@ -21,9 +21,9 @@ export const hasPeers = (values: BrokerSettings): boolean =>
 function listenerOf(options: BrokerOptions, stored: MemberState | null): MemberOptions['listener'] {
   const { hostName, clusterKey = null, settings } = options
   const { internal, internalTls } = settings.broker
-  const { listen, isChosen } = internal
+  const { listen, isChosen, sources } = internal
   if (stored === null || isChosen)
-    return { listen, advertised: internal.advertised, isChosen, hostName }
+    return { listen, advertised: internal.advertised, isChosen, sources, hostName }
   if (internal.fault !== null) throw new OperatingError('refused', internal.fault)
   if (!isLoopback(stored.listen.host) && clusterKey === null && internalTls.ca === null) {
     throw new OperatingError(
@@ -32,8 +32,14 @@ function listenerOf(options: BrokerOptions, stored: MemberState | null): MemberO
         'peers: start it with --cluster-key-file or internal.tls.* as before',
     )
   }
-  const advertised = internal.advertised.port === 0 ? stored.advertised : internal.advertised
-  return { listen: stored.listen, advertised, isChosen: true, hostName }
+  const isKept = internal.advertised.port === 0
+  return {
+    listen: stored.listen,
+    advertised: isKept ? stored.advertised : internal.advertised,
+    isChosen: true,
+    sources: { listen: 'stored', advertised: isKept ? 'stored' : sources.advertised },
+    hostName,
+  }
 }
 
 /** Builds the member's options. Throws `refused` if the internal listener would be unsafe. */

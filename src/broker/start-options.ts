@@ -128,8 +128,8 @@ export async function readConfig(
   read: ReadFile,
   kind: 'broker' | 'access' = 'broker',
 ): Promise<ParsedSettingsFile> {
-  const bytes = readFile('the configuration file', path, read)
-  const { readSettingsFile } = await import('../config/settings-file.ts')
   const isBroker = kind === 'broker'
+  const bytes = readFile(isBroker ? 'the configuration file' : 'http.auth.file', path, read)
+  const { readSettingsFile } = await import('../config/settings-file.ts')
   return readSettingsFile(path, bytes, { intAsBigInt: isBroker, allowsProperties: isBroker })
 }

@@ -163,6 +163,12 @@ const findClusterConflict = (settings: BrokerSettings, placeOf: PlaceOf): string
   }
   const remote = dialed.find(({ host }) => !isLoopback(host))
   if (remote !== undefined && !internal.isChosen) {
+    if (peers.length > 0) {
+      return (
+        `--peer has no entry for node id ${settings.nodeId}: correct --node-id, add the entry, ` +
+        `or set --internal ${list}`
+      )
+    }
     return (
       `The broker at ${remote.host} cannot reach this one on loopback: ` +
       'set --internal (internal.listen) to an address of this machine'
@@ -177,6 +183,11 @@ const findConflict = (settings: BrokerSettings, read: SettingReader): string | n
   const { listeners, advertisedListeners, allowsUnauthenticated } = settings
   if (settings.groupSessionMinMs > settings.groupSessionMaxMs) {
     return 'Setting group.min.session.timeout.ms is larger than group.max.session.timeout.ms'
+  }
+  const [first] = listeners
+  const { host, port } = settings.httpListen
+  if (port !== 0 && port === first?.port && host === first.host) {
+    return `Kafka and HTTP both have port ${port}: change --kafka (listeners) or --http (http.listen)`
   }
   const names = new Set(listeners.map(({ listener }) => listener))
   const unmatched = advertisedListeners.find(({ listener }) => !names.has(listener))

@@ -22,6 +22,20 @@ export interface InternalInputs {
   readonly clientListeners: readonly Address[]
 }
 
+/** Where an address comes from: a setting, or the data directory of an earlier start. */
+export type AddressSource = 'internal.listen' | 'internal.advertised' | 'cluster.peers' | 'stored'
+
+/** The sources of the internal addresses. An error names the source, because that is what to fix. */
+export type AddressSources = Readonly<Record<'listen' | 'advertised', AddressSource>>
+
+/** How to change the address of each source. */
+export const ADDRESS_REMEDIES: Readonly<Record<AddressSource, string>> = {
+  'internal.listen': 'correct --internal (internal.listen)',
+  'internal.advertised': 'correct internal.advertised',
+  'cluster.peers': "correct this broker's entry in --peer (cluster.peers), or its --node-id",
+  stored: 'set --internal (internal.listen), because this is the address of an earlier start',
+}
+
 /** The resolved settings of the internal listener. */
 export interface InternalListener {
   readonly listen: Address
@@ -29,6 +43,7 @@ export interface InternalListener {
   readonly advertised: Address
   /** Whether the operator chose `listen`. */
   readonly isChosen: boolean
+  readonly sources: AddressSources
   /** Why the chosen address is unusable, or null. A lone broker uses the default instead. */
   readonly fault: string | null
 }
@@ -48,11 +63,22 @@ const overlap = (a: Address, b: Address): boolean =>
 /** Resolves the internal listener's addresses. */
 export function internalListener(inputs: InternalInputs): InternalListener {
   const chosen = inputs.listen ?? inputs.ownPeer
-  const fault = chosen && faultOf(chosen, inputs)
+  const listed = inputs.ownPeer === null ? 'internal.listen' : 'cluster.peers'
+  const sources: AddressSources = {
+    listen: inputs.listen === null ? listed : 'internal.listen',
+    advertised: inputs.advertised === null ? listed : 'internal.advertised',
+  }
+  const fault = chosen && faultOf(chosen, sources.listen, inputs)
   const isChosen = chosen !== null && (fault === null || !inputs.isLone)
   const listen = isChosen ? chosen : defaultAddress(inputs.clientListeners)
   const bound = { host: isWildcard(listen.host) ? '' : listen.host, port: 0 }
-  return { listen, advertised: inputs.advertised ?? inputs.ownPeer ?? bound, isChosen, fault }
+  return {
+    listen,
+    advertised: inputs.advertised ?? inputs.ownPeer ?? bound,
+    isChosen,
+    sources,
+    fault,
+  }
 }
 
 function defaultAddress(clientListeners: readonly Address[]): Address {
@@ -62,9 +88,9 @@ function defaultAddress(clientListeners: readonly Address[]): Address {
   return kafkaPort === 0 || address.port > 65_535 || isTaken ? { ...address, port: 0 } : address
 }
 
-function faultOf(address: Address, inputs: InternalInputs): string | null {
+function faultOf(address: Address, source: AddressSource, inputs: InternalInputs): string | null {
   if (inputs.clientListeners.some((other) => overlap(address, other))) {
-    return `The internal port ${address.port} is also a Kafka or HTTP port: change --internal`
+    return `The internal port ${address.port} is also a Kafka or HTTP port: ${ADDRESS_REMEDIES[source]}`
   }
   if (isLoopback(address.host) || inputs.isAuthenticated) return null
   return (

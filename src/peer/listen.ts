@@ -3,6 +3,7 @@
 import { OperatingError } from '../base/errors.ts'
 import type { Address } from '../ports/network.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
+import { ADDRESS_REMEDIES, type AddressSources } from './internal-listener.ts'
 import type { PeerNetwork } from './peer-network.ts'
 
 /** Options of `listenInternal`. */
@@ -12,6 +13,7 @@ export interface ListenOptions {
   readonly advertised: Address
   /** Whether the operator chose `listen`. */
   readonly isChosen: boolean
+  readonly sources: AddressSources
   /** Whether the broker is a cluster of one, so that no other broker depends on its address. */
   readonly mayMove: boolean
   readonly hostName: string
@@ -24,7 +26,7 @@ export interface ListenOptions {
 export async function listenInternal(
   peers: Pick<PeerNetwork, 'listen'>,
   telemetry: Telemetry,
-  { listen, advertised, isChosen, mayMove, hostName }: ListenOptions,
+  { listen, advertised, isChosen, sources, mayMove, hostName }: ListenOptions,
 ): Promise<Address> {
   try {
     const { port } = await peers.listen(listen)
@@ -34,7 +36,7 @@ export async function listenInternal(
     }
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error
-    const reason = `${error.message} (--internal sets this address)`
+    const reason = `${error.message}. To use another address, ${ADDRESS_REMEDIES[sources.listen]}`
     if (!mayMove) throw new OperatingError(error.kind, reason, error)
     const bound = await peers.listen({ host: '127.0.0.1', port: 0 })
     if (isChosen) telemetry.log('warn', 'internal listener moved', { reason, port: bound.port })

@@ -16,7 +16,7 @@ import type { MemberContext } from './context.ts'
 import { addressText, outdatedDirectory } from './member-state.ts'
 import type { Hello, Welcome } from './methods.ts'
 import { HELLO } from './methods.ts'
-import { isMiss, reachesItself } from './reach.ts'
+import { isMiss, reachAdvice, reachesItself } from './reach.ts'
 import { VOTERS } from '../decide/voter-plan.ts'
 
 const BACKOFF = { firstMs: 10, waitMsMax: 250 }
@@ -207,9 +207,10 @@ export class Discovery {
     ]
     const toEnter =
       options.listed.length > 0
-        ? 'start every listed broker with the same --peer list; a new cluster needs all of them'
+        ? 'start every listed broker with the same --peer list and its own --node-id; ' +
+          'a new cluster needs all of them'
         : 'give --join the internal address of a running broker'
-    const toReach = `correct internal.advertised, or open ${addressText(this.#book.self)} to peers`
+    const toReach = reachAdvice(this.#context, this.#book.self)
     const isMissed = errors.some((error) => isMiss(error, options.nodeId))
     const advice = isMissed ? toReach : log.voters.length > 0 ? quorumAdvice(log) : toEnter
     telemetry.log('warn', 'waiting for other brokers', {

@@ -2,6 +2,7 @@
 // takes part in Raft, because its peers respond on its links. It would then be chosen as a leader
 // or a replica that nobody can connect to.
 import { OperatingError, asError } from '../../base/errors.ts'
+import { ADDRESS_REMEDIES } from '../../peer/internal-listener.ts'
 import type { Address } from '../../ports/network.ts'
 import type { MemberContext } from './context.ts'
 import type { BrokerProcess, PeerAddress } from './member-state.ts'
@@ -30,8 +31,7 @@ export function checkReach(
   const cause = reached instanceof Error ? reached.message : `broker ${reached.id} responds`
   throw new OperatingError(
     'retry',
-    `Broker ${options.nodeId} ${missText(peer.id)}${addressText(peer)}: ` +
-      `check --internal and internal.advertised (${cause})`,
+    `Broker ${options.nodeId} ${missText(peer.id)}${addressText(peer)} (${cause})`,
   )
 }
 
@@ -42,6 +42,18 @@ export async function requireReach(context: MemberContext, peer: PeerAddress): P
 
 /** Whether `error` is a peer's report that it cannot dial broker `id`. */
 export const isMiss = (error: Error, id: number): boolean => error.message.includes(missText(id))
+
+/** Tells the operator of a broker that its peers cannot dial what to change. */
+export function reachAdvice({ options }: MemberContext, advertised: Address): string {
+  const { listen, sources } = options.listener
+  const [own, dialed] = [addressText(listen), addressText(advertised)]
+  const remedy = ADDRESS_REMEDIES[sources.advertised]
+  const nat =
+    sources.advertised === 'internal.advertised' ? '' : ' (behind NAT, set internal.advertised)'
+  const differs = sources.advertised !== sources.listen && own !== dialed
+  const state = differs ? `this broker listens on ${own}, but advertises ${dialed}: ` : ''
+  return `${state}${remedy}, or open ${dialed} to peers${nat}`
+}
 
 /** Whether this broker's address leads back to it. The handshake then finds its id twice. */
 export async function reachesItself(context: MemberContext, self: PeerAddress): Promise<boolean> {

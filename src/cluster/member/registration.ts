@@ -12,6 +12,7 @@ import type { MemberContext } from './context.ts'
 import type { Forwarder } from './forward/forwarder.ts'
 import { isTransient } from './forward/forwarder.ts'
 import type { Quorum } from './quorum.ts'
+import { isMiss, reachAdvice } from './reach.ts'
 
 const RETRY_MS = 250
 
@@ -133,7 +134,9 @@ export class Registration {
         const reason = asError(error).message
         if (!this.#book.isClustered) throw error
         if (!isTransient(error)) throw new OperatingError('refused', reason, error)
-        telemetry.log('warn', 'cannot register with the controller', { reason })
+        const isMissed = isMiss(asError(error), this.identity.id)
+        const advice = isMissed && { advice: reachAdvice(this.#context, this.#book.self) }
+        telemetry.log('warn', 'cannot register with the controller', { reason, ...advice })
       }
       await sleep(clock, RETRY_MS, signal)
     }

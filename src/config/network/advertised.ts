@@ -75,7 +75,8 @@ export function advertisedAddresses(
 /** Returns a message that names the source of `address` and the setting to correct. */
 export function aboutAddress(address: Advertised, problem: string, place?: string): string {
   const { kind, listener, source } = address
-  const remedy = source === OVERRIDES[kind] ? 'correct it' : `set ${OVERRIDES[kind]}`
+  const override = `${source === 'cluster.peers' ? 'correct it, or ' : ''}set ${OVERRIDES[kind]}`
+  const remedy = source === OVERRIDES[kind] ? 'correct it' : override
   const origin = place === undefined ? source : `${source} (${place})`
   const subject = `Setting ${origin} advertises ${addressText(address)} for listener ${listener}`
   return redactUrls(`${subject}, ${problem}: ${remedy}`)
