@@ -52,7 +52,9 @@ export function guardedController(core: Core): ControllerApi {
   peers.handle(PROBE, (probe) => holdingHere(core, probe))
   return Object.assign(Object.create(controller) as ControllerApi, {
     async alterConfigs(changes, validateOnly) {
-      const refusals = await Promise.all(changes.map((change) => conversionRefusal(core, change)))
+      const refusals = await Promise.all(
+        changes.map((change) => conversionRefusal(core, change, validateOnly)),
+      )
       const allowed = changes.filter((_, at) => refusals[at] === null)
       const decided = (await controller.alterConfigs(allowed, validateOnly)).values()
       return changes.flatMap(({ resourceType, resourceName }, at) => {
@@ -126,7 +128,11 @@ async function probe(
   return answers
 }
 
-async function conversionRefusal(core: Core, change: ConfigChange): Promise<Outcome | null> {
+async function conversionRefusal(
+  core: Core,
+  change: ConfigChange,
+  validateOnly: boolean,
+): Promise<Outcome | null> {
   const { resourceType, resourceName, replace, steps = [] } = change
   const topic = core.member.image().topicByName(resourceName)
   if (resourceType !== ResourceType.TOPIC || topic === undefined) return null
@@ -135,7 +141,8 @@ async function conversionRefusal(core: Core, change: ConfigChange): Promise<Outc
     set.some(({ name, value }) => name === setting && pattern.test(value ?? ''))
   const before = core.settings.topic(topic.configs)
   const isTable = before.table === null && has('table.enable', /true/i)
-  if (!isTable && (before.isCompacting || !has('cleanup.policy', /compact/))) return null
+  const isCompacted = !validateOnly && !before.isCompacting && has('cleanup.policy', /compact/)
+  if (!isTable && !isCompacted) return null
   const answers = await probe(core, topic, true)
   const [broker, holding] = [...answers].find(([, { partial }]) => partial.length > 0) ?? []
   if (holding === undefined) return null

@@ -105,8 +105,8 @@ export interface Searched {
   readonly isLocked: boolean
   /** The name of an index that is not built yet. The result is then empty. */
   readonly unbuilt: string | null
-  /** An index for which a key has too many terms. The result is void then. */
-  readonly overflowing?: string
+  /** A key that has too many terms for an index. The result is void then. */
+  readonly overflow?: { readonly index: string; readonly key: Uint8Array }
 }
 
 /**

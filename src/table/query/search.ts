@@ -41,8 +41,10 @@ export function* search(
     found = { rows: sorted, count: 0, next: result.hasMore ? placeOf(sorted.at(-1)) : null }
   }
   if (typeof found === 'string') return { ...NOTHING, unbuilt: found }
-  const overflowing = request.indexes.find((spec) => secondary.overflows(spec))?.name
-  if (overflowing !== undefined) return { ...NOTHING, overflowing }
+  for (const spec of request.indexes) {
+    const key = secondary.overflowingKey(spec)
+    if (key !== undefined) return { ...NOTHING, overflow: { index: spec.name, key } }
+  }
   const end = query.orderBy === null ? found.next?.key : undefined
   const isLocked =
     locked !== undefined &&

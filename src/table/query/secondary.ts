@@ -63,10 +63,10 @@ export class Secondary {
     return index
   }
 
-  /** Whether a key has too many terms for this index. */
-  overflows(spec: IndexSpec): boolean {
-    const text = 'SELECT 1 FROM terms INDEXED BY terms_by_term WHERE id = ? AND term = ? LIMIT 1'
-    return this.#rows.sql.get(text, this.find(spec)?.id ?? -1, OVERFLOW) !== undefined
+  /** Returns a key that has too many terms for this index. */
+  overflowingKey(spec: IndexSpec): Uint8Array | undefined {
+    const text = 'SELECT key FROM terms INDEXED BY terms_by_term WHERE id = ? AND term = ? LIMIT 1'
+    return this.#rows.sql.get<[Uint8Array]>(text, this.find(spec)?.id ?? -1, OVERFLOW)?.[0]
   }
 
   /** The built share of each index. Only a finished one has 1. */

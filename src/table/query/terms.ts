@@ -9,8 +9,8 @@ import type { Term } from '../../ports/gateway/tables.ts'
 
 /** An index keeps this many bytes of a string. The strings of a filter must be shorter. */
 export const STRING_BYTES_MAX = 512
-/** The most distinct terms of a key. A value of the default size limit cannot have more. */
-export const TERMS_PER_KEY_MAX = 250_000
+/** The most distinct terms of a key. Reads of all indexes wait while they are written. */
+export const TERMS_PER_KEY_MAX = 10_000
 /** The only term of a key that has too many. No query uses an index that has it. */
 export const OVERFLOW: Uint8Array = Uint8Array.of(6)
 

@@ -253,13 +253,11 @@ test.each([
   }),
 )
 
-test('a query fails while a key has too many terms for its index', () => {
-  const configs = { ...INDEXED, 'max.message.bytes': '2000000' }
-  return withTable({ cluster: { brokers: 1 }, configs }, async (table) => {
+test('a query fails while a key has too many terms for its index', () =>
+  withTable({ cluster: { brokers: 1 }, configs: INDEXED }, async (table) => {
     const count = () => table.at().count(table.call, atLeast(0))
-    await table.put('huge', JSON.stringify([...Array(250_001).keys()]))
-    await expect(count()).rejects.toThrow('more than 250000 terms for the index n')
+    await table.put('huge', JSON.stringify([...Array(10_001).keys()]))
+    await expect(count()).rejects.toThrow('"huge" has more than 10000 terms for the index n')
     await table.put('huge', '[1, 2]')
     expect(await count()).toBe(1)
-  })
-})
+  }))

@@ -196,3 +196,17 @@ test('a reader browses and queries, and is offered no change', async () => {
   await shows(page, '"age": 117')
   expect(await page.getByRole('button', { name: /Edit|Delete/ }).count()).toBe(0)
 })
+
+test('a change of the indexes spares one that was added meanwhile', async () => {
+  const broker = await sharedBroker()
+  const path = '/v1/tables/contested'
+  await create(broker, path, { partitions: 1 })
+  const page = await openPage(broker, '#/tables/contested')
+  await follow(page, 'Settings')
+  await click(page, 'Change settings')
+  await field(page, 'Indexes').fill('mine = $.mine')
+  await broker.send('PUT', path, { indexes: { theirs: '$.theirs' } })
+  await click(page, 'Save')
+  await page.getByText('The indexes have changed meanwhile').waitFor()
+  expect(await broker.send('GET', path)).toMatchObject({ indexes: { theirs: '$.theirs' } })
+})

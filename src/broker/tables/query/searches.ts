@@ -265,10 +265,11 @@ export class Searches {
       const nowMs = isLinearizable ? await replica.sweep(attempt) : this.#clock.wallMs()
       const { offset } = applier
       const found = await applier.read((index) => index.search({ ...search, nowMs }))
-      if (found.overflowing !== undefined) {
+      if (found.overflow !== undefined) {
+        const { index, key } = found.overflow
         throw invalid(
-          `A key in partition ${replica.partition} has more than ${TERMS_PER_KEY_MAX} terms for ` +
-            `the index ${found.overflowing}: shorten its value, or change the index`,
+          `The key ${JSON.stringify(decoder.decode(key))} has more than ${TERMS_PER_KEY_MAX} terms ` +
+            `for the index ${index}: shorten its value, or change the index`,
         )
       }
       if (found.unbuilt !== null) {
