@@ -4,7 +4,7 @@ import { TOPIC_SORTS } from '../../src/ports/admin/topics.ts'
 import { FLAG, INTEGER, MISSING, NUMBER, TEXT, type Descriptions } from './description.ts'
 import { about, choice, integer, list, map, nullable, object, text } from './description.ts'
 
-const ID = about('Respond with 404 unless the topic has this id')
+const ID = { id: about('Respond with 404 unless the topic has this id') }
 const PAGING = {
   offset: about('Items to skip', integer(0), 0),
   limit: about('Maximum number of items', integer(1, 500), 50),
@@ -104,7 +104,8 @@ export const TOPICS: Descriptions<types.TopicRoutes> = {
   },
   'POST /v1/admin/topics/{topic}/partitions': {
     summary: 'Add partitions to a topic',
-    body: object<types.Growth>({ id: ID, count: about('The new total', integer(1)) }, 'id'),
+    query: ID,
+    body: object<types.Growth>({ count: about('The new total', integer(1)) }),
   },
   'GET /v1/admin/topics/{topic}/settings': {
     summary: 'Describe all settings of a topic',
@@ -115,13 +116,12 @@ export const TOPICS: Descriptions<types.TopicRoutes> = {
   },
   'POST /v1/admin/topics/{topic}/settings': {
     summary: 'Change settings of a topic',
+    query: ID,
     body: object<types.SettingChange>(
       {
-        id: ID,
         settings: about('Null restores the default', map(nullable(text(0, 32_767)))),
         dryRun: about('Only check the change', FLAG),
       },
-      'id',
       'dryRun',
     ),
   },

@@ -187,7 +187,7 @@ const findConflict = (settings: BrokerSettings, read: SettingReader): string | n
   const [first] = listeners
   const { host, port } = settings.httpListen
   if (port !== 0 && port === first?.port && host === first.host) {
-    return `Kafka and HTTP both have port ${port}: change --kafka (listeners) or --http (http.listen)`
+    return `Kafka and HTTP share port ${port}: change --kafka (listeners) or --http (http.listen)`
   }
   const names = new Set(listeners.map(({ listener }) => listener))
   const unmatched = advertisedListeners.find(({ listener }) => !names.has(listener))

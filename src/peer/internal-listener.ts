@@ -25,7 +25,7 @@ export interface InternalInputs {
 /** Where an address comes from: a setting, or the data directory of an earlier start. */
 export type AddressSource = 'internal.listen' | 'internal.advertised' | 'cluster.peers' | 'stored'
 
-/** The sources of the internal addresses. An error names the source, because that is what to fix. */
+/** The sources of the internal addresses, which errors name. */
 export type AddressSources = Readonly<Record<'listen' | 'advertised', AddressSource>>
 
 /** How to change the address of each source. */
@@ -90,7 +90,8 @@ function defaultAddress(clientListeners: readonly Address[]): Address {
 
 function faultOf(address: Address, source: AddressSource, inputs: InternalInputs): string | null {
   if (inputs.clientListeners.some((other) => overlap(address, other))) {
-    return `The internal port ${address.port} is also a Kafka or HTTP port: ${ADDRESS_REMEDIES[source]}`
+    const remedy = ADDRESS_REMEDIES[source]
+    return `The internal port ${address.port} is also a Kafka or HTTP port: ${remedy}`
   }
   if (isLoopback(address.host) || inputs.isAuthenticated) return null
   return (

@@ -61,6 +61,7 @@ export const PEER_METHODS = {
   WriteTable: [121, 'forward'],
   ReadTableHistory: [122, 'forward'],
   DescribeTable: [123, 'calls'],
+  // src/broker/metadata/
   ProbeTopic: [124, 'calls'],
   // src/broker/tables/query/
   SearchTable: [130, 'forward'],

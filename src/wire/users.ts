@@ -1,7 +1,8 @@
-// AlterUserScramCredentials with a condition, which Kafka's request lacks. The condition is a tagged
-// field, so Kafka and older brokers ignore it, and other clients need not know it.
+// AlterUserScramCredentials with a condition, which Kafka's request lacks. The condition is a
+// tagged field, so Kafka and older brokers ignore it, and other clients need not know it.
 import {
   alterUserScramCredentialsRequest as plain,
+  alterUserScramCredentialsResponse as response,
   type AlterUserScramCredentialsRequest,
 } from './messages/51-alter-user-scram-credentials.ts'
 import type { Schema } from './schema.ts'
@@ -16,3 +17,6 @@ export const alterUsersRequest: Schema<
   ...(plain as Schema<never>),
   fields: [...plain.fields, ['condition', 'int8', { tag: 10_000 }]],
 }
+
+/** The response, which is Kafka's. */
+export const alterUsersResponse: typeof response = response

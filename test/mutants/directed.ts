@@ -32,6 +32,12 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'predecessors?.includes(before.incarnation) === false',
     'false',
   ),
+  'table-deleted-unasked': bug(
+    'A table that a cut-off broker serves',
+    'broker/metadata/table-guard',
+    'if (stray.length === 0) return null',
+    'if (stray.length >= 0) return null',
+  ),
   'offset-read-unchecked': bug(
     'A flipped offset fails',
     'log/cache/disk-reader',

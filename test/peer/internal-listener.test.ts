@@ -27,7 +27,7 @@ test.each([
   ['cluster.peers=1@127.0.0.1:9092', "HTTP port: correct this broker's entry in --peer"],
   ['cluster.peers=1@127.0.0.1:7 internal.listen=127.0.0.1:9092', 'HTTP port: correct --internal'],
   ['cluster.peers=1@a:7,2@b:8 node.id=3', '--peer has no entry for node id 3'],
-  ['http.listen=127.0.0.1:9092', 'Kafka and HTTP both have port 9092'],
+  ['http.listen=127.0.0.1:9092', 'Kafka and HTTP share port 9092'],
   ['cluster.peers=1@a:7 cluster.join=b:8', 'either --peer'],
   ['cluster.join=b:8', 'set --internal'],
   ['cluster.join=b', 'HOST:PORT'],

@@ -93,8 +93,8 @@ export function GrowDialog(props: Closing & { readonly topic: TopicDetail }): JS
   const [{ id, name, partitions }] = useState(props.topic)
   const [count, setCount] = useState(String(partitions + 1))
   const grow = async (): Promise<void> => {
-    const json: Growth = { id, count: Number(count) }
-    await api(url`/v1/admin/topics/${name}/partitions`, { method: 'POST', json })
+    const json: Growth = { count: Number(count) }
+    await api(url`/v1/admin/topics/${name}/partitions`, { method: 'POST', query: { id }, json })
     toast(`${name} now has ${plural(json.count, 'partition')}.`)
     reloadAll()
   }

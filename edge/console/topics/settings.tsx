@@ -160,7 +160,7 @@ function EditDialog(props: {
   const value = isReset ? fallback : valueOf(name, text)
   const settings = { [name]: isReset ? null : value }
   const send = (json: SettingChange, signal?: AbortSignal): Promise<void> =>
-    api(path, { method: 'POST', json: { ...json, id }, signal })
+    api(path, { method: 'POST', query: { id }, json, signal })
   const key = value === setting.value ? null : JSON.stringify(settings)
   const isSettled = useDebounced(key, 400) === key
   const check = useLoad(isSettled ? key : null, (signal) =>

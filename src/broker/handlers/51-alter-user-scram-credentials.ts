@@ -1,6 +1,5 @@
 // AlterUserScramCredentials (KIP-554) sets and deletes credentials, with one result per user.
-import { alterUserScramCredentialsResponse } from '../../wire/messages/51-alter-user-scram-credentials.ts'
-import { UserCondition, alterUsersRequest } from '../../wire/users.ts'
+import { UserCondition, alterUsersRequest, alterUsersResponse } from '../../wire/users.ts'
 import { coded, defineAdminApi, type Api } from './shared/api.ts'
 
 /** The AlterUserScramCredentials API. */
@@ -9,7 +8,7 @@ export const alterUserScramCredentialsApi: Api = defineAdminApi({
   minVersion: 0,
   maxVersion: 0,
   request: alterUsersRequest,
-  response: alterUserScramCredentialsResponse,
+  response: alterUsersResponse,
   async handle(admin, { deletions, upsertions, condition }) {
     const mustExist =
       condition === UserCondition.NONE ? undefined : condition === UserCondition.PRESENT

@@ -5,6 +5,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
+import { CONSISTENCY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import { uncheckedMark } from '../../cluster/decide/tables.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { TableCall, TableInfo } from '../../ports/gateway/tables.ts'
@@ -103,7 +104,7 @@ export class Statuses {
   /** See `Tables.describe`. */
   async describe(table: Table, call: Omit<TableCall, 'table'>): Promise<TableInfo> {
     const { member } = this.#deps
-    const { id } = table
+    const { id, ...described } = table
     const mark = member.image().property(uncheckedMark(id))
     const asked = mark === undefined ? call : { ...call, consistency: undefined }
     const all = await Promise.all(
@@ -126,7 +127,9 @@ export class Statuses {
       misplaced >= 0 ? problemOf(table, at, misplaced) : [],
     )
     return {
-      ...table,
+      ...described,
+      // Clients send conditions once they know the id, and an older broker would refuse them.
+      ...((member.image().isAlone || hasLevel(member.image(), CONSISTENCY_LEVEL)) && { id }),
       replicas: member.image().partition(id, 0)?.replicas.length ?? 0,
       keys: all.reduce((sum, { keys }) => sum + keys, 0),
       progress,

@@ -39,14 +39,13 @@ import {
   describeUserScramCredentialsRequest,
   describeUserScramCredentialsResponse,
 } from '../../wire/messages/50-describe-user-scram-credentials.ts'
-import { alterUserScramCredentialsResponse } from '../../wire/messages/51-alter-user-scram-credentials.ts'
 import {
   alterRolesRequest,
   alterRolesResponse,
   describeRolesRequest,
   describeRolesResponse,
 } from '../../wire/roles.ts'
-import { alterUsersRequest } from '../../wire/users.ts'
+import { alterUsersRequest, alterUsersResponse } from '../../wire/users.ts'
 import { operation } from './apis.ts'
 import type { OperationOf } from './apis.ts'
 
@@ -105,8 +104,8 @@ export const describeUserScramCredentials: OperationOf<
 /** AlterUserScramCredentials. */
 export const alterUserScramCredentials: OperationOf<
   typeof alterUsersRequest,
-  typeof alterUserScramCredentialsResponse
-> = operation(alterUsersRequest, alterUserScramCredentialsResponse)
+  typeof alterUsersResponse
+> = operation(alterUsersRequest, alterUsersResponse)
 /** DescribeRoles, which only Stratalog serves. */
 export const describeRoles: OperationOf<typeof describeRolesRequest, typeof describeRolesResponse> =
   operation(describeRolesRequest, describeRolesResponse)

@@ -7,9 +7,14 @@ export interface TopicRoutes {
   'GET /v1/admin/topics': { query: TopicQuery; response: TopicList }
   'GET /v1/admin/topics/{topic}': { response: TopicDetail }
   'GET /v1/admin/topics/{topic}/partitions': { query: Paging; response: PartitionList }
-  'POST /v1/admin/topics/{topic}/partitions': { body: Growth }
+  'POST /v1/admin/topics/{topic}/partitions': { query: TopicId; body: Growth }
   'GET /v1/admin/topics/{topic}/settings': { response: SettingList }
-  'POST /v1/admin/topics/{topic}/settings': { body: SettingChange }
+  'POST /v1/admin/topics/{topic}/settings': { query: TopicId; body: SettingChange }
+}
+
+/** Spares a later topic of the same name. An older broker ignores it. */
+export interface TopicId {
+  readonly id?: string
 }
 
 /** Selects a page of a list. */
@@ -123,8 +128,6 @@ export interface GroupPositions {
 
 /** The number of partitions that a topic should have. */
 export interface Growth {
-  /** The id that the topic must have. */
-  readonly id?: string
   readonly count: number
 }
 
@@ -155,8 +158,6 @@ export interface TopicSetting {
 
 /** Changes settings, all or none. */
 export interface SettingChange {
-  /** The id that the topic must have. */
-  readonly id?: string
   /** Null returns a setting to its default. */
   readonly settings: Readonly<Record<string, string | null>>
   /** Whether to check the change without making it. */

@@ -130,8 +130,8 @@ export interface TableSpec {
 
 /** A table and its state. */
 export interface TableInfo extends TableSpec {
-  /** The topic id. */
-  readonly id: string
+  /** The topic id. It is absent until all brokers know the conditions of a definition. */
+  readonly id?: string
   readonly name: string
   readonly partitions: number
   readonly replicas: number

@@ -206,6 +206,7 @@ test('of two creations of one user, one succeeds, and its password holds', async
     files.map((file) => stage.run(`user create twin --save-password ~/${file}`)),
   )
   expect(outcomes.map(({ code }) => code).sort()).toEqual([0, 1])
-  const login = `--user twin --password-file ~/${files[outcomes.findIndex(({ code }) => code === 0)]}`
+  const winner = files[outcomes.findIndex(({ code }) => code === 0)]
+  const login = `--user twin --password-file ~/${winner}`
   for (const bits of [256, 512]) await stage.ok(`topic list ${login} --mechanism SCRAM-SHA-${bits}`)
 })

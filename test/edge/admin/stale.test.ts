@@ -121,9 +121,9 @@ test('a change with an id spares a new topic of the same name', () =>
   Stage.run(async (stage) => {
     const [http, path] = [stage.standalone(), '/v1/admin/topics/orders']
     const change = async (id: string) => [
-      (await send(http, 'POST', `${path}/settings`, { id, settings: { 'retention.ms': '1' } }))
+      (await send(http, 'POST', `${path}/settings?id=${id}`, { settings: { 'retention.ms': '1' } }))
         .status,
-      (await send(http, 'POST', `${path}/partitions`, { id, count: 4 })).status,
+      (await send(http, 'POST', `${path}/partitions?id=${id}`, { count: 4 })).status,
     ]
     const idOf = async () => (await jsonOf<TopicDetail>(await http(path))).id
     const old = await idOf()

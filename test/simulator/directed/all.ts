@@ -8,6 +8,7 @@ import { REPLACED } from './replaced.ts'
 import { SEGMENT_SCENARIOS } from './segments.ts'
 import { SPARES } from './spares.ts'
 import type { Scenarios } from './support.ts'
+import { TABLE_SCENARIOS } from './tables.ts'
 import { TOMBSTONES } from './tombstones.ts'
 import { VOTER_SCENARIOS } from './voters.ts'
 
@@ -18,6 +19,7 @@ export const DIRECTED: Scenarios = {
   ...REPLACED,
   ...SEGMENT_SCENARIOS,
   ...SPARES,
+  ...TABLE_SCENARIOS,
   ...TOMBSTONES,
   ...ADMISSION_SCENARIOS,
   ...GAUGE_SCENARIOS,

@@ -89,7 +89,12 @@ export const TOPICS: Area<types.TopicRoutes> = {
       listPartitions(call, await topicOf(call), call.query),
 
     'POST /v1/admin/topics/{topic}/partitions': async (call) => {
-      const growth = { name: nameOf(call), ...call.body, assignments: null }
+      const growth = {
+        ...call.query,
+        name: nameOf(call),
+        count: call.body.count,
+        assignments: null,
+      }
       succeeded((await call.admin.topics.grow([growth]))[0])
     },
 
@@ -106,7 +111,7 @@ export const TOPICS: Area<types.TopicRoutes> = {
     },
 
     'POST /v1/admin/topics/{topic}/settings': async (call) => {
-      const { id, settings, dryRun = false } = call.body
+      const { settings, dryRun = false } = call.body
       const steps = Object.entries(settings).map(([name, value]) => {
         return { name, value, operation: ConfigOperation[value === null ? 'DELETE' : 'SET'] }
       })
@@ -114,7 +119,7 @@ export const TOPICS: Area<types.TopicRoutes> = {
         resourceType: ConfigType.TOPIC,
         resourceName: nameOf(call),
         steps,
-        expected: { id },
+        expected: call.query,
       }
       succeeded((await call.admin.settings.alter([change], dryRun))[0])
     },

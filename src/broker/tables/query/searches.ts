@@ -268,8 +268,8 @@ export class Searches {
       if (found.overflow !== undefined) {
         const { index, key } = found.overflow
         throw invalid(
-          `The key ${JSON.stringify(decoder.decode(key))} has more than ${TERMS_PER_KEY_MAX} terms ` +
-            `for the index ${index}: shorten its value, or change the index`,
+          `The key ${JSON.stringify(decoder.decode(key))} has more than ${TERMS_PER_KEY_MAX} ` +
+            `terms for the index ${index}: shorten its value, or change the index`,
         )
       }
       if (found.unbuilt !== null) {

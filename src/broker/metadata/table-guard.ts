@@ -146,7 +146,8 @@ async function conversionRefusal(
   const answers = await probe(core, topic, true)
   const [broker, holding] = [...answers].find(([, { partial }]) => partial.length > 0) ?? []
   if (holding === undefined) return null
-  const reason = `broker ${broker} has the oldest records of partition ${holding.partial[0]} only in the bucket`
+  const records = `the oldest records of partition ${holding.partial[0]}`
+  const reason = `broker ${broker} has ${records} only in the bucket`
   if (isTable) {
     const text = `${topic.name} cannot be a table: ${reason}. Copy the records to a new table.`
     return errorOutcome(ErrorCode.INVALID_CONFIG, text)
