@@ -1,6 +1,7 @@
 // Tests admin routes whose client or broker has an outdated view of a simulated cluster. Partition
 // N of `orders` is led by broker N + 1.
 import { expect, test } from 'vitest'
+import { CONSISTENCY_LEVEL, hasLevel } from '../../../src/cluster/decide/features.ts'
 import type { ResetPlan } from '../../../src/ports/admin/groups.ts'
 import type { TopicDetail } from '../../../src/ports/admin/topics.ts'
 import { ORDERS, post, Stage, type Http } from '../cluster/stage.ts'
@@ -133,8 +134,11 @@ test('a change with an id spares a new topic of the same name', () =>
   }))
 
 test('the conditions of a table spare a new table, and indexes that were not seen', () =>
-  Stage.run(async (stage) => {
+  Stage.run(async (stage, cluster) => {
     const path = '/v1/tables/t'
+    await cluster.until(() =>
+      cluster.running.every(({ broker }) => hasLevel(broker.member.image(), CONSISTENCY_LEVEL)),
+    )
     for (const http of [stage.builtIn(2), stage.standalone()]) {
       const put = async (body: object) => (await send(http, 'PUT', path, body)).status
       const described = async () => jsonOf<{ id: string }>(await http(path))

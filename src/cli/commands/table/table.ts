@@ -140,16 +140,15 @@ function indexCommand(io: Io): Command {
           const unknown = remove.find((index) => !Object.hasOwn(old, index))
           if (unknown !== undefined) throw new UsageError(`The table has no index '${unknown}'`)
           const kept = Object.entries(old).filter(([index]) => !remove.includes(index))
-          // A broker that gives no id knows no conditions.
-          const seen = id === undefined ? {} : { ifId: id, ifIndexes: old }
+          const indexes = { ...Object.fromEntries(kept), ...added }
+          if (id === undefined) return table.define({ indexes })
           try {
-            return await table.define({
-              ...seen,
-              indexes: { ...Object.fromEntries(kept), ...added },
-            })
+            return await table.define({ indexes, ifId: id, ifIndexes: old })
           } catch (error) {
-            const isLost = error instanceof StratalogError && error.status === 412
-            if (!isLost || attempt === ATTEMPTS_MAX) throw error
+            if (!(error instanceof StratalogError)) throw error
+            // An older gateway knows no conditions, like a broker that gives no id.
+            if (error.detail.includes('Expected only')) return table.define({ indexes })
+            if (error.status !== 412 || attempt === ATTEMPTS_MAX) throw error
           }
         }
       })
