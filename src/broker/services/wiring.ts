@@ -31,6 +31,7 @@ import { Dispatch } from '../kafka/dispatch.ts'
 import { watchAddresses } from '../metadata/address-conflicts.ts'
 import { watchFailovers } from '../metadata/failovers.ts'
 import { ProducerIds } from '../metadata/producer-ids.ts'
+import { guardedController } from '../metadata/table-guard.ts'
 import { OFFSETS_TOPIC, TopicCreator } from '../metadata/topic-creator.ts'
 import { leaderLookup } from '../partitions/leader-lookup.ts'
 import { Maintenance } from '../partitions/maintenance.ts'
@@ -78,7 +79,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const { ports, options, settings, services, supervisor } = core
   const { member, partitions, tiering, audit, fileChecks } = core
   const { clock, crypto, compression, telemetry } = ports
-  const { controller, peers } = member
+  const { peers } = member
+  const controller = guardedController(core)
   const image = (): ClusterImage => member.image()
   const background = (name: string, work: Promise<unknown>): void => supervisor.watch(name, work)
 

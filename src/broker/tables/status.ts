@@ -5,6 +5,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
+import { CONSISTENCY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import { uncheckedMark } from '../../cluster/decide/tables.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { TableCall, TableInfo } from '../../ports/gateway/tables.ts'
@@ -127,6 +128,8 @@ export class Statuses {
     )
     return {
       ...described,
+      // Clients send conditions once they know the id, and an older broker would refuse them.
+      ...((member.image().isAlone || hasLevel(member.image(), CONSISTENCY_LEVEL)) && { id }),
       replicas: member.image().partition(id, 0)?.replicas.length ?? 0,
       keys: all.reduce((sum, { keys }) => sum + keys, 0),
       progress,

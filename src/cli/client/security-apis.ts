@@ -40,15 +40,12 @@ import {
   describeUserScramCredentialsResponse,
 } from '../../wire/messages/50-describe-user-scram-credentials.ts'
 import {
-  alterUserScramCredentialsRequest,
-  alterUserScramCredentialsResponse,
-} from '../../wire/messages/51-alter-user-scram-credentials.ts'
-import {
   alterRolesRequest,
   alterRolesResponse,
   describeRolesRequest,
   describeRolesResponse,
 } from '../../wire/roles.ts'
+import { alterUsersRequest, alterUsersResponse } from '../../wire/users.ts'
 import { operation } from './apis.ts'
 import type { OperationOf } from './apis.ts'
 
@@ -106,9 +103,9 @@ export const describeUserScramCredentials: OperationOf<
 > = operation(describeUserScramCredentialsRequest, describeUserScramCredentialsResponse)
 /** AlterUserScramCredentials. */
 export const alterUserScramCredentials: OperationOf<
-  typeof alterUserScramCredentialsRequest,
-  typeof alterUserScramCredentialsResponse
-> = operation(alterUserScramCredentialsRequest, alterUserScramCredentialsResponse)
+  typeof alterUsersRequest,
+  typeof alterUsersResponse
+> = operation(alterUsersRequest, alterUsersResponse)
 /** DescribeRoles, which only Stratalog serves. */
 export const describeRoles: OperationOf<typeof describeRolesRequest, typeof describeRolesResponse> =
   operation(describeRolesRequest, describeRolesResponse)

@@ -7,9 +7,14 @@ export interface TopicRoutes {
   'GET /v1/admin/topics': { query: TopicQuery; response: TopicList }
   'GET /v1/admin/topics/{topic}': { response: TopicDetail }
   'GET /v1/admin/topics/{topic}/partitions': { query: Paging; response: PartitionList }
-  'POST /v1/admin/topics/{topic}/partitions': { body: Growth }
+  'POST /v1/admin/topics/{topic}/partitions': { query: TopicId; body: Growth }
   'GET /v1/admin/topics/{topic}/settings': { response: SettingList }
-  'POST /v1/admin/topics/{topic}/settings': { body: SettingChange }
+  'POST /v1/admin/topics/{topic}/settings': { query: TopicId; body: SettingChange }
+}
+
+/** Spares a later topic of the same name. An older broker ignores it. */
+export interface TopicId {
+  readonly id?: string
 }
 
 /** Selects a page of a list. */

@@ -105,6 +105,8 @@ export interface Searched {
   readonly isLocked: boolean
   /** The name of an index that is not built yet. The result is then empty. */
   readonly unbuilt: string | null
+  /** A key that has too many terms for an index. The result is void then. */
+  readonly overflow?: { readonly index: string; readonly key: Uint8Array }
 }
 
 /**

@@ -252,3 +252,12 @@ test.each([
     expect(await scrubAll(cluster)).toEqual(CLEAN)
   }),
 )
+
+test('a query fails while a key has too many terms for its index', () =>
+  withTable({ cluster: { brokers: 1 }, configs: INDEXED }, async (table) => {
+    const count = () => table.at().count(table.call, atLeast(0))
+    await table.put('huge', JSON.stringify([...Array(10_001).keys()]))
+    await expect(count()).rejects.toThrow('"huge" has more than 10000 terms for the index n')
+    await table.put('huge', '[1, 2]')
+    expect(await count()).toBe(1)
+  }))

@@ -89,7 +89,12 @@ export const TOPICS: Area<types.TopicRoutes> = {
       listPartitions(call, await topicOf(call), call.query),
 
     'POST /v1/admin/topics/{topic}/partitions': async (call) => {
-      const growth = { name: nameOf(call), count: call.body.count, assignments: null }
+      const growth = {
+        ...call.query,
+        name: nameOf(call),
+        count: call.body.count,
+        assignments: null,
+      }
       succeeded((await call.admin.topics.grow([growth]))[0])
     },
 
@@ -110,7 +115,12 @@ export const TOPICS: Area<types.TopicRoutes> = {
       const steps = Object.entries(settings).map(([name, value]) => {
         return { name, value, operation: ConfigOperation[value === null ? 'DELETE' : 'SET'] }
       })
-      const change = { resourceType: ConfigType.TOPIC, resourceName: nameOf(call), steps }
+      const change = {
+        resourceType: ConfigType.TOPIC,
+        resourceName: nameOf(call),
+        steps,
+        expected: call.query,
+      }
       succeeded((await call.admin.settings.alter([change], dryRun))[0])
     },
   },
