@@ -2,7 +2,6 @@
 // tests supply fakes. A command whose service is absent is omitted from the help.
 import type { Restored, RestoreTarget } from '../broker/tier/restore.ts'
 import type { ExplainedSetting } from '../config/explain.ts'
-import type { Keyring } from '../encryption/keyring.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { DiskFile } from '../ports/disk.ts'

@@ -256,6 +256,7 @@ export class ReplicaLog implements CoreLog {
     const log = this.#log
     const { store, telemetry, tools } = this.#host
     const { topicId, index: partition } = log.identity
+    const { nextOffset } = log
     for (const entry of openBeforeGap(log, GAP_OFFSETS_MIN)) {
       const { producerId, epoch, coordinatorEpoch, transactionStart: firstOffset } = entry
       // As after a timeout, the new epoch keeps the producer from committing only the rest.
@@ -266,6 +267,8 @@ export class ReplicaLog implements CoreLog {
       const fields = { topicId, partition, producerId, firstOffset }
       telemetry.log('warn', 'a transaction was aborted at an offset gap', fields)
     }
+    // Readers of the bucket stop at these transactions until their markers are archived.
+    if (log.nextOffset > nextOffset && log.settings.archive !== null) log.roll()
   }
 
   markWhole(): void {

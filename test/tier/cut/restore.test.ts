@@ -11,6 +11,8 @@ import { auditPartition } from '../../../src/tier/audit/audit-partition.ts'
 import { deletePrefix } from '../../../src/tier/bucket/bulk-operations.ts'
 import { asideBatches, listAsides } from '../../../src/tier/cut/aside.ts'
 import { Inbox } from '../../../src/tier/intake/inbox.ts'
+import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
+import { stableEnd } from '../../../src/tier/read/aborted.ts'
 import { PageCache } from '../../../src/tier/read/page-cache.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
@@ -129,6 +131,8 @@ class World {
     for (const topicId of this.ids.values()) {
       const head = await auditHead(ports, { topicId, partition: 0 })
       if (head === null || 'fault' in head) continue
+      // A gateway without a broker must not stop at a transaction that the restore has ended.
+      expect(stableEnd(head)).toBe(archiveEnd(head))
       for await (const finding of auditPartition(ports, head, { depth: 'bytes' })) {
         expect(finding.fault).toBe('orphaned')
       }
