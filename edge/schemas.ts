@@ -1,6 +1,6 @@
 // JSON Schemas of request and response bodies, used only for the OpenAPI document. Bodies are
 // validated by dedicated parsers, which report error positions and avoid copies.
-import { QUEUE_ACTIONS, QUEUE_OUTCOMES } from '../src/ports/gateway/queues.ts'
+import { DEATHS, DELAY_MS_MAX, QUEUE_ACTIONS, QUEUE_OUTCOMES } from '../src/ports/gateway/queues.ts'
 import { LINK_S_MAX, TOKEN_S_MAX } from './auth/permissions.ts'
 import type { Schema } from './route.ts'
 
@@ -232,6 +232,7 @@ const LEASE: Schema = object(
     receipt,
     partition: unsigned('Partition that holds the record.'),
     deliveries: unsigned('Deliveries of the record, including this one.'),
+    suspect: { type: 'boolean', description: 'The job may have killed its workers. Run it alone.' },
   },
   ['receipt', 'partition', 'deliveries'],
 )
@@ -245,9 +246,45 @@ export const RECEIVED: Schema = object(
   ['records', 'leaseMs'],
 )
 
+const jobError: Schema = { type: 'string', description: 'The last error that a worker reported.' }
+
+const FATE: Schema = object(
+  {
+    partition: unsigned('Partition that held the record.'),
+    deliveries: unsigned('Deliveries before the job was given up.'),
+    reason: { enum: DEATHS },
+    error: jobError,
+    failedAt: unsigned('When the job was given up, in Unix ms.'),
+    hasRecord: { type: 'boolean', description: 'False if the record was deleted or unreadable.' },
+  },
+  ['partition', 'deliveries', 'reason', 'error', 'failedAt', 'hasRecord'],
+)
+
+/** A page of dead jobs. */
+export const DEAD_JOBS: Schema = object(
+  {
+    count: unsigned('All dead jobs of the queue.'),
+    retrying: unsigned('Jobs that were sent back and are not settled yet.'),
+    next: { type: ['integer', 'null'], description: 'The `from` of the next page.' },
+    jobs: { type: 'array', items: { allOf: [FATE, RECORD] } },
+  },
+  ['count', 'retrying', 'next', 'jobs'],
+)
+
+/** The response to a change of all dead jobs. */
+export const DEAD_COUNT: Schema = object({ count: unsigned('The jobs affected.') }, ['count'])
+
+const delayMs: Schema = { type: 'integer', minimum: 0, maximum: DELAY_MS_MAX }
+const DETAILED: Readonly<Record<string, Schema>> = {
+  release: { oneOf: [receipt, object({ receipt, delayMs, error: jobError }, ['receipt'])] },
+  reject: { oneOf: [receipt, object({ receipt, error: jobError }, ['receipt'])] },
+}
+
 /** Receipts by action. */
 export const SETTLEMENTS: Schema = object(
-  Object.fromEntries(QUEUE_ACTIONS.map((action) => [action, { type: 'array', items: receipt }])),
+  Object.fromEntries(
+    QUEUE_ACTIONS.map((action) => [action, { type: 'array', items: DETAILED[action] ?? receipt }]),
+  ),
   [],
 )
 

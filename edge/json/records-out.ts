@@ -2,7 +2,7 @@
 // null stays null. Producing these values again stores the same bytes. Headers are encoded as pairs
 // because their names may repeat.
 import { equalBytes } from '../../src/base/bytes.ts'
-import type { LeasedRecord } from '../../src/ports/gateway/queues.ts'
+import type { Job } from '../../src/ports/gateway/queues.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
 import { toBase64 } from '../../src/base/base64.ts'
 
@@ -11,7 +11,7 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 const encoder = new TextEncoder()
 
 /** One record as a JSON object. `members` precede the record's own, and end in a comma. */
-export function recordJson(record: BatchRecord | LeasedRecord, members = ''): string {
+export function recordJson(record: BatchRecord | Job, members = ''): string {
   const { offset, timestampMs, key, value, headers } = record
   return (
     `{${members}"offset":${offset},"timestamp":${timestampMs},"key":${bytesJson(key)},` +

@@ -1,9 +1,16 @@
 // The queue routes and their OpenAPI description. The handlers are in edge/queues.
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
-import { RANGES, handleReceive, handleSettle } from '../queues/handlers.ts'
+import {
+  RANGES,
+  SUSPECTS,
+  handleDeadChange,
+  handleDeadJobs,
+  handleReceive,
+  handleSettle,
+} from '../queues/handlers.ts'
 import type { Parameter, Route } from '../route.ts'
-import { RECEIVED, SETTLED, SETTLEMENTS } from '../schemas.ts'
+import { DEAD_COUNT, DEAD_JOBS, RECEIVED, SETTLED, SETTLEMENTS } from '../schemas.ts'
 
 const PATH = '/v1/topics/{topic}/queues/{group}'
 
@@ -13,6 +20,7 @@ function query(name: keyof typeof RANGES, description: string): Parameter {
 }
 
 const LEASE = query('leaseMs', "Duration of the leases. Defaults to the group's lock duration")
+const COUNTED = { description: 'The number of jobs', content: { [JSON_TYPE]: DEAD_COUNT } }
 const FAILURES = {
   501: { description: 'The brokers do not support share groups yet' },
   503: { description: 'No broker can serve the queue now. The request is safe to repeat' },
@@ -34,6 +42,12 @@ export function queueRoutes(deps: GatewayDeps): Route[] {
         ),
         query('waitMs', 'How long to wait if no record is available. Defaults to 0'),
         LEASE,
+        {
+          name: 'suspects',
+          in: 'query',
+          description: 'With park, the delivery of a suspect counts only once the worker starts it',
+          schema: { type: 'string', enum: SUSPECTS },
+        },
       ],
       responses: {
         200: { description: 'The leased records, if any', content: { [JSON_TYPE]: RECEIVED } },
@@ -55,6 +69,41 @@ export function queueRoutes(deps: GatewayDeps): Route[] {
         ...FAILURES,
       },
       handle: (context) => handleSettle(deps, context),
+    },
+    {
+      method: 'GET',
+      path: `${PATH}/dead`,
+      needs: 'read',
+      summary: 'List the jobs that a queue has given up, oldest first',
+      parameters: [
+        query('limit', 'Maximum number of jobs. Defaults to 100. A page also ends after 1 MiB'),
+        query('from', 'The `next` of the previous page'),
+      ],
+      responses: {
+        200: { description: 'A page of dead jobs', content: { [JSON_TYPE]: DEAD_JOBS } },
+        ...FAILURES,
+      },
+      handle: (context) => handleDeadJobs(deps, context),
+    },
+    {
+      method: 'POST',
+      path: `${PATH}/dead/retry`,
+      needs: 'read',
+      summary: 'Send all dead jobs back to this queue. Other consumers do not see them again',
+      responses: { 200: COUNTED, ...FAILURES },
+      handle: (context) => handleDeadChange(deps, context, 'retry'),
+    },
+    {
+      method: 'POST',
+      path: `${PATH}/dead/drop`,
+      needs: 'read',
+      summary: 'Delete all dead jobs of a queue',
+      responses: {
+        200: COUNTED,
+        409: { description: 'Jobs that were sent back are not settled yet' },
+        ...FAILURES,
+      },
+      handle: (context) => handleDeadChange(deps, context, 'drop'),
     },
   ]
 }

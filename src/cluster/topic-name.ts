@@ -2,6 +2,7 @@
 // '.' with '_', so two names that differ only in those characters would collide. The controller
 // rejects the second such name.
 import { ErrorCode } from '../base/error-codes.ts'
+import { DEAD_JOBS_PREFIX } from '../ports/gateway/queues.ts'
 import { AUDIT_TOPIC } from '../security/audit/audit-event.ts'
 
 /** Maximum length of a topic name. */
@@ -56,8 +57,12 @@ export const TOPIC_ROLES: ReadonlyMap<string, TopicRole> = new Map([
   [AUDIT_TOPIC, 'audit'],
 ])
 
+/** Whether a topic holds the dead jobs of a queue (decide/internal-topics.ts). It is hidden. */
+export const isDeadJobsTopic = (name: string): boolean => name.startsWith(DEAD_JOBS_PREFIX)
+
 /** Whether Kafka clients see a topic as internal. */
-export const isInternalTopic = (name: string): boolean => TOPIC_ROLES.has(name)
+export const isInternalTopic = (name: string): boolean =>
+  TOPIC_ROLES.has(name) || isDeadJobsTopic(name)
 
 /** Whether gateways report a topic as unknown, and Kafka producers may not write it. */
 export const isHiddenTopic = (name: string): boolean =>

@@ -127,10 +127,14 @@ export class Settings {
   group(configs: ConfigMap): GroupSettings {
     const cached = this.#groups.get(configs)
     if (cached !== undefined) return cached
-    const values = groupValues((name) => {
+    const resolved = (name: string): ResolvedSetting => {
       const setting = must(groupSetting(name), 'A typed group setting is defined in the table')
-      return must(this.#resolveGroup(setting, configs).value, 'Every group setting has a default')
-    })
+      return this.#resolveGroup(setting, configs)
+    }
+    const values = groupValues(
+      (name) => must(resolved(name).value, 'Every group setting has a default'),
+      (name) => resolved(name).source !== ConfigSource.DEFAULT,
+    )
     this.#groups.set(configs, values)
     return values
   }

@@ -420,6 +420,13 @@ const table: readonly Setting[] = [
   }),
 ]
 
+const queue: readonly Setting[] = [
+  string('queue.topic', '', 'The topic whose dead jobs this one holds. Only brokers set it.'),
+  long('queue.retry.offset', 0, 'Dead jobs below it were sent back. Only brokers set it.', {
+    min: 0,
+  }),
+]
+
 const iceberg: readonly Setting[] = [
   boolean('iceberg.enable', 'false', 'Whether the topic is also an Iceberg table in its bucket.'),
   long('iceberg.commit.interval.ms', 60_000, 'Time between two commits to the Iceberg table.', {
@@ -443,6 +450,7 @@ export const TOPIC_SETTINGS: readonly Setting[] = [
   ...tier,
   ...validation,
   ...table,
+  ...queue,
   registry,
   ...iceberg,
 ].sort((a, b) => (a.name < b.name ? -1 : 1))

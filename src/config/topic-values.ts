@@ -45,6 +45,9 @@ export interface TopicSettings {
   /** The write quorum, or -1 if it follows from the mode. */
   readonly writeQuorum: number
   readonly acceptsDeadLetters: boolean
+  /** In a topic of dead jobs: the queue's topic, and the end of the jobs that were sent back. */
+  readonly queueTopic: string
+  readonly retryOffset: number
   /** Absent if they are the defaults. */
   readonly schemaRules?: SchemaRules
   readonly allowsUncleanElection: boolean
@@ -122,6 +125,8 @@ export const topicValues = (
     readQuorum: number('read.quorum'),
     writeQuorum: number('write.quorum'),
     acceptsDeadLetters: booleanOf(text('errors.deadletterqueue.group.enable')),
+    queueTopic: text('queue.topic'),
+    retryOffset: number('queue.retry.offset'),
     allowsUncleanElection: booleanOf(text('unclean.leader.election.enable')),
     minInsyncReplicas: number('min.insync.replicas'),
     // A table cannot set this mode, but the default may have changed since.

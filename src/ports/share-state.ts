@@ -14,12 +14,23 @@ export interface SharePartitionKey {
 /** The stored delivery states, with Kafka's numbers. An acquisition is not stored. */
 export const DeliveryState = { AVAILABLE: 0, ACKNOWLEDGED: 2, ARCHIVING: 3, ARCHIVED: 4 } as const
 
+/** The state of a job: a record that an HTTP worker has held. Kafka has no such part. */
+export interface JobState {
+  /** The latest leases in a row that ended without a verdict. */
+  readonly timeouts: number
+  /** The Unix time before which the job is not delivered, or 0. */
+  readonly dueMs: number
+  /** The last error of a job that awaits its dead letter. */
+  readonly error: string
+}
+
 /** The state of the offsets from `firstOffset` to `lastOffset`, both included. */
 export interface StateBatch {
   readonly firstOffset: number
   readonly lastOffset: number
   readonly deliveryState: number
   readonly deliveryCount: number
+  readonly job?: JobState | null
 }
 
 /** The state of a share partition, or a change of it. */

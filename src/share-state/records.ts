@@ -14,7 +14,31 @@ import {
   shareSnapshotValue,
   type ShareSnapshotValue,
 } from '../wire/messages/internal/share-state.ts'
-import type { Input, Schema } from '../wire/schema.ts'
+import type { Field, Input, Schema } from '../wire/schema.ts'
+
+/** Extends a state batch. Kafka's tools and earlier releases skip the tag. */
+export const JOB_FIELD: Field = [
+  'job',
+  'struct',
+  {
+    tag: 1000,
+    nullFrom: 0,
+    default: null,
+    fields: [
+      ['timeouts', 'int8'],
+      ['dueMs', 'int64'],
+      ['error', 'string'],
+    ],
+  },
+]
+
+const valueSchema: typeof shareSnapshotValue = {
+  ...shareSnapshotValue,
+  fields: shareSnapshotValue.fields.map((field): Field => {
+    const [name, kind, { fields = [] } = {}] = field
+    return name === 'stateBatches' ? [name, kind, { fields: [...fields, JOB_FIELD] }] : field
+  }),
+}
 
 /** The state of a share partition, or null for a tombstone. */
 export interface StateRecord {
@@ -38,7 +62,7 @@ function versioned<T>(schema: Schema<T>, value: Input<T>): Uint8Array {
 /** Encodes a record. */
 export const encodeState = ({ key, state }: StateRecord): KeyValue => ({
   key: versioned(shareSnapshotKey, key),
-  value: state && versioned(shareSnapshotValue, state),
+  value: state && versioned(valueSchema, state),
 })
 
 /** Decodes a record, or returns null for an unknown key. Throws FormatError if it is malformed. */
@@ -50,5 +74,5 @@ export function decodeState(record: KeyValue): StateRecord | null {
   const reader = new Reader(record.value)
   const version = reader.int16()
   if (version !== 0) throw new FormatError(`A share snapshot has the unknown version ${version}`)
-  return { key, state: decode(shareSnapshotValue, 0, reader) }
+  return { key, state: decode(valueSchema, 0, reader) }
 }

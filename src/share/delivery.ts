@@ -23,9 +23,17 @@ export interface OffsetRange {
 /** Offsets that one consumer has locked. The first delivery has the count 1. */
 export interface Acquired extends OffsetRange {
   readonly deliveryCount: number
+  /** The job may have killed its workers, so it should run alone. */
+  readonly isSuspect?: true
 }
 
 /** A consumer's verdict on offsets that it has locked. */
 export interface Acknowledgement extends OffsetRange {
   readonly type: AcknowledgeType
+  /** The monotonic time until which a released record waits. */
+  readonly dueMs?: number
+  /** Why the worker releases or rejects the record. */
+  readonly error?: string
+  /** Turns a renewal into the notice that a suspect starts to run. The lock keeps its end. */
+  readonly starts?: boolean
 }

@@ -4,7 +4,8 @@
 import { assert } from '../base/assert.ts'
 
 /** The state of a record. `archiving` awaits the dead-letter topic. The last two are final. */
-export type RecordState = 'available' | 'acquired' | 'archiving' | 'acknowledged' | 'archived'
+export type RecordState =
+  'available' | 'delayed' | 'acquired' | 'archiving' | 'acknowledged' | 'archived'
 
 /** The state that all offsets of one run share. */
 export interface Mark {
@@ -13,11 +14,20 @@ export interface Mark {
   readonly deliveries: number
   /** The number of records in the latest delivery. */
   readonly width: number
-  /** The owner and the monotonic end of the lock. They are '' and Infinity without a lock. */
+  /** The owner and the monotonic end of the lock. They are '' and Infinity without a lock, except
+   * that a delayed record has the end of its delay. */
   readonly holder: string
   readonly expiresMs: number
   /** Whether a consumer rejected a discarded record. A reload makes it null. */
   readonly isRejected: boolean | null
+  /** An HTTP worker has held the record. The next three fields are for such jobs. */
+  readonly isJob: boolean
+  /** The latest locks in a row that ended without a verdict. */
+  readonly timeouts: number
+  /** The job is a suspect that its worker has not started, so the delivery does not count yet. */
+  readonly isParked: boolean
+  /** The last error that a worker has reported, or ''. */
+  readonly error: string
   /** The mark has changed since the last write began. */
   readonly isDirty: boolean
 }
@@ -27,6 +37,9 @@ export interface Range {
   readonly from: number
   readonly to: number
 }
+
+/** The number of offsets in a range. */
+export const sizeOf = ({ from, to }: Range): number => to - from
 
 /** A run of offsets. */
 export interface Span extends Range {
@@ -41,6 +54,10 @@ export const FRESH: Mark = {
   holder: '',
   expiresMs: Infinity,
   isRejected: null,
+  isJob: false,
+  timeouts: 0,
+  isParked: false,
+  error: '',
   isDirty: false,
 }
 
@@ -55,6 +72,10 @@ const isSame = (a: Mark, b: Mark): boolean =>
   a.holder === b.holder &&
   a.expiresMs === b.expiresMs &&
   a.isRejected === b.isRejected &&
+  a.isJob === b.isJob &&
+  a.timeouts === b.timeouts &&
+  a.isParked === b.isParked &&
+  a.error === b.error &&
   a.isDirty === b.isDirty
 
 /** Runs that cover `[start, end)` without holes. All later offsets are FRESH. */
@@ -94,8 +115,8 @@ export class Spans {
     return found
   }
 
-  /** Replaces the marks of a range. `change` also gets the number of offsets that have the mark. */
-  update(range: Range, change: (mark: Mark, count: number) => Mark): void {
+  /** Replaces the marks of a range. `change` also gets the offsets that have the mark. */
+  update(range: Range, change: (mark: Mark, run: Range) => Mark): void {
     const spans = this.#spans
     const { end } = this
     if (range.to <= Math.max(range.from, this.#start)) return
@@ -114,7 +135,7 @@ export class Spans {
       const low = Math.min(Math.max(from, range.from), to)
       const high = Math.max(Math.min(to, range.to), low)
       add(from, low, mark)
-      if (low < high) add(low, high, change(mark, high - low))
+      if (low < high) add(low, high, change(mark, { from: low, to: high }))
       add(high, to, mark)
     }
     assert(merged.at(-1)?.to === old.at(-1)?.to, 'A change leaves no hole')

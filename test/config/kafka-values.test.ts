@@ -57,7 +57,7 @@ describe('setting validation matches Kafka', () => {
   test('the table has every topic setting of Kafka', () => {
     const covered = new Set(rows.filter(({ kind }) => kind === 'topic').map(({ name }) => name))
     const own = new RegExp(
-      '^(tier|table|schema|confluent|iceberg)\\.|quorum$|' +
+      '^(tier|table|queue|schema|confluent|iceberg)\\.|quorum$|' +
         '^(ack.after|flush.bytes|replication.mode|write.caching|remote.storage)',
     )
     // The table comes from Kafka 4.3, and this setting from 4.4.

@@ -92,7 +92,10 @@ function groupFields(setting: Setting): string[] {
   return dependentFields(
     isReset ? { ...setting, oneOf: ['earliest', 'latest'] } : setting,
     (value) =>
-      groupValues((name) => (name === setting.name ? value : (groupSetting(name)?.default ?? ''))),
+      groupValues(
+        (name) => (name === setting.name ? value : (groupSetting(name)?.default ?? '')),
+        (name) => name === setting.name,
+      ),
   ).map((field) => `GroupSettings.${field}`)
 }
 

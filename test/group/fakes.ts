@@ -228,7 +228,10 @@ export class KeptTelemetry implements Telemetry {
 /** The topics, settings and code of modern groups. A test adds the types that it uses. */
 export class FakeModern implements ModernPorts {
   readonly types: Partial<Record<ModernType, GroupType>> = {}
-  values: ModernSettings = groupValues((name) => groupSetting(name)?.default ?? '')
+  values: ModernSettings = groupValues(
+    (name) => groupSetting(name)?.default ?? '',
+    () => false,
+  )
   readonly #byName = new Map<string, KnownTopic>()
   readonly #byId = new Map<string, KnownTopic>()
   #version = 0

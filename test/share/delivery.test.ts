@@ -451,9 +451,12 @@ test(
       await configure(client, { [DLQ]: undefined })
       await cluster.until(() => metric('lag') === 1)
       await configure(client, { [DLQ]: 'dlq.new' })
+      await configure(client, TIERED, { resourceType: 2, resourceName: 'jobs' })
       expect(await a.acknowledge([[1, 1, REJECT]])).toBe(0)
       await cluster.until(() => metric('records_total', 'dead_lettered') === 1)
-      const { id = '' } = cluster.machine(1).broker.member.image().topicByName('dlq.new') ?? {}
+      const { id = '', configs } =
+        cluster.machine(1).broker.member.image().topicByName('dlq.new') ?? {}
+      expect(configs?.get('remote.storage.enable')).toBe('true')
       const letters = await lettersIn(client, { name: 'dlq.new', topicId: id })
       expect(letters).toMatchObject([{ value: 'null', [OFFSET]: '1' }])
     },

@@ -5,11 +5,16 @@ import { assert } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { DeliveryState, type StateBatch } from '../../src/ports/share-state.ts'
 import { AcknowledgeType, type Acquired } from '../../src/share/delivery.ts'
-import { OVERSHOOT_MAX, ShareWindow } from '../../src/share/window.ts'
+import { OVERSHOOT_MAX, ShareWindow, UNSETTLED_MAX } from '../../src/share/window.ts'
 import type { Claim, Counts, Offer, Progress, Rules } from '../../src/share/window.ts'
 
 const { GAP, ACCEPT, RELEASE, REJECT, RENEW } = AcknowledgeType
-const RULES: Rules = { deliveriesMax: 5, locksMax: 100, hasDeadLetters: false }
+const RULES: Rules = {
+  deliveriesMax: 5,
+  jobDeliveriesMax: 10,
+  locksMax: 100,
+  hasDeadLetters: false,
+}
 
 function windowAt(
   startOffset: number,
@@ -18,7 +23,12 @@ function windowAt(
 ) {
   const events = 'delivered accepted released rejected timedOut exhausted deleted'.split(' ')
   const counts = Object.fromEntries(events.map((name) => [name, { value: 0 }])) as Counts
-  return new ShareWindow({ startOffset, stateBatches }, () => ({ ...RULES, ...rules }), counts)
+  return new ShareWindow(
+    { startOffset, stateBatches },
+    () => ({ ...RULES, ...rules }),
+    counts,
+    () => undefined,
+  )
 }
 
 /** A log whose batches have the offsets `[from, to)`. */
@@ -120,6 +130,18 @@ test('One bad record does not use up the deliveries of its batch (KAFKA-17541)',
   expect(seen.map(text)).toEqual(['0-99#1', '0-99#2', '0-99#3', '50-99#4', '70-70#5'])
 })
 
+test('An outage delays a bounded number of jobs, and leaves the rest of the backlog alone', () => {
+  const window = windowAt(0)
+  while (window.next < Infinity) {
+    const { acquired } = window.acquire(logOf([0, 1e6]), { ...CLAIM, isExact: true, isQueue: true })
+    const released = acquired.map((range) => ({ ...range, type: RELEASE, dueMs: 5000 }))
+    window.acknowledge({ holder: 'a', expiresMs: 0, isStrict: true }, released)
+  }
+  expect(window.count(({ state }) => state === 'delayed')).toBe(UNSETTLED_MAX)
+  window.expire(5000)
+  expect(take(window, logOf([0, 1e6]))).toBe(`0-${UNSETTLED_MAX - 1}#2`)
+})
+
 test('ShareWindow.acknowledge() changes nothing if one offset is not held', () => {
   const window = windowAt(0)
   take(window, logOf([0, 5]))
@@ -183,7 +205,7 @@ class Model {
   constructor(seed: number) {
     const prng = (this.#prng = new Prng(seed))
     const [deliveriesMax, locksMax] = [2 + prng.below(5), 5 + prng.below(40)]
-    this.#rules = { deliveriesMax, locksMax, hasDeadLetters: true }
+    this.#rules = { deliveriesMax, jobDeliveriesMax: deliveriesMax, locksMax, hasDeadLetters: true }
     this.#window = windowAt(0, this.#rules)
     const batches: [number, number][] = []
     for (let from = 0, to: number; from < LOG_END; from = to) {

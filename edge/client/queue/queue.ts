@@ -3,6 +3,7 @@
 //
 //   const jobs = new Queue({ url, topic: 'jobs', group: 'mailers' })
 //   await jobs.work((job) => send(job.json<Mail>()), { concurrency: 8, signal })
+import { StratalogError } from '../error.ts'
 import {
   Transport,
   backOff,
@@ -12,11 +13,16 @@ import {
   type RetriedRequest,
 } from '../transport.ts'
 import {
+  checkedDelay,
+  deadJob,
   queueRecord,
   type Action,
+  type DeadJobJson,
+  type DeadJobs,
   type LeaseJson,
   type Outcome,
   type QueueRecord,
+  type ReleaseOptions,
 } from './record.ts'
 import { work, type Handler, type WorkOptions } from './work.ts'
 
@@ -41,8 +47,14 @@ export interface ReceiveOptions {
 /** A record, or its receipt. */
 export type Lease = string | { readonly receipt: string }
 
+interface Details {
+  readonly delayMs?: number
+  readonly error?: string
+}
+
 interface Pending {
-  readonly receipt: string
+  /** The receipt, with details if there are any. */
+  readonly entry: string | object
   readonly action: Action
   resolve(outcome: Outcome): void
   reject(error: unknown): void
@@ -50,6 +62,9 @@ interface Pending {
 
 /** The gateway's limit on the receipts of one request. */
 const RECEIPTS_MAX = 1000
+/** So many of the longest errors fit in the gateway's limit on a body. */
+const DETAILED_MAX = 100
+const ERROR_LENGTH_MAX = 1000
 /** Retries of a receipt whose partition is unavailable. They take a few seconds. */
 const UNAVAILABLE_RETRIES_MAX = 5
 
@@ -61,8 +76,8 @@ export class Queue {
   readonly #transport: Transport
   readonly #path: string
   readonly #leaseMs: number | undefined
-  /** The settlements of this turn, by receipt. */
-  #batch: Map<string, Pending> | null = null
+  /** The settlements of this turn, by receipt. Those that an older server refuses travel apart. */
+  readonly #batches = new Map<'plain' | 'detailed', Map<string, Pending>>()
 
   /** Sends no request. Throws TypeError for an invalid URL or a missing name. */
   constructor(options: QueueOptions) {
@@ -83,19 +98,44 @@ export class Queue {
     return this.#settle('acknowledge', lease)
   }
 
-  /** Makes a record available again, unless it has reached the group's delivery limit. */
-  release(lease: Lease): Promise<Outcome> {
-    return this.#settle('release', lease)
+  /** Makes a record available again after `delayMs`. After its last delivery it is a dead job. */
+  release(lease: Lease, options?: ReleaseOptions): Promise<Outcome> {
+    return this.#settle('release', lease, options)
   }
 
-  /** Gives a record up for good. It goes to the group's dead-letter topic, if there is one. */
-  reject(lease: Lease): Promise<Outcome> {
-    return this.#settle('reject', lease)
+  /** Gives a record up. It is kept as a dead job, or in the group's dead-letter topic. */
+  reject(lease: Lease, options?: Pick<ReleaseOptions, 'error'>): Promise<Outcome> {
+    return this.#settle('reject', lease, { error: options?.error })
   }
 
   /** Restarts a lease. The receipt stays the same. */
   extend(lease: Lease): Promise<Outcome> {
     return this.#settle('extend', lease)
+  }
+
+  /** Lists the jobs that were given up. `limit` defaults to 100. */
+  async deadJobs(
+    page: { readonly from?: number; readonly limit?: number } = {},
+  ): Promise<DeadJobs> {
+    const found = await this.#transport.json<DeadJobs<DeadJobJson>>(
+      `${this.#path}/dead${query(page)}`,
+    )
+    return { ...found, jobs: found.jobs.map(deadJob) }
+  }
+
+  /** Sends all dead jobs back to this queue, and to no other consumer. Returns their number. */
+  retryDead(): Promise<number> {
+    return this.#changeDead('retry')
+  }
+
+  /** Deletes all dead jobs and returns their number. Throws while some are being retried. */
+  dropDead(): Promise<number> {
+    return this.#changeDead('drop')
+  }
+
+  async #changeDead(verb: string): Promise<number> {
+    const path = `${this.#path}/dead/${verb}`
+    return (await this.#transport.json<{ count: number }>(path, { method: 'POST' })).count
   }
 
   /**
@@ -106,14 +146,16 @@ export class Queue {
     const { signal, onError: onRetry } = options
     const request = { signal, onRetry, retriesMax: Infinity }
     const source = {
-      receive: (limit: number, waitMs: number) => this.#receive({ limit, waitMs }, request),
-      settle: (action: Action, lease: Lease) => this.#settle(action, lease),
+      receive: (limit: number, waitMs: number) =>
+        this.#receive({ limit, waitMs, suspects: 'park' }, request),
+      settle: (action: Action, lease: Lease, how?: ReleaseOptions) =>
+        this.#settle(action, lease, how),
     }
     return work(source, handler, options)
   }
 
   async #receive(
-    limits: Omit<ReceiveOptions, 'signal'>,
+    limits: Omit<ReceiveOptions, 'signal'> & { readonly suspects?: 'park' },
     request: RetriedRequest,
   ): Promise<QueueRecord[]> {
     const path = `${this.#path}/receive${query({ ...limits, leaseMs: this.#leaseMs })}`
@@ -124,28 +166,55 @@ export class Queue {
     return records.map((record) => queueRecord(record, leaseMs))
   }
 
-  async #settle(action: Action, lease: Lease): Promise<Outcome> {
+  async #settle(
+    action: Action,
+    lease: Lease,
+    { delayMs = 0, error }: ReleaseOptions = {},
+  ): Promise<Outcome> {
     const receipt = typeof lease === 'string' ? lease : lease.receipt
+    const details = {
+      ...(delayMs !== 0 && { delayMs: checkedDelay(delayMs) }),
+      ...(error !== undefined && { error: textOf(error).slice(0, ERROR_LENGTH_MAX) }),
+    }
+    const isEssential = delayMs !== 0 || action === 'start'
+    if (!isEssential && error === undefined) return this.#repeat(action, receipt, null)
+    try {
+      return await this.#repeat(action, receipt, details)
+    } catch (failure) {
+      // An older server takes only receipts.
+      if (!(failure instanceof StratalogError) || failure.status !== 400) throw failure
+      return isEssential ? 'refused' : this.#repeat(action, receipt, null)
+    }
+  }
+
+  async #repeat(action: Action, receipt: string, details: Details | null): Promise<Outcome> {
+    const entry = details === null ? receipt : { receipt, ...details }
     for (let retries = 0; ; retries++) {
       const outcome = await new Promise<Outcome>((resolve, reject) => {
-        this.#batchFor(receipt).set(receipt, { receipt, action, resolve, reject })
+        const batch = this.#batchFor(details === null ? 'plain' : 'detailed', receipt)
+        batch.set(receipt, { entry, action, resolve, reject })
       })
       if (outcome !== 'unavailable' || retries === UNAVAILABLE_RETRIES_MAX) return outcome
       await backOff(retries)
     }
   }
 
-  #batchFor(receipt: string): Map<string, Pending> {
-    if (this.#batch?.has(receipt) === false && this.#batch.size < RECEIPTS_MAX) return this.#batch
+  #batchFor(kind: 'plain' | 'detailed', receipt: string): Map<string, Pending> {
+    const open = this.#batches.get(kind)
+    const sizeMax = kind === 'plain' ? RECEIPTS_MAX : DETAILED_MAX
+    if (open?.has(receipt) === false && open.size < sizeMax) return open
     const batch = new Map<string, Pending>()
-    setTimeout(() => void this.#send(batch), 0)
-    return (this.#batch = batch)
+    this.#batches.set(kind, batch)
+    setTimeout(() => {
+      if (this.#batches.get(kind) === batch) this.#batches.delete(kind)
+      void this.#send(batch)
+    }, 0)
+    return batch
   }
 
   async #send(batch: Map<string, Pending>): Promise<void> {
-    if (this.#batch === batch) this.#batch = null
-    const lists: Partial<Record<Action, string[]>> = {}
-    for (const { action, receipt } of batch.values()) (lists[action] ??= []).push(receipt)
+    const lists: Partial<Record<Action, unknown[]>> = {}
+    for (const { action, entry } of batch.values()) (lists[action] ??= []).push(entry)
     try {
       const path = `${this.#path}/settle${query({ leaseMs: this.#leaseMs })}`
       const headers = { 'content-type': 'application/json' }
@@ -155,6 +224,19 @@ export class Queue {
     } catch (error) {
       for (const pending of batch.values()) pending.reject(error)
     }
+  }
+}
+
+/** Describes anything that a handler may throw. `fetch` puts its reason into `cause`. */
+function textOf(error: unknown): string {
+  if (error instanceof Error) {
+    return String(error) + (error.cause instanceof Error ? `: ${error.cause.message}` : '')
+  }
+  try {
+    const json = typeof error === 'object' ? JSON.stringify(error) : null
+    return json ?? String(error)
+  } catch {
+    return 'An error that has no text'
   }
 }
 

@@ -2,6 +2,7 @@
 // broker does not coordinate gets NOT_COORDINATOR. groups.ts lists and deletes groups of all types.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import { isDeadJobsTopic } from '../../cluster/topic-name.ts'
 import type { Refusal } from '../../group/modern/types.ts'
 import type { ShareDescription } from '../../group/share/group.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
@@ -157,7 +158,7 @@ export class ShareGroupAdmin {
       stateTopics.ids().flatMap((id) => {
         const name = image().topicById(id)?.name
         const length = stateTopics.readyCount(id)
-        if (name === undefined || length === 0) return []
+        if (name === undefined || isDeadJobsTopic(name) || length === 0) return []
         return { name, partitions: Array.from({ length }, (_, index) => index) }
       }),
     )

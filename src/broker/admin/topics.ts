@@ -4,12 +4,19 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { NewPartitions, NewTopic, TopicReference } from '../../cluster/decide/topics.ts'
 import { errorOutcome, type Outcome } from '../../cluster/decision.ts'
+import { isDeadJobsTopic } from '../../cluster/topic-name.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import { topicOrClusterDenial } from '../../security/acl/guard.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import { describedSetting, type DescribedSetting } from '../metadata/config-view.ts'
 import { record, refusal, resultsOf, splitByAccess, takeBy, type Actor } from './actor.ts'
 import { auditedSettings } from './settings.ts'
+
+/** Its creator could redirect or expose the jobs that the brokers put into it later. */
+const RESERVED = {
+  errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION,
+  errorMessage: 'Only the brokers create the topics that hold dead jobs.',
+}
 
 /** The outcome for one topic. */
 export interface TopicOutcome extends Outcome {
@@ -58,7 +65,10 @@ export class TopicAdmin {
   async create(topics: readonly NewTopic[], validateOnly = false): Promise<TopicCreation[]> {
     const { access, controller, settings } = this.#actor
     const { allowed, refused } = splitByAccess(topics, ({ name }) =>
-      refusal({ name }, topicOrClusterDenial(access, Operation.CREATE, name)),
+      refusal(
+        { name },
+        isDeadJobsTopic(name) ? RESERVED : topicOrClusterDenial(access, Operation.CREATE, name),
+      ),
     )
     const decided =
       allowed.length === 0

@@ -26,6 +26,8 @@ export interface AcquireRequest extends Holder {
   readonly bytesMax: number
   /** How long to wait for the first record. */
   readonly waitMs: number
+  /** See `Claim`. */
+  readonly parksSuspects?: boolean
   /** Ends the wait. Nothing is locked after it. */
   readonly signal?: AbortSignal
 }

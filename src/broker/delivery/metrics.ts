@@ -18,6 +18,7 @@ export function recordCounts(telemetry: Telemetry): SharePartitionDeps['counts']
     timedOut: counter('timed_out'),
     exhausted: counter('exhausted'),
     deleted: counter('deleted'),
+    discarded: counter('discarded'),
     deadLettered: counter('dead_lettered'),
   }
 }
@@ -28,11 +29,11 @@ export function registerGauges(
   shares: () => Iterable<SharePartition>,
   sessions: () => number,
 ): void {
-  const each = (read: (active: Active) => number) =>
+  const each = (read: (active: Active, endOffset: number) => number) =>
     function* (): Generator<[Labels, number]> {
       let left = settings.broker.metricsSeriesMax
-      for (const { key, active } of shares()) {
-        const value = active === null ? 0 : read(active)
+      for (const { key, active, endOffset } of shares()) {
+        const value = active === null ? 0 : read(active, endOffset)
         if (active === null || value <= 0 || left-- <= 0) continue
         const partition = String(key.partition)
         yield [{ group: key.groupId, topic: active.leader.topic, partition }, value]
@@ -43,13 +44,19 @@ export function registerGauges(
     'stratalog_share_lag',
     'Offsets that a share group has not settled in a partition led here. Absent while 0.',
     each(
-      ({ leader, window }) => leader.offsets.highWatermark - window.start - window.count(isFinal),
+      ({ leader, window }, endOffset) =>
+        Math.min(leader.offsets.highWatermark, endOffset) - window.start - window.count(isFinal),
     ),
   )
   telemetry.gauge(
     'stratalog_share_locked_records',
     'Records that consumers hold in a partition led here. Absent while 0.',
     each(({ window }) => window.count(({ state }) => state === 'acquired')),
+  )
+  telemetry.gauge(
+    'stratalog_share_delayed_records',
+    'Released jobs that wait for their next delivery in a partition led here. Absent while 0.',
+    each(({ window }) => window.count(({ state }) => state === 'delayed')),
   )
   telemetry.gauge(
     'stratalog_share_dead_letters_waiting',

@@ -11,17 +11,21 @@ import { concatBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
+import { isDeadJobsTopic } from '../../cluster/topic-name.ts'
 import type { GroupSettings } from '../../config/resources/group-values.ts'
+import type { TopicSettings } from '../../config/topic-values.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Cancel } from '../../ports/clock.ts'
-import type { SharePartitionKey, ShareState } from '../../ports/share-state.ts'
+import { DELAY_MS_MAX, type DeadJob } from '../../ports/gateway/queues.ts'
+import type { SharePartitionKey, ShareState, StateBatch } from '../../ports/share-state.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { Isolation, Partition } from '../../replication/partition.ts'
 import { Waiters } from '../../replication/waiters.ts'
 import { AcknowledgeType, type Acknowledgement } from '../../share/delivery.ts'
-import { ShareWindow } from '../../share/window.ts'
-import type { Claim, Counts, Rules, Taken } from '../../share/window.ts'
+import { sizeOf, type Mark } from '../../share/spans.ts'
+import { ShareWindow, limitOf } from '../../share/window.ts'
+import type { Claim, Counts, Offer, OnLoss, Rules, Taken } from '../../share/window.ts'
 import { leaderOf } from '../cluster-log/partition-lookup.ts'
 import type { ResponseMemory } from '../kafka/response-memory.ts'
 import {
@@ -34,11 +38,14 @@ import {
 } from './context.ts'
 import { writeDeadLetters } from './dead-letters.ts'
 import type { Verdict } from './deliverer.ts'
+import { FateLog } from './fates.ts'
 import { ReadAhead } from './read-ahead.ts'
 
 const BACKOFF = { firstMs: 100, waitMsMax: 2000 }
 /** A broker without a lease trusts a confirmation of its leadership for this long. */
 const CONFIRMED_MS = 250
+/** Stored delays end at multiples of this. The jitter between two clocks would split runs. */
+const DUE_STEP_MS = 100
 
 const NO_STATE: Verdict = {
   code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -65,10 +72,29 @@ function loadError(error: unknown): Verdict {
     : { code, message: error.message }
 }
 
+/** Converts the ends of delays. Storage has wall times, which outlast a process. */
+const withDue = (batches: readonly StateBatch[], convert: (ms: number) => number): StateBatch[] =>
+  batches.map((batch) => {
+    const { job } = batch
+    return job && job.dueMs > 0 ? { ...batch, job: { ...job, dueMs: convert(job.dueMs) } } : batch
+  })
+
+/** Cuts an offer at an offset. */
+const below = (end: number, offer: Offer): Offer =>
+  offer.to <= end
+    ? offer
+    : {
+        from: offer.from,
+        to: end,
+        batches: offer.batches.flatMap((one) =>
+          one.from < end ? { ...one, to: Math.min(one.to, end) } : [],
+        ),
+      }
+
 /** The dependencies that all share partitions of a broker use. */
 export interface SharePartitionDeps extends DeliveryDeps {
   readonly memory: ResponseMemory
-  readonly counts: Counts & { readonly deadLettered: Counter }
+  readonly counts: Counts & Readonly<Record<'deadLettered' | 'discarded', Counter>>
   readonly deadLetterFailures: FailureLog
   readonly onClosed: (share: SharePartition) => void
 }
@@ -79,6 +105,7 @@ export interface Active {
   readonly epochs: { readonly leaderEpoch: number; readonly stateEpoch: number }
   readonly window: ShareWindow
   readonly reader: ReadAhead
+  readonly fates: FateLog
 }
 
 /** One group's progress in one partition. */
@@ -136,13 +163,35 @@ export class SharePartition {
       // The start must be durable before any delivery. Another leader would choose a later one.
       const first = { ...epochs, startOffset, deliveryCompleteCount: 0, stateBatches: [] }
       const code = await this.#store(leader, first)
+      const skipped = startOffset - leader.offsets.logStart
+      if (code === ErrorCode.NONE && skipped > 0) {
+        const fields = { ...this.#fieldsOf(leader), start: startOffset, skipped }
+        ports.telemetry.log('info', 'share group starts after the first records', fields)
+      }
       return code === ErrorCode.NONE ? this.#load(isQueue) : stateError(code)
     }
     if (this.closed !== null) return this.closed
-    const window = new ShareWindow(stored, () => this.#rules(), counts)
+    const fates = new FateLog(ports, this.#fieldsOf(leader))
+    const onLoss: OnLoss = (cause, run) => {
+      if (cause === 'deleted') return fates.add(cause, run)
+      counts.discarded.value += sizeOf(run)
+      fates.add('discarded', run, cause)
+    }
+    const [nowMs, wallMs] = [ports.clock.monotonicMs(), ports.clock.wallMs()]
+    const stateBatches = withDue(stored.stateBatches, (dueMs) =>
+      dueMs <= wallMs ? 0 : nowMs + Math.min(dueMs - wallMs, DELAY_MS_MAX),
+    )
+    // Dead jobs leave their log only once they are done, which a restored state may not know.
+    const floor = isDeadJobsTopic(leader.topic) ? leader.offsets.logStart : 0
+    const progress = { startOffset: Math.max(stored.startOffset, floor), stateBatches }
+    const window = new ShareWindow(progress, () => this.#rules(), counts, onLoss)
+    if (window.start > leader.offsets.logEnd) {
+      const fields = { ...this.#fieldsOf(leader), start: window.start, end: leader.offsets.logEnd }
+      ports.telemetry.log('warn', 'share group starts beyond the end and skips new records', fields)
+    }
     const reading = { clock: ports.clock, supervisor, memory }
     const reader = new ReadAhead(reading, leader, () => this.#wake(), this.#closing.signal)
-    this.active = { leader, epochs, window, reader }
+    this.active = { leader, epochs, window, reader, fates }
     this.#changed(this.active)
     this.#wake()
     return null
@@ -151,7 +200,7 @@ export class SharePartition {
   /** Applies `share.auto.offset.reset`. */
   async #firstOffset(leader: Partition, isQueue: boolean): Promise<number> {
     const reset = this.#settings(isQueue).shareOffsetReset
-    if (reset === 'earliest') return leader.offsets.logStart
+    if (reset === 'earliest' || isDeadJobsTopic(leader.topic)) return leader.offsets.logStart
     await leader.readable()
     const { highWatermark } = leader.offsets
     if (reset === 'latest') return highWatermark
@@ -168,9 +217,38 @@ export class SharePartition {
   }
 
   #rules(): Rules {
-    const { shareDeliveriesMax, shareLocksMax, deadLetterTopic } = this.#settings()
+    const { shareDeliveriesMax, jobDeliveriesMax, shareLocksMax, deadLetterTopic } =
+      this.#settings()
     const hasDeadLetters = deadLetterTopic !== ''
-    return { deliveriesMax: shareDeliveriesMax, locksMax: shareLocksMax, hasDeadLetters }
+    const limits = { deliveriesMax: shareDeliveriesMax, jobDeliveriesMax, locksMax: shareLocksMax }
+    return { ...limits, hasDeadLetters }
+  }
+
+  get #topicSettings(): TopicSettings | undefined {
+    const topic = this.#deps.member.image().topicById(this.key.topicId)
+    return topic && this.#deps.settings.topic(topic.configs)
+  }
+
+  /** Names the share partition in the log. Jobs that were sent back go by their queue's topic. */
+  #fieldsOf({ topic, index: partition }: Partition): Readonly<Record<string, unknown>> {
+    const queueTopic = this.#topicSettings?.queueTopic ?? ''
+    const place = queueTopic === '' ? { topic } : { topic: queueTopic, retriedFrom: topic }
+    return { group: this.key.groupId, ...place, partition }
+  }
+
+  /** No record from this offset on may be delivered. It is finite for a topic of dead jobs. */
+  get endOffset(): number {
+    if (!isDeadJobsTopic(this.active?.leader.topic ?? '')) return Infinity
+    return this.#topicSettings?.retryOffset ?? 0
+  }
+
+  /** Deletes the dead jobs that were sent back and are done. */
+  dropDone(): void {
+    if (this.active === null || this.endOffset === Infinity) return
+    const { leader, window } = this.active
+    const end = Math.min(window.start, this.endOffset)
+    if (end <= leader.offsets.logStart || window.version > this.#durableVersion) return
+    this.#deps.supervisor.watch('delete retried jobs', leader.deleteRecords(offset(end)))
   }
 
   #leads(leader: Partition, epoch: number): boolean {
@@ -223,15 +301,16 @@ export class SharePartition {
    * Locks records of one read, whose copy the caller owns. Returns null if there are none now, or
    * the error of the read.
    */
-  take(claim: Claim, isQueue = false): Taken | Verdict | null {
+  take(claim: Claim): Taken | Verdict | null {
     const { active } = this
     if (active === null || this.#writeFailures > 0 || !this.#isConfirmed(active)) return null
     const { window, reader, leader } = active
+    const { endOffset } = this
     for (;;) {
       const { next, version } = window
-      const offer = reader.offer(next, this.#isolation(isQueue))
+      const offer = next < endOffset ? reader.offer(next, this.#isolation(claim.isQueue)) : null
       if (offer === null || 'code' in offer) return offer
-      const taken = window.acquire(offer, claim)
+      const taken = window.acquire(below(endOffset, offer), claim)
       const batches = [concatBytes(taken.batches)]
       if (window.next >= offer.to && offer.to > offer.from && window.next < Infinity) reader.drop()
       if (window.version !== version) this.#changed(active)
@@ -293,6 +372,7 @@ export class SharePartition {
     this.closed = verdict
     if (this.active === null) this.loadFailure = verdict
     this.active?.reader.drop()
+    this.active?.fates.flush()
     this.active = null
     this.#closing.abort()
     this.#timer?.cancel()
@@ -345,8 +425,14 @@ export class SharePartition {
     const { window, epochs } = active
     while (this.active === active && window.version > this.#durableVersion) {
       const { version } = window
-      const change = { ...epochs, ...window.takeChange(this.#writeFailures > 0) }
-      const code = await this.#store(active.leader, change)
+      const { clock } = this.#deps.ports
+      const wallAheadMs = clock.wallMs() - clock.monotonicMs()
+      const change = window.takeChange(this.#writeFailures > 0)
+      const stateBatches = withDue(
+        change.stateBatches,
+        (dueMs) => Math.ceil((dueMs + wallAheadMs) / DUE_STEP_MS) * DUE_STEP_MS,
+      )
+      const code = await this.#store(active.leader, { ...epochs, ...change, stateBatches })
       if (code === ErrorCode.NONE) {
         this.#durableVersion = version
         this.#waiters.completeUpTo(version)
@@ -369,30 +455,42 @@ export class SharePartition {
 
   /** Archives discarded records once their letters are durable. It never gives one up. */
   async #archive(active: Active): Promise<void> {
-    const { window, leader } = active
+    const { window, leader, fates } = active
     const { deadLetterFailures, counts } = this.#deps
     const { groupId } = this.key
-    const source = { groupId, leader, signal: this.#closing.signal }
+    const reasonOf = (mark: Mark): DeadJob['reason'] => {
+      if (mark.isRejected ?? mark.deliveries < limitOf(mark, this.#rules())) return 'rejected'
+      return mark.timeouts > 0 ? 'timed out' : 'released'
+    }
+    const source = { groupId, leader, signal: this.#closing.signal, reasonOf }
     for (let failures = 0; this.active === active;) {
-      const due = window.archiving
-      if (due.length === 0) break
+      const all = window.archiving
+      if (all[0] === undefined) break
       // Otherwise the next leader could deliver a record that already has a letter.
       if ((await this.#durable(active)) !== DONE) continue
       const { hasDeadLetters } = this.#rules()
+      const isKept = ({ isJob }: Mark): boolean =>
+        isDeadJobsTopic(leader.topic) || (isJob && !hasDeadLetters)
+      const keeps = isKept(all[0].mark)
+      const due = all.filter(({ mark }) => isKept(mark) === keeps)
+      const writes = keeps || hasDeadLetters
       try {
-        const end = hasDeadLetters ? await writeDeadLetters(this.#deps, source, due) : Infinity
-        for (const { from, to } of due.filter((span) => span.from < end)) {
-          window.archive({ from, to: Math.min(to, end) })
-          if (hasDeadLetters) counts.deadLettered.value += Math.min(to, end) - from
+        const end = writes ? await writeDeadLetters(this.#deps, source, due, keeps) : Infinity
+        for (const { from, to, mark } of due.filter((span) => span.from < end)) {
+          const run = { from, to: Math.min(to, end) }
+          window.archive(run)
+          counts[writes ? 'deadLettered' : 'discarded'].value += sizeOf(run)
+          const reason = reasonOf(mark) === 'rejected' ? 'rejected' : 'exhausted'
+          fates.add(writes ? 'kept' : 'discarded', run, reason)
         }
+        if (this.active !== active) fates.flush()
         failures = 0
         deadLetterFailures.clear(this)
         if (this.active === active) this.#changed(active)
       } catch (error) {
         if (error instanceof AssertionError) throw error
         if (this.active !== active) break
-        const fields = { group: groupId, topic: leader.topic, partition: leader.index }
-        deadLetterFailures.report(this, error, fields)
+        deadLetterFailures.report(this, error, this.#fieldsOf(leader))
         await this.#backOff(++failures)
       }
     }

@@ -117,6 +117,7 @@ export class SharePartitions implements Deliverer {
     const { clock } = this.#deps.ports
     for (const share of this.all()) {
       share.refresh()
+      share.dropDone()
       if (share.isIdle && clock.monotonicMs() - share.usedMs > IDLE_MS) share.close(NOT_LEADER)
     }
     this.#cancelSweep = this.#size === 0 ? null : clock.after(SWEEP_MS, () => this.#sweep())
@@ -205,13 +206,13 @@ export class SharePartitions implements Deliverer {
     isStrict = true,
   ): Promise<Verdict> {
     let previous = -1
-    for (const { firstOffset, lastOffset, type } of acknowledgements) {
+    for (const { firstOffset, lastOffset, type, starts } of acknowledgements) {
       const isOrdered = firstOffset > previous && lastOffset >= firstOffset
       if (!isOrdered || !Number.isInteger(firstOffset) || !Number.isInteger(lastOffset)) {
         return UNORDERED
       }
       previous = lastOffset
-      const isRenewal = type === AcknowledgeType.RENEW
+      const isRenewal = type === AcknowledgeType.RENEW && starts !== true
       if (isRenewal && !groupSettings(this.#deps, by.groupId).shareAllowsRenewal) return NO_RENEWAL
     }
     const share = this.#find(by, of)
@@ -229,15 +230,16 @@ export class SharePartitions implements Deliverer {
 /** Locks what the partitions have now, in their order, until the request is full. */
 function take(parts: readonly Part[], request: FetchRequest, expiresMs: number): Delivery[] {
   const { holder, isExact = true, rangeRecords = Infinity } = request
+  const { isQueue = false, parksSuspects = false } = request
   const deliveries: Delivery[] = []
-  const claim = { holder, expiresMs, isExact, rangeRecords, isFirst: true }
+  const claim = { holder, expiresMs, isExact, rangeRecords, isQueue, parksSuspects, isFirst: true }
   let { recordsMax, bytesMax } = request
   for (const part of parts) {
     const { target, found } = part
     if (!(found instanceof SharePartition)) continue
     const reads: Taken[] = []
     while (recordsMax > 0 && (bytesMax > 0 || claim.isFirst)) {
-      const taken = found.take({ ...claim, recordsMax, bytesMax }, request.isQueue)
+      const taken = found.take({ ...claim, recordsMax, bytesMax })
       if (taken !== null && 'code' in taken && reads.length === 0) part.found = taken
       if (taken === null || 'code' in taken) break
       reads.push(taken)

@@ -25,5 +25,8 @@ export function httpQueues(deps: loaded.HttpQueuesDeps): Service & Queues {
     },
     receive: async (...request) => (await service()).receive(...request),
     settle: async (...request) => (await service()).settle(...request),
+    deadJobs: async (...request) => (await service()).deadJobs(...request),
+    retryDead: async (queue) => (await service()).retryDead(queue),
+    dropDead: async (queue) => (await service()).dropDead(queue),
   }
 }

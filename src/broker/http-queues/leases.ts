@@ -5,12 +5,14 @@ import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { FormatError, KafkaError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import { scopedConfigs } from '../../cluster/scopes.ts'
+import { isDeadJobsTopic } from '../../cluster/topic-name.ts'
 import type { Compression } from '../../ports/compression.ts'
 import type { QueueOutcome } from '../../ports/gateway/queues.ts'
 import type { ShareStateStore } from '../../ports/share-state.ts'
 import { baseOffset, batchLength, isControl, nextOffset } from '../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import { AcknowledgeType } from '../../share/delivery.ts'
+import { deadJobOf } from '../delivery/dead-jobs.ts'
 import type { Acquisition, Deliverer, Delivery, Holder } from '../delivery/deliverer.ts'
 import type { Core } from '../services/core.ts'
 import type { LeaseRequest, Leased, QueueId, SettleRequest, Settled } from './methods.ts'
@@ -28,9 +30,12 @@ const OVERHEAD_BYTES = 32
 const ATTEMPTS_MAX = 8
 /** Maximum number of remembered queues. A full table is cleared. */
 const ATTACHED_MAX = 10_000
+const STEP_MS_MAX = 1024
 
 const { ACCEPT, RELEASE, REJECT, RENEW, GAP } = AcknowledgeType
-const TYPES = { acknowledge: ACCEPT, release: RELEASE, reject: REJECT, extend: RENEW }
+const TYPES = { acknowledge: ACCEPT, release: RELEASE, reject: REJECT, extend: RENEW, start: RENEW }
+const UNREADABLE = 'The batch cannot be decoded, or exceeds 64 MiB when decompressed'
+const NO_RECORD = 'The record was deleted or unreadable when the job was given up'
 const OUTCOMES: Readonly<Record<number, QueueOutcome>> = {
   [ErrorCode.NONE]: 'done',
   [ErrorCode.INVALID_RECORD_STATE]: 'expired',
@@ -43,11 +48,18 @@ const holderOf = ({ groupId, leaseMs }: QueueId, id: string): Holder => {
   return { groupId, holder: `http ${id}`, isQueue: true, ...(leaseMs > 0 && { lockMs: leaseMs }) }
 }
 
+/** Rounds the end of a delay up by at most a sixteenth, so that neighbours share one stored run. */
+function dueAfter(nowMs: number, delayMs: number): number {
+  const stepMs = Math.min(2 ** Math.floor(Math.log2(delayMs / 16)), STEP_MS_MAX)
+  return Math.ceil((nowMs + delayMs) / stepMs) * stepMs
+}
+
 /** A locked offset. Its record is absent if compaction removed it, or if it cannot be decoded. */
 interface Locked {
   readonly partition: number
   readonly offset: number
   readonly deliveries: number
+  readonly isSuspect: boolean
   readonly record: BatchRecord | 'removed' | 'unreadable'
 }
 
@@ -64,13 +76,13 @@ export class Leases {
   /** Serves `LEASE`. Throws a partition's error only if there are no records. */
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<Leased> {
     const { deliveries } = this.#deps
-    const { topicId, bytesMax } = request
+    const { topicId, bytesMax, parksSuspects = false } = request
     const by = holderOf(request, request.holder)
     const partitions = request.partitions.map((partition) => ({ topicId, partition }))
     let { recordsMax, waitMs } = request
     await this.#attach(request, false)
     for (let attempt = 1; ; attempt++) {
-      const limits = { recordsMax, bytesMax, waitMs }
+      const limits = { recordsMax, bytesMax, waitMs, parksSuspects }
       const acquired = await deliveries.acquire({ ...by, ...limits, partitions, signal })
       const { locked, bytes, isCut } = this.#decode(acquired, bytesMax)
       const none = { leaseMs: acquired.lockMs, bytes: 0, records: [] }
@@ -88,12 +100,14 @@ export class Leases {
 
   /** Serves `SETTLE`. Throws if this broker leads none of the partitions. */
   async settle({ leases, ...queue }: SettleRequest): Promise<Settled> {
-    const { deliveries, settings, member } = this.#deps
+    const { deliveries, settings, member, ports } = this.#deps
     const { groupId, topicId } = queue
     const { shareAllowsRenewal } = settings.group(scopedConfigs(member.image(), 'group', groupId))
+    const nowMs = ports.clock.monotonicMs()
     let moved = 0
     const outcomes = await Promise.all(
-      leases.map(async ({ holder, partition, offset, action }): Promise<QueueOutcome> => {
+      leases.map(async (lease): Promise<QueueOutcome> => {
+        const { holder, partition, offset, action, delayMs = 0, error = '' } = lease
         const by = holderOf(queue, holder)
         if (action === 'extend' && !shareAllowsRenewal) return 'refused'
         if (action === 'undo') {
@@ -101,7 +115,14 @@ export class Leases {
           return 'done'
         }
         const range = { firstOffset: offset, lastOffset: offset, type: TYPES[action] }
-        const { code } = await deliveries.acknowledge(by, { topicId, partition }, [range])
+        const details = {
+          error,
+          starts: action === 'start',
+          ...(delayMs > 0 && { dueMs: dueAfter(nowMs, delayMs) }),
+        }
+        const { code } = await deliveries.acknowledge(by, { topicId, partition }, [
+          { ...range, ...details },
+        ])
         if (code === ErrorCode.NOT_LEADER_OR_FOLLOWER) moved++
         return OUTCOMES[code] ?? 'unavailable'
       }),
@@ -150,13 +171,17 @@ export class Leases {
     return { locked, bytes, isCut: false }
   }
 
-  /** Returns the records, and settles the other offsets. An unreadable one loses a delivery. */
+  /** Returns the records, and settles the other offsets. An unreadable one is rejected. */
   #deliverable(by: Holder, topicId: string, locked: readonly Locked[]): Leased['records'] {
+    const isRetry = isDeadJobsTopic(this.#deps.member.image().topicById(topicId)?.name ?? '')
     return locked.flatMap(({ record, ...lease }) => {
-      if (typeof record !== 'string') return { ...record, ...lease }
+      if (typeof record !== 'string' && (!isRetry || deadJobOf(record).hasRecord)) {
+        return { ...record, ...lease }
+      }
       const { partition, offset } = lease
-      const type = record === 'removed' ? GAP : RELEASE
-      const range = { firstOffset: offset, lastOffset: offset, type }
+      const type = record === 'removed' ? GAP : REJECT
+      const error = record === 'unreadable' ? UNREADABLE : NO_RECORD
+      const range = { firstOffset: offset, lastOffset: offset, type, error }
       // If this fails, the lock expires and the offset comes again.
       void this.#deps.deliveries.acknowledge(by, { topicId, partition }, [range])
       return []
@@ -182,7 +207,12 @@ function* lockedIn(delivery: Delivery, compression: Compression): Generator<Lock
   let at = 0
   let decodedAt = -1
   let records: ReadonlyMap<number, BatchRecord> | null = null
-  for (const { firstOffset, lastOffset, deliveryCount: deliveries } of acquired) {
+  for (const {
+    firstOffset,
+    lastOffset,
+    deliveryCount: deliveries,
+    isSuspect = false,
+  } of acquired) {
     for (let offset = firstOffset; offset <= lastOffset; offset++) {
       while (at < bytes.length && nextOffset(bytes, at) <= offset) at += batchLength(bytes, at)
       let record: Locked['record'] = 'removed'
@@ -191,7 +221,7 @@ function* lockedIn(delivery: Delivery, compression: Compression): Generator<Lock
         decodedAt = at
         record = records === null ? 'unreadable' : (records.get(offset) ?? record)
       }
-      yield { partition, offset, deliveries, record }
+      yield { partition, offset, deliveries, isSuspect, record }
     }
   }
 }

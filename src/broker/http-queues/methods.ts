@@ -35,7 +35,7 @@ export interface Leased {
 
 /** Actions on the leases of one leader. */
 export interface SettleRequest extends QueueId {
-  readonly leases: readonly (Lease & Pick<Settlement, 'action'>)[]
+  readonly leases: readonly (Lease & Omit<Settlement, 'receipt'>)[]
 }
 
 /** One outcome for each lease of the request. */
@@ -63,6 +63,14 @@ const RECORD: readonly Field[] = [
   ['timestampMs', 'float64'],
   ...PAIR,
   ['headers', '[]struct', { fields: PAIR }],
+  ['isSuspect', 'bool', { tag: 0 }],
+]
+const SETTLEMENT: readonly Field[] = [
+  ['holder', 'string'],
+  ...PLACE,
+  ['action', 'string'],
+  ['delayMs', 'int32', { tag: 0 }],
+  ['error', 'string', { tag: 1 }],
 ]
 
 /** Locks records. A cancelled call locks nothing, unless its response was already sent. */
@@ -75,6 +83,7 @@ export const LEASE: PeerMethod<LeaseRequest, Leased> = peerMethod(
     ['recordsMax', 'int32'],
     ['bytesMax', 'int32'],
     ['waitMs', 'int32'],
+    ['parksSuspects', 'bool', { tag: 0 }],
   ],
   [
     ['leaseMs', 'int32'],
@@ -86,9 +95,6 @@ export const LEASE: PeerMethod<LeaseRequest, Leased> = peerMethod(
 /** Applies each action on its own. */
 export const SETTLE: PeerMethod<SettleRequest, Settled> = peerMethod(
   'SettleLeases',
-  [
-    ...QUEUE,
-    ['leases', '[]struct', { fields: [['holder', 'string'], ...PLACE, ['action', 'string']] }],
-  ],
+  [...QUEUE, ['leases', '[]struct', { fields: SETTLEMENT }]],
   [['outcomes', '[]string']],
 )

@@ -11,6 +11,9 @@ export interface Lease {
   readonly offset: number
 }
 
+/** The start of a holder whose lease is on the queue's topic of dead jobs. A UUID has no `r`. */
+export const RETRY_HOLDER = 'r'
+
 const RADIX = 36
 const FORM = /^([\w-]{1,64})\.([\da-z]{1,6})\.([\da-z]{1,11})\.[\da-z]+$/
 const encoder = new TextEncoder()

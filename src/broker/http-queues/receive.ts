@@ -4,6 +4,8 @@
 //           It starts at a random partition, so none starves, whichever broker a client uses.
 //   poll    Waits at all leaders at once. The first records end it.
 //
+// Dead jobs that were sent back come from one more partition, which each round asks first.
+//
 // Each call has its own holder. If its records are not used, or its response is lost, the leader
 // gives them back without counting a delivery.
 import { ErrorCode } from '../../base/error-codes.ts'
@@ -19,8 +21,9 @@ import type {
 } from '../../ports/gateway/queues.ts'
 import { hasCode } from '../cluster-log/partition-lookup.ts'
 import type { Waits } from '../cluster-log/waits.ts'
+import { deadJobOf } from '../delivery/dead-jobs.ts'
 import type { LeaseRequest, Leased } from './methods.ts'
-import { receiptOf } from './receipt.ts'
+import { RETRY_HOLDER, receiptOf } from './receipt.ts'
 
 /** How long a round waits for a slow leader, or goes on after another one has failed. */
 const PATIENCE_MS = 250
@@ -30,7 +33,7 @@ const POLL_MS = 5_000
 const SUSPECT_DELIVERIES = 3
 
 const hasSuspect = (records: Leased['records']): boolean =>
-  records.some(({ deliveries }) => deliveries >= SUSPECT_DELIVERIES)
+  records.some(({ deliveries, isSuspect }) => isSuspect || deliveries >= SUSPECT_DELIVERIES)
 
 /** Failures that may end without an operator. */
 const TRANSIENT: readonly number[] = [
@@ -49,16 +52,22 @@ export interface ReceiveDeps {
   readonly waits: Waits
   /** Returns the current image of the queue's topic. Throws if it is deleted. */
   topic(): TopicImage
+  /** Returns the topic of dead jobs if it may have some that were sent back. */
+  retries(): TopicImage | undefined
   /** Calls the leader of the request's partitions. */
   lease(request: LeaseRequest, signal: AbortSignal): Promise<Leased>
   /** Ends the leases of a request. */
   undo(leader: number, request: LeaseRequest): void
 }
 
+/** A leader and its partitions. `retryId` names the topic of dead jobs instead of the queue's. */
+type Stop = readonly [leader: number, partitions: number[], retryId?: string]
+
 /** One call to a leader. */
 interface Pull {
   readonly leader: number
   readonly request: LeaseRequest
+  readonly isRetry: boolean
   readonly abort: AbortController
   state: 'running' | 'used' | 'empty' | 'failed'
 }
@@ -91,14 +100,14 @@ export class Receive {
     const endMs = clock.monotonicMs() + this.#limits.waitMs
     try {
       await this.#sweep()
-      let isServed = this.#has('empty')
+      let isServed = this.#pulls.some(({ state, isRetry }) => state === 'empty' && !isRetry)
       while (this.#records.length === 0) {
         if (this.#isFinal) throw this.#failure
         const leftMs = Math.ceil(endMs - clock.monotonicMs())
         if (leftMs <= 0 && !isServed) throw this.#failure
         if (leftMs <= 0) break
         await this.#poll(Math.min(leftMs, POLL_MS))
-        isServed = this.#pulls.some(({ state }) => state !== 'failed')
+        isServed = this.#pulls.some(({ state, isRetry }) => state !== 'failed' && !isRetry)
       }
     } catch (error) {
       this.#endRound('used')
@@ -109,15 +118,15 @@ export class Receive {
   }
 
   async #sweep(): Promise<void> {
-    const stops = [...this.#leaders()]
+    const stops: Stop[] = [...this.#leaders()]
     const [first] = stops
     // A leader skips a partition that it must load or read from disk, if another one has records.
     if (first !== undefined && first[1].length > 1) stops.unshift([first[0], first[1].splice(0, 1)])
-    for (const [leader, partitions] of stops) {
+    for (const stop of [...this.#retries(), ...stops]) {
       const { recordsMax, bytesMax } = this.#limits
       if (this.#records.length === recordsMax || this.#bytes >= bytesMax) break
       if (this.#isFinal || hasSuspect(this.#records)) break
-      const pull = this.#pull(leader, partitions, 0)
+      const pull = this.#pull(stop, 0)
       await this.#until(PATIENCE_MS, () => pull.state !== 'running')
     }
     // A slow leader may be loading its state or reading the bucket.
@@ -126,7 +135,7 @@ export class Receive {
 
   async #poll(waitMs: number): Promise<void> {
     this.#endRound()
-    for (const [leader, partitions] of this.#leaders()) this.#pull(leader, partitions, waitMs)
+    for (const stop of [...this.#retries(), ...this.#leaders()]) this.#pull(stop, waitMs)
     await this.#until(waitMs, () => this.#pulls.some(({ state }) => state !== 'running'))
     // This is also the backoff after a failure. The other leaders keep waiting meanwhile.
     const isQuiet = (): boolean => !this.#has('running') && !this.#has('failed')
@@ -141,19 +150,26 @@ export class Receive {
     return Map.groupBy(rotated, (index) => partitions.get(index)?.leader ?? -1)
   }
 
-  #pull(leader: number, partitions: readonly number[], waitMs: number): Pull {
+  #retries(): Stop[] {
+    const topic = this.#deps.retries()
+    return topic === undefined ? [] : [[topic.partitions.get(0)?.leader ?? -1, [0], topic.id]]
+  }
+
+  #pull([leader, partitions, retryId]: Stop, waitMs: number): Pull {
     const { crypto } = this.#deps
+    const isRetry = retryId !== undefined
     const request = {
       groupId: this.#queue.group,
-      topicId: this.#deps.topic().id,
+      topicId: retryId ?? this.#deps.topic().id,
       leaseMs: this.#queue.leaseMs,
-      holder: crypto.uuid(),
+      holder: (isRetry ? RETRY_HOLDER : '') + crypto.uuid(),
       partitions,
       recordsMax: this.#limits.recordsMax - this.#records.length,
       bytesMax: this.#limits.bytesMax - this.#bytes,
       waitMs,
+      parksSuspects: this.#limits.parksSuspects ?? false,
     }
-    const pull: Pull = { leader, request, abort: new AbortController(), state: 'running' }
+    const pull: Pull = { leader, request, isRetry, abort: new AbortController(), state: 'running' }
     this.#pulls.push(pull)
     void this.#follow(pull)
     return pull
@@ -168,7 +184,8 @@ export class Receive {
     } catch (error) {
       if (abort.signal.aborted) return
       pull.state = 'failed'
-      if (!this.#isFinal) this.#error = asError(error)
+      // The topic of dead jobs may have been dropped, which must not stop a worker.
+      if (!this.#isFinal && !pull.isRetry) this.#error = asError(error)
       if (!(error instanceof KafkaError)) this.#deps.undo(leader, request)
     }
     this.#wake()
@@ -185,7 +202,10 @@ export class Receive {
     if (!fits) return this.#deps.undo(pull.leader, pull.request)
     const { holder } = pull.request
     for (const record of records) {
-      this.#records.push({ ...record, receipt: receiptOf(this.#queue, { ...record, holder }) })
+      const { deliveries, isSuspect } = record
+      const receipt = receiptOf(this.#queue, { ...record, holder })
+      const job = pull.isRetry ? deadJobOf(record) : record
+      this.#records.push({ ...job, deliveries, isSuspect, receipt })
     }
     this.#bytes += bytes
   }

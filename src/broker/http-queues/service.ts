@@ -2,10 +2,12 @@
 // serves those that it leads itself. It keeps no state, because a receipt names its own lease.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { jobsFault } from '../../cluster/decide/internal-topics.ts'
 import { SHARE_FEATURE } from '../../cluster/decide/features.ts'
 import type { TopicImage } from '../../cluster/image.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type {
+  DeadJobs,
   QueueCall,
   QueueOutcome,
   Queues,
@@ -14,17 +16,15 @@ import type {
   Settlement,
 } from '../../ports/gateway/queues.ts'
 import { unknownTopic } from '../cluster-log/partition-lookup.ts'
-import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import type { Core } from '../services/core.ts'
+import { DeadJobKeeper, type DeadJobKeeperDeps } from './dead-jobs.ts'
 import { Leases, type LeasesDeps } from './leases.ts'
 import { LEASE, SETTLE, type LeaseRequest, type Leased, type SettleRequest } from './methods.ts'
-import { leaseOf } from './receipt.ts'
+import { RETRY_HOLDER, leaseOf, type Lease } from './receipt.ts'
 import { Receive } from './receive.ts'
 
 /** Dependencies of HttpQueues. */
-export interface HttpQueuesDeps extends LeasesDeps, Pick<Core, 'gates'> {
-  readonly log: ClusterLog
-}
+export type HttpQueuesDeps = LeasesDeps & DeadJobKeeperDeps & Pick<Core, 'gates'>
 
 /** Maximum concurrent receives. Each may hold a call to every broker, and so do other services. */
 const RECEIVES_MAX = 10_000
@@ -35,11 +35,13 @@ const LEASE_SETTING = 'group.share.max.record.lock.duration.ms'
 export class HttpQueues implements Queues {
   readonly leases: Leases
   readonly #deps: HttpQueuesDeps
+  readonly #dead: DeadJobKeeper
   #receives = 0
 
   constructor(deps: HttpQueuesDeps) {
     this.#deps = deps
     this.leases = new Leases(deps)
+    this.#dead = new DeadJobKeeper(deps)
   }
 
   async receive(queue: QueueCall, limits: ReceiveLimits, signal: AbortSignal): Promise<Received> {
@@ -53,6 +55,7 @@ export class HttpQueues implements Queues {
       ...ports,
       waits: log.waits,
       topic: () => this.#topic(queue),
+      retries: () => this.#dead.retries(queue),
       lease: (request: LeaseRequest, ended: AbortSignal) => this.#lease(request, ended),
       undo: (leader: number, request: LeaseRequest) => void this.#undo(leader, request),
     }
@@ -65,21 +68,51 @@ export class HttpQueues implements Queues {
   }
 
   async settle(queue: QueueCall, settlements: readonly Settlement[]): Promise<QueueOutcome[]> {
-    const { id: topicId, partitions } = await this.#check(queue)
+    const { member, settings, log } = this.#deps
+    const own = await this.#check(queue)
     const outcomes = settlements.map((): QueueOutcome => 'invalid')
-    const leases = settlements.flatMap(({ receipt, action }, index) => {
+    const named = settlements.flatMap(({ receipt, ...settlement }, index) => {
       const lease = leaseOf(queue, receipt)
-      return lease !== null && partitions.has(lease.partition) ? { ...lease, action, index } : []
+      return lease === null ? [] : { ...lease, ...settlement, index }
     })
-    const byLeader = Map.groupBy(leases, ({ partition }) => partitions.get(partition)?.leader)
+    const isRetry = ({ holder }: Lease): boolean => holder.startsWith(RETRY_HOLDER)
+    const hasRetries = named.some(isRetry)
+    if (hasRetries && this.#dead.topicOf(queue) === undefined) await log.fresh.catchUp()
+    const dead = hasRetries ? this.#dead.topicOf(queue) : undefined
+    const mayDelay = jobsFault(member.image(), settings.broker.finalizesFeatures) === null
+    const leases = named.flatMap((lease) => {
+      const topic = isRetry(lease) ? dead : own
+      const leader = topic?.partitions.get(lease.partition)?.leader
+      if (topic === undefined) outcomes[lease.index] = 'expired'
+      else if (!mayDelay && (lease.delayMs ?? 0) > 0) outcomes[lease.index] = 'refused'
+      else if (leader !== undefined) return { ...lease, topicId: topic.id, leader }
+      return []
+    })
+    const byLeader = Map.groupBy(leases, ({ topicId, leader }) => `${topicId} ${leader}`)
     await Promise.all(
       Array.from(byLeader.values(), async (some) => {
+        const topicId = some[0]?.topicId ?? own.id
         const request = { groupId: queue.group, topicId, leaseMs: queue.leaseMs, leases: some }
         const results = await this.#settle(request)
         some.forEach(({ index }, at) => (outcomes[index] = results[at] ?? 'unavailable'))
       }),
     )
     return outcomes
+  }
+
+  async deadJobs(queue: QueueCall, page: Parameters<Queues['deadJobs']>[1]): Promise<DeadJobs> {
+    await this.#check(queue)
+    return this.#dead.list(queue, page)
+  }
+
+  async retryDead(queue: QueueCall): Promise<number> {
+    await this.#check(queue)
+    return this.#dead.retry(queue)
+  }
+
+  async dropDead(queue: QueueCall): Promise<number | null> {
+    await this.#check(queue)
+    return this.#dead.drop(queue)
   }
 
   /** Validates a call, and returns its topic. */

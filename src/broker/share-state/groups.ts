@@ -132,11 +132,22 @@ export class ShareGroups {
       const codes: number[] = []
       await forEachConcurrent([...starts.entries()], CONCURRENCY, async ([at, start]) => {
         const key = { groupId, topicId: start.topic.topicId, partition: start.partition }
-        const { startOffset } = start
-        codes[at] = (await this.#client.run(Step.RESET, key, { startOffset })).code
+        codes[at] = await this.#reset(key, start)
       })
       return codes.includes(UNAVAILABLE.errorCode) ? UNAVAILABLE : codes
     })
+  }
+
+  /** Logs the offsets that the reset skips. As in Kafka, they may lie beyond the end. */
+  async #reset(key: SharePartitionKey, { topic, startOffset }: NewStart): Promise<number> {
+    const { startOffset: before } = await this.#client.run(Step.SUMMARY, key)
+    const { code } = await this.#client.run(Step.RESET, key, { startOffset })
+    if (code === ErrorCode.NONE && before >= 0 && before < startOffset) {
+      const place = { group: key.groupId, topic: topic.topic, partition: key.partition }
+      const fields = { ...place, firstOffset: before, lastOffset: startOffset - 1 }
+      this.#deps.ports.telemetry.log('warn', 'a reset skips records of a share group', fields)
+    }
+    return code
   }
 
   /** Deletes an empty group's state in some topics. Returns the ids of those that had any. */

@@ -3,6 +3,7 @@ import type { KeyValue } from '../../coordinator/batches.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { SharePartitionKey } from '../../ports/share-state.ts'
+import { JOB_FIELD } from '../../share-state/records.ts'
 import type { StateRequest, StateResult } from '../../share-state/shard.ts'
 import type { Field } from '../../wire/schema.ts'
 
@@ -17,6 +18,7 @@ const BATCH: readonly Field[] = [
   ['lastOffset', 'int64'],
   ['deliveryState', 'int8'],
   ['deliveryCount', 'int16'],
+  JOB_FIELD,
 ]
 const STATE: readonly Field[] = [
   ['stateEpoch', 'int32'],

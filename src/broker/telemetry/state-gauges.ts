@@ -119,7 +119,8 @@ function* memberCounts(groups: GroupCoordinator): Series {
 function* committedOffsets({ groups, shareStates, partitions }: GaugeSources): Series {
   for (const [{ groupId: group, topicId, partition }, offset] of shareStates.starts()) {
     const topic = partitions.image().topicById(topicId)?.name
-    if (topic !== undefined) yield [{ group, topic, partition: String(partition) }, offset]
+    if (topic === undefined || isHiddenTopic(topic)) continue
+    yield [{ group, topic, partition: String(partition) }, offset]
   }
   for (const { groupId: group, offsets } of groups.entries()) {
     for (const [topic, committed] of offsets.topics()) {

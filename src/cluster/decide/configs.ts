@@ -13,7 +13,12 @@ import { scopedId, scopedNames, type Scope } from '../scopes.ts'
 import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
 import { hasLevel } from './features.ts'
 import { icebergRecords } from '../iceberg-rules.ts'
-import { registryRecords, withPinnedSettings } from './internal-topics.ts'
+import {
+  registryRecords,
+  withPinnedSettings,
+  deadJobsSettings,
+  deadJobsTopicsOf,
+} from './internal-topics.ts'
 import { tableRecords } from './tables.ts'
 
 /** Kafka's codes for config resource types. */
@@ -333,6 +338,10 @@ export const alterConfigs = (
       ...ofIceberg,
       ...configRecords(target, next),
       ...epochsFor(current, policy, target, next),
+      ...(target.owner === 'topic' ? deadJobsTopicsOf(image, name) : []).flatMap(
+        ({ id, configs }) =>
+          configRecords({ owner: 'topic', ownerId: id, configs }, deadJobsSettings(configs, next)),
+      ),
     ]
     current = imageWith(current, records)
     if (records.length > 0) entries.push(records)

@@ -6,14 +6,23 @@
 //
 // A cluster may already have a `_schemas` that another registry writes, so that name alone means
 // nothing. The topic belongs to the brokers only while it has `schema.registry.enable`.
+//
+// A queue gets a topic with its first dead job. It is tiered like the queue's topic, and deleted
+// with it. The group reads it like a further partition, but only below `queue.retry.offset`. One
+// change of that setting therefore sends jobs back, without a copy that other groups would see.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { validates } from '../../ports/gateway/payloads.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
-import type { ClusterImage, ConfigMap } from '../image.ts'
+import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
-import { REGISTRY_SETTING, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../topic-name.ts'
+import {
+  REGISTRY_SETTING,
+  SCHEMAS_TOPIC,
+  SHARE_STATE_TOPIC,
+  isDeadJobsTopic,
+} from '../topic-name.ts'
 import { TOPIC_ROLES, TRANSACTIONS_TOPIC, isInternalTopic, isRegistryTopic } from '../topic-name.ts'
-import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
+import { CONSISTENCY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
 
 /** Adds the overrides that topic `name` must have. Returns `configs` itself if none is missing. */
 export function withPinnedSettings(
@@ -43,6 +52,9 @@ export function withPinnedSettings(
       : []),
     ...configs,
   ])
+  if (isDeadJobsTopic(name)) {
+    return deadJobsSettings(pinned, image.topicByName(configs.get(QUEUE_TOPIC) ?? '')?.configs)
+  }
   return pinned.size === configs.size ? configs : pinned
 }
 
@@ -75,6 +87,8 @@ export function registryRecords(
   policy: ControllerPolicy,
   { name, configs, partitions }: { name: string; configs: ConfigMap; partitions: number },
 ): MetadataRecord[] | Outcome {
+  const ofJobs = deadJobsRecords(image, policy, name, configs)
+  if ('code' in ofJobs || ofJobs.length > 0) return ofJobs
   const ofValidation = validationRecords(image, policy, name, configs)
   const isRegistry = isRegistryTopic({ name: SCHEMAS_TOPIC, configs })
   if ('code' in ofValidation || !isRegistry) return ofValidation
@@ -88,4 +102,77 @@ export function registryRecords(
   const fault = firstUseFault(image, TABLE_FEATURE, policy.cluster().finalizesFeatures)
   if (fault === null) return [TABLE_FEATURE]
   return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, `Cannot start the schema registry: ${fault}.`)
+}
+
+/** The setting that names the queue's topic. */
+export const QUEUE_TOPIC = 'queue.topic'
+/** The setting below whose offset the jobs were sent back. */
+export const RETRY_OFFSET = 'queue.retry.offset'
+
+const FEATURE = { ...TABLE_FEATURE, level: CONSISTENCY_LEVEL }
+
+const FIXED = Object.entries({
+  'cleanup.policy': 'delete',
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+  'local.retention.ms': '-2',
+  'local.retention.bytes': '-2',
+  // Each job has passed the limit of its own topic.
+  'max.message.bytes': String(2 ** 31 - 1),
+  'compression.type': 'producer',
+  // A snapshot counts a dead job as settled, so the bucket must get it at once.
+  'tier.upload.max.lag.ms': '1000',
+})
+const INHERITED = [
+  'remote.storage.enable',
+  'remote.log.copy.disable',
+  'tier.stores',
+  'tier.ack.stores',
+]
+
+/** Returns the settings that a topic of dead jobs must have. `source` are those of the queue's. */
+export function deadJobsSettings(configs: ConfigMap, source: ConfigMap | undefined): ConfigMap {
+  return new Map([
+    ...[...configs].filter(([name]) => !INHERITED.includes(name)),
+    ...[...(source ?? [])].filter(([name]) => INHERITED.includes(name)),
+    ...FIXED,
+  ])
+}
+
+/** The topics of dead jobs by the name of their queue's topic, for each image that was asked. */
+const INDEXES = new WeakMap<ClusterImage, Map<string | undefined, TopicImage[]>>()
+
+/** Returns the topics of dead jobs of all queues of a topic. */
+export function deadJobsTopicsOf(image: ClusterImage, name: string): readonly TopicImage[] {
+  let index = INDEXES.get(image)
+  if (index === undefined) {
+    const all = [...image.allTopics()].filter((topic) => isDeadJobsTopic(topic.name))
+    INDEXES.set(image, (index = Map.groupBy(all, ({ configs }) => configs.get(QUEUE_TOPIC))))
+  }
+  return index.get(name) ?? []
+}
+
+/** Returns why the cluster cannot keep dead jobs and delays yet, or null. */
+export const jobsFault = (image: ClusterImage, finalizesFeatures: boolean): string | null =>
+  hasLevel(image, FEATURE.level) ? null : firstUseFault(image, FEATURE, finalizesFeatures)
+
+/** Returns the records that must precede a topic's new settings, or the reason to refuse them. */
+function deadJobsRecords(
+  image: ClusterImage,
+  policy: ControllerPolicy,
+  name: string,
+  configs: ConfigMap,
+): MetadataRecord[] | Outcome {
+  const invalid = (text: string): Outcome => errorOutcome(ErrorCode.INVALID_CONFIG, text)
+  if (!isDeadJobsTopic(name)) {
+    const own = [QUEUE_TOPIC, RETRY_OFFSET].find((setting) => configs.has(setting))
+    return own === undefined ? [] : invalid(`Only the brokers set ${own}, for dead jobs.`)
+  }
+  if (image.topicByName(configs.get(QUEUE_TOPIC) ?? '') === undefined) {
+    return invalid(`The name ${name} is reserved for the dead jobs of an existing topic.`)
+  }
+  // An older broker would show the topic to clients, and deliver all its jobs.
+  const fault = jobsFault(image, policy.cluster().finalizesFeatures)
+  if (fault === null) return hasLevel(image, FEATURE.level) ? [] : [FEATURE]
+  return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, `Cannot keep dead jobs: ${fault}.`)
 }

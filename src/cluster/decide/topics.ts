@@ -20,7 +20,12 @@ import {
   validateTopicName,
 } from '../topic-name.ts'
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
-import { REGISTRY_OWNED, registryRecords, withPinnedSettings } from './internal-topics.ts'
+import {
+  REGISTRY_OWNED,
+  registryRecords,
+  withPinnedSettings,
+  deadJobsTopicsOf,
+} from './internal-topics.ts'
 import { movableOf } from './movable.ts'
 import { icebergRecords, icebergRemovalRecords } from '../iceberg-rules.ts'
 import { tableRecords, unmarkRecords } from './tables.ts'
@@ -449,6 +454,12 @@ export const deleteTopics = (
       raiseFirstEpoch(image, topic, floors),
       ...unmarkRecords(image, topic.id),
       ...icebergRemovalRecords(image, topic.id),
+      ...deadJobsTopicsOf(image, topic.name)
+        .filter(({ id, name }) => !ids.has(id) && !names.has(name))
+        .flatMap((dead): MetadataRecord[] => [
+          { kind: 'removeTopic', topicId: dead.id },
+          raiseFirstEpoch(image, dead, floors),
+        ]),
     ])
     return [{ ...OK, ...known }]
   })

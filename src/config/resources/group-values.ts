@@ -14,6 +14,8 @@ export interface GroupSettings {
   readonly shareAssignmentIntervalMs: number
   readonly shareLockMs: number
   readonly shareDeliveriesMax: number
+  /** The limit for records that HTTP workers hold. Only its default differs. */
+  readonly jobDeliveriesMax: number
   readonly shareLocksMax: number
   /** A number is the age of the first record, in milliseconds. */
   readonly shareOffsetReset: 'earliest' | 'latest' | number
@@ -29,8 +31,18 @@ export interface GroupSettings {
   readonly streamsInitialDelayMs: number
 }
 
-/** Builds the typed settings. `text` returns the canonical value of a group setting. */
-export function groupValues(text: (name: string) => string): GroupSettings {
+/** With the backoff of `Queue.work`, so many deliveries span 17 minutes. */
+const JOB_DELIVERIES = 10
+const LIMIT = 'share.delivery.count.limit'
+
+/**
+ * Builds the typed settings. `text` returns the canonical value of a group setting. `isSet` reports
+ * whether the group or the broker overrides it.
+ */
+export function groupValues(
+  text: (name: string) => string,
+  isSet: (name: string) => boolean,
+): GroupSettings {
   const number = (name: string): number => numberOf(text(name))
   return {
     consumerSessionMs: number('consumer.session.timeout.ms'),
@@ -40,7 +52,8 @@ export function groupValues(text: (name: string) => string): GroupSettings {
     shareHeartbeatMs: number('share.heartbeat.interval.ms'),
     shareAssignmentIntervalMs: number('share.assignment.interval.ms'),
     shareLockMs: number('share.record.lock.duration.ms'),
-    shareDeliveriesMax: number('share.delivery.count.limit'),
+    shareDeliveriesMax: number(LIMIT),
+    jobDeliveriesMax: isSet(LIMIT) ? number(LIMIT) : JOB_DELIVERIES,
     shareLocksMax: number('share.partition.max.record.locks'),
     shareOffsetReset: must(offsetResetOf(text('share.auto.offset.reset')), 'The value is valid'),
     shareReadsCommitted: text('share.isolation.level') === 'read_committed',

@@ -17,11 +17,12 @@ export interface ReceiveLimits {
   readonly bytesMax: number
   /** How long to wait for the first record. */
   readonly waitMs: number
+  /** The worker sends `start` before it runs a suspect. Until then the delivery does not count. */
+  readonly parksSuspects?: boolean
 }
 
-/** A record under a lease. The caller owns its bytes. */
-export interface LeasedRecord {
-  readonly receipt: string
+/** A record of a queue. The caller owns its bytes. */
+export interface Job {
   readonly partition: number
   readonly offset: number
   /** The number of deliveries, including this one. */
@@ -32,6 +33,44 @@ export interface LeasedRecord {
   readonly headers: readonly { readonly key: Uint8Array; readonly value: Uint8Array | null }[]
 }
 
+/** A record under a lease. */
+export interface LeasedRecord extends Job {
+  readonly receipt: string
+  /** The job may have killed its workers, so it should run alone. */
+  readonly isSuspect: boolean
+}
+
+/** The ways in which a job is given up: by a worker, or by a failure of its last delivery. */
+export const DEATHS = ['rejected', 'released', 'timed out'] as const
+
+/** A job that was given up. */
+export interface DeadJob extends Job {
+  readonly reason: (typeof DEATHS)[number]
+  /** The last error that a worker has reported, or ''. */
+  readonly error: string
+  readonly failedMs: number
+  /** False if the record was deleted or unreadable by then. Such a job is never delivered. */
+  readonly hasRecord: boolean
+}
+
+/** A page of the dead jobs of a queue, oldest first. */
+export interface DeadJobs {
+  readonly count: number
+  /** The jobs that were sent back and are not settled yet. */
+  readonly retrying: number
+  readonly jobs: readonly DeadJob[]
+  /** The `from` of the next page, or null. */
+  readonly next: number | null
+}
+
+/** The start of the names of the hidden topics that hold the dead jobs of one queue each. */
+export const DEAD_JOBS_PREFIX = '__dead_jobs.'
+
+/** The longest delay of a release. */
+export const DELAY_MS_MAX = 86_400_000
+/** A worker's error is cut to this many characters. */
+export const ERROR_LENGTH_MAX = 1000
+
 /** The result of a receive. */
 export interface Received {
   readonly leaseMs: number
@@ -39,12 +78,16 @@ export interface Received {
 }
 
 /** The actions of a worker on a lease. */
-export const QUEUE_ACTIONS = ['acknowledge', 'release', 'reject', 'extend'] as const
+export const QUEUE_ACTIONS = ['acknowledge', 'release', 'reject', 'extend', 'start'] as const
 
 /** An action on a lease. `undo` ends all leases of a lost response, without counting a delivery. */
 export interface Settlement {
   readonly receipt: string
   readonly action: (typeof QUEUE_ACTIONS)[number] | 'undo'
+  /** How long a released record waits. */
+  readonly delayMs?: number
+  /** Why the record is released or rejected. */
+  readonly error?: string
 }
 
 /**
@@ -53,7 +96,7 @@ export interface Settlement {
  *   done          The action is applied. Except for an extension, it is durable.
  *   expired       The lease has ended, so nothing changed. An earlier request may have settled it.
  *   invalid       This queue issued no such receipt.
- *   refused       The group's settings forbid extensions.
+ *   refused       The group's settings forbid extensions, or an older broker would ignore a delay.
  *   unavailable   The action may or may not be applied. It is safe to repeat.
  */
 export const QUEUE_OUTCOMES = ['done', 'expired', 'invalid', 'refused', 'unavailable'] as const
@@ -66,4 +109,13 @@ export interface Queues {
   receive(queue: QueueCall, limits: ReceiveLimits, signal: AbortSignal): Promise<Received>
   /** Returns one outcome for each settlement. The receipts must be distinct. */
   settle(queue: QueueCall, settlements: readonly Settlement[]): Promise<readonly QueueOutcome[]>
+  /** Lists dead jobs. The first page has `from` 0. */
+  deadJobs(
+    queue: QueueCall,
+    page: { readonly from: number; readonly limit: number },
+  ): Promise<DeadJobs>
+  /** Makes all dead jobs available to this queue again. Returns their number. */
+  retryDead(queue: QueueCall): Promise<number>
+  /** Deletes all dead jobs. Returns their number, or null if some are still being retried. */
+  dropDead(queue: QueueCall): Promise<number | null>
 }

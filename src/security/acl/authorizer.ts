@@ -8,6 +8,7 @@
 //
 // An ACL matches the principal itself, `User:*` and the principal's roles. The authorizer reads the
 // current rules before each decision, so it needs no notification of changes.
+import { DEAD_JOBS_PREFIX } from '../../ports/gateway/queues.ts'
 import type { Identity } from '../identity.ts'
 import type { Rule, RulesByPrincipal } from './acl-index.ts'
 import { AclIndex, EVERY_OPERATION } from './acl-index.ts'
@@ -22,6 +23,8 @@ import {
   WILDCARD_PRINCIPAL,
 } from './acl.ts'
 import { canonicalHost } from './hosts.ts'
+
+const DESCRIBING = (1 << Operation.DESCRIBE) | (1 << Operation.DESCRIBE_CONFIGS)
 
 /** The authorization settings. */
 export interface AccessPolicy {
@@ -172,15 +175,18 @@ export class Authorizer {
   #allowed(subject: Subject, resourceType: number, name: string): number {
     if (!this.isEnabled || this.isSuperUser(subject.principal)) return EVERY_OPERATION
     this.#refresh()
+    // The rights to dead jobs are those to their queue. A wildcard must not reach around them.
+    const isKept = resourceType === ResourceType.TOPIC && name.startsWith(DEAD_JOBS_PREFIX)
+    const possible = isKept ? DESCRIBING : EVERY_OPERATION
     const patterns = this.#indexOf(resourceType).covering(name)
-    if (patterns.length === 0) return this.policy.allowsIfNoAcl ? EVERY_OPERATION : 0
+    if (patterns.length === 0) return this.policy.allowsIfNoAcl ? possible : 0
     let allowed = 0
     let denied = 0
     for (const { acl, operations } of this.#matching(subject, patterns)) {
       if (acl.permission === Permission.ALLOW) allowed |= operations
       else denied |= operations
     }
-    return allowed & ~denied
+    return allowed & ~denied & possible
   }
 
   /** Returns the rules that match the subject's principal and host. */

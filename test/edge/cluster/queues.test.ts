@@ -169,6 +169,26 @@ test('each receipt gets its own outcome, and a late or forged one settles nothin
     expect(seen(await receive(one))).toEqual(['1-1#3', '1-4#3'])
   }))
 
+test('a standalone gateway forwards delays, errors and the requests for dead jobs', () =>
+  run(async (stage, cluster) => {
+    const http = stage.standalone()
+    const dead = async (path = '', method = 'GET'): Promise<unknown> =>
+      (await http(`${QUEUE}/dead${path}`, { method })).json()
+    await fill(http, 1, 2)
+    const [a, b] = receipts(await receive(http))
+    const body = { release: [{ receipt: a, delayMs: 5000 }], reject: [{ receipt: b, error: 'ü' }] }
+    expect(await settle(http, body)).toEqual(['done', 'done'])
+    await cluster.sleep(3000)
+    expect(await dead()).toMatchObject({
+      count: 1,
+      jobs: [{ partition: 1, value: '1-1', error: 'ü' }],
+    })
+    expect(await dead('/retry', 'POST')).toEqual({ count: 1 })
+    expect(await dead('/drop', 'POST')).toMatchObject({ status: 409 })
+    expect(seen(await receive(http))).toEqual(['1-1#1'])
+    expect(seen(await receive(http, 'waitMs=5000'))).toEqual(['1-0#2'])
+  }))
+
 test('a bad request gets a problem that names its cause', () =>
   run(async (stage) => {
     const offsets = JSON.stringify([{ topic: 'orders', partition: 0, offset: 0 }])

@@ -160,6 +160,11 @@ const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
   'PUT /v1/groups/:group/offsets': ['consumer token', [{ topic: 't', partition: 0, offset: 0 }]],
   'POST /v1/topics/:topic/queues/:group/receive': ['consumer token'],
   'POST /v1/topics/:topic/queues/:group/settle': ['consumer token', { acknowledge: ['r'] }],
+  ...all('consumer token', [
+    'GET /v1/topics/:topic/queues/:group/dead',
+    'POST /v1/topics/:topic/queues/:group/dead/retry',
+    'POST /v1/topics/:topic/queues/:group/dead/drop',
+  ]),
   'DELETE /v1/topics/:topic': ['deleter adminKey'],
   'GET /iceberg/v1/config': ['login'],
   'GET /iceberg/v1/namespaces': ['login'],

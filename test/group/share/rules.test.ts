@@ -1,6 +1,10 @@
 // Tests the pure rules of share groups: the merge of states, their format and the assignor.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
+import { Reader } from '../../../src/base/reader.ts'
+import { decode } from '../../../src/wire/codec.ts'
+import { shareSnapshotValue } from '../../../src/wire/messages/internal/share-state.ts'
 import { hex } from '../../../src/base/bytes.ts'
 import type { Assignment } from '../../../src/group/assignors/assignor.ts'
 import { sharing } from '../../../src/group/share/assignor.ts'
@@ -55,7 +59,17 @@ test("a state has the bytes of Kafka's ShareSnapshot, and its key has Kafka's te
       `02${long(9)}${long(10)}02000100` +
       '01000400000002',
   )
-  expect(decodeState(record)).toEqual({ key, state })
+  expect(decodeState(record)).toMatchObject({ key, state })
+  const job = { timeouts: 2, dueMs: 1e12, error: 'down' }
+  const withJob = { ...state, stateBatches: stateBatches.map((batch) => ({ ...batch, job })) }
+  const extended = encodeState({ key, state: withJob })
+  expect(decodeState(extended)).toEqual({ key, state: withJob })
+  const asKafka = decode(
+    shareSnapshotValue,
+    0,
+    new Reader(must(extended.value, 'A state').subarray(2)),
+  )
+  expect(asKafka).toEqual(state)
   expect(coordinatorKey(key)).toBe('g:----____AAAAAAAAAAAAAQ:2')
 })
 
