@@ -45,6 +45,7 @@ const loaders: Readonly<Record<string, Loader>> = {
   cluster: async (io) => (await import('./commands/cluster/cluster.ts')).clusterCommand(io),
   doctor: async (io) => (await import('./commands/doctor.ts')).doctorCommand(io),
   group: async (io) => (await import('./commands/group.ts')).groupCommand(io),
+  queue: async (io) => (await import('./commands/queue.ts')).queueCommand(io),
   txn: async (io) => (await import('./commands/txn.ts')).txnCommand(io),
   produce: async (io, { recordTools }) => {
     if (recordTools === undefined) return null

@@ -88,6 +88,39 @@ test('a share group is configured, described, reset and deleted', async () => {
   expect(await queue.receive()).toHaveLength(3)
 })
 
+test('the dead jobs of a queue are listed, sent back and dropped', async () => {
+  const queueCli = async (verb: string): Promise<string> => {
+    const { code, out, err } = await runCli([
+      'queue',
+      ...verb.split(' '),
+      'orders',
+      'a/b',
+      '--url',
+      url,
+    ])
+    expect({ code, err }).toEqual({ code: 0, err: '' })
+    return out
+  }
+  const queue = new Queue({ url, topic: 'orders', group: 'a/b' })
+  const rejectAll = async (): Promise<void> => {
+    const jobs = await queue.receive({ waitMs: 20_000 })
+    await Promise.all(jobs.map((job) => queue.reject(job, { error: 'no\u001b[2J' })))
+    await expect.poll(() => queueCli('dead')).toContain('3 dead jobs, 0 being retried\n')
+  }
+  expect(await queueCli('dead')).toBe('0 dead jobs, 0 being retried\n')
+  await rejectAll()
+  expect(await queueCli('dead')).toMatch(/ 1 +rejected +no \[2J +c$/m)
+  expect(JSON.parse(await queueCli('dead --limit 1 --json'))).toMatchObject({
+    count: 3,
+    jobs: [{ value: 'a' }],
+  })
+  expect(await queueCli('retry')).toBe('sent back 3 dead jobs\n')
+  await rejectAll()
+  expect(await json('group describe a/b')).toMatchObject({ lag: 0, partitions: [{}, {}] })
+  expect(await queueCli('drop')).toBe('dropped 3 dead jobs\n')
+  await ok('group delete a/b')
+})
+
 test('a new share group starts where a reset or its setting says', async () => {
   await ok('group reset early --share --topic orders --to 2')
   await ok('group alter late --config share.auto.offset.reset=latest')

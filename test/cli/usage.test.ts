@@ -90,6 +90,7 @@ describe('help', () => {
         'cluster',
         'doctor',
         'group',
+        'queue',
         'txn',
         'produce',
         'consume',

@@ -1,5 +1,5 @@
-// Connects the table commands to a broker's HTTP port or a gateway. They take the same login flags
-// and profiles as the commands that speak Kafka's protocol.
+// Connects the table and queue commands to a broker's HTTP port or a gateway. They take the same
+// login flags and profiles as the commands that speak Kafka's protocol.
 import { Option, type Command } from 'commander'
 import { StratalogError, UnknownOutcomeError } from '../../../../edge/client/error.ts'
 import { Table } from '../../../../edge/client/table/table.ts'
@@ -69,12 +69,11 @@ async function loginOf({ security }: Target, url: string): Promise<Partial<Conne
   return { login }
 }
 
-/** Runs `work` with a connection, and words its failures for the terminal. */
-export async function withTable<Result>(
-  name: string,
-  flags: TableFlags,
+/** Runs `work` with the options that reach the HTTP port, and words a failure to do so. */
+export async function withHttp<Result>(
+  flags: ListingFlags,
   io: Io,
-  work: (connection: Connection) => Promise<Result>,
+  work: (options: ConnectOptions) => Promise<Result>,
 ): Promise<Result> {
   const { resolveTarget } = await import('../../profile.ts')
   const { trustingFetch } = await import('../../../platform/http/trusting-fetch.ts')
@@ -85,37 +84,54 @@ export async function withTable<Result>(
   if (target.security.tls !== undefined && !url.startsWith('https:')) {
     throw new UsageError('TLS needs a --url that starts with https://')
   }
-  const { consistency: text = 'linearizable' } = flags
-  const consistency = oneOf(['linearizable', 'any'], text, '--consistency')
   const login = await loginOf(target, url)
   const trusting = ca === undefined ? null : trustingFetch(ca, cert && key ? { cert, key } : {})
-  const transport = new Transport({ url, ...login, ...(trusting && { fetch: trusting.fetch }) })
-  const table = new Table(transport, name, {
-    consistency,
-    reviver: exactNumbers,
-    signal: io.stopped,
-  })
+  const options = { url, ...login, ...(trusting && { fetch: trusting.fetch }) }
   try {
     // Fail at once for a wrong address, instead of retrying or reporting an unknown outcome.
-    await transport
+    await new Transport(options)
       .json('/healthz', { retriesMax: 0, signal: io.stopped })
       .catch((error: unknown) => {
         if (!(error instanceof StratalogError)) throw error
         if (error.status === 0) throw unreachable(url, error)
       })
-    return await work({ transport, table, path: `/v1/tables/${encodeURIComponent(name)}` })
+    return await work(options)
   } catch (error) {
     if (error instanceof StratalogError && error.status === 401) {
       throw new OperatingError('refused', `Cannot log in at ${url}: ${LOGINS}`, error)
     }
+    throw error
+  } finally {
+    trusting?.close()
+  }
+}
+
+/** Runs `work` with a connection, and words its failures for the terminal. */
+export async function withTable<Result>(
+  name: string,
+  flags: TableFlags,
+  io: Io,
+  work: (connection: Connection) => Promise<Result>,
+): Promise<Result> {
+  const { consistency: text = 'linearizable' } = flags
+  const consistency = oneOf(['linearizable', 'any'], text, '--consistency')
+  try {
+    return await withHttp(flags, io, (options) => {
+      const transport = new Transport(options)
+      const table = new Table(transport, name, {
+        consistency,
+        reviver: exactNumbers,
+        signal: io.stopped,
+      })
+      return work({ transport, table, path: `/v1/tables/${encodeURIComponent(name)}` })
+    })
+  } catch (error) {
     if (error instanceof StratalogError && error.type.endsWith(':unknown-table')) {
       const remedy = `create it with: stratalog table create ${name}`
       throw new OperatingError('refused', `Table ${name} does not exist; ${remedy}`, error)
     }
     if (!(error instanceof UnknownOutcomeError)) throw error
     throw new OperatingError('fenced', `The write may have happened. ${error.detail}`, error)
-  } finally {
-    trusting?.close()
   }
 }
 
