@@ -8,6 +8,7 @@ import { href, navigate } from '../app/router.ts'
 import { Badge, Button, Card, ConfirmDialog, Empty, LinkButton, Loaded, Page } from '../ui/index.ts'
 import { Plot, Stat, Stats, Table, Tabs, cut, formatDuration, formatNumber } from '../ui/index.ts'
 import { formatRate, plural, toast, useTableState, type Column } from '../ui/index.ts'
+import { DeadJobCards } from './dead-jobs.tsx'
 import { NO_HISTORY, trendOf, withSample, type History } from './lag.ts'
 import { State, useWindow } from './parts.tsx'
 import { assignmentText } from './ranges.ts'
@@ -137,6 +138,7 @@ function Group(props: { group: GroupDetail; history: History; tab: string }): JS
         />
         <Stat label="Coordinator" value={`Broker ${group.coordinator}`} />
       </Stats>
+      <DeadJobCards group={group} />
       <Card>
         <Plot
           title="Lag since you opened this group"

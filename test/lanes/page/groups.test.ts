@@ -2,6 +2,7 @@
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
+import { Queue } from '../../../edge/client/client.ts'
 import { formatTime } from '../../../edge/console/ui/format.ts'
 import { checkView, openAs, openPage, readerOf, sharedBroker } from './harness.ts'
 import { sharedSecuredBroker, type Cluster } from './harness.ts'
@@ -41,6 +42,24 @@ async function prepare(broker: Cluster, topic: string, group: string) {
   )
   return async () => (await broker.send<{ offset: number }[]>('GET', path)).map((at) => at.offset)
 }
+
+test('a queue shows its dead jobs, and sends them back', async () => {
+  const broker = await sharedBroker()
+  await broker.send('PUT', '/v1/topics/mails', { partitions: 1 })
+  await broker.send('POST', '/v1/topics/mails/records', [{ value: '<b>ada</b>' }])
+  const queue = new Queue({ url: broker.url, topic: 'mails', group: 'senders' })
+  const [job = ''] = await queue.receive({ waitMs: 20_000 })
+  await queue.reject(job, { error: new Error('no such mailbox') })
+  const page = await openPage(broker, '#/groups/senders')
+  await expect
+    .poll(() => cells(page, 'Dead jobs of mails'))
+    .toEqual([expect.stringContaining('0:0 <b>ada</b> Error: no such mailbox rejected 1')])
+  await checkView(page, 'dead-jobs')
+  await button(page, 'Send back').click()
+  await button(page, 'Send jobs back').click()
+  await page.getByText('Being retried: 1').waitFor()
+  expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ offset: 0, deliveries: 1 }])
+})
 
 test('a group shows its members and lag, and is reset once its consumer has stopped', async () => {
   const broker = await sharedBroker()
