@@ -253,6 +253,12 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} cannot write the dead letters of {{ $labels.topic }}.
           runbook: docs/deploy/runbook.md#stratalogdeadlettersstalled
+      - alert: StratalogRecordsGivenUp
+        expr: increase(stratalog_share_records_total{event=~"dead_lettered|discarded|deleted"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Share groups on {{ $labels.instance }} have left records unprocessed ({{ $labels.event }}).
+          runbook: docs/deploy/runbook.md#stratalogrecordsgivenup
       - alert: StratalogResponsesQueued
         expr: stratalog_answers_queued_bytes > 3e7
         for: 5m

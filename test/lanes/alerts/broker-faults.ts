@@ -131,6 +131,12 @@ export async function clientFaults(broker: LoneBroker, alerts: Alerts): Promise<
       const queue = new Queue({ url, topic: 'big', group: 'workers' })
       for (const job of await queue.receive({ limit: 1, waitMs: 20_000 })) await queue.reject(job)
     }),
+    alerts.during(['RecordsGivenUp'], async () => {
+      const url = `http://127.0.0.1:${broker.port + 1}`
+      const queue = new Queue({ url, topic: 'big', group: 'rejecters' })
+      for (const job of await queue.receive({ limit: 1 })) await queue.reject(job)
+      await queue.retryDead()
+    }),
     alerts.after(['MetricsTruncated'], async () => {
       await broker.cli('topic create wide --partitions 30')
       await broker.cli('group reset first --topic wide --to start')
