@@ -14,7 +14,12 @@ import { scopedId, scopedNames, type Scope } from '../scopes.ts'
 import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
 import { hasLevel } from './features.ts'
 import { icebergRecords } from '../iceberg-rules.ts'
-import { registryRecords, withPinnedSettings } from './internal-topics.ts'
+import {
+  registryRecords,
+  withPinnedSettings,
+  deadJobsSettings,
+  deadJobsTopicsOf,
+} from './internal-topics.ts'
 import { tableRecords, unmetCondition } from './tables.ts'
 
 /** Kafka's codes for config resource types. */
@@ -336,6 +341,10 @@ export const alterConfigs = (
       ...ofIceberg,
       ...configRecords(target, next),
       ...epochsFor(current, policy, target, next),
+      ...(target.owner === 'topic' ? deadJobsTopicsOf(image, name) : []).flatMap(
+        ({ id, configs }) =>
+          configRecords({ owner: 'topic', ownerId: id, configs }, deadJobsSettings(configs, next)),
+      ),
     ]
     current = imageWith(current, records)
     if (records.length > 0) entries.push(records)
