@@ -95,9 +95,6 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.core = { state, log: this.#replicaLog, send }
     this.slot = host.links.add(this)
     log.listener = this
-    // Like an outvoted segment, an old copy looks intact, and only other replicas can replace it.
-    for (const segment of hasOneReplica(this.placement) ? [] : log.purgeOffset.staleSegments)
-      log.reportDamage(segment, 'digest', 'The file is older than the last purge')
     this.#setDamaged(host.selfId, host.store.damage.has(log.identity))
     this.assign(options.placement)
   }

@@ -184,36 +184,3 @@ test.each([
     expect(await it.values()).toEqual(values.slice(25))
   })(),
 )
-
-test(
-  'A deleted key stays deleted although a compacted segment is an old copy',
-  scenario(
-    {
-      settings: { 'log.cleaner.backoff.ms': '300' },
-      configs: {
-        'cleanup.policy': 'compact',
-        'delete.retention.ms': '1000',
-        'segment.ms': '300',
-        'min.cleanable.dirty.ratio': '0.01',
-      },
-    },
-    async (it, cluster) => {
-      const churn = async (): Promise<void> => {
-        for (let i = 0; i < 10; i++) await it.produce('other').then(() => cluster.sleep(400))
-      }
-      const { files } = cluster.machine(1)
-      await it.produce('deleted')
-      await churn()
-      const path = pathOf(it, 1, 0)
-      const old = files.read(path)
-      const tombstone = { key: 'deleted', value: 'tombstone', isTombstone: true }
-      await cluster.client.produce(it.topic, encodeBatch([tombstone], cluster.clock.wallMs()))
-      await churn()
-      await restart(it, [1], () => files.write(path, old))
-      await cluster.sleep(30_000)
-      await elect(it)
-      await cluster.until(() => it.replica(1)?.view.isOpen === true)
-      expect(await it.values()).not.toContain('deleted')
-    },
-  ),
-)

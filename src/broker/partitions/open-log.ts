@@ -21,6 +21,19 @@ export interface OpeningReplica {
 
 /** Returns a log that is whole or marked as incomplete. Throws `corrupt` for a sole replica. */
 export async function openLog(
+  deps: ReplicationDeps,
+  replica: OpeningReplica,
+): Promise<PartitionLog> {
+  const log = await openOrShorten(deps, replica)
+  // Like an outvoted segment, an old copy looks intact. With consent, its repair keeps its batches.
+  const isAccepted = replica.isSole && deps.settings.broker.acceptsRecoveryLoss
+  const reason = 'The file is older than the last purge, and may have deleted keys'
+  for (const segment of log.purgeOffset.staleSegments)
+    log.reportDamage(segment, isAccepted ? 'recovery' : 'digest', reason)
+  return log
+}
+
+async function openOrShorten(
   { store, incomplete, telemetry, settings: broker }: ReplicationDeps,
   { identity, settings, isSole }: OpeningReplica,
 ): Promise<PartitionLog> {

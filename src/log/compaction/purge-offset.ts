@@ -99,9 +99,18 @@ export class PurgeOffset {
   get staleSegments(): Segment[] {
     const value = this.#value
     if (value === 0 || this.#file !== 'stored') return []
-    return this.#log.segments.filter(({ base, sealed }) => {
-      const limit = sealed?.footer.purgeLimit ?? -1
-      return base < value && limit >= 0 && limit < value
+    const { segments } = this.#log
+    // A round rewrites all segments from the first on, and gives each a limit.
+    const lastRewritten = segments.findLastIndex(
+      ({ base, sealed }) =>
+        sealed !== null && sealed.footer.cleanedTo > base && sealed.footer.purgeLimit >= 0,
+    )
+    return segments.filter(({ base, sealed, isCompacted }, i) => {
+      if (sealed === null || base >= value) return false
+      const { purgeLimit, cleanedTo, sections } = sealed.footer
+      if (purgeLimit >= 0) return purgeLimit < value
+      // A placeholder has no limit, and release 0.3.0 gave some repaired segments none.
+      return i < lastRewritten && sections.length > 0 && !(isCompacted && cleanedTo === base)
     })
   }
 

@@ -479,7 +479,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     const active = this.active
     if (active.bytes.length === 0 || this.isTruncating) return
     this.stage(this.host.journal)
-    active.finish(this.state, this.#settings.compaction ? this.purgeOffset.value : -1)
+    active.finish(this.state, this.purgeOffset.value)
     if (!this.skipsJournal) active.reusable.forget()
     this.#superviseSeal(`seal ${active.bytes.path}`, active.seal())
     const next = Segment.create(this.host, this.identity, this.#nextOffset)

@@ -178,6 +178,8 @@ export class PartitionReader {
   }
 
   async #fromDisk(segment: Segment, from: Offset, limits: ReadLimits): Promise<LogRead> {
+    if (this.#log.host.damage.distrusts(this.#log.identity, segment.path))
+      throw new OperatingError('corrupt', `Cannot read ${segment.path}: its records are wrong`)
     let read: DiskRead
     try {
       read = await this.#fromFile(segment, from, limits)

@@ -322,7 +322,7 @@ class Rebuild {
       lineage: lineage.slice(base, end),
       producers: this.#state.producers,
       ...(isCompacted && { compacted: { endOffset: end, cleanedTo: base, maxEpoch } }),
-      ...(this.#log.settings.compaction && { purgeLimit: this.#log.purgeOffset.value }),
+      purgeLimit: this.#log.purgeOffset.value,
     })
   }
 

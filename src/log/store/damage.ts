@@ -120,6 +120,12 @@ export class DamageRegistry {
     return this.#partitions.size > 0 && this.#partitions.has(keyOf(partition))
   }
 
+  /** Whether the batches of a file are wrong although they pass every check. */
+  distrusts(partition: Owner, path: string): boolean {
+    if (this.#partitions.size === 0) return false
+    return this.#partitions.get(keyOf(partition))?.get(path)?.finder === 'digest'
+  }
+
   /** The damage of one partition, or of all. */
   list(partition?: Owner): Damage[] {
     if (partition !== undefined)

@@ -103,10 +103,7 @@ export async function readCopy(
   let to = from
   for (let bytes = 0; to < end && bytes < COPY_BYTES;) {
     const segment = log.segments.find(({ base, end }) => base <= to && to < end)
-    const isOutvoted = log.host.damage
-      .list(log.identity)
-      .some(({ path, finder }) => path === segment?.path && finder === 'digest')
-    if (segment === undefined || isOutvoted) break
+    if (segment === undefined || log.host.damage.distrusts(log.identity, segment.path)) break
     const piece = await salvage(log, segment, to)
     if (segment.removed) return NO_COPY
     if (piece.batches === null) {
