@@ -295,7 +295,9 @@ async function readArchived(
   from: Offset,
   limits: ArchivedLimits,
 ): Promise<ReadOutcome> {
-  const read = await tier.read(from, limits)
+  // A log that has copied compacted records cannot tell which later archived ones were aborted.
+  const end = limits.isolation === 1 ? Math.min(limits.end, tier.log.localStart) : limits.end
+  const read = await tier.read(from, { ...limits, end: offset(end) })
   // The records are neither on disk nor archived. An empty result would look like the log end.
   if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from)

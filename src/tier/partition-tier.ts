@@ -89,6 +89,7 @@ export class PartitionTier {
   #isLoaded = false
   /** Nonce of the manifest that is cached on local disk. */
   #savedNonce: string | null = null
+  #hasWarned = false
 
   private constructor(context: TierContext, owner: ArchiveOwner, log: PartitionLog) {
     this.log = log
@@ -423,6 +424,7 @@ export class PartitionTier {
     if (this.#mustFence(limit)) await archive.fencePredecessors()
     this.#permit.check()
     await this.log.advanceLogStart(this.#startFor(limit))
+    this.#warnOfEvicted()
     // Move the primary only if the target is current. Until then its mirror task catches it up.
     const { canMove } = this.#replicas
     const uploader = this.#uploader
@@ -438,6 +440,19 @@ export class PartitionTier {
     if (canMove) await this.#replicas.move()
     this.#updatePrimary()
     return uploaded
+  }
+
+  /** Compaction reads only the disk, so the bucket keeps deleted values below the local start. */
+  #warnOfEvicted(): void {
+    const { logStart, localStart, settings } = this.log
+    if (this.#hasWarned || settings.compaction === null || localStart <= logStart) return
+    this.#hasWarned = true
+    this.#context.log('warn', 'archived records are not compacted', {
+      topic: this.owner.topicName,
+      partition: this.owner.partition,
+      below: localStart,
+      fix: 'to erase deleted values, copy the topic or delete the records below that offset',
+    })
   }
 
   /** Replaces the archive of a compacted log if that is due. Adds its uploads to `uploaded`. */

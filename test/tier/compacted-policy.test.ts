@@ -33,7 +33,8 @@ test.each([
     async (it, cluster) => {
       const model = new Model(it)
       model.isCompacted = true
-      const change = (values: Record<string, string>) => alter(cluster, it.topic.name, values)
+      const change = (values: Record<string, string | null>) =>
+        alter(cluster, it.topic.name, values)
       await (evicts ? evict(model) : model.write(-1))
       await cluster.machine(2).stop()
       await cluster.until(() => it.metadata.leader === 1)
@@ -73,10 +74,65 @@ test(
     await model.write(-1, 'hot')
     await cluster.sleep(12_000)
     expect(holds(value)).toBe(false)
+    const warnings = cluster.logs.filter(({ event }) => event.endsWith('are not compacted'))
+    expect(warnings).toMatchObject([{ level: 'warn', fields: { below: logOf(it, 1).localStart } }])
     const { nonce } = must(model.manifest, 'It exists')
     await cluster.sleep(4000)
     expect(model.manifest?.nonce).toBe(nonce)
     await model.checkBucket()
     await model.check(1)
   }),
+)
+
+test(
+  'A leader hides an aborted record that it never had, in a merged object that spans its local start',
+  scenario(
+    {
+      settings: (id) => ({ ...settings, 'log.cleaner.enable': String(id === 3) }),
+      configs: { ...TIERED, 'local.retention.bytes': '1500' },
+      replicas: [2, 1, 3],
+    },
+    async (it, cluster) => {
+      const model = new Model(it)
+      model.isCompacted = true
+      const change = (values: Record<string, string | null>) =>
+        alter(cluster, it.topic.name, values)
+      const roll = async (broker: number): Promise<void> => {
+        logOf(it, broker).roll()
+        await cluster.sleep(2000)
+      }
+      for (let i = 0; i < 7; i++) {
+        for (let n = 0; n < 4; n++) await model.write(-1)
+        await roll(2)
+      }
+      await change({ 'local.retention.bytes': '1000000' })
+      await cluster.machine(2).stop()
+      await cluster.until(() => it.metadata.leader === 1)
+      // The eighth object has the record but not its marker, and all eight are merged.
+      await model.write(7)
+      await model.write(-1)
+      logOf(it, 1).roll()
+      const marker = await model.end(7, 'aborted')
+      await archived(model, marker)
+      await cluster.until(() => model.manifest?.entries.length === 1)
+      await change({
+        ...COMPACTED,
+        'local.retention.bytes': null,
+        'remote.log.copy.disable': 'true',
+      })
+      await model.fill(2)
+      await cluster.until(() => logOf(it, 3).segments.some((s) => s.isCompacted && s.end > marker))
+      await cluster.machine(1).stop()
+      await cluster.machine(2).start()
+      await it.caughtUp(2)
+      await elect(it)
+      await cluster.until(() => it.metadata.leader === 2)
+      expect(logOf(it, 2).localStart).toBeGreaterThan(0)
+      await model.check(2)
+      await change({ 'remote.log.copy.disable': 'false' })
+      await archived(model, marker + 1)
+      await model.checkBucket()
+      await model.check(2)
+    },
+  ),
 )

@@ -16,6 +16,8 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import { compactedEnd } from '../../log/compaction/purge-offset.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { Segment } from '../../log/segment/segment.ts'
+import type { Crypto } from '../../ports/crypto.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
 import { trimmed, withLineage } from '../manifest/change.ts'
 import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, type Compacted, type Manifest } from '../manifest/manifest.ts'
@@ -23,6 +25,7 @@ import { allEntries, type LoadPage } from '../read/locate.ts'
 import { unlessDamaged } from '../read/page-cache.ts'
 import type { PartitionArchive } from '../upload/partition-archive.ts'
 import type { SegmentObject } from '../upload/segment-object.ts'
+import { objectPrefix } from './object-prefix.ts'
 import {
   cleanedToOf,
   evictedOf,
@@ -34,6 +37,8 @@ import {
 
 /** The uploader, as a Replacer uses it. */
 export interface ReplacerDeps {
+  readonly crypto: Crypto
+  readonly store: ObjectStore
   readonly loadPage: LoadPage
   /** Throws `closed` once the leader's epoch has ended. */
   check(): void
@@ -173,11 +178,20 @@ export class Replacer {
     const rest = { ...manifest, pages: manifest.pages.slice(pages.length) }
     const loading = allEntries(rest, this.#deps.loadPage)
     const archived = await (isWhole ? unlessDamaged(loading, []) : loading)
-    const evicted = evictedOf(log, archived)
-    const from = evicted.at(-1)?.end ?? offset(0)
+    const { localStart } = log
+    const evicted = [...evictedOf(log, archived)]
+    const last = evicted.at(-1)
+    const mustCut = last !== undefined && last.end > localStart && last.stable < last.end
+    const from = mustCut ? localStart : (last?.end ?? offset(0))
     const segments = ready.filter(({ end }) => end > from)
     const uploaded = await this.#upload(manifest, archived, segments)
     const entries = uploaded.map((entry) => (entry.base < from ? { ...entry, base: from } : entry))
+    if (mustCut) {
+      const { crypto, store } = this.#deps
+      const place = { store, identity: manifest, entry: last }
+      const prefix = await objectPrefix(crypto, place, localStart)
+      evicted[evicted.length - 1] = await this.#deps.put(prefix, last.base, this.pending)
+    }
     return { pages, evicted, segments, entries }
   }
 

@@ -35,7 +35,7 @@ export interface RuledLog {
 const GROWTH_MAX = 2
 
 /** A copy of a compacted segment has empty batches for its holes. An offset gap is no hole. */
-function mayHaveHoles({ base, end, recordCount, isCompacted }: RuledSegment): boolean {
+export function mayHaveHoles({ base, end, recordCount, isCompacted }: RuledSegment): boolean {
   const missing = end - base - recordCount
   return isCompacted || (missing > 0 && missing < GAP_OFFSETS_MIN)
 }
@@ -57,8 +57,9 @@ export function mayAppend(log: RuledLog, manifest: Manifest): boolean {
 }
 
 /**
- * The entries that a replacement keeps, because local retention has removed their records. They end
- * at the local start or outside all transactions, so the log knows those that are open there.
+ * The entries that a replacement keeps, because local retention has removed their records. They must
+ * end at the local start or outside all transactions, so that the log knows those that are open
+ * there. If no entry does, the last one spans the local start, and the caller cuts it.
  */
 export function evictedOf(
   { logStart, localStart }: RuledLog,
@@ -68,7 +69,7 @@ export function evictedOf(
   const last = entries.findIndex(
     ({ end, stable }) => end === localStart || (end > localStart && stable === end),
   )
-  return last < 0 ? entries : entries.slice(0, last + 1)
+  return last < 0 ? entries.filter(({ base }) => base < localStart) : entries.slice(0, last + 1)
 }
 
 /** The offset below which the archive has no record that a later one below it cancels. */

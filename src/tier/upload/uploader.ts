@@ -69,6 +69,8 @@ export class Uploader {
     this.#archive = archive
     this.replacer = new Replacer(
       {
+        crypto: deps.crypto,
+        store: deps.store,
         loadPage: (ref) => deps.pages.load(deps.store, archive.owner, ref),
         check: () => deps.permit?.check(),
         open: (segment, use) => this.#open(segment, use),
