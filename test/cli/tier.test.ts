@@ -189,6 +189,16 @@ describe('tier recover', () => {
     expect((await tier('verify', ...store)).out).toContain('60 records')
     expect((await tier('recover', ...store)).out).toContain('every manifest is intact')
   })
+
+  test('names a loss in a dry run, in its refusal, and when it accepts it', async () => {
+    const copy = copyOfBucket()
+    fs.rmSync(must(copy.files(/\.seg$/).sort()[1], 'a segment'))
+    for (const flags of [['--dry-run'], [], ['--skip-lost']]) {
+      const { code, err } = await tier('recover', '--store', `file://${copy.there}`, ...flags)
+      expect(err).toContain('no segment has offsets 20')
+      expect(code === 0).toBe(flags.length > 0)
+    }
+  })
 })
 
 describe('tier restore', () => {

@@ -455,7 +455,7 @@ test(
         const plan = must(await recovery.plan(owner, () => 0), 'A plan')
         await recovery.write(plan, Math.floor(it.cluster.clock.wallMs()))
         await keys.checkBucket()
-        expect(plan.hasVersions).toBe(true)
+        expect(plan.mayBeUnfinished).toBe(true)
       }
       await it.cluster.machine(1).start()
       await keys.churn(1)
@@ -463,6 +463,38 @@ test(
       await keys.checkBucket()
     },
   ),
+)
+
+test.each([
+  ['first', 0, 1],
+  ['last', 2, Infinity],
+])('A recovery doubts the only version of an archive without its %s objects', (_, from, to) =>
+  compacted(
+    { ...ALONE, configs: { ...EAGER, 'remote.storage.enable': 'false' } },
+    async (keys, it) => {
+      const { bucket } = it.cluster
+      await keys.fill(60)
+      await keys.put('key-0')
+      await keys.fill(20, 'churn')
+      await it.cluster.until(() => logOf(it, 1).purgeOffset.cleanedTo > 60)
+      await alter(it.cluster, it.topic.name, { 'remote.storage.enable': 'true' })
+      await keys.archived()
+      await it.cluster.machine(1).stop()
+      const { entries } = must(keys.manifest(), 'It is archived')
+      const ports = {
+        ...TOOLS,
+        crypto: simCrypto(new Prng(1), TOOLS.crypto),
+        store: bucket.connect(),
+      }
+      const owner = { ...keys.identity, topicName: it.topic.name, epoch: leaderEpoch(0) }
+      const plan = () => new ManifestRecovery(ports, 0).plan(owner, () => 0)
+      bucket.lose(headKey(keys.identity))
+      expect(await plan()).toMatchObject({ lost: [], mayBeUnfinished: false })
+      // The first object has lost key-0 to a later record.
+      for (const entry of entries.slice(from, to)) bucket.lose(entryKey(keys.identity, entry))
+      expect(await plan()).toMatchObject({ lost: [], mayBeUnfinished: true })
+    },
+  )(),
 )
 
 test(

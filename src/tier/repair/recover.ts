@@ -16,9 +16,11 @@ import { equalBytes } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
 import { readFooter } from '../../log/segment/sealed-segment.ts'
+import type { SegmentFooter } from '../../log/segment/segment-format.ts'
 import type { EpochStart } from '../../log/state/lineage.ts'
 import type { ObjectBytes } from '../../ports/object-store.ts'
 import { listAll } from '../bucket/bulk-operations.ts'
+import { mayHaveHoles } from '../compacted/rules.ts'
 import { headKey, parseKey, partitionPrefix, type SegmentName } from '../keys.ts'
 import { trimmed, withLineage } from '../manifest/change.ts'
 import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
@@ -47,8 +49,8 @@ export interface RecoveryPlan {
   readonly adopted: readonly SegmentEntry[]
   /** Offsets that no object contains, although they are referenced or fall between segments. */
   readonly lost: readonly OffsetRange[]
-  /** Whether the newest of several compacted versions was taken. It may be unfinished. */
-  readonly hasVersions: boolean
+  /** Whether the segments may be part of a replacement, and lack keys or show aborted records. */
+  readonly mayBeUnfinished: boolean
 }
 
 /** A listed segment object. `entry` and `end` are null until read, or if it is corrupt. */
@@ -59,6 +61,8 @@ interface Candidate {
   end: Offset | null
   recordCount: number
   isCompacted: boolean
+  /** The end that an archive needs to have the records that have replaced this segment's. */
+  needsEnd: number
   /** Whether a manifest of the current life references it. */
   readonly isReferenced: boolean
 }
@@ -108,7 +112,8 @@ export class ManifestRecovery {
       const isReferenced = entry !== null && before?.generation === this.#generation
       const { end = null, recordCount = 0 } = entry ?? {}
       const { name } = parsed
-      candidates.push({ key, name, entry, end, recordCount, isReferenced, isCompacted: false })
+      const unread = { isCompacted: false, needsEnd: 0 }
+      candidates.push({ key, name, entry, end, recordCount, isReferenced, ...unread })
     }
     if (object === null && candidates.length === 0) return null
     const logStart = before?.logStart ?? offset(0)
@@ -125,10 +130,14 @@ export class ManifestRecovery {
     }
     const { entries, lost } = chain
     const adopted = entries.filter(isAdopted)
-    const hasVersions = takesNewest && entries.length < candidates.length
+    const end = entries.at(-1)?.end ?? 0
+    const keys = new Set(adopted.map((entry) => entryKey(owner, entry)))
+    const mayBeUnfinished =
+      (takesNewest && (entries.length < candidates.length || (entries[0]?.base ?? 0) > logStart)) ||
+      candidates.some(({ key, needsEnd }) => needsEnd > end && keys.has(key))
     if (before !== null) lost.push(...lostAround(before, entries, adopted))
     if (before !== null && adopted.length + lost.length === 0) return null
-    return { owner, before, head: object, entries, adopted, lost, hasVersions }
+    return { owner, before, head: object, entries, adopted, lost, mayBeUnfinished }
   }
 
   /**
@@ -261,13 +270,11 @@ export class ManifestRecovery {
   async #readExtent(candidate: Candidate): Promise<void> {
     const { crypto, store } = this.#ports
     try {
-      const { endOffset, recordCount, compacted } = await readFooter(
-        crypto,
-        new ObjectFile(store, candidate.key),
-      )
-      candidate.end = endOffset
-      candidate.recordCount = recordCount
-      candidate.isCompacted = compacted
+      const footer = await readFooter(crypto, new ObjectFile(store, candidate.key))
+      candidate.end = footer.endOffset
+      candidate.recordCount = footer.recordCount
+      candidate.isCompacted = footer.compacted
+      candidate.needsEnd = neededEnd(footer)
     } catch (error) {
       if (!isDamage(error)) throw error
     }
@@ -301,6 +308,15 @@ export class ManifestRecovery {
     }
     return known
   }
+}
+
+/** Only a compaction notes how far it has looked. A copy of its result has holes and no bound. */
+function neededEnd(footer: SegmentFooter): number {
+  const { baseOffset: base, endOffset: end, cleanedTo, purgeLimit } = footer
+  // Release 0.3.0 uploads no limit.
+  if (purgeLimit < 0) return footer.compacted ? Infinity : 0
+  if (cleanedTo > base) return purgeLimit
+  return mayHaveHoles({ ...footer, base, end, isCompacted: footer.compacted }) ? Infinity : 0
 }
 
 /** Returns the higher-ranked of two overlapping segments. */

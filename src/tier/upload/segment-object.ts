@@ -298,6 +298,7 @@ export class SegmentObject implements ObjectSource {
         state: footer,
         compacted: footer.compacted,
         cleanedTo: footer.cleanedTo,
+        purgeLimit: footer.purgeLimit,
         indexInterval: footer.indexInterval,
         sections: [...this.#sections, { kind: SectionKind.hashes, bytes: hashes }],
       }),

@@ -51,30 +51,37 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
         progress.clear()
         const json = flags.json === true
         await printRows(io, found.map(toRow), { json, empty: 'every manifest is intact' })
+        const risks = risksOf(found).join('; ')
+        if (risks !== '' && flags.dryRun !== true && flags.skipLost !== true) {
+          throw new OperatingError(
+            'refused',
+            `Nothing was changed: ${risks}; restore the missing objects, or use --skip-lost to ` +
+              'accept that',
+          )
+        }
+        if (risks !== '') await io.err.write(`warning: ${risks}\n`)
         if (flags.dryRun === true || found.length === 0) return
-        const gaps = found.flatMap(({ lost }) => lost)
-        if (gaps.length > 0 && flags.skipLost !== true) {
-          throw new OperatingError(
-            'refused',
-            `Nothing was changed: no segment has offsets ${gaps.map(rangeText).join(' and ')}; ` +
-              'restore their objects, or use --skip-lost to let consumers skip them',
-          )
-        }
-        const mixed = found.filter(({ hasVersions }) => hasVersions)
-        if (mixed.length > 0 && flags.skipLost !== true) {
-          const names = mixed.map(({ owner }) => `${owner.topicName}-${owner.partition}`)
-          throw new OperatingError(
-            'refused',
-            `Nothing was changed: the newest compacted version of ${names.join(' and ')} may be ` +
-              'unfinished and lack keys; use --skip-lost to take it, which loses nothing if a ' +
-              'broker still has the partition',
-          )
-        }
         const { clock } = tools
         await runAllInOrder(found.map((plan) => () => recoveries.write(plan, clock.wallMs())))
         await printStatus(io, json, 'recovered')
       })
     })
+}
+
+/** Describes everything that `--skip-lost` would accept. */
+function risksOf(plans: readonly RecoveryPlan[]): string[] {
+  const gaps = plans.flatMap(({ lost }) => lost).map(rangeText)
+  const names = plans.flatMap(({ owner, mayBeUnfinished }) =>
+    mayBeUnfinished ? [`${owner.topicName}-${owner.partition}`] : [],
+  )
+  const risks = gaps.length > 0 ? [`no segment has offsets ${gaps.join(' and ')}`] : []
+  if (names.length > 0) {
+    risks.push(
+      `the newest compacted version of ${names.join(' and ')} may be unfinished, and can lack ` +
+        'keys or show aborted records until a broker that has the partition replaces it',
+    )
+  }
+  return risks
 }
 
 const toRow = ({ owner, before, entries, adopted, lost }: RecoveryPlan): Row => ({
