@@ -24,7 +24,7 @@ export const replicationMetrics = (telemetry: Telemetry): ReplicationMetrics => 
   ),
   losses: telemetry.counter(
     'stratalog_replication_possible_losses_total',
-    'Epochs that started with too few whole replicas.',
+    'Epochs that started with too few whole replicas, and truncations of available topics.',
   ),
   lag: telemetry.histogram(
     'stratalog_replication_lag_seconds',

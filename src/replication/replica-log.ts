@@ -37,6 +37,7 @@ const ANY_POSITION: Continuity = {
 
 /** The replica that owns the log. */
 export interface ReplicaLogOwner {
+  readonly placement: { readonly isAvailable: boolean }
   /** Resumes the core when a slow operation has finished. */
   supervise(work: Promise<void>): void
   /** The log start offset has advanced. */
@@ -274,7 +275,15 @@ export class ReplicaLog implements CoreLog {
   }
 
   truncate({ end: wanted, lastEpoch }: Position, isLoss = false): void {
-    this.#host.metrics.truncations.value++
+    const { metrics, telemetry } = this.#host
+    metrics.truncations.value++
+    // One replica is the write quorum of an `available` topic.
+    if (this.#owner.placement.isAvailable && wanted < this.end && !isLoss) {
+      const { topicId, index: partition } = this.#log.identity
+      const fields = { topicId, partition, from: wanted, to: this.end }
+      metrics.losses.value++
+      telemetry.log('error', 'a replica discards acknowledged records', fields)
+    }
     this.#rewrite(async () => {
       const end = await this.#beforeDamage(wanted)
       if (isLoss || end < wanted) await this.#markIncomplete()

@@ -21,6 +21,8 @@ export interface StartupDeps {
   readonly image: ClusterImage
 }
 
+const NAMED_TOPICS_MAX = 100
+
 type MarkDeps = Omit<StartupDeps, 'store'>
 
 const knowsOnlyItself = ({ image, settings }: MarkDeps): boolean =>
@@ -53,6 +55,8 @@ export class RestartMarks {
   #isLogRebuilt = false
   /** The shared files that this start has given up. */
   readonly #dropped: { readonly hasSource: boolean }[] = []
+  /** The topics whose sole replica may have dropped a damaged write as torn, by id. */
+  readonly #torn = new Set<string>()
 
   constructor(disk: Disk, deps: MarkDeps) {
     this.incomplete = new IncompleteReplicas(disk)
@@ -97,6 +101,7 @@ export class RestartMarks {
     if (needsConsent && !acceptsRecoveryLoss) return false
     if (loss.isCertain) this.#dropped.push({ hasSource: sole.length === 0 })
     if (loss.isCertain && sole.length > 0) await this.incomplete.add(sole, 'short')
+    if (!loss.isCertain) for (const { topicId } of sole) this.#torn.add(topicId)
     if (shared.length > 0) await this.incomplete.add(shared, loss.isCertain ? 'lost' : 'unproven')
     return true
   }
@@ -119,6 +124,7 @@ export class RestartMarks {
       const mark = isLost ? 'lost' : (incomplete.markOf(identity) ?? fallback)
       if (mark !== undefined) marks.push([identity, mark])
     }
+    this.#warnOfReuse()
     await incomplete.recordStart(marks)
     if (incomplete.file.damaged !== null) registry.restored(incomplete.file.damaged)
     for (const file of this.#dropped) registry.dropped(file)
@@ -128,6 +134,25 @@ export class RestartMarks {
         partitions: marks.length,
       })
     }
+  }
+
+  /** A sole replica cannot tell whether the records that a crash has taken were acknowledged. */
+  #warnOfReuse(): void {
+    const { image, settings, telemetry } = this.#deps
+    if (this.#damage === 'none' || this.#damage === 'disk') return
+    const topics: string[] = []
+    for (const { id, name, configs, partitions } of image.allTopics()) {
+      if (!this.#torn.has(id) && !canLose(this.#damage, settings.topic(configs).ackAfter)) continue
+      const isSole = (partition: PartitionImage): boolean =>
+        isSoleReplica(partition, settings.broker.nodeId)
+      if ([...partitions.values()].some(isSole)) topics.push(name)
+    }
+    if (topics.length === 0) return
+    telemetry.log('warn', 'acknowledged records may be lost, and their offsets used again', {
+      lost: this.#torn.size > 0 ? 'a torn or damaged write' : this.#damage,
+      count: topics.length,
+      topics: topics.slice(0, NAMED_TOPICS_MAX),
+    })
   }
 
   #held(): { identity: PartitionIdentity; topic: TopicImage; partition: PartitionImage }[] {
