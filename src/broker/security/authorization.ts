@@ -19,7 +19,7 @@ export function brokerGuard({ settings, image, ...deps }: AuthorizationDeps): Gu
   const rules = administrationRules(settings.read)
   // Initial credentials are stored later in the start, so any user counts as able to log in.
   const hasUsers = rules.admitsExternal || rules.mechanisms.length > 0
-  if (hasUsers && !rules.policy.isEnabled) {
+  if (!rules.policy.isEnabled && (hasUsers || image().security.acls.size > 0)) {
     const fix = 'set authorizer.class.name=StandardAuthorizer and super.users=User:NAME'
     deps.telemetry.log('warn', 'authorization is off', { fix })
   } else if (!hasAdministrator(image().security, { ...rules, admitsExternal: hasUsers })) {

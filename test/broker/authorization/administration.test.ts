@@ -174,3 +174,16 @@ test.each([
     return Promise.resolve()
   }, settings)(),
 )
+
+test(
+  'A broker that starts without its security settings warns that it ignores the ACLs',
+  secured(async ({ cluster, admin }) => {
+    await grant(admin, [acl()])
+    const machine = cluster.machine(1)
+    await machine.stop()
+    machine.settings['listeners'] = `PLAINTEXT://${machine.host}:9092`
+    machine.settings['authorizer.class.name'] = ''
+    await machine.start()
+    expect(cluster.logged('super.users')).toMatchObject([{ event: 'authorization is off' }])
+  }),
+)

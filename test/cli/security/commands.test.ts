@@ -193,6 +193,15 @@ test('a token logs in until it is expired', async () => {
   expect(await stage.fails(`topic list ${login}`)).toContain('token is invalid')
 })
 
+test('deleting a user names the tokens that still log in', async () => {
+  await stage.ok('user create leaver --save-password ~/leaver')
+  const { id } = JSON.parse(await stage.ok('token create --owner leaver --json')) as { id: string }
+  const { code, err } = await stage.run('user delete leaver')
+  expect(code).toBe(0)
+  expect(err).toContain(`token expire ${id}`)
+  await stage.ok(`token expire ${id}`)
+})
+
 test('the profile of a certificate serves the table commands too', async () => {
   await stage.ok('secure client app --dir ~/secure')
   const profile = '--profile ~/secure/clients/app/profile.yaml'

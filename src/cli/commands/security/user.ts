@@ -13,6 +13,7 @@ import type { Client } from '../../client/client.ts'
 import { check, retrying } from '../../client/retry.ts'
 import {
   alterUserScramCredentials,
+  describeDelegationToken,
   describeUserScramCredentials,
 } from '../../client/security-apis.ts'
 import type { Io } from '../../io.ts'
@@ -127,7 +128,7 @@ function listCommand(io: Io): Command {
 
 function deleteCommand(io: Io): Command {
   return withBootstrap(new Command('delete'))
-    .description("delete a user's password; ACLs, roles and certificates remain")
+    .description("delete a user's password; ACLs, roles, tokens and certificates remain")
     .argument('<name>')
     .action(async (name: string, flags: ClientFlags) => {
       const target = await resolveTarget(flags)
@@ -146,6 +147,17 @@ function deleteCommand(io: Io): Command {
           for (const one of results) check(one.errorCode, `Cannot delete ${name}`, one.errorMessage)
           await printStatus(io, false, `deleted ${credential}`)
         }
+        await noteRemainingLogins(io, client, name)
       })
     })
+}
+
+/** As in Kafka, connections and delegation tokens outlive the password. */
+async function noteRemainingLogins(io: Io, client: Client, name: string): Promise<void> {
+  await io.err.write(`note: open connections of ${name} last until they authenticate again\n`)
+  const { tokens } = await client.callAny(describeDelegationToken, { owners: null })
+  for (const { tokenId, principalName } of tokens) {
+    if (principalName !== name) continue
+    await io.err.write(`warning: a token still logs in; run 'stratalog token expire ${tokenId}'\n`)
+  }
 }
