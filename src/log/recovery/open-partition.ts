@@ -22,7 +22,7 @@ import { type LogStarts, loadLogStart } from '../partition/log-start.ts'
 import { isUnfinished } from '../compaction/cleaned-file.ts'
 import { PartitionLog } from '../partition/partition-log.ts'
 import { ignoreTransient } from '../store/free-space.ts'
-import { copyAside } from '../store/set-aside.ts'
+import { copyAside, moveAside } from '../store/set-aside.ts'
 import { PartitionState } from '../state/partition-state.ts'
 import { Segment, segmentPath, tailPath } from '../segment/segment.ts'
 import { loadPurgeOffset, type StoredPurgeOffset } from '../compaction/purge-offset.ts'
@@ -62,6 +62,8 @@ export class PartitionOpening {
   readonly #segments: Segment[] = []
   /** Segments on disk that wait for the journal to complete the one before them, ascending. */
   #pending: Offset[] = []
+  /** The last file that was too damaged to open. The journal or a placeholder stands in for it. */
+  #unopened: Offset | null = null
   /** Whether the last segment's file has bytes after its valid batches. */
   #hasExcess = false
   /** The first gap between valid batches in the last segment, or null. */
@@ -210,7 +212,10 @@ export class PartitionOpening {
         return null
       })
       this.#pending.shift()
-      if (opened === null) return
+      if (opened === null) {
+        this.#unopened = base
+        return
+      }
       const { segment, hasExcess, hole } = opened
       this.#segments.push(segment)
       this.#hasExcess = hasExcess
@@ -371,10 +376,14 @@ export class PartitionOpening {
     )
   }
 
-  /** Whether the frame's segment was deleted and the journal no longer has its first bytes. */
+  /** Whether the frame's segment was deleted and cannot be replayed from its first byte. */
   #lacksSegmentStart(frame: Frame): boolean {
-    if (frame.position === 0) return false
     const last = this.#segments.at(-1)
+    // The seed is the state after the deleted segments, so their batches must not be applied to it.
+    const seededAt = this.#entry.seed?.base
+    if (last === undefined && seededAt === this.#starts.local && frame.segmentBase < seededAt)
+      return true
+    if (frame.position === 0) return false
     if (last === undefined) return true
     const base = offset(frame.segmentBase)
     return base > last.base && base >= last.end && !this.#pending.includes(base)
@@ -431,6 +440,7 @@ export class PartitionOpening {
     const opened = this.#segments.at(-1)
     if (opened !== undefined && opened !== previous) return opened
     const created = Segment.create(this.#host, this.identity, base)
+    if (base === this.#unopened) await moveAside(this.#host, [created.path, tailPath(created.path)])
     this.#segments.push(created)
     this.#hasExcess = false
     this.#hole = null

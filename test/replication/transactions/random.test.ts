@@ -1,8 +1,9 @@
 // Mixes transactions with rolls, compaction, tiering, restarts, truncations, damage and new
 // replicas. SIM_SEED picks the first seed, and SIM_SEEDS their number.
-import { test } from 'vitest'
+import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { offset } from '../../../src/base/units.ts'
+import { alter } from '../../simulator/directed/support.ts'
 import { scenario, type Scenario } from '../scenario.ts'
 import { damageOf, logOf, offsetsOn } from '../segment-damage.ts'
 import { COMPACTED, Model, SETTINGS, TIERED } from './model.ts'
@@ -98,6 +99,14 @@ class Run {
     await leader.deleteRecords(offset(logStart + this.#below(highWatermark - logStart + 1)))
   }
 
+  /** Turns compaction and uploads on or off. */
+  async changePolicy(): Promise<void> {
+    await alter(this.#it.cluster, this.#it.topic.name, {
+      'cleanup.policy': this.pick(['compact', 'delete']),
+      'remote.log.copy.disable': this.pick(['true', 'false', 'false']),
+    })
+  }
+
   /** Waits for the repairs, and for the leadership changes that they cause. */
   async settle(): Promise<void> {
     const it = this.#it
@@ -112,15 +121,14 @@ class Run {
   }
 }
 
-for (const seed of SEEDS) {
-  const configs = must(KINDS[seed % KINDS.length], 'A kind of topic')
-  const options = { seed, brokers: 4, settings: SETTINGS, configs }
-  const steps = async (it: Scenario): Promise<void> => {
+const history = (seed: number, configs: Record<string, string>, changesPolicy = false) =>
+  scenario({ seed, brokers: 4, settings: SETTINGS, configs }, async (it) => {
     const run = new Run(it)
     const { model } = run
     model.isCompacted = 'cleanup.policy' in configs
     for (let round = 0; round < ROUNDS; round++) {
       await run.traffic()
+      if (changesPolicy) await run.changePolicy()
       await run.pick(run.faults)()
       await run.settle()
       await model.checkAll(run.pick([1, 400, 1 << 20]))
@@ -130,6 +138,15 @@ for (const seed of SEEDS) {
     await it.cluster.sleep(2000)
     await model.checkAll()
     await model.checkBucket()
-  }
-  test(`replicas and bucket serve only committed records, seed ${seed}`, scenario(options, steps))
+    expect(it.cluster.logged('older than the last purge')).toEqual([])
+  })
+
+for (const seed of SEEDS) {
+  const configs = must(KINDS[seed % KINDS.length], 'A kind of topic')
+  test(`replicas and bucket serve only committed records, seed ${seed}`, history(seed, configs))
+}
+
+for (const seed of SEEDS.slice(0, SEEDS.length / 3)) {
+  const configs = { ...ARCHIVED, 'cleanup.policy': 'delete' }
+  test(`a topic that changes its policy does so too, seed ${seed}`, history(seed, configs, true))
 }
