@@ -1,6 +1,7 @@
 // Tests archives whose topic changes its cleanup policy, also after segments have left the disks.
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
+import { readCopy } from '../../src/replication/repair/copies.ts'
 import { archiveEnd } from '../../src/tier/manifest/manifest.ts'
 import { scenario } from '../replication/scenario.ts'
 import { elect, logOf } from '../replication/segment-damage.ts'
@@ -129,6 +130,11 @@ test(
       await cluster.until(() => it.metadata.leader === 2)
       expect(logOf(it, 2).localStart).toBeGreaterThan(0)
       await model.check(2)
+      // A repair must not take the record from the bucket either.
+      const wanted = { ...logOf(it, 2).identity, from: marker - 2, to: marker, epoch: 0 }
+      const { signal } = new AbortController()
+      const { batches } = await readCopy(it.replica(2), { ...wanted, isArchived: true }, signal)
+      expect(Buffer.from(batches).includes('7/')).toBe(false)
       await change({ 'remote.log.copy.disable': 'false' })
       await archived(model, marker + 1)
       await model.checkBucket()

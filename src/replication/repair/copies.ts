@@ -11,7 +11,7 @@ import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import * as header from '../../record/header.ts'
-import { cleanedToOf } from '../../tier/compacted/rules.ts'
+import { cleanedToOf, inheritedFrom, mayAppend } from '../../tier/compacted/rules.ts'
 import { promiseOf } from '../core/receiver.ts'
 import type { Replica } from '../replica.ts'
 
@@ -166,6 +166,9 @@ async function readArchive(
   // The batches and their transactions must come from one version of a compacted archive.
   const { manifest } = tier
   if (manifest?.compacted !== undefined && manifest.nonce !== before?.nonce) return NO_COPY
+  // Until it has replaced the archive, the leader may not know how its open transactions ended.
+  const isUndecided = manifest !== null && (inheritedFrom(log, manifest) ?? end) < end
+  if (isUndecided && log.settings.compaction !== null && !mayAppend(log, manifest)) return NO_COPY
   const purgedTo = manifest?.compacted?.purgedTo ?? log.purgeOffset.value
   const cleanedTo = manifest === null ? 0 : cleanedToOf(manifest)
   return { ...NO_COPY, to: end, purgedTo, cleanedTo, batches: kept }
