@@ -86,7 +86,7 @@ test(
 )
 
 test(
-  'A leader hides an aborted record that it never had, in a merged object that spans its local start',
+  'A leader hides an aborted record that it never had, in a merged object across its local start',
   scenario(
     {
       settings: (id) => ({ ...settings, 'log.cleaner.enable': String(id === 3) }),

@@ -57,8 +57,8 @@ export function mayAppend(log: RuledLog, manifest: Manifest): boolean {
 }
 
 /**
- * The entries that a replacement keeps, because local retention has removed their records. They must
- * end at the local start or outside all transactions, so that the log knows those that are open
+ * The entries that a replacement keeps, because local retention has removed their records. They
+ * must end at the local start or outside all transactions, so the log knows those that are open
  * there. If no entry does, the last one spans the local start, and the caller cuts it.
  */
 export function evictedOf(
