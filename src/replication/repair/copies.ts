@@ -11,7 +11,7 @@ import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import * as header from '../../record/header.ts'
-import { cleanedToOf } from '../../tier/compacted/rules.ts'
+import { cleanedToOf, inheritedFrom, mayAppend } from '../../tier/compacted/rules.ts'
 import { promiseOf } from '../core/receiver.ts'
 import type { Replica } from '../replica.ts'
 
@@ -103,10 +103,7 @@ export async function readCopy(
   let to = from
   for (let bytes = 0; to < end && bytes < COPY_BYTES;) {
     const segment = log.segments.find(({ base, end }) => base <= to && to < end)
-    const isOutvoted = log.host.damage
-      .list(log.identity)
-      .some(({ path, finder }) => path === segment?.path && finder === 'digest')
-    if (segment === undefined || isOutvoted) break
+    if (segment === undefined || log.host.damage.distrusts(log.identity, segment.path)) break
     const piece = await salvage(log, segment, to)
     if (segment.removed) return NO_COPY
     if (piece.batches === null) {
@@ -169,6 +166,9 @@ async function readArchive(
   // The batches and their transactions must come from one version of a compacted archive.
   const { manifest } = tier
   if (manifest?.compacted !== undefined && manifest.nonce !== before?.nonce) return NO_COPY
+  // Until it has replaced the archive, the leader may not know how its open transactions ended.
+  const isUndecided = manifest !== null && (inheritedFrom(log, manifest) ?? end) < end
+  if (isUndecided && log.settings.compaction !== null && !mayAppend(log, manifest)) return NO_COPY
   const purgedTo = manifest?.compacted?.purgedTo ?? log.purgeOffset.value
   const cleanedTo = manifest === null ? 0 : cleanedToOf(manifest)
   return { ...NO_COPY, to: end, purgedTo, cleanedTo, batches: kept }
