@@ -13,11 +13,20 @@ import { TABLE_FEATURE, firstUseFault, hasLevel } from './decide/features.ts'
  */
 export const icebergMark = (topicId: string): string => `iceberg.store.${topicId}`
 
-/** Removes the mark of a deleted topic. */
+/** The name of the property with a rollback that a restore has left to the tables' next writer. */
+export const icebergRollback = (topicId: string): string => `iceberg.rollback.${topicId}`
+
+/** Removes the properties of a deleted topic. */
 export function icebergRemovalRecords(image: ClusterImage, topicId: string): MetadataRecord[] {
-  const name = icebergMark(topicId)
-  if (image.property(name) === undefined) return []
-  return [{ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value: null }]
+  return [icebergMark(topicId), icebergRollback(topicId)]
+    .filter((name) => image.property(name) !== undefined)
+    .map((name) => ({
+      kind: 'config',
+      owner: 'broker',
+      ownerId: PROPERTY_OWNER,
+      name,
+      value: null,
+    }))
 }
 
 /** Returns the records that must precede a topic's new settings, or the reason to refuse them. */

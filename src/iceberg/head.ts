@@ -5,6 +5,7 @@
 //   <xx>/<topicId>/iceberg/<table>/metadata/<name>.avro       manifests and manifest lists
 //   <xx>/<topicId>/iceberg/<table>/metadata/<name>.metadata.json
 //   <xx>/<topicId>/iceberg/<table>/metadata/version-hint.text for engines without a catalog
+//   <xx>/<topicId>/iceberg/aside/<generation>/<table>/        rows that a restore has removed
 //
 // A name is `<version>-<series>-<nonce>`. Only the commit of that version in that series can add
 // the object to a table, so orphans are recognised without a clock.

@@ -31,11 +31,15 @@ export interface Draft {
   put(folder: 'data' | 'metadata', suffix: string, bytes: Uint8Array): Promise<string>
 }
 
+type NewFile = FileFacts & { readonly content: Uint8Array }
+
 /** A change of a table's rows or files. */
 export interface Change {
   /** Iceberg's name for it. `replace` keeps all rows. */
   readonly operation: 'append' | 'replace' | 'overwrite' | 'delete'
-  readonly added: readonly (FileFacts & { readonly content: Uint8Array })[]
+  readonly added: readonly NewFile[]
+  /** Further files, which need not fit in memory together. */
+  readonly streamed?: AsyncIterable<NewFile>
   readonly removed?: readonly KnownFile[]
   readonly columns?: Columns
   readonly nextOffsets?: readonly number[]
@@ -93,10 +97,12 @@ export class Table {
     const { removed = [], columns = columnsOf(metadata) } = change
     const { snapshotId, sequence } = draft
     const added: DataFile[] = []
-    await forEachConcurrent(change.added, REQUESTS_MAX, async ({ content, ...facts }) => {
+    const add = async ({ content, ...facts }: NewFile): Promise<void> => {
       const path = await draft.put('data', 'parquet', content)
       added.push({ ...facts, path, snapshotId, sequence })
-    })
+    }
+    await forEachConcurrent(change.added, REQUESTS_MAX, add)
+    for await (const file of change.streamed ?? []) await add(file)
     const manifests = await this.#nextManifests(added, removed, columns, draft)
     const files = manifests.flatMap((manifest) => manifest.files)
     const summary = (prefix: string, some: readonly KnownFile[]): Record<string, string> => ({

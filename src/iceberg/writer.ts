@@ -14,7 +14,7 @@ import { icebergPrefix } from '../tier/keys.ts'
 import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS } from './format/columns.ts'
 import { emptyMetadata, metadataText, withoutExpired, type Metadata } from './format/metadata.ts'
 import { TABLES, encodeHead, icebergHeadKey, readCommitted } from './head.ts'
-import type { Head, TableName } from './head.ts'
+import type { Committed, Head, TableName } from './head.ts'
 import { keyOfPath } from './reader.ts'
 import { Table, type Change, type Draft, type Place } from './table.ts'
 
@@ -72,15 +72,26 @@ export class TableWriter {
   static async open(deps: WriterDeps): Promise<TableWriter> {
     const found = await readCommitted(deps.store, deps.topicId, TABLES)
     const writer = new TableWriter(deps, found?.token ?? null)
-    const [topics, deadLetters] = (found?.texts ?? []).map((text) => JSON.parse(text) as Metadata)
-    if (found && deadLetters && topics?.location === writer.tables.topics.metadata.location) {
-      writer.#head = found.head
-      writer.tables = {
-        topics: await Table.load(deps, topics),
-        dead_letters: await Table.load(deps, deadLetters),
-      }
-    } else await writer.#publish(writer.tables)
+    const { location } = JSON.parse(found?.texts[0] ?? '{}') as Partial<Metadata>
+    if (found && location === writer.tables.topics.metadata.location) await writer.#adopt(found)
+    else await writer.#publish(writer.tables)
     return writer
+  }
+
+  /** Reads the tables, whatever URL they name. Returns null if there are none. */
+  static async find(deps: WriterDeps): Promise<TableWriter | null> {
+    const found = await readCommitted(deps.store, deps.topicId, TABLES)
+    if (found === null) return null
+    const writer = new TableWriter(deps, found.token)
+    await writer.#adopt(found)
+    return writer
+  }
+
+  async #adopt({ head, texts }: Committed): Promise<void> {
+    const load = (at: number): Promise<Table> =>
+      Table.load(this.#deps, JSON.parse(texts[at] ?? '') as Metadata)
+    this.#head = head
+    this.tables = { topics: await load(0), dead_letters: await load(1) }
   }
 
   /** The number of commits so far. */
@@ -88,7 +99,7 @@ export class TableWriter {
     return this.#head.version
   }
 
-  /** Adds a snapshot to each changed table, atomically. */
+  /** Adds a snapshot to each changed table, atomically. It always replaces the head. */
   async commit(changes: Partial<Record<TableName, Change>>): Promise<void> {
     const tables = { ...this.tables }
     for (const name of TABLES) {

@@ -147,7 +147,7 @@ export class Lake {
 
   /** Checks that the bucket holds nothing but the current snapshots. */
   async expectTidy(): Promise<void> {
-    const others = this.keys.filter((key) => !/\/(head|version-hint\.text)$/.test(key))
+    const others = this.keys.filter((key) => !/\/(head|version-hint\.text|aside\/.*)$/.test(key))
     expect(others).toEqual(await this.neededKeys())
   }
 

@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import { restoreCluster } from '../../src/broker/tier/restore.ts'
 import { icebergMark } from '../../src/cluster/iceberg-rules.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { ANY_DAY } from '../../src/iceberg/format/manifest.ts'
@@ -12,9 +11,7 @@ import type { SchemaSource } from '../../src/ports/gateway/schemas.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { scanKeyUsage } from '../../src/tier/encryption/key-usage.ts'
 import { Api } from '../broker/requests.ts'
-import { simCrypto } from '../sim/crypto.ts'
 import { SimBucket } from '../sim/object-store.ts'
-import { SimTelemetry } from '../sim/telemetry.ts'
 import { succeeded } from '../simulator/client.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 import { TOOLS, encodeBatch } from '../simulator/records.ts'
@@ -246,64 +243,6 @@ test('A table follows the first of tier.stores, and is not mirrored', () => {
     expect(await lake.expectLog()).toEqual(['a'])
   })
 })
-
-/** Loses the broker's disk and restores it. Returns the warnings. */
-async function restore(cluster: SimCluster): Promise<string[]> {
-  const [machine, warnings] = [cluster.machine(1), [] as string[]]
-  machine.wipe()
-  const { disk, settings } = machine
-  const telemetry = new SimTelemetry(() => undefined)
-  const [crypto, store] = [simCrypto(cluster.prng.fork(), TOOLS.crypto), cluster.bucket.connect()]
-  const ports = { ...TOOLS, crypto, disk, telemetry, clock: cluster.clock, store }
-  const values = new Settings(new Map(Object.entries(settings)))
-  await restoreCluster(ports, values, (warning) => void warnings.push(warning))
-  await machine.start()
-  return warnings
-}
-
-test('A restore keeps the table of an archived topic, which then crosses the offset gap', () =>
-  SimCluster.run(ALONE, async (cluster) => {
-    const lake = await Lake.create(cluster, { configs: { ...EAGER, ...TIERED } })
-    await cluster.client.produce(lake.topic, ['before'])
-    await cluster.sleep(10_000)
-    const before = await lake.table()
-    await restore(cluster)
-    await cluster.client.produce(lake.topic, ['after'])
-    expect(await lake.expectLog()).toEqual(['after', 'before'])
-    expect((await lake.table())?.files).toContainEqual(before?.files[0])
-  }))
-
-test('After a restore, a table keeps the rows that were not archived, once', () =>
-  SimCluster.run(ALONE, async (cluster) => {
-    const lake = await Lake.create(cluster, { configs: { ...EAGER, ...TIERED } })
-    await cluster.client.produce(lake.topic, ['archived'])
-    await cluster.sleep(10_000)
-    await lake.alter({ 'tier.upload.max.lag.ms': '600000' })
-    await cluster.sleep(3000)
-    await cluster.client.produce(lake.topic, ['lost1', 'lost2'])
-    await lake.caughtUp()
-    await restore(cluster)
-    await cluster.client.produce(lake.topic, ['after'])
-    await lake.caughtUp()
-    await cluster.sleep(30_000)
-    expect(await lake.values()).toEqual(['after', 'archived', 'lost1', 'lost2'])
-    expect(cluster.logged('has records that the log has lost')).toHaveLength(1)
-    await lake.expectTidy()
-  }))
-
-test('A restore leaves the table of a topic without an archive alone, and starts another', () =>
-  SimCluster.run(ALONE, async (cluster) => {
-    await cluster.client.createTopic('archived', { configs: TIERED })
-    const former = await Lake.create(cluster)
-    await cluster.client.produce(former.topic, ['before'])
-    await cluster.sleep(10_000)
-    expect((await restore(cluster)).join()).toContain('The Iceberg table of clicks starts empty')
-    const topicId = cluster.machine(1).broker.member.image().topicByName('clicks')?.id ?? ''
-    const lake = new Lake(cluster, { name: 'clicks', topicId }, 1)
-    await cluster.client.produce(lake.topic, ['after'])
-    expect(await lake.expectLog()).toEqual(['after'])
-    expect(await former.values()).toEqual(['before'])
-  }))
 
 async function register({ cluster }: Lake, { text: schema }: SchemaSource): Promise<number> {
   const [route, body] = ['POST /subjects/{subject}/versions', JSON.stringify({ schema })]

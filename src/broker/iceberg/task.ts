@@ -3,6 +3,7 @@
 // failure the task reads it again, which is also how another broker takes over.
 import { AssertionError } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
+import { icebergRollback } from '../../cluster/iceberg-rules.ts'
 import type { TopicImage } from '../../cluster/image.ts'
 import type { IcebergSettings } from '../../config/topic-values.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
@@ -11,6 +12,8 @@ import type { Semaphore } from '../../flow/semaphore.ts'
 import { sumOf } from '../../iceberg/format/manifest.ts'
 import { columnsOf, epochsOf, nextOffsetsOf } from '../../iceberg/format/metadata.ts'
 import { TABLES, type TableName } from '../../iceberg/head.ts'
+import { rollBack, type Rollback, type RollbackDeps } from '../../iceberg/rollback.ts'
+import type { Place } from '../../iceberg/table.ts'
 import type { KnownFile } from '../../iceberg/upkeep.ts'
 import { TableWriter } from '../../iceberg/writer.ts'
 import type { Counter } from '../../ports/telemetry.ts'
@@ -163,12 +166,30 @@ export class TableTask {
     const writerDeps = this.#placement.writerDeps(marked)
     const writer = (this.#writer ??= await TableWriter.open(writerDeps))
     const { rewriteMs } = writerDeps.store.traits
+    await this.#rollBack(writer, writerDeps)
     if (isDue) await this.#append(writer, startMs)
     await writer.hint()
     const starts = Array.from(this.#records.bounds, (bounds) => bounds?.start ?? 0)
     const hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts })
     const waitMs = hasMore ? 0 : this.#dueMs(values) - this.#nowMs
     return Math.max(waitMs, rewriteMs, 1)
+  }
+
+  /** Does the rollback that a restore could not do. Repeating it loses no row of the log. */
+  async #rollBack(writer: TableWriter, place: Place): Promise<void> {
+    const { member, log, jobs, ports } = this.#deps
+    const name = icebergRollback(this.#topicId)
+    const text = member.image().property(name)
+    if (text === undefined) return
+    const deps: RollbackDeps = {
+      ...place,
+      rewrite: (job, views) => ports.icebergJobs.run(job, views),
+    }
+    const work = (): Promise<number> => rollBack(writer, deps, JSON.parse(text) as Rollback)
+    const fields = { ...this.#fields, rowsAside: await jobs.with(1, work, this.#stop.signal) }
+    ports.telemetry.log('info', 'an Iceberg table agrees with the restored log', fields)
+    await member.controller.setProperty(name, text, null)
+    await log.fresh.catchUp()
   }
 
   /** A busy topic commits early, so that the last record of an interval does not wait for long. */

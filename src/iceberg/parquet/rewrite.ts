@@ -16,6 +16,8 @@ export interface RewriteJob {
   readonly checksums: readonly number[]
   /** The log start offsets, by partition. */
   readonly starts: readonly number[]
+  /** The exclusive ends of the rows to keep. If it is given, a missing partition keeps none. */
+  readonly ends?: readonly number[]
 }
 
 /** The new file, which is null if no row is left, or the index of a damaged input. */
@@ -40,7 +42,7 @@ function copyRows(from: Leaf, to: Leaf, isKept: Uint8Array): void {
 
 /** Runs a rewrite. */
 export function rewrite(
-  { day, checksums, starts }: RewriteJob,
+  { day, checksums, starts, ends }: RewriteJob,
   files: readonly Uint8Array[],
   tools: RecordTools,
 ): Rewritten {
@@ -66,6 +68,7 @@ export function rewrite(
         const partition = partitions.view.getInt32(4 * row, true)
         const offset = Number(offsets.view.getBigInt64(8 * row, true))
         if (offset < (starts[partition] ?? 0)) continue
+        if (ends !== undefined && offset >= (ends[partition] ?? 0)) continue
         isKept[row] = 1
         builder.count(partition, offset)
       }
