@@ -1,8 +1,8 @@
 // Handles reads of one partition. Reads are stateless, because the URL holds the start position.
 //
 // A fully written range with `offset` and `to` is immutable and cacheable, unless the topic is
-// compacted. Its ETag derives from the request, so a 304 needs no records to be read. The response
-// reports the range instead of the partition's current bounds, which keeps it constant.
+// compacted. The response reports the range instead of the partition's current bounds, which keeps
+// it constant. Only a restore can remove its records, so the ETag also has the response's extent.
 import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
@@ -37,7 +37,7 @@ interface ReadQuery extends ReadOptions {
   readonly place: Place
   readonly format: FormatName
   readonly envelope: boolean
-  /** The ETag to use if the range is fully written, or null if the read is never cacheable. */
+  /** The start of the ETag if the range is fully written, or null if it is never cacheable. */
   readonly tag: string | null
 }
 
@@ -83,7 +83,7 @@ export class ReadHandler {
   async records(context: Context): Promise<Response> {
     const query = await this.#parseQuery(context)
     try {
-      return (await this.#notModified(context, query)) ?? (await this.#read(context, query))
+      return await this.#read(context, query)
     } catch (error) {
       const isOutOfRange =
         error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE
@@ -100,8 +100,12 @@ export class ReadHandler {
     const progress = await readRecords(deps, query.place, query, format)
     const isImmutable = query.tag !== null && query.to <= progress.end && !progress.isCutShort
     const reported = isImmutable ? { ...progress, start: query.from, end: query.to } : progress
-    const headers = headersOf(reported, isImmutable ? query.tag : null)
     const body = format.finish(reported)
+    const tag = isImmutable ? `"${query.tag}.${progress.nextOffset}.${body?.length ?? 0}"` : null
+    if (tag !== null && isKnown(context, tag)) {
+      return context.body(null, 304, { etag: tag, 'cache-control': IMMUTABLE, vary: 'accept' })
+    }
+    const headers = headersOf(reported, tag)
     const caller = callerOf(context)
     if (caller !== undefined) await caller.respond(body?.length ?? 0)
     if (body === null) return context.body(null, 204, headers)
@@ -111,21 +115,6 @@ export class ReadHandler {
     if (query.format === 'raw') headers['content-security-policy'] = "default-src 'none'; sandbox"
     // The cast is safe because the body is never backed by a SharedArrayBuffer.
     return context.body(body as string | Uint8Array<ArrayBuffer>, 200, headers)
-  }
-
-  /** Returns a 304 if If-None-Match matches and the range still exists, otherwise null. */
-  async #notModified(
-    context: Context,
-    { tag, place, from, to }: ReadQuery,
-  ): Promise<Response | null> {
-    const clientTags = context.req.header('if-none-match')
-    if (tag === null || clientTags === undefined) return null
-    if (!clientTags.split(',').some((entry) => entry.trim().replace(/^W\//, '') === tag))
-      return null
-    const call = this.#callOf(context)
-    const { start, end } = await this.#deps.upstream.bounds(place, call)
-    if (from < start || to > end) return null
-    return context.body(null, 304, { etag: tag, 'cache-control': IMMUTABLE, vary: 'accept' })
   }
 
   #callOf(context: Context, waitMs = 0): Call {
@@ -171,7 +160,7 @@ export class ReadHandler {
       ...(isUncommitted(call) ? ['uncommitted'] : []),
     ]
     const isCacheable = offset !== null && to !== null && !topic.isCompacted
-    const tag = isCacheable ? `"${tagParts.join('.')}"` : null
+    const tag = isCacheable ? tagParts.join('.') : null
     const options = { from, to: to ?? Infinity, recordsMax, bytesMax, waitMs }
     const signal = waitMs > 0 ? { signal: req.raw.signal } : {}
     const pollCall = this.#callOf(context, waitMs)
@@ -205,6 +194,12 @@ export class ReadHandler {
 
 const OFFSETS = { min: 0, max: Number.MAX_SAFE_INTEGER }
 const IMMUTABLE = 'public, max-age=31536000, immutable'
+
+/** Whether If-None-Match lists `tag`. */
+function isKnown({ req }: Context, tag: string): boolean {
+  const tags = req.header('if-none-match')?.split(',') ?? []
+  return tags.some((entry) => entry.trim().replace(/^W\//, '') === tag)
+}
 
 function headersOf(progress: ReadProgress, tag: string | null): Record<string, string> {
   const headers: Record<string, string> = {

@@ -15,6 +15,8 @@ const FRAMES_MAX = 64
 /** Maximum bytes and records per event. A single record may exceed the size. */
 const EVENT_BYTES = 256 * 1024
 const EVENT_RECORDS = 1_000
+/** A frame with more offsets crosses an offset gap, which may have replaced the earlier frames. */
+const FRAME_OFFSETS_MAX = 1_000_000
 /** Long-poll time of an upstream read. */
 const WAIT_MS = 25_000
 
@@ -107,8 +109,9 @@ export class Feed {
     if (frame.next === this.end) return
     this.#frames.push(frame)
     this.#bytes += frame.data?.length ?? 0
+    const isGap = frame.next - frame.from > FRAME_OFFSETS_MAX
     const isOverLimit = (): boolean =>
-      this.#frames.length > FRAMES_MAX || this.#bytes > this.#bytesMax()
+      isGap || this.#frames.length > FRAMES_MAX || this.#bytes > this.#bytesMax()
     while (this.#frames.length > 1 && isOverLimit()) {
       this.#bytes -= this.#frames.shift()?.data?.length ?? 0
     }

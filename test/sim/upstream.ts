@@ -19,11 +19,13 @@ import type {
   TopicInfo,
   Upstream,
 } from '../../src/ports/upstream.ts'
+import { buildBatch } from '../../src/record/builder.ts'
 import * as header from '../../src/record/header.ts'
 import { findTimestampInBatch } from '../../src/record/reader.ts'
 import type { RecordTools } from '../../src/record/section.ts'
 import { BatchVerdict, validateBatch } from '../../src/record/validate.ts'
 import { Producers } from '../../src/log/state/producers.ts'
+import { GAP_OFFSETS_MIN } from '../../src/tier/bucket/offset-gap.ts'
 
 const DECOMPRESSED_MAX = 1 << 26
 
@@ -167,6 +169,22 @@ export class SimUpstream implements Upstream {
     this.lent++
     const { start, end } = partition
     return { parts, nextOffset, start, end, release: () => void this.lent-- }
+  }
+
+  /** Replaces the batches from `end` on with an offset gap, as a restore does. */
+  restore(place: Place, end: number): void {
+    const partition = this.#partition(place)
+    const kept = partition.batches.filter((batch) => header.nextOffset(batch, 0) <= end)
+    const producers = newPartition().producers
+    for (const batch of kept) {
+      const verdict = this.#validate({}, Uint8Array.from(batch).fill(0, 0, 8))
+      const base = offset(header.baseOffset(batch, 0))
+      if (verdict.producerId >= 0) producers.update(verdict, base, this.#options.clock.wallMs())
+    }
+    const gap = { baseOffset: end, lastOffsetDelta: GAP_OFFSETS_MIN - end - 1 }
+    const batches = [...kept, buildBatch([], gap, this.#options)]
+    Object.assign(partition, { batches, producers, end: GAP_OFFSETS_MIN })
+    for (const wake of [...partition.waiting]) wake()
   }
 
   async bounds(of: Place): Promise<Bounds> {

@@ -15,7 +15,7 @@ import * as header from '../../../src/record/header.ts'
 import type { SectionSource } from '../../../src/record/section.ts'
 import { batchNoteAt, entriesAt, producerOf, type BatchNote } from './entries.ts'
 import { hasCode } from './failures.ts'
-import { apply, fromSummary, type StreamState } from './state.ts'
+import { apply, EMPTY_STATE, fromSummary, type StreamState } from './state.ts'
 
 /** A stream uses only this partition of its topic. */
 export const PARTITION = 0
@@ -176,6 +176,12 @@ export class Follower {
       await this.#skipDeleted(error)
       return Infinity
     }
+    if (this.#isInGap(read)) {
+      read.release()
+      const state = await new Follower(this.#deps, this.topic, EMPTY_STATE, this.#onBatch).refresh()
+      this.adopt(state)
+      return read.end
+    }
     try {
       for (const [bytes, at] of batchesIn(read)) this.#applyBatch(bytes, at)
       if (this.#state.next < read.nextOffset) {
@@ -186,6 +192,13 @@ export class Follower {
     }
     if (read.parts.length > 0) this.#wake(null)
     return read.end
+  }
+
+  /** Whether the state has entries that a restore or a loss has replaced with an offset gap. */
+  #isInGap({ parts: [first] }: Batches): boolean {
+    const { created, next } = this.#state
+    if (first === undefined || created === null || header.recordCount(first, 0) > 0) return false
+    return header.baseOffset(first, 0) < next && next < header.nextOffset(first, 0)
   }
 
   /** Reads committed batches. Trying the stored log first reveals what a transaction hides. */
