@@ -416,11 +416,14 @@ export class PartitionTier {
 
   /** Uploads segments below `limit`. Cleanup and merging run separately and cannot delay it. */
   async step(limit: Offset): Promise<Uploaded> {
-    await this.#loadPrimary()
+    const loaded = await this.#loadPrimary()
     const { archive, garbage } = this.#primary
     // A deposed leader must get the `fenced` error even if it has nothing to upload.
     if (archive.isSuperseded) await archive.confirm()
     if (this.#mustFence(limit)) await archive.fencePredecessors()
+    if (limit > archiveEnd(loaded)) {
+      await this.#context.barrier?.(this.#primary.tierStore, this.owner.topicId)
+    }
     this.#permit.check()
     await this.log.advanceLogStart(this.#startFor(limit))
     // Move the primary only if the target is current. Until then its mirror task catches it up.

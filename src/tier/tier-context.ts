@@ -57,6 +57,8 @@ export interface MirrorContext extends ReplicaContext {
   /** Buffer pool for uploads. */
   readonly memory: PartMemory
   readonly mirrored: MirrorMetrics
+  /** Resolves once `store` may get the topic's records from before the call. Null means at once. */
+  readonly barrier?: ((store: TierStore, topicId: string) => Promise<void> | null) | undefined
   log(level: 'info' | 'warn', event: string, fields: Readonly<Record<string, unknown>>): void
 }
 

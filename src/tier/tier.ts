@@ -52,6 +52,7 @@ export interface TierDeps {
   generation(): number | null
   /** Whether the cluster has other brokers. Defaults to false. */
   hasPeers?(): boolean
+  readonly barrier?: TierContext['barrier']
   /** Whether producers are waiting. Background work is throttled while they are. */
   isBusy(): boolean
   /** Hands a promise to the supervisor. */
@@ -163,6 +164,7 @@ export class Tier {
       stores: this.#stores,
       generation: () => deps.generation(),
       hasPeers: () => deps.hasPeers?.() ?? false,
+      barrier: deps.barrier,
       mirrored: mirrorMetrics(telemetry),
       log: (level, event, fields) => telemetry.log(level, event, fields),
     }

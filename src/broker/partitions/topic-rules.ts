@@ -13,6 +13,8 @@ const DECOMPRESSED_MIN = 64 * MiB
 
 /** The `max.compaction.lag.ms` of an archived topic that has no limit: seven days. */
 const ARCHIVED_LAG_MS = 7 * 86_400_000
+/** The longest upload lag of the registry's topic. All other uploads wait for it. */
+const REGISTRY_LAG_MS = 1_000
 
 /** Whether every broker knows the archives of compacted topics. */
 export const archivesCompacted = (image: ClusterImage): boolean =>
@@ -59,7 +61,7 @@ export function logSettings(values: TopicSettings, settings: Settings): LogSetti
           // Compaction reads only the local log.
           localRetentionMs: isCompacting ? -1 : values.localRetentionMs,
           localRetentionBytes: isCompacting ? -1 : values.localRetentionBytes,
-          lagMaxMs: values.uploadLagMaxMs,
+          lagMaxMs: Math.min(values.uploadLagMaxMs, values.isRegistry ? REGISTRY_LAG_MS : Infinity),
         }
       : null,
     stores: values.stores,

@@ -9,7 +9,7 @@ import type { Peers } from '../../peer/peers.ts'
 export interface TierMember {
   image(): ClusterImage
   readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call'>
-  readonly controller: Pick<ControllerApi, 'setProperty'>
+  readonly controller: Pick<ControllerApi, 'setProperty' | 'alterConfigs'>
   readonly isController: boolean
   readonly hasLease: boolean
 }

@@ -21,6 +21,7 @@ import { registerCosts, type CostSources } from './costs.ts'
 import { IntakeDrains, type IntakeDrainsDeps } from './intake-drains.ts'
 import { hasPeers, type TierMember } from './membership.ts'
 import { ReadHints } from './read-hints.ts'
+import { SchemaBarrier, type SchemaBarrierDeps } from './schema-barrier.ts'
 import { Snapshots, type SnapshotSources } from './snapshots.ts'
 import type { Service } from '../services/services.ts'
 import { StoreSharing } from './store-sharing.ts'
@@ -32,12 +33,12 @@ const PRODUCING_MS = 200
 /** The ports of a broker that its tier uses. */
 export type TieringPorts = Omit<
   TierDeps,
-  'background' | 'cache' | 'claim' | 'confirm' | 'generation' | 'hasPeers' | 'isBusy'
+  'background' | 'barrier' | 'cache' | 'claim' | 'confirm' | 'generation' | 'hasPeers' | 'isBusy'
 > & { readonly member: TierMember }
 
 /** The parts of a running broker that tiering uses. */
 export interface TieringSources extends Pick<SnapshotSources, 'security'>, MomentSources {
-  readonly log: IntakeDrainsDeps['log'] & MomentSources['log']
+  readonly log: IntakeDrainsDeps['log'] & MomentSources['log'] & SchemaBarrierDeps['log']
   readonly tables: IntakeDrainsDeps['tables']
   readonly compression: IntakeDrainsDeps['compression']
 }
@@ -59,6 +60,8 @@ export class Tiering {
   #intake: IntakeDrains | null = null
   #hints: readonly ReadHints[] = []
   #sharing: readonly StoreSharing[] = []
+  /** By store name. */
+  readonly #barriers = new Map<string, SchemaBarrier>()
   /** Stores whose cleanup of deleted topics has started. */
   readonly #removing = new Set<string>()
 
@@ -87,6 +90,7 @@ export class Tiering {
         cache,
         claim: (store, name) => this.#claim(store, name),
         confirm: (store) => this.#claims.confirm(store),
+        barrier: ({ name }, topicId) => this.#barriers.get(name)?.wait(topicId) ?? null,
         isBusy: () => busy(clock.monotonicMs()),
         generation: () => this.#claims.generation,
         hasPeers: () => hasPeers(member),
@@ -156,6 +160,7 @@ export class Tiering {
   #start(partitions: Partitions, sources: TieringSources): void {
     const { clock, member } = this.#ports
     this.#startSharing(partitions)
+    this.#startBarriers(sources)
     this.#snapshots.start(sources)
     this.#recorder = new Recorder({
       ...sources,
@@ -215,6 +220,14 @@ export class Tiering {
     for (const hints of this.#hints) hints.start()
   }
 
+  #startBarriers({ log }: TieringSources): void {
+    const generation = (): number => this.#claims.generation ?? 0
+    const own = { log, generation, settings: this.#settings, background: this.#background }
+    for (const store of this.tier.stores) {
+      this.#barriers.set(store.name, new SchemaBarrier({ ...this.#ports, ...own, store }))
+    }
+  }
+
   #startSharing(partitions: Partitions): void {
     const { clock, member } = this.#ports
     const { stores, failureLog } = this.tier
@@ -269,6 +282,7 @@ export class Tiering {
   /** Stops scheduling work and waits for running tasks. */
   async close(): Promise<void> {
     for (const sharing of this.#sharing) sharing.close()
+    for (const barrier of this.#barriers.values()) barrier.close()
     const scrubber = this.#scrubber?.close()
     const removals = Array.from(this.#removed.values(), (removed) => removed.close())
     const parts = [

@@ -165,6 +165,7 @@ export class Mirror implements ScrubbedArchive {
       this.#mirroredNonce = from.nonce
       return NOTHING
     }
+    await this.#deps.context.barrier?.(this.replica.tierStore, from.topicId)
     const copied = { segments: 0, bytes: 0 }
     const progress = await this.#copy(from, before, copied)
     const isComplete =
