@@ -69,7 +69,7 @@ export async function schemaAdvice(
   return advice
 }
 
-/** Lists the ids that were retired after `atMs`, with their last version if the log still has it. */
+/** Lists the ids that were retired after `atMs`, with their last version if the log has it. */
 async function deletedAfter(
   ports: SchemaAdvicePorts,
   manifest: Manifest,
