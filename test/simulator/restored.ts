@@ -1,4 +1,5 @@
 // Restores a simulated machine from a bucket.
+import type { RestoreOptions } from '../../src/broker/tier/restore-plan.ts'
 import { restoreCluster } from '../../src/broker/tier/restore.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
@@ -12,6 +13,7 @@ export async function restoreMachine(
   cluster: SimCluster,
   machine = cluster.machine(1),
   store: ObjectStore = cluster.bucket.connect(),
+  options: RestoreOptions = {},
 ): Promise<string> {
   machine.wipe()
   const warnings: string[] = []
@@ -19,6 +21,6 @@ export async function restoreMachine(
   const telemetry = new SimTelemetry(() => undefined)
   const ports = { ...TOOLS, crypto, disk: machine.disk, telemetry, clock: cluster.clock, store }
   const settings = new Settings(new Map(Object.entries(machine.settings)))
-  await restoreCluster(ports, settings, (warning) => void warnings.push(warning))
+  await restoreCluster(ports, settings, (warning) => void warnings.push(warning), options)
   return warnings.join('\n')
 }

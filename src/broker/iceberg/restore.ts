@@ -26,9 +26,9 @@ export interface TableRestorePorts extends Pick<WriterDeps, 'store' | 'clock' | 
 
 /** The end of a restored partition, before its offset gap. */
 export interface RestoredEnd {
-  readonly end: number
-  /** The start of the oldest transaction that is open at `end`. By default the manifest tells. */
-  readonly stable?: number
+  readonly archivedEnd: number
+  /** The start of the oldest transaction that is open there, or else `archivedEnd`. */
+  readonly stableEnd: number
 }
 
 type EndOf = (topicId: string, partition: number) => RestoredEnd | undefined
@@ -82,7 +82,7 @@ async function rollbackOf(
   const earlier = JSON.parse(image.property(icebergRollback(topicId)) ?? 'null') as Rollback | null
   const [ends, stables]: [number[], number[]] = [[], []]
   await forEachConcurrent(partitions.keys(), TOPICS_MAX, async (partition) => {
-    const { end = 0, stable = end } = endOf(topicId, partition) ?? {}
+    const { archivedEnd: end = 0, stableEnd: stable = 0 } = endOf(topicId, partition) ?? {}
     const key = headKey({ topicId, partition })
     const found = await store.get(key)
     const manifest = found && readHead(crypto, key, { topicId, partition }, found.bytes)
@@ -92,7 +92,10 @@ async function rollbackOf(
     const lowest = Math.min(end, lastEnd, earlier?.ends[partition] ?? end)
     ends[partition] = lowest
     stables[partition] = Math.min(
-      ...[lowest, stable, last?.stable ?? end, earlier?.stables[partition] ?? end],
+      lowest,
+      stable,
+      last?.stable ?? end,
+      earlier?.stables[partition] ?? end,
     )
   })
   return { generation, ends, stables }

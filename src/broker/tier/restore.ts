@@ -64,8 +64,10 @@ import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot
 import { DataDirectory } from '../data-directory.ts'
 import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { groupLimits } from '../groups/group-limits.ts'
+import { restoreTables } from '../iceberg/restore.ts'
 import { keyOf } from '../moments/context.ts'
 import { Partitions } from '../partitions/partitions.ts'
+import { schemaAdvice } from '../schemas/restore.ts'
 import { saveLife } from './bucket-claims.ts'
 import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
 import { behindOf, leftOutOf, warningsOf, type LeftOut, type Outcome } from './restore-report.ts'
@@ -164,6 +166,8 @@ export async function restoreCluster(
       : await writeDirectory(given, settings, { image, plan, warn, clusterId: snapshot.clusterId })
   const outcome = { image, plan, found }
   for (const message of warningsOf(outcome)) warn(message)
+  const hasRecords = (id: string, index: number) => Boolean(found.get(keyOf(id, index))?.records)
+  for (const message of await schemaAdvice(given, image, { ...options, hasRecords })) warn(message)
   if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) warn(SHARE_ADVICE)
   const users = notedUsers(image.security)
   const isSecured = snapshot.policy !== undefined || image.security.acls.size > 0
@@ -225,6 +229,8 @@ async function writeDirectory(
       image,
       plan,
     )
+    const endOf = (id: string, index: number) => found.get(keyOf(id, index))
+    const rollbacks = await restoreTables({ ...ports, generation }, image, endOf, warn)
     const node = await MetadataNode.open({
       ...ports,
       nodeId,
@@ -238,6 +244,7 @@ async function writeDirectory(
       await node.propose(
         encodeEntry([{ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, ...restores }]),
       )
+      for (const record of rollbacks) await node.propose(encodeEntry([record]))
       const restored = node.image()
       const idOf = (oldId: string): string | undefined =>
         restored.topicByName(image.topicById(oldId)?.name ?? '')?.id

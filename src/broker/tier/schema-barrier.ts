@@ -170,8 +170,8 @@ export class SchemaBarrier {
     if (known.end < end) {
       const found = await store.get(headKey(identity))
       const manifest = found && readHead(crypto, headKey(identity), identity, found.bytes)
-      // A mirror may still have the archive of the life before a restore.
-      const isCurrent = manifest !== null && manifest.generation >= this.#deps.generation()
+      // The archive of another life has other records, or a gap in their place.
+      const isCurrent = manifest !== null && manifest.generation === this.#deps.generation()
       if (isCurrent) known.end = archiveEnd(manifest)
     }
     if (known.end < end) return { reason: `${SCHEMAS_TOPIC} is archived only up to ${known.end}` }

@@ -1,7 +1,5 @@
 // No record reaches a store before its schema, or else the log and the restore say so.
 import { expect, test } from 'vitest'
-import { must } from '../../../src/base/assert.ts'
-import { schemaAdvice } from '../../../src/broker/schemas/restore.ts'
 import { headKey } from '../../../src/tier/keys.ts'
 import { decodeHead } from '../../../src/tier/manifest/head.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
@@ -109,20 +107,18 @@ test('A restore names the topics whose schemas an operator has kept out of the b
   }))
 
 test('A restore of an earlier moment names the schemas that were deleted since', () =>
-  SimCluster.run({ brokers: 1, settings: STORE }, async (c) => {
-    await orders(c)
-    for (const name of 'abc') await at(c)(`POST /subjects/${name}/versions`, avro([], name))
-    await purge(at(c), 'a')
-    await c.sleep(1000)
-    const atMs = c.clock.wallMs()
-    await c.sleep(1000)
-    await purge(at(c), 'b')
-    await c.sleep(5000)
-    const image = must(c.running[0], 'It runs').broker.member.image()
-    const ports = { ...TOOLS, store: c.bucket.connect() }
-    const hasRecords = (): boolean => true
-    expect(await schemaAdvice(ports, image, { hasRecords })).toEqual([])
-    expect(await schemaAdvice(ports, image, { hasRecords, atMs })).toEqual([
-      expect.stringMatching(/: id 2 \(version 1 of b\)$/),
-    ])
-  }))
+  SimCluster.run(
+    { brokers: 1, settings: { ...STORE, 'tier.snapshot.interval.ms': '1000' } },
+    async (c) => {
+      await c.client.produce(await orders(c), ['order'])
+      for (const name of 'abc') await at(c)(`POST /subjects/${name}/versions`, avro([], name))
+      await purge(at(c), 'a')
+      await c.sleep(1000)
+      const atMs = c.clock.wallMs()
+      await c.sleep(1000)
+      await purge(at(c), 'b')
+      await c.sleep(5000)
+      const warnings = await restoreMachine(c, undefined, undefined, { atMs })
+      expect(warnings).toMatch(/deleted permanently .*: id 2 \(version 1 of b\)$/m)
+    },
+  ))
