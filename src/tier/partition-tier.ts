@@ -408,10 +408,12 @@ export class PartitionTier {
     return start < limit ? start : limit
   }
 
-  /** Whether the oldest page or segment is entirely below the log start. */
+  /** Whether the manifest has records below the log start, which a restore would bring back. */
   get #isTrimmable(): boolean {
-    const oldest = this.manifest?.pages[0] ?? this.manifest?.entries[0]
-    return oldest !== undefined && oldest.end <= this.log.logStart
+    const { manifest } = this
+    const oldest = manifest?.pages[0] ?? manifest?.entries[0]
+    if (manifest === null || oldest === undefined) return false
+    return oldest.end <= this.log.logStart || manifest.logStart < this.log.logStart
   }
 
   /** Uploads segments below `limit`. Cleanup and merging run separately and cannot delay it. */

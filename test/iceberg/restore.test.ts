@@ -14,6 +14,7 @@ import { SimBucket } from '../sim/object-store.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 import { TOOLS } from '../simulator/records.ts'
 import { restoreMachine } from '../simulator/restored.ts'
+import { Producer } from '../transaction/producer.ts'
 import { EAGER, Lake, peeking } from './lake.ts'
 import { rowsOfFile } from './support.ts'
 
@@ -112,11 +113,49 @@ test('Rows after the stable offset leave a merged file, and the writer adds the 
     const image = cluster.machine(1).broker.member.image()
     await cluster.machine(1).stop()
     const ports = { ...TOOLS, clock: cluster.clock, store: cluster.bucket.connect(), generation: 1 }
-    const endOf = () => ({ stable: 1, end: 3 })
+    const endOf = () => ({ stableEnd: 1, archivedEnd: 3 })
     expect(await restoreTables(ports, image, endOf, () => undefined)).toEqual([])
     expect([await lake.values(), await asideOf(lake, 'topics')]).toEqual([['a'], ['d']])
     await cluster.machine(1).start()
     expect(await lake.expectLog()).toEqual(['a', 'b', 'c', 'd'])
+  }))
+
+test('A restore of an earlier moment also removes the transaction that was open then', () =>
+  SimCluster.run(
+    { ...ALONE, settings: { 'tier.snapshot.interval.ms': '1000' } },
+    async (cluster) => {
+      const lake = await Lake.create(cluster, { configs: { ...EAGER, ...TIERED } })
+      const producer = new Producer(cluster, 'shop', 2)
+      await producer.init()
+      await producer.send(lake.topic, 'open')
+      await cluster.client.produce(lake.topic, ['plain'])
+      await cluster.sleep(5000)
+      const atMs = cluster.clock.wallMs()
+      await cluster.sleep(2000)
+      await producer.end(true)
+      await cluster.client.produce(lake.topic, ['nonsense'])
+      await cluster.sleep(10_000)
+      expect(await lake.values()).toEqual(['nonsense', 'open', 'plain'])
+      await restoreMachine(cluster, undefined, undefined, { atMs })
+      expect(await lake.values()).toEqual([])
+      await cluster.machine(1).start()
+      await cluster.sleep(20_000)
+      expect([await lake.expectLog(), await asideOf(lake, 'topics')]).toEqual([
+        ['plain'],
+        ['nonsense'],
+      ])
+    },
+  ))
+
+test('Deleted records return neither to the log nor to the table', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await Lake.create(cluster, { configs: { ...EAGER, ...TIERED } })
+    await cluster.client.produce(lake.topic, ['a', 'b', 'c'])
+    await cluster.sleep(10_000)
+    await lake.deleteRecords(0, 2)
+    await cluster.sleep(30_000)
+    await restore(cluster)
+    expect(await lake.expectLog()).toEqual(['c'])
   }))
 
 test('A restore that fails at any write can be repeated', { timeout: 60_000 }, async () => {

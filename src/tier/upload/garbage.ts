@@ -61,11 +61,11 @@ export class GarbageQueue {
     this.add(entries.map(this.#entryKey))
   }
 
-  /** Trims the manifest to `logStart` if that frees an object, and queues the freed objects. */
+  /** Trims the manifest to `logStart`, and queues the freed objects. */
   async trim(archive: PartitionArchive, logStart: Offset): Promise<void> {
     const manifest = await archive.load()
     const removed = trimmed(manifest, logStart)
-    if (removed.pages.length + removed.entries.length === 0) return
+    if (removed.manifest === manifest) return
     const keys = await this.#keysOfAll(removed)
     let isSame = false
     await archive.change((current) => {
