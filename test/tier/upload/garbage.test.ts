@@ -223,9 +223,11 @@ describe('GarbageQueue', () => {
     expect([rig.garbage.size, rig.segments()]).toEqual([0, 3])
   })
 
-  it('does not write the manifest if there is nothing to trim', async () => {
+  it('writes a log start inside a segment once, and frees nothing', async () => {
     const rig = new Rig()
     await rig.add(3)
+    await rig.run(rig.garbage.trim(rig.archive, offset(9)))
+    expect([rig.archive.manifest?.logStart, rig.garbage.size]).toEqual([9, 0])
     const { put } = rig.bucket.requests
     await rig.run(rig.garbage.trim(rig.archive, offset(9)))
     expect(rig.bucket.requests.put).toBe(put)
