@@ -87,11 +87,14 @@ export class SchemaBarrier {
     const { clock, telemetry, store } = this.#deps
     this.#next = null
     const untilMs = clock.monotonicMs() + WAIT_MS_MAX
-    for (const goal = {}; !this.#isOpen; await sleep(clock, POLL_MS, this.#stop.signal)) {
+    for (const goal = {}; !this.#isOpen;) {
       const fault = await this.#check(goal)
       if (fault === null) return
       this.#stop.signal.throwIfAborted()
-      if (fault.isLasting !== true && clock.monotonicMs() < untilMs) continue
+      if (fault.isLasting !== true && clock.monotonicMs() < untilMs) {
+        await sleep(clock, POLL_MS, this.#stop.signal)
+        continue
+      }
       this.#isOpen = true
       const fields = { store: store.name, reason: fault.reason }
       telemetry.log('warn', 'records are archived without their schemas', fields)
