@@ -9,7 +9,8 @@
 //   protocol, but the log numbers records. The first record is therefore appended alone at the
 //   request's sequence, which detects gaps, duplicates and stale epochs. The rest follow in a batch
 //   keyed by id, epoch and sequence. After a failure between the two, the client's retry appends
-//   the rest. Clients must await each response, or two requests may interleave.
+//   the rest. Both are compared with their originals. Clients must await each response, or two
+//   requests may interleave.
 //
 // A producer id is 2^52 plus 52 bits of a SHA-256, whereas brokers allocate ids from 0. The log
 // remembers a producer's last five requests. It evicts the producer after an idle period of
@@ -20,7 +21,7 @@ import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { UNCOMMITTED, type Appended, type Place, type Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
-import { isSameBatch } from '../../src/record/compare.ts'
+import { compareBatch } from '../../src/record/compare.ts'
 import { producerIdFrom } from '../../src/record/named-producers.ts'
 import type { SectionSource } from '../../src/record/section.ts'
 import { ProblemError, badRequest } from '../problems.ts'
@@ -107,10 +108,10 @@ export async function appendOnce(
   // A size limit of 0 admits exactly one record, which carries the request's sequence.
   const rest = records.fill(batch, 0, 0)
   const first = batch.finish({ producerId: deriveId(), producerEpoch: epoch, baseSequence: seq })
-  if (rest === records.end) return [await deps.upstream.append(to, first)]
+  if (rest === records.end) return [await appendCompared(deps, to, first, sequenceReused)]
   const others = new BatchWriter(deps.crypto)
   fillWhole(others, records, rest, batchBytesMax)
-  const appended = await deps.upstream.append(to, first)
+  const appended = await appendCompared(deps, to, first, sequenceReused)
   const restId = deriveId(String(epoch), String(seq))
   return [appended, await appendKeyed(deps, to, others, restId)]
 }
@@ -123,17 +124,26 @@ async function appendKeyed(
   producerId: number,
 ): Promise<Appended> {
   const bytes = batch.finish({ producerId, producerEpoch: 0, baseSequence: 0 })
-  let appended: Appended
   try {
-    appended = await deps.upstream.append(to, bytes)
+    return await appendCompared(deps, to, bytes, keyReused)
   } catch (error) {
     // A sequence error means that the original had a different number of records.
     const isReused =
       error instanceof KafkaError && error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     throw isReused ? keyReused() : error
   }
+}
+
+/** Appends a batch. Throws `reused` if the log takes it for a duplicate of other records. */
+async function appendCompared(
+  deps: OnceDeps,
+  to: Place,
+  bytes: Uint8Array,
+  reused: () => ProblemError,
+): Promise<Appended> {
+  const appended = await deps.upstream.append(to, bytes)
   if (appended.isDuplicate && !(await matchesOriginal(deps, to, appended.baseOffset, bytes))) {
-    throw keyReused()
+    throw reused()
   }
   return appended
 }
@@ -150,7 +160,7 @@ async function matchesOriginal(
     // The original may lie behind another producer's open transaction.
     const found = await deps.upstream.read(from, request, UNCOMMITTED)
     try {
-      return isSameBatch(found.parts[0], baseOffset, bytes, deps)
+      return compareBatch(found.parts, baseOffset, bytes, deps) !== 'different'
     } finally {
       found.release()
     }
@@ -190,6 +200,14 @@ const keyReused = (): ProblemError =>
     type: 'key-reused',
     title: 'Idempotency key reused',
     detail: 'The key was first sent with different records: use a new key for new records.',
+  })
+
+const sequenceReused = (): ProblemError =>
+  new ProblemError({
+    status: 422,
+    type: 'key-reused',
+    title: 'Sequence number reused',
+    detail: 'The Producer-Seq was first sent with different records: use the next one.',
   })
 
 /** Hashes a client's identifiers into a producer id. */

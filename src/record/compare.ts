@@ -1,30 +1,31 @@
-// Compares a retried batch with the stored original. Timestamps are ignored because most default to
-// the arrival time of the request. Records that compaction or retention has removed are ignored
-// too.
-import { equalBytes } from '../base/bytes.ts'
-import { baseOffset, batchLength } from './header.ts'
-import { readBatch } from './reader.ts'
-import type { BatchRecord } from './reader.ts'
+// Compares a retried batch with the stored original. Timestamps are ignored, because gateways and
+// some clients stamp each attempt anew. Records that compaction has removed are ignored too, and so
+// is the codec, which a broker may change.
+import { concatBytes, equalBytes } from '../base/bytes.ts'
+import { baseOffset, batchLength, isTransactional, recordCount } from './header.ts'
+import { readBatch, type BatchRecord } from './reader.ts'
 import type { SectionSource } from './section.ts'
 
-/**
- * Whether the first batch in `stored` has the same records as `sent`. Also returns true if that
- * batch does not start at the offset `base`, because the original is then gone.
- */
-export function isSameBatch(
-  stored: Uint8Array | undefined,
+/** With `gone`, retention or compaction has left no record of the original. */
+export type Comparison = 'same' | 'different' | 'gone'
+
+/** Compares `sent` with the original at offset `base`. `parts` is the result of a read there. */
+export function compareBatch(
+  parts: readonly Uint8Array[],
   base: number,
   sent: Uint8Array,
   source: SectionSource,
-): boolean {
-  if (stored === undefined || stored.length === 0 || baseOffset(stored, 0) !== base) return true
-  const batch = stored.subarray(0, batchLength(stored, 0))
+): Comparison {
+  const stored = concatBytes(parts)
+  if (stored.length === 0 || baseOffset(stored, 0) !== base) return 'gone'
+  if (recordCount(stored, 0) === 0) return 'gone'
+  if (isTransactional(stored, 0) !== isTransactional(sent, 0)) return 'different'
   const records = [...readBatch(sent, 0, source)]
-  for (const record of readBatch(batch, 0, source)) {
+  for (const record of readBatch(stored.subarray(0, batchLength(stored, 0)), 0, source)) {
     const other = records[record.offset - base]
-    if (other === undefined || !isSameRecord(record, other)) return false
+    if (other === undefined || !isSameRecord(record, other)) return 'different'
   }
-  return true
+  return 'same'
 }
 
 function isSameRecord(a: BatchRecord, b: BatchRecord): boolean {

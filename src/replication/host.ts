@@ -20,6 +20,11 @@ export interface Placement extends Assignment {
   readonly replicas: readonly number[]
   /** The broker that should lead once it has caught up, or -1. */
   readonly wantedLeader: number
+  /**
+   * Whether an offset gap leaves open transactions to their coordinators. It normally stands for a
+   * power cut, which takes no transactional batch, and an abort would tear those that committed.
+   */
+  readonly keepsTransactions?: boolean
 }
 
 /** The copyset and the leader of the next epoch. */

@@ -9,6 +9,7 @@ import { isClosed } from '../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../base/units.ts'
 import { MiB, leaderEpoch, offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
+import { gapEnd } from '../log/partition/transactions.ts'
 import type { ProducerMarker } from '../log/state/producers.ts'
 import type { LogStore } from '../log/store/log-store.ts'
 import { recompress } from '../record/builder.ts'
@@ -16,6 +17,7 @@ import { endTransactionMarker } from '../record/control.ts'
 import * as header from '../record/header.ts'
 import type { RecordTools } from '../record/section.ts'
 import { BatchVerdict, validateBatch } from '../record/validate.ts'
+import { GAP_OFFSETS_MIN } from '../tier/bucket/offset-gap.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
 import { countMembers, heldBy } from './core/quorum.ts'
 import type { Core, Frozen } from './core/state.ts'
@@ -85,6 +87,7 @@ export class Leader implements Partition {
   readonly view: PartitionView
   leaderEpoch: LeaderEpoch = leaderEpoch(-1)
   readonly takeoverMs: number
+  epochMs = 0
   pending: Promise<void> | null = null
   readonly #replica: LeadingReplica
   readonly #core: Frozen<Core>
@@ -126,6 +129,14 @@ export class Leader implements Partition {
 
   get isOpen(): boolean {
     return !this.#resigned && this.view.isOpen
+  }
+
+  get isCutOff(): boolean {
+    return this.#refusal?.code === NOT_LEADER.code
+  }
+
+  get mayLoseRecords(): boolean {
+    return this.#core.state.assignment.isAvailable
   }
 
   get tier(): PartitionTier | null {
@@ -228,8 +239,8 @@ export class Leader implements Partition {
       return true
     }
     const found = this.log.state.producers.check(verdict, this.#rules.produceVersion >= BUMPS_FROM)
-    if (found.code !== 0) {
-      this.#reject(found.code, null)
+    if (found.code !== 0 || (verdict.transactional && this.#mayLackEarlier(verdict))) {
+      this.#reject(found.code || ErrorCode.UNKNOWN_PRODUCER_ID, null)
       return true
     }
     if (!found.duplicate) return false
@@ -237,7 +248,14 @@ export class Leader implements Partition {
     outcome.endOffset = found.endOffset
     outcome.isDuplicate = true
     if (this.#rules.timestampType === 'append') outcome.logAppendTimeMs = found.timestampMs
+    else outcome.hasOtherTime = found.timestampMs !== verdict.maxTimestamp
     return true
+  }
+
+  /** An unknown producer may start at any sequence, unless a loss may have taken earlier ones. */
+  #mayLackEarlier({ producerId, baseSequence }: BatchVerdict): boolean {
+    if (baseSequence <= 0 || this.log.state.producers.has(producerId)) return false
+    return gapEnd(this.log, GAP_OFFSETS_MIN) !== null
   }
 
   /** Whether a repair is about to restore producers. Until then a retry would be stored again. */
@@ -495,6 +513,7 @@ const newOutcome = (): Mutable<AppendOutcome> => ({
   baseOffset: NONE,
   endOffset: NONE,
   isDuplicate: false,
+  hasOtherTime: false,
   logAppendTimeMs: -1,
   message: null,
   badRecordIndexes: NO_INDEXES,
@@ -506,6 +525,7 @@ function clearOutcome(outcome: Mutable<AppendOutcome>): Mutable<AppendOutcome> {
   outcome.baseOffset = NONE
   outcome.endOffset = NONE
   outcome.isDuplicate = false
+  outcome.hasOtherTime = false
   outcome.logAppendTimeMs = -1
   outcome.message = null
   outcome.badRecordIndexes = NO_INDEXES

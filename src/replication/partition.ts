@@ -51,8 +51,10 @@ export interface AppendOutcome {
   readonly baseOffset: Offset
   /** Exclusive end of the batch; the append is acknowledged once the high watermark reaches it. */
   readonly endOffset: Offset
-  /** Whether the batch is a producer's retry, which was not appended again. */
+  /** Whether a stored batch has the same sequences. `Duplicates` compares their records. */
   readonly isDuplicate: boolean
+  /** Whether the producer gave a duplicate another timestamp than its original. */
+  readonly hasOtherTime?: boolean
   /** Broker time for LogAppendTime topics, else -1. */
   readonly logAppendTimeMs: number
   /** The error message for Kafka's record_errors, or null. */
@@ -117,13 +119,22 @@ export interface Partition {
   readonly rules: TopicRules
   /** Bytes in local segments, plus bytes not yet flushed to a segment. */
   readonly sizeBytes: number
-  readonly log: Pick<PartitionLog, 'identity' | 'logStart' | 'localStart' | 'settings' | 'state'>
+  readonly log: Pick<
+    PartitionLog,
+    'identity' | 'logStart' | 'localStart' | 'settings' | 'state' | 'segments'
+  >
   /** Whether the epoch is open. Until then `offsets` may be lower than what clients have seen. */
   readonly isOpen: boolean
   /** Set while an epoch opens or leadership is handed over. Producers wait for it. */
   readonly pending: Promise<void> | null
   /** When this broker took the partition over, or -Infinity if no other can have led before. */
   readonly takeoverMs: number
+  /** When the current leader epoch began, in monotonic time. */
+  readonly epochMs: number
+  /** Whether the broker has lost contact with the cluster, and another may lead by now. */
+  readonly isCutOff: boolean
+  /** Whether a failover can lose acknowledged records without an offset gap. */
+  readonly mayLoseRecords: boolean
   /** The partition's archive; null while its topic is not tiered. */
   readonly tier: PartitionTier | null
   /** Exclusive end of the records that every future leader has, and that may thus be archived. */

@@ -18,7 +18,7 @@ import type { ArchiveCopy } from '../tier/compacted/archive-copy.ts'
 import type { Append, Baseline, Begin, EpochStart, Position, Reset } from './core/messages.ts'
 import { mayContinue } from './core/purge.ts'
 import type { CoreLog } from './core/state.ts'
-import type { ReplicaHost } from './host.ts'
+import type { Placement, ReplicaHost } from './host.ts'
 import type { PartitionView } from './partition-view.ts'
 import { isSeeded, isUsableSeed, seed } from './repair/seed.ts'
 
@@ -37,6 +37,7 @@ const ANY_POSITION: Continuity = {
 
 /** The replica that owns the log. */
 export interface ReplicaLogOwner {
+  readonly placement: Pick<Placement, 'keepsTransactions'>
   /** Resumes the core when a slow operation has finished. */
   supervise(work: Promise<void>): void
   /** The log start offset has advanced. */
@@ -253,6 +254,7 @@ export class ReplicaLog implements CoreLog {
   }
 
   abortInterrupted(): void {
+    if (this.#owner.placement.keepsTransactions === true) return
     const log = this.#log
     const { store, telemetry, tools } = this.#host
     const { topicId, index: partition } = log.identity

@@ -450,6 +450,7 @@ export class Replica implements LinkedEndpoint, LogListener {
     assert(state.assignment.leader === state.self, 'A replica leads only by assignment')
     this.leader ??= new Leader(this, this.#options.topicName, this.#rules)
     this.leader.leaderEpoch = leaderEpoch(state.assignment.epoch)
+    this.leader.epochMs = this.host.store.clock.monotonicMs()
     this.monitor = new EpochMonitor(this, this.leader, state.lead)
     this.#openTier()
     this.#options.onLeader(this.leader)

@@ -68,6 +68,14 @@ test('Producer-Seq detects gaps, duplicates and newer epochs', async () => {
   expect(await valuesOf(gateway)).toEqual(['a', 'b', 'other', 'c'])
 })
 
+test('the same Producer-Seq with another first record is 422 and appends nothing', async () => {
+  const gateway = await openGateway()
+  await jsonOf(await gateway.post(RECORDS, 'a', counted(0)))
+  for (const body of ['b', 'b\nc'])
+    await jsonOf(await gateway.post(RECORDS, body, { ...LINES_BODY, ...counted(0) }), 422)
+  expect(await valuesOf(gateway)).toEqual(['a'])
+})
+
 test('a multi-record request uses one sequence, and a retry completes it', async () => {
   const gateway = await openGateway()
   const { post, upstream } = gateway

@@ -9,7 +9,9 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import * as header from '../../record/header.ts'
+import type { RecordTools } from '../../record/section.ts'
 import type { AppendOutcome, Partition, Refusal, Validated } from '../../replication/partition.ts'
+import { Duplicates } from './duplicates.ts'
 import type { Prevalidator } from './prevalidator.ts'
 import { ProducerOrder } from './producer-order.ts'
 
@@ -59,6 +61,8 @@ const REJECTED = {
 /** Admits the batches of all clients of one broker. */
 export class Admission {
   readonly order: ProducerOrder
+  /** Callers acknowledge a duplicate through it. */
+  readonly duplicates: Duplicates
   /** Services add their checks here. */
   readonly checks: AppendCheck[] = []
   /** Set by the transaction service. Other batches never reach it. */
@@ -66,7 +70,8 @@ export class Admission {
   /** Set if the broker has threads for validation. */
   prevalidator: Prevalidator | null = null
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, tools: RecordTools) {
+    this.duplicates = new Duplicates(tools)
     this.order = new ProducerOrder(clock)
   }
 

@@ -8,8 +8,9 @@ import { faultOf } from '../../ports/gateway/payloads.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { Appended, Call } from '../../ports/upstream.ts'
 import { HEADER_BYTES, producerId } from '../../record/header.ts'
-import { continuesNamedProducer } from '../../record/named-producers.ts'
+import { continuesNamedProducer, NAMED_PRODUCER_ID_MIN } from '../../record/named-producers.ts'
 import type { AppendOutcome, Partition, Validated } from '../../replication/partition.ts'
+import { SEQUENCE_REUSED } from '../append/duplicates.ts'
 import { isCompressed } from '../append/prevalidator.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { leaderOf, type Target } from './partition-lookup.ts'
@@ -127,7 +128,13 @@ export class Appends {
       }
       // Copy the fields before awaiting, because the leader reuses the outcome object.
       const { baseOffset, endOffset, isDuplicate } = outcome
-      const code = await this.#acknowledged(leader, endOffset, deadlineMs)
+      // Gateways and the drain compare their own retries. Streams detect a rival by a duplicate.
+      const compares = isDuplicate && producerId(batch, 0) < NAMED_PRODUCER_ID_MIN
+      const code = await this.#acknowledged((done) => {
+        const retry = { batchView: batch, deadlineMs }
+        if (compares) partitions.admission.duplicates.acknowledged(leader, outcome, retry, done)
+        else leader.acknowledged(endOffset, deadlineMs, done)
+      })
       if (code !== 0) throw unacknowledgedError(code)
       return { baseOffset, endOffset, isDuplicate }
     } catch (error) {
@@ -195,7 +202,7 @@ export class Appends {
   }
 
   /** Resolves to 0 when the write quorum acknowledges, or to an error code. */
-  #acknowledged(leader: Partition, end: AppendOutcome['endOffset'], deadlineMs: number) {
+  #acknowledged(wait: (done: (code: number) => void) => void) {
     return new Promise<number>((resolve) => {
       const done = (code: number): void => {
         if (!this.#pending.delete(done)) return
@@ -203,7 +210,7 @@ export class Appends {
         if (this.#pending.size === 0) this.#drained()
       }
       this.#pending.add(done)
-      leader.acknowledged(end, deadlineMs, done)
+      wait(done)
     })
   }
 
@@ -239,6 +246,10 @@ function rejectionError({ code, message, badRecordIndexes }: AppendOutcome): Kaf
 
 /** Builds the error for a batch that was appended but not acknowledged. */
 function unacknowledgedError(code: number): KafkaError | OperatingError {
+  if (code === SEQUENCE_REUSED) {
+    const text = 'The idempotency key or sequence number was first sent with different records'
+    return new KafkaError(ErrorCode.INVALID_RECORD, text)
+  }
   if (code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
     return new KafkaError(code, 'The topic and its records were deleted during the append')
   }

@@ -305,8 +305,20 @@ export class ProducePath {
       else this.#fillOne(source, slot, key, this.#error(source, topic, partition, code))
       source.responseReady()
     }
-    if (acks === 1) leader.appended(outcome.endOffset, done)
+    if (outcome.isDuplicate) this.#acknowledgeAgain(frame, leader, outcome, done)
+    else if (acks === 1) leader.appended(outcome.endOffset, done)
     else leader.acknowledged(outcome.endOffset, this.#clock.monotonicMs() + timeoutMs, done)
+  }
+
+  #acknowledgeAgain(
+    frame: ProduceFrame,
+    leader: Partition,
+    outcome: AppendOutcome,
+    done: (code: number) => void,
+  ): void {
+    const deadlineMs = this.#clock.monotonicMs() + this.#cursor.timeoutMs
+    const retry = { batchView: this.#batch(frame), deadlineMs }
+    this.#admission.duplicates.acknowledged(leader, outcome, retry, done)
   }
 
   /** An error result. It names the current leader if that is another broker. */
@@ -411,9 +423,10 @@ export class ProducePath {
           if (ackCode !== 0) partitions[at] = this.#error(source, topic, index, ackCode)
           settle()
         }
-        if (acks === 1) leader.appended(outcome.endOffset, done)
-        else if (acks === -1) leader.acknowledged(outcome.endOffset, deadlineMs, done)
-        else settle()
+        if (acks === 0) settle()
+        else if (outcome.isDuplicate) this.#acknowledgeAgain(frame, leader, outcome, done)
+        else if (acks === 1) leader.appended(outcome.endOffset, done)
+        else leader.acknowledged(outcome.endOffset, deadlineMs, done)
       }
     }
     if (failed) this.#metrics.refused.value++

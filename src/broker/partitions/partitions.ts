@@ -88,7 +88,7 @@ export class Partitions {
 
   constructor(deps: ReplicationDeps) {
     this.#deps = deps
-    this.admission = new Admission(deps.store.clock)
+    this.admission = new Admission(deps.store.clock, deps.tools)
     this.#replication = new Replication(
       deps,
       ({ topicId, index }) => this.#topics.get(topicId)?.replicas[index],

@@ -1,4 +1,5 @@
 // Translates a partition's metadata and settings into the terms of the replication protocol.
+import { CONSISTENCY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import type { BrokerIdentity } from '../../cluster/decision.ts'
 import type { ClusterImage, PartitionImage } from '../../cluster/image.ts'
 import { holdersOf, sameMembers } from '../../cluster/image.ts'
@@ -44,6 +45,11 @@ export function placementOf(
     isSettled: unsettled === null,
     isAvailable,
     acceptsLoss: isUnclean ? 'always' : ordinaryLoss,
+    keepsTransactions:
+      !isUnclean &&
+      values.ackAfter !== 'fsync' &&
+      copyset.length > 1 &&
+      hasLevel(image, CONSISTENCY_LEVEL),
     replicas,
     wantedLeader,
   }

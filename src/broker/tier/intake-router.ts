@@ -7,7 +7,7 @@ import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Compression } from '../../ports/compression.ts'
 import { UNCOMMITTED, type Appended } from '../../ports/upstream.ts'
-import { isSameBatch } from '../../record/compare.ts'
+import { compareBatch } from '../../record/compare.ts'
 import { producerId } from '../../record/header.ts'
 import { isTransient } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
@@ -142,7 +142,7 @@ export class IntakeRouter {
       })
     try {
       const source = { compression, decompressedMax: DECOMPRESSED_BYTES_MAX }
-      if (isSameBatch(found?.parts[0], from, bytes, source)) return
+      if (compareBatch(found?.parts ?? [], from, bytes, source) !== 'different') return
     } finally {
       found?.release()
     }

@@ -20,6 +20,7 @@ import { FrameKind } from '../journal/journal-format.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import type { DamageFinder } from '../store/damage.ts'
 import { CommitRoute } from './commit-route.ts'
+import { HeldPosition } from './held-position.ts'
 import { SegmentCommit, type Commit, type Round } from './segment-commit.ts'
 import { LogFront } from './log-front.ts'
 import type { LogBounds } from './log-start.ts'
@@ -65,8 +66,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   #truncations = 0
   /** The error of a truncation that stopped halfway. Only recovery can complete it. */
   #truncationFailure: Error | null = null
-  #heldEnd: Offset
-  #heldEpoch: number
+  readonly #held: HeldPosition
   /** Number of group commits that are written but not yet held. */
   #commitsInFlight = 0
   #onHeld: (() => void) | null = null
@@ -128,8 +128,9 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.#epoch = opened.state.lineage.latestEpoch ?? leaderEpoch(0)
     this.#stagedTo = this.active.bytes.length
     this.#generation = host.ledger.get(identity).generation
-    this.stagedEnd = this.#heldEnd = opened.nextOffset
-    this.stagedEpoch = this.#heldEpoch = opened.state.lineage.latestEpoch ?? -1
+    this.stagedEnd = opened.nextOffset
+    this.stagedEpoch = opened.state.lineage.latestEpoch ?? -1
+    this.#held = new HeldPosition(this, this.stagedEnd, this.stagedEpoch)
     // An earlier run may have written the bytes that recovery replayed.
     this.active.bytes.issuedTo = this.#stagedTo
     if (settings.ackAfter !== 'memory') this.active.bytes.restrict(this.#stagedTo)
@@ -155,14 +156,14 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return this.#epoch
   }
 
-  /** Offsets below this have reached the topic's `ackAfter` level. */
+  /** Offsets below this have reached the topic's `ackAfter` level. Transactions are synced. */
   get heldEnd(): Offset {
-    return this.#heldEnd
+    return this.#held.end
   }
 
   /** The newest epoch whose start has reached the topic's `ackAfter` level, or -1. */
   get heldEpoch(): number {
-    return this.#heldEpoch
+    return this.#held.epoch
   }
 
   /** Whether a truncation or reset is unfinished. The log accepts no appends meanwhile. */
@@ -350,6 +351,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     active.indexBatch(batch, nowMs)
     this.state.apply(batch, 0, batch.length, nowMs, active.aborted)
     this.#nextOffset = offset(base + header.lastOffsetDelta(batch, 0) + 1)
+    if (header.isTransactional(batch, 0)) this.#held.transactionEnd = this.#nextOffset
     this.host.markDirty(this)
   }
 
@@ -396,9 +398,6 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   }
 
   #hold(end: Offset, epoch: number): void {
-    // After a change of `ackAfter`, a commit can overtake one that waits for its sync.
-    if (end > this.#heldEnd) this.#heldEnd = end
-    if (epoch > this.#heldEpoch) this.#heldEpoch = epoch
     this.#onHeld?.()
     let count = 0
     for (const { bytes, to, end: due } of this.#awaitingJournal) {
@@ -407,7 +406,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       count++
     }
     if (count > 0) this.#awaitingJournal.splice(0, count)
-    this.listener?.held(end)
+    this.#held.advance(end, epoch)
+    this.listener?.held(this.#held.end)
   }
 
   written(end: Offset): void {
@@ -590,8 +590,9 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     const { end, bytes } = this.active
     const latest = this.state.lineage.latestEpoch
     this.#generation++
-    this.#nextOffset = this.stagedEnd = this.#heldEnd = end
-    this.stagedEpoch = this.#heldEpoch = latest ?? -1
+    this.#nextOffset = this.stagedEnd = end
+    this.stagedEpoch = latest ?? -1
+    this.#held.truncate(end, this.stagedEpoch)
     this.#epoch = latest ?? leaderEpoch(0)
     this.#stagedTo = bytes.length
     this.host.journal.truncated(this, end)

@@ -66,13 +66,18 @@ function rollbackTo(log: TransactionalLog, end: Offset): Rollback {
   return { end, spanning: [...byProducer.values()].sort((a, b) => a.firstOffset - b.firstOffset) }
 }
 
+/** The end of the last segment with a run of `offsets` or more unused offsets, or null. */
+export function gapEnd({ segments }: TransactionalLog, offsets: number): Offset | null {
+  const gap = segments.findLast(({ base, end, recordCount, isCompacted }) => {
+    return !isCompacted && end - base - recordCount >= offsets
+  })
+  return gap?.end ?? null
+}
+
 /** The producers whose open transactions began before a run of `offsets` or more unused offsets. */
 export function openBeforeGap(log: TransactionalLog, offsets: number): ProducerEntry[] {
   const { open, entries } = log.state.producers.parts
   if (open.count === 0) return []
-  const gap = log.segments.findLast(({ base, end, recordCount, isCompacted }) => {
-    return !isCompacted && end - base - recordCount >= offsets
-  })
-  const limit = (gap?.end ?? 0) - offsets
+  const limit = (gapEnd(log, offsets) ?? 0) - offsets
   return [...entries].filter(({ transactionStart: start }) => start >= 0 && start < limit)
 }

@@ -28,6 +28,8 @@ export class ProducerEntry {
   referenced = false
   /** First offset of the open transaction; -1 when none is. */
   transactionStart: Offset = NONE
+  /** Whether the latest marker has aborted records. Snapshots omit it. */
+  hasAborted = false
   /** Number of batches in the window. */
   count = 0
   /** Ring index of the oldest batch. */
@@ -77,6 +79,15 @@ export class ProducerEntry {
       if (this.#window[at] === firstSequence && this.#window[at + 1] === lastSequence) return i
     }
     return -1
+  }
+
+  /** Whether a batch that began at this sequence is stored, but not in the open transaction. */
+  hasEnded(firstSequence: number): boolean {
+    for (let i = this.count - 1; i >= 0; i--) {
+      if (this.firstSequenceAt(i) !== firstSequence) continue
+      return this.transactionStart === NONE || this.baseOffsetAt(i) < this.transactionStart
+    }
+    return false
   }
 
   /** First sequence of batch `i`, counted from the oldest. */

@@ -34,7 +34,7 @@ export interface ProducerBatch {
 export interface ProducerVerdict {
   /** 0, or the Kafka error code with which to reject the batch. */
   readonly code: number
-  /** Whether the batch is a retry. If so, respond with the fields below and do not append it. */
+  /** Whether the batch has the sequences of a stored one. If so, do not append it. */
   readonly duplicate: boolean
   /** First offset, exclusive end and timestamp of the original; -1 unless a duplicate. */
   readonly baseOffset: Offset
@@ -135,6 +135,11 @@ export class Producers {
       return verdict
     }
     if (batch.baseSequence >= 0 && batch.producerEpoch === entry.epoch) {
+      if (batch.transactional && entry.hasEnded(batch.baseSequence)) {
+        // librdkafka reuses a sequence after an abort. This error makes it bump its epoch.
+        verdict.code = ErrorCode.UNKNOWN_PRODUCER_ID
+        return verdict
+      }
       const lastSequence = advanceSequence(batch.baseSequence, batch.lastOffsetDelta)
       const i = entry.find(batch.baseSequence, lastSequence)
       if (i >= 0) {
@@ -197,11 +202,14 @@ export class Producers {
     nowMs: number,
   ): AbortedSpan | null {
     const entry = this.#entry(marker.producerId, nowMs)
+    const isNewEpoch = marker.producerEpoch !== entry.epoch
     entry.moveTo(marker.producerEpoch)
     entry.coordinatorEpoch = marker.coordinatorEpoch
     entry.lastTimestamp = timestampMs
     entry.touchedMs = nowMs
     const firstOffset = entry.transactionStart
+    if (firstOffset !== NONE || isNewEpoch)
+      entry.hasAborted = firstOffset !== NONE && !marker.commit
     if (firstOffset === NONE) return null
     entry.transactionStart = NONE
     this.#open.end(marker.producerId, firstOffset, at)
@@ -234,6 +242,17 @@ export class Producers {
   /** Lists all tracked producers, for DescribeProducers. */
   describe(): ProducerDescription[] {
     return Array.from(this.#entries.values(), descriptionOf)
+  }
+
+  /** The producer's epoch, or -1 if it is unknown. */
+  epochOf(producerId: number): number {
+    return this.#entries.get(producerId)?.epoch ?? -1
+  }
+
+  /** Whether the marker that began the producer's `epoch` is known to have aborted records. */
+  wasAbortedInto(producerId: number, epoch: number): boolean {
+    const entry = this.#entries.get(producerId)
+    return entry?.epoch === epoch && entry.hasAborted && entry.count === 0
   }
 
   /** Describes a producer if it has an open transaction. */

@@ -1,0 +1,81 @@
+// Acknowledges a duplicate only if it is the same batch. The producer state compares sequences, but
+// some clients give the sequence of a failed batch to the next one. If the failed batch was stored
+// after all, the next one would be acknowledged and lost.
+//
+// The original is read back from the log or the archive. That needs no stored checksum, so it works
+// after any restart or failover, and only a retry pays for it.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { FormatError, KafkaError, OperatingError } from '../../base/errors.ts'
+import { MiB, type Offset } from '../../base/units.ts'
+import { compareBatch, type Comparison } from '../../record/compare.ts'
+import { producerId } from '../../record/header.ts'
+import { NAMED_PRODUCER_ID_MIN } from '../../record/named-producers.ts'
+import type { RecordTools } from '../../record/section.ts'
+import type { AppendOutcome, Partition } from '../../replication/partition.ts'
+
+/** Memory for the retries that wait for their comparison. Further ones are retried again. */
+const BYTES_MAX = 64 * MiB
+
+/** The code for another batch with a stored sequence. Kafka's clients then bump their epoch. */
+export const SEQUENCE_REUSED: number = ErrorCode.UNKNOWN_PRODUCER_ID
+
+/** The duplicates of one broker. */
+export class Duplicates {
+  readonly #tools: RecordTools
+  #bytes = 0
+
+  constructor(tools: RecordTools) {
+    this.#tools = tools
+  }
+
+  /**
+   * Like `Partition.acknowledged`, for a batch whose outcome is a duplicate. The code may also be
+   * SEQUENCE_REUSED, or a retriable one if the original cannot be read now.
+   */
+  acknowledged(
+    leader: Partition,
+    { baseOffset, endOffset, hasOtherTime = false }: AppendOutcome,
+    { batchView, deadlineMs }: { readonly batchView: Uint8Array; readonly deadlineMs: number },
+    done: (code: number) => void,
+  ): void {
+    if (this.#bytes >= BYTES_MAX) return done(ErrorCode.REQUEST_TIMED_OUT)
+    const sent = new Uint8Array(batchView)
+    this.#bytes += sent.length
+    const finish = (code: number): void => {
+      this.#bytes -= sent.length
+      done(code)
+    }
+    // Only the timestamp outlasts a deleted original. A gateway stamps each attempt anew.
+    const isSuspect = hasOtherTime && producerId(sent, 0) < NAMED_PRODUCER_ID_MIN
+    const judge = (found: Comparison | null): number => {
+      if (found === null) return ErrorCode.REQUEST_TIMED_OUT
+      return found === 'different' || (found === 'gone' && isSuspect) ? SEQUENCE_REUSED : 0
+    }
+    leader.acknowledged(endOffset, deadlineMs, (code) => {
+      if (code !== ErrorCode.NONE) finish(code)
+      else void this.#compare(leader, baseOffset, sent).then(judge).then(finish)
+    })
+  }
+
+  /** Resolves to null if the original is unreadable. */
+  async #compare(leader: Partition, base: Offset, sent: Uint8Array): Promise<Comparison | null> {
+    const { compression } = this.#tools
+    const source = { compression, decompressedMax: leader.rules.decompressedMax }
+    // The leader is still completing other requests.
+    await Promise.resolve()
+    try {
+      const read = await leader.read(base, { maxBytes: 1, atLeastOne: true, isolation: 0 })
+      try {
+        if (!leader.isOpen) return null
+        if (read.code === ErrorCode.OFFSET_OUT_OF_RANGE) return 'gone'
+        return read.code === ErrorCode.NONE ? compareBatch(read.parts, base, sent, source) : null
+      } finally {
+        read.release()
+      }
+    } catch (error) {
+      if ([OperatingError, FormatError, KafkaError].some((kind) => error instanceof kind))
+        return null
+      throw error
+    }
+  }
+}
