@@ -45,6 +45,8 @@ export const PEER_METHODS = {
   EndTransaction: [83, 'calls'],
   WriteMarkers: [84, 'calls'],
   FindBranches: [85, 'calls'],
+  CheckBranches: [86, 'calls'],
+  RevokeBranches: [87, 'calls'],
   // src/broker/http-transactions/
   ForwardTransaction: [95, 'forward'],
   CommitOffsetsIf: [96, 'forward'],

@@ -18,6 +18,7 @@ import { isIdle, isPrepared } from './state.ts'
 import type { Context, Producer, Step, Transaction } from './state.ts'
 
 const { CONCURRENT_TRANSACTIONS, COORDINATOR_NOT_AVAILABLE, NONE } = ErrorCode
+const { COORDINATOR_LOAD_IN_PROGRESS } = ErrorCode
 
 /** Maximum time that a request waits for the markers of the previous transaction. */
 const HOLD_MS = 1000
@@ -44,11 +45,16 @@ export interface ShardLimits {
   readonly expirationCheckMs: number
 }
 
+/** Whether all partitions still have their part of a transaction. */
+export type Condition = 'whole' | 'broken' | 'unknown'
+
 /** The ports that a broker gives a shard. */
 export interface ShardPorts {
   readonly clock: Clock
   /** Resolves to an unused producer id, or to -1 if none is available now. */
   nextProducerId(): Promise<number>
+  /** Asks the partitions of an open transaction. Resolves in bounded time. */
+  checkParts(state: Transaction): Promise<Condition>
   /** Resolves once all markers of a decided transaction are durable, or `isOver` returns true. */
   writeMarkers(state: Transaction, isOver: () => boolean): Promise<void>
   background(work: Promise<unknown>): void
@@ -180,9 +186,28 @@ export class Shard implements StateMachine {
     })
   }
 
-  /** Decides a transaction. Its markers follow. */
-  end(id: string, request: RequestOf<'end'>): Promise<Outcome> {
-    return this.#run(id, (state, context) => transitions.end(state, request, context))
+  /** Decides a transaction. Its markers follow. A commit that lacks a part becomes an abort. */
+  async end(id: string, request: RequestOf<'end'>): Promise<Outcome> {
+    const commits = (state: Transaction | undefined): state is Transaction =>
+      request.commit && state?.status === 'Ongoing' && transitions.isSame(state, request)
+    const checked = this.get(id)
+    const condition = commits(checked) ? await this.#ports.checkParts(checked) : 'unknown'
+    const outcome = await this.#run(id, (state, context) => {
+      if (!commits(state)) return transitions.end(state, request, context)
+      // The check says nothing about a transaction that has grown or begun since.
+      if (state !== checked || condition === 'unknown') return COORDINATOR_LOAD_IN_PROGRESS
+      if (condition === 'broken') return transitions.timeOut(state, context)
+      return transitions.end(state, request, context)
+    })
+    if (!request.commit || typeof outcome === 'number' || outcome.status !== 'PrepareAbort') {
+      return outcome
+    }
+    return request.version >= 2 ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.PRODUCER_FENCED
+  }
+
+  /** Fences `producer` if it is the current one, and aborts its undecided transaction. */
+  revoke(id: string, producer: Producer): Promise<Outcome> {
+    return this.#run(id, (state, context) => transitions.revoke(state, producer, context))
   }
 
   /** Aborts the undecided transaction that began at `startedMs`, and fences its producer. */
@@ -234,7 +259,7 @@ export class Shard implements StateMachine {
       const leftMs = deadlineMs - clock.monotonicMs()
       if (step === 'needs id') {
         freshId = await this.#ports.nextProducerId()
-        if (freshId < 0) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+        if (freshId < 0) return COORDINATOR_LOAD_IN_PROGRESS
       } else if (step === CONCURRENT_TRANSACTIONS && leftMs > 0) {
         if (!(await this.settled(id, leftMs))) return step
       } else if (step === NONE || step === CONCURRENT_TRANSACTIONS) {

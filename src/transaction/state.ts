@@ -4,7 +4,7 @@
 //   unknown, Empty or Complete* ──init──▶ Empty             the epoch rises
 //   Empty or Complete* ──add──▶ Ongoing ──add──▶ Ongoing
 //   Ongoing ──end──▶ PrepareCommit or PrepareAbort          version 2: the epoch rises
-//   Ongoing ──init or timeout──▶ PrepareAbort               the epoch rises
+//   Ongoing ──init, timeout or a lost part──▶ PrepareAbort  the epoch rises
 //   Empty or Complete* ──abort──▶ PrepareAbort              version 2 only; the epoch rises
 //   Prepare* ──all markers are written──▶ Complete*
 //
@@ -86,7 +86,8 @@ export const holderOf = ({ producerId, producerEpoch, nextProducerId }: Transact
 export const topicsOf = ({ partitions }: Transaction): TopicPartitions[] =>
   Array.from(partitions, ([topic, indexes]) => ({ topic, partitions: [...indexes] }))
 
-const isSame = (a: Producer, b: Producer): boolean =>
+/** Whether two instances have the same id and epoch. */
+export const isSame = (a: Producer, b: Producer): boolean =>
   a.producerId === b.producerId && a.producerEpoch === b.producerEpoch
 
 /** Whether `producer` missed the response that told it the current epoch. */
@@ -197,6 +198,13 @@ export function end(
 /** Aborts a transaction that has timed out. A producer of version 2 may abort too and continue. */
 export const timeOut = (state: Transaction, context: Context): Step =>
   fence(state, state.version >= 2, context)
+
+/** Fences a producer whose records a partition aborts, so that it cannot commit the others. */
+export function revoke(state: Transaction | undefined, producer: Producer, context: Context): Step {
+  if (state === undefined || !isSame(state, producer) || isPrepared(state)) return ErrorCode.NONE
+  if (state.status === 'Ongoing') return timeOut(state, context)
+  return init(state, { timeoutMs: state.timeoutMs, current: null }, context)
+}
 
 function fence(state: Transaction, mayContinue: boolean, context: Context): Step {
   assert(state.status === 'Ongoing', 'Only an open transaction is fenced')

@@ -161,28 +161,32 @@ export class World {
   /** The values that a `read_committed` consumer sees, and the offsets hidden from it. */
   async read(partition = 0, topic = this.topic): Promise<{ values: string[]; lag: number }> {
     const { client } = this.cluster
-    const fetched = await client.retry(async () => {
-      const leader = await client.leaderOf(topic, partition)
-      const body = fetchBody(topic, 0, { partition, isolationLevel: 1 })
-      const { responses } = await client.call(leader, Api.fetch, 16, body)
-      return succeeded(responses[0]?.partitions[0])
-    })
-    const bytes = fetched.records ?? new Uint8Array(0)
     const aborting = new Set<number>()
     const values: string[] = []
-    for (let at = 0; at < bytes.length; at += header.batchLength(bytes, at)) {
-      const batch = bytes.subarray(at, at + header.batchLength(bytes, at))
-      const producerId = header.producerId(batch, 0)
-      const starts = ({ firstOffset }: { firstOffset: number }): boolean =>
-        firstOffset === header.baseOffset(batch, 0)
-      if (fetched.abortedTransactions?.some(starts) === true) aborting.add(producerId)
-      if (header.isControl(batch, 0)) {
-        if (markerOf(batch, 0, batch.length)?.commit === false) aborting.delete(producerId)
-      } else if (!aborting.has(producerId)) {
-        values.push(...decodeBatches(batch, 0).records.map(({ value }) => value))
+    for (let from = 0; ;) {
+      const fetched = await client.retry(async () => {
+        const leader = await client.leaderOf(topic, partition)
+        const body = fetchBody(topic, from, { partition, isolationLevel: 1 })
+        const { responses } = await client.call(leader, Api.fetch, 16, body)
+        return succeeded(responses[0]?.partitions[0])
+      })
+      const bytes = fetched.records ?? new Uint8Array(0)
+      for (let at = 0; at < bytes.length; at += header.batchLength(bytes, at)) {
+        const batch = bytes.subarray(at, at + header.batchLength(bytes, at))
+        from = header.uncheckedNextOffset(batch, 0)
+        const producerId = header.producerId(batch, 0)
+        const starts = ({ firstOffset }: { firstOffset: number }): boolean =>
+          firstOffset === header.baseOffset(batch, 0)
+        if (fetched.abortedTransactions?.some(starts) === true) aborting.add(producerId)
+        if (header.isControl(batch, 0)) {
+          if (markerOf(batch, 0, batch.length)?.commit === false) aborting.delete(producerId)
+        } else if (!aborting.has(producerId)) {
+          values.push(...decodeBatches(batch, 0).records.map(({ value }) => value))
+        }
       }
+      if (bytes.length > 0 && from < fetched.lastStableOffset) continue
+      return { values, lag: fetched.highWatermark - fetched.lastStableOffset }
     }
-    return { values, lag: fetched.highWatermark - fetched.lastStableOffset }
   }
 
   /** The committed values of a partition, once no transaction is open on it. */

@@ -22,6 +22,7 @@ async function start(limits: Partial<ShardLimits> = {}) {
   const ports: ShardPorts = {
     clock,
     nextProducerId: () => Promise.resolve(ids++),
+    checkParts: () => Promise.resolve('whole'),
     writeMarkers: (state) => Promise.resolve(void marked.push(state)),
     background: (work) => void work,
     report: () => undefined,

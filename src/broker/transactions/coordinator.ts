@@ -16,8 +16,10 @@ import { holderOf, includes, topicsOf, type TopicPartitions } from '../../transa
 import { orKafkaError } from '../admin/request-error.ts'
 import { CommitGate } from './commit-gate.ts'
 import type { TransactionDeps } from './context.ts'
+import type { Integrity } from './integrity.ts'
 import type { MarkerSender } from './marker-sender.ts'
 import type { Branch, Census, Continuation, Inquiry, Membership, Session } from './methods.ts'
+import type { Revocation, Revoked } from './methods.ts'
 
 /** The limits of all shards together. The last int16 epoch is left for a marker. */
 export const STATE_LIMITS: Pick<ShardLimits, 'epochMax' | 'bytesMax'> = {
@@ -38,10 +40,17 @@ export class TransactionCoordinator {
   readonly gate: CommitGate
   readonly #deps: TransactionDeps
   readonly #markers: MarkerSender
+  readonly #integrity: Integrity
   readonly #report: ShardPorts['report']
   #topic: TopicImage | undefined
 
-  constructor(deps: TransactionDeps, markers: MarkerSender, report: ShardPorts['report']) {
+  constructor(
+    deps: TransactionDeps,
+    markers: MarkerSender,
+    integrity: Integrity,
+    report: ShardPorts['report'],
+  ) {
+    this.#integrity = integrity
     this.#deps = deps
     this.#markers = markers
     this.#report = report
@@ -163,6 +172,25 @@ export class TransactionCoordinator {
     return { searched: found.map(({ index }) => index), known }
   }
 
+  /** Fences the producers of branches that their leader aborts. */
+  async revoke({ branches }: Revocation): Promise<Revoked> {
+    const byProducer = Map.groupBy(branches, ({ producerId }) => producerId)
+    const fencing: Promise<Outcome>[] = []
+    let hasCommitted = false
+    for (const shard of this.runtime.states()) {
+      const found = [...shard.all()].filter(([, { producerId }]) => byProducer.has(producerId))
+      for (const [id, { producerId, status, partitions }] of found) {
+        for (const branch of byProducer.get(producerId) ?? []) {
+          const isPart = partitions.get(branch.topic)?.has(branch.partition) === true
+          hasCommitted ||= isPart && status === 'PrepareCommit'
+          fencing.push(shard.revoke(id, branch))
+        }
+      }
+    }
+    await Promise.all(fencing)
+    return { hasCommitted }
+  }
+
   #createShard(writer: Writer, index: number): Shard {
     const { ports, settings, supervisor, producerIds } = this.#deps
     const epoch = (): number => this.#topic?.partitions.get(index)?.leaderEpoch ?? -1
@@ -172,6 +200,7 @@ export class TransactionCoordinator {
         const id = await orKafkaError(producerIds.next())
         return id instanceof KafkaError ? -1 : id
       },
+      checkParts: (state) => this.#integrity.check(state),
       writeMarkers: (state, isOver) => this.#markers.send(state, epoch, isOver),
       background: (work) => supervisor.watch('end a transaction', work),
       report: this.#report,

@@ -6,13 +6,14 @@
 // partition joined that transaction before the question, so a coordinator that does not know it
 // never will. A deposed coordinator might not know it either, so each must prove that it leads.
 // A write during the question voids the result, because it may belong to the next transaction.
-import { OFFSETS_TOPIC } from '../../cluster/topic-name.ts'
+// The producer is fenced first, because it may take the records for a part of its transaction.
 import type { Cancel } from '../../ports/clock.ts'
 import type { Partition } from '../../replication/partition.ts'
 import type { Caller } from '../cluster-log/serve-method.ts'
 import type { TransactionDeps } from './context.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { Grants } from './grants.ts'
+import type { Integrity } from './integrity.ts'
 import type { MarkerWriter } from './marker-writer.ts'
 import type { Branch, Census } from './methods.ts'
 
@@ -26,11 +27,13 @@ export interface HangingDeps extends TransactionDeps {
   readonly coordinator: TransactionCoordinator
   readonly grants: Grants
   readonly markers: MarkerWriter
+  readonly integrity: Integrity
   readonly census: Caller<{ branches: readonly Branch[]; confirms: boolean }, Census>
 }
 
 interface Open extends Branch {
   readonly leader: Partition
+  readonly producerEpoch: number
   readonly firstOffset: number
   /** When a scan first saw it, in monotonic time. */
   readonly seenMs: number
@@ -77,14 +80,16 @@ export class HangingTransactions {
     const before = this.#open
     this.#open = new Map()
     for (const leader of partitions.open()) {
-      const { open } = leader.log.state.producers.parts
+      const { producers } = leader.log.state
+      const { open } = producers.parts
       if (open.count === 0 || !leader.isOpen) continue
       const { topicId, topic, index: partition } = leader
       for (const { producerId, firstOffset, markerOffset } of open.spans) {
         if (markerOffset >= 0) continue
         const key = `${topicId}/${partition}/${firstOffset}`
         const seenMs = before.get(key)?.seenMs ?? nowMs
-        this.#open.set(key, { leader, topic, partition, producerId, firstOffset, seenMs })
+        const producer = { producerId, producerEpoch: producers.epochOf(producerId) }
+        this.#open.set(key, { leader, topic, partition, ...producer, firstOffset, seenMs })
       }
     }
     const suspects = [...this.#open.values()].filter(({ seenMs }) => seenMs < nowMs)
@@ -95,25 +100,22 @@ export class HangingTransactions {
   }
 
   async #resolve(suspects: Open[]): Promise<void> {
-    const { grants, markers } = this.#deps
+    const { grants, integrity, markers } = this.#deps
     while (suspects.length > 0) {
       const unknown = await this.#unknown(suspects.splice(0, QUESTION_MAX), false)
       const hanging = unknown.length === 0 ? [] : await this.#unknown(unknown, true)
+      const before = hanging.map(progressOf)
+      if (hanging.length === 0 || !(await integrity.revoke(hanging))) continue
       await Promise.all(
-        hanging.flatMap(({ leader, producerId }) => {
-          if (this.#hasQueuedOffsets(leader, producerId)) return []
+        hanging.flatMap((branch, at) => {
+          const { leader, producerId } = branch
+          if (progressOf(branch) !== before[at]) return []
+          if (markers.queuedOffsets(leader, producerId) !== null) return []
           grants.end(producerId, Infinity)
           return markers.abortOlder(leader, producerId, Infinity) ?? []
         }),
       )
     }
-  }
-
-  /** The log does not show a write that waits in the group coordinator's queue. */
-  #hasQueuedOffsets({ topic, index }: Partition, producerId: number): boolean {
-    if (topic !== OFFSETS_TOPIC) return false
-    const partition = this.#deps.groups.runtime.at(index)
-    return typeof partition !== 'number' && partition.writer.isWriting(producerId)
   }
 
   /** Returns the unchanged open ones that no coordinator knows. All must respond. */

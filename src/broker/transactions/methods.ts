@@ -135,3 +135,34 @@ export const FIND_BRANCHES: PeerMethod<
     ['known', '[]int32'],
   ],
 )
+
+/** Asks whether the branches of a transaction that began `ageMs` ago are whole. */
+export interface BranchCheck extends Producer {
+  readonly ageMs: number
+  readonly branches: readonly Branch[]
+}
+
+/** Responds for each branch with 0, TRANSACTION_ABORTABLE if it is not whole, or another error. */
+export const CHECK_BRANCHES: PeerMethod<BranchCheck, { readonly codes: readonly number[] }> =
+  peerMethod(
+    'CheckBranches',
+    [...PRODUCER, ['ageMs', 'float64'], ['branches', '[]struct', { fields: BRANCH }]],
+    [['codes', '[]int16']],
+  )
+
+/** The branches that a leader is about to abort. */
+export interface Revocation {
+  readonly branches: readonly (Branch & Producer)[]
+}
+
+/** Whether one of the branches belongs to a transaction that has committed. */
+export interface Revoked {
+  readonly hasCommitted: boolean
+}
+
+/** Fences the branches' producers at a broker's coordinators, and aborts their transactions. */
+export const REVOKE_BRANCHES: PeerMethod<Revocation, Revoked> = peerMethod(
+  'RevokeBranches',
+  [['branches', '[]struct', { fields: [...BRANCH, ['producerEpoch', 'int16']] }]],
+  [['hasCommitted', 'bool']],
+)

@@ -11,6 +11,7 @@ import type { TransactionDeps } from './context.ts'
 import { TransactionCoordinator } from './coordinator.ts'
 import { Grants } from './grants.ts'
 import { HangingTransactions } from './hanging.ts'
+import { Integrity } from './integrity.ts'
 import { MarkerSender } from './marker-sender.ts'
 import { MarkerWriter } from './marker-writer.ts'
 import { FIND_BRANCHES, INQUIRE, WRITE_MARKERS } from './methods.ts'
@@ -34,19 +35,25 @@ export interface TransactionService {
 export function startTransactions(deps: TransactionDeps): TransactionService {
   const { gates, creator, log, ports } = deps
   const grants = new Grants()
-  const markers = new MarkerWriter(deps, grants)
+  const integrity: Integrity = new Integrity(deps, (request) => coordinator.revoke(request))
+  const markers = new MarkerWriter(deps, grants, integrity)
   const write = serveMethod(deps, WRITE_MARKERS, async (request) => ({
     codes: await Promise.all(request.markers.map((marker) => markers.write(marker))),
   }))
   const sender = new MarkerSender(deps, write)
-  const coordinator = new TransactionCoordinator(deps, sender, eventReporter(ports.telemetry))
+  const coordinator = new TransactionCoordinator(
+    deps,
+    sender,
+    integrity,
+    eventReporter(ports.telemetry),
+  )
   const inquire = serveMethod(deps, INQUIRE, (inquiry) => coordinator.inquire(inquiry))
   const census = serveMethod(deps, FIND_BRANCHES, ({ branches, confirms }) =>
     coordinator.census(branches, confirms),
   )
   const leading = { ...deps, coordinator, grants, markers }
   const verifier = new Verifier({ ...leading, inquire })
-  const hanging = new HangingTransactions({ ...leading, census })
+  const hanging = new HangingTransactions({ ...leading, census, integrity })
   const isReady = (): boolean => coordinator.topic !== undefined
   const enable = async (): Promise<void> => {
     if (isReady()) return
