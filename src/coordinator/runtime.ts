@@ -172,6 +172,11 @@ export class CoordinatorRuntime<State extends StateMachine> {
     if (this.#isClosed) return COORDINATOR_NOT_AVAILABLE
     const slot = this.#slots.get(index)
     if (slot === undefined) return NOT_COORDINATOR
+    if (this.#ports.log.isCutOff?.(index) === true) {
+      // This also sends away the requests that wait, such as the joins of a rebalance.
+      if (slot.loaded?.isOpen === true) this.reopen(index)
+      return NOT_COORDINATOR
+    }
     if (slot.loaded?.isOpen === true) return slot.loaded.state
     return slot.retry?.code ?? COORDINATOR_LOAD_IN_PROGRESS
   }

@@ -20,6 +20,7 @@ import { ZERO_UUID } from '../../wire/schema.ts'
 import type { EncodedList } from '../../wire/write-plan.ts'
 import type { Handler } from './shared/handler.ts'
 import type { Failovers } from '../metadata/failovers.ts'
+import type { Isolation } from '../metadata/isolation.ts'
 import { PartitionLists } from '../metadata/partition-lists.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { ListenerView, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
@@ -36,6 +37,7 @@ export interface MetadataDeps {
   readonly creator: Pick<TopicCreator, 'create'>
   /** Keeps fenced brokers in the list. By default only live ones are listed. */
   readonly failovers?: Pick<Failovers, 'isListed'>
+  readonly isolation?: () => Isolation | null
 }
 
 type Topic = Input<MetadataResponseTopic>
@@ -70,9 +72,10 @@ export const metadata =
     deps: MetadataDeps,
     lists: PartitionLists = new PartitionLists(),
   ): Handler<MetadataRequest, Input<MetadataResponse>> =>
-  (request, { version, advertised, access }) => {
+  (request, { version, advertised, access, connection }) => {
     const image = deps.image()
-    const view = new ListenerView(image, deps.selfId, advertised)
+    const isolation = deps.isolation?.()
+    const view = new ListenerView(image, deps.selfId, advertised, isolation)
     const operationsOn = (name: string): number =>
       request.includeTopicAuthorizedOperations
         ? access.operations(ResourceType.TOPIC, name)
@@ -120,6 +123,7 @@ export const metadata =
           )
       : distinct(request.topics ?? []).map(lookUp)
     if (toCreate.length > 0) deps.creator.create(toCreate)
+    isolation?.dismiss(connection, !isAll && topics.length > 0)
     const asksCluster = request.includeClusterAuthorizedOperations
     const usable = view.all().filter(({ id, fenced }) => !fenced || deps.failovers?.isListed(id))
     // All brokers are fenced while a cluster stops. An empty list makes librdkafka forget them all.

@@ -7,6 +7,7 @@
 //
 // The response waits while the coordinator loads the group. The client's next request would
 // otherwise get COORDINATOR_LOAD_IN_PROGRESS, which KafkaJS passes on to the application.
+import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -26,6 +27,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { Coordinators } from '../groups/coordinators.ts'
+import type { Isolation } from '../metadata/isolation.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import { ListenerView } from '../metadata/topic-view.ts'
@@ -44,6 +46,7 @@ export interface FindCoordinatorDeps {
   readonly coordinators: Pick<Coordinators, 'awaitLoad'>
   readonly transactions: Pick<Transactions, 'level' | 'service'>
   readonly shareStates: Pick<ShareStates, 'offered'>
+  readonly isolation?: () => Isolation | null
 }
 
 const GROUP = 0
@@ -82,7 +85,8 @@ const findIn = (
 ): Coordinator => {
   const topic = image.topicByName(name)
   const partition = topic?.partitions.get(partitionFor(key, topic.partitions.size))
-  const broker = partition === undefined ? undefined : view.reach(partition.leader)
+  const broker =
+    partition === undefined ? undefined : view.reach(view.partition(partition, topic?.id).leader)
   if (broker === undefined) {
     const reason = topic === undefined ? 'is being created' : 'has no leader for it at present'
     const message = `No coordinator for ${key}: the topic ${name} ${reason}`
@@ -111,7 +115,7 @@ async function enable(
 /** Handles FindCoordinator. */
 export const findCoordinator =
   (deps: FindCoordinatorDeps): Handler<FindCoordinatorRequest, Input<FindCoordinatorResponse>> =>
-  async (request, { version, advertised, access }) => {
+  async (request, { version, advertised, access, connection }) => {
     const keys = version >= 4 ? request.coordinatorKeys : [request.key]
     const keyType = request.keyType === SHARE && version < 6 ? -1 : request.keyType
     const denials = new Map(keys.map((key) => [key, denialOf(access, keyType, key)]))
@@ -121,7 +125,8 @@ export const findCoordinator =
     const isWanted = isGated && [...denials.values()].includes(null)
     const failure = isWanted ? await enable(deps, keyType) : null
     const image = deps.image()
-    const view = new ListenerView(image, deps.selfId, advertised)
+    const isolation = deps.isolation?.()
+    const view = new ListenerView(image, deps.selfId, advertised, isolation)
     const find = (key: string): Coordinator => {
       const denial = denials.get(key) ?? null
       if (denial !== null) return refused(key, denial.errorCode, denial.errorMessage)
@@ -137,8 +142,10 @@ export const findCoordinator =
     if (groupIds.length > 0 && image.topicByName(OFFSETS_TOPIC) === undefined) {
       deps.creator.create([OFFSETS_TOPIC])
     }
-    if (version >= 4) return { coordinators: keys.map(find) }
-    const { key: _, ...coordinator } = find(request.key)
+    const coordinators = keys.map(find)
+    isolation?.dismiss(connection, true)
+    if (version >= 4) return { coordinators }
+    const { key: _, ...coordinator } = must(coordinators[0], 'An old request has one key')
     return coordinator
   }
 

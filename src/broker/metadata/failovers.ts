@@ -90,6 +90,12 @@ export class Failovers {
     return this.#wait.done
   }
 
+  /** Whether the registered process of a broker is known to have died. */
+  isDead(id: number): boolean {
+    const death = this.#deaths.get(id)
+    return death !== undefined && death.brokerEpoch === this.#image().broker(id)?.epoch
+  }
+
   /** Whether a fenced broker stays in the list of brokers. */
   isListed(id: number): boolean {
     return this.#clock.monotonicMs() < (this.#deaths.get(id)?.atMs ?? -Infinity) + LISTED_MS

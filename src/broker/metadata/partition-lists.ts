@@ -33,7 +33,10 @@ function encodePartitions(view: ListenerView, topic: TopicImage, version: number
   writeLength(partitions.size)
   for (let index = 0; index < partitions.size; index++) {
     const partition = must(partitions.get(index), 'Partitions are numbered in order')
-    const { code, leader, leaderEpoch, replicas, inSync, offline } = view.partition(partition)
+    const { code, leader, leaderEpoch, replicas, inSync, offline } = view.partition(
+      partition,
+      topic.id,
+    )
     // Version 0 clients look up every replica in the broker list, so omit offline replicas.
     const omits = version === 0 && offline.length > 0
     const isUnknown = code === ErrorCode.LISTENER_NOT_FOUND && version < 6
@@ -65,7 +68,9 @@ export class PartitionLists {
   /** The `partitions` field of `topic`, which must belong to the view's image. */
   get(view: ListenerView, topic: TopicImage, version: number): EncodedList {
     const { partitions } = topic
-    if (partitions.size < CACHED_PARTITIONS_MIN) return encodePartitions(view, topic, version)
+    if (partitions.size < CACHED_PARTITIONS_MIN || view.disowns !== undefined) {
+      return encodePartitions(view, topic, version)
+    }
     const { brokers } = view.image.state
     if (brokers !== this.#brokers || this.#bytes >= this.#bytesMax) {
       this.#lists = new WeakMap()

@@ -5,6 +5,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import type { BrokerImage, ClusterImage, PartitionImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
+import type { Isolation } from './isolation.ts'
 
 /** A broker with its address on the client's listener. */
 export interface BrokerView {
@@ -36,9 +37,17 @@ export class ListenerView {
   readonly image: ClusterImage
   /** The listener's name. Undefined if this broker has not registered it. */
   readonly listener: string | undefined
+  /** Set while this broker is cut off. It selects the partitions whose leader is in doubt. */
+  readonly disowns: Isolation['disowns'] | undefined
   readonly #brokers = new Map<number, BrokerView>()
 
-  constructor(image: ClusterImage, selfId: number, advertised: RequestContext['advertised']) {
+  constructor(
+    image: ClusterImage,
+    selfId: number,
+    advertised: RequestContext['advertised'],
+    isolation?: Isolation | null,
+  ) {
+    this.disowns = isolation?.disowns
     this.image = image
     const { host, port } = advertised
     const listener = image
@@ -70,15 +79,16 @@ export class ListenerView {
   }
 
   /** Describes a partition. Sets an error code if its leader is unreachable. */
-  partition(partition: PartitionImage): PartitionView {
+  partition(partition: PartitionImage, topicId = ''): PartitionView {
     const { copyset, leaderEpoch } = partition
     // As in Kafka, the replicas include those that a reassignment adds and removes.
     const replicas = holdersOf(partition)
-    const isReachable = this.reach(partition.leader) !== undefined
+    const isDisowned = this.disowns?.(topicId, partition.index) === true
+    const isReachable = !isDisowned && this.reach(partition.leader) !== undefined
     return {
       code: isReachable
         ? ErrorCode.NONE
-        : this.#unreachableCode(this.image.broker(partition.leader)),
+        : this.#unreachableCode(isDisowned ? undefined : this.image.broker(partition.leader)),
       leader: isReachable ? partition.leader : -1,
       leaderEpoch,
       replicas,

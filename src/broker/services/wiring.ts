@@ -30,6 +30,7 @@ import { iceberg } from '../iceberg/entrance.ts'
 import { Dispatch } from '../kafka/dispatch.ts'
 import { watchAddresses } from '../metadata/address-conflicts.ts'
 import { watchFailovers } from '../metadata/failovers.ts'
+import { isolationOf } from '../metadata/isolation.ts'
 import { ProducerIds } from '../metadata/producer-ids.ts'
 import { guardedController } from '../metadata/table-guard.ts'
 import { OFFSETS_TOPIC, TopicCreator } from '../metadata/topic-creator.ts'
@@ -142,6 +143,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const stuck = (): OverdueReport | null => tables.stuck()
   const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck })
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
+  const failovers = watchFailovers(clock, member)
   const deps: ApiDeps = {
     clock,
     selfId: settings.broker.nodeId,
@@ -164,7 +166,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     creator,
     balancer,
     scrubber,
-    failovers: watchFailovers(clock, member),
+    failovers,
+    isolation: () => isolationOf({ member, partitions, failovers }),
     gates: core.gates,
     background,
     leaders: leaderLookup(partitions),

@@ -1,6 +1,7 @@
 // Finds the topics that match the patterns of consumer groups. A search runs in short slices with
 // pauses between them, so the searches of a broker together use at most a quarter of its thread.
 // A costly pattern slows the other searches, but no request.
+import { ErrorCode } from '../../base/error-codes.ts'
 import { compileStepwise } from '../../base/regex/regex.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { GroupCoordinator } from '../coordinator.ts'
@@ -41,7 +42,7 @@ export class PatternSearches {
 
   async #run(search: Search): Promise<void> {
     const { groupId, pattern } = search
-    const { clock, modern } = this.#groups.ports
+    const { clock, modern, telemetry } = this.#groups.ports
     // The caller is inside a change of the group, which must end first.
     await sleep(clock, 0)
     const version = modern.topics.version()
@@ -56,10 +57,13 @@ export class PatternSearches {
       startMs = clock.monotonicMs()
     }
     const resolution = { topics: topics.sort(), version, timestamp: clock.wallMs() }
-    await this.#groups.change(
+    const refusal = await this.#groups.change(
       { type: 'consumer', groupId, mode: 'write' },
-      (group: ConsumerGroup) => group.resolve(pattern, resolution),
+      (group: ConsumerGroup) => (group.resolve(pattern, resolution), null),
     )
+    // No member waits for this result, so only the log can tell.
+    if (refusal?.errorCode !== ErrorCode.UNKNOWN_SERVER_ERROR) return
+    telemetry.log('warn', 'group.pattern-too-large', { groupId, pattern, topics: topics.length })
   }
 
   #isWanted({ groupId, group, pattern }: Search): boolean {

@@ -69,6 +69,7 @@ export const OPEN_CONNECTION: HandlerContext['connection'] = {
   closing: new AbortController().signal,
   responseMemory: new ResponseMemory(1 << 20),
   afterResponse: (release) => release(),
+  closeAfterResponses: () => undefined,
 }
 
 /** All versions of an API. */

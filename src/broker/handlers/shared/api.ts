@@ -12,6 +12,7 @@ import type { Deliveries } from '../../delivery/deliveries.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
 import type { Failovers } from '../../metadata/failovers.ts'
 import type { FeatureGates } from '../../metadata/feature-gates.ts'
+import type { Isolation } from '../../metadata/isolation.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
 import type { TopicCreator } from '../../metadata/topic-creator.ts'
 import type { Transactions } from '../../transactions/transactions.ts'
@@ -30,6 +31,7 @@ export interface ApiDeps extends AdminDeps {
   readonly deliveries: Deliveries
   readonly producerIds: ProducerIds
   readonly failovers: Failovers
+  readonly isolation: () => Isolation | null
   readonly gates: FeatureGates
   readonly creator: TopicCreator
   /** Supervises work that outlasts its request. A failure is logged under `name`. */

@@ -14,6 +14,8 @@ export interface ClientConnection {
   readonly responseMemory: ResponseMemory
   /** Runs `release` once the response of an asynchronous handler is sent or dropped. */
   afterResponse(release: () => void): void
+  /** Closes the connection once the completed responses are sent. */
+  closeAfterResponses(): void
 }
 
 /** Header and connection details of a request. */

@@ -278,6 +278,10 @@ export class FetchTask {
     if (!canServe || this.#unconfirmed?.has(target) === true) {
       return refuse(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     }
+    // A successor may have further records. This broker cannot name it.
+    if (leader?.isCutOff === true && fetchOffset >= view.offsets.lastStable) {
+      return partOf(target, null, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    }
     if (epoch >= 0 && epoch < placement.epoch) return refuse(ErrorCode.FENCED_LEADER_EPOCH)
     if (epoch > placement.epoch) return refuse(ErrorCode.UNKNOWN_LEADER_EPOCH)
     const part = checkedPart(target, view)
