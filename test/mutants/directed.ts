@@ -18,6 +18,83 @@ const anyProcess = (scenario: string): DirectedMutant =>
 
 /** The mutants by name. */
 export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
+  'duplicate-of-ended-transaction': bug(
+    'A sequence of an aborted',
+    'log/state/producers',
+    'entry.hasEnded(batch.baseSequence)',
+    'false',
+  ),
+  'duplicate-by-sequence-alone': bug(
+    'Other records with a stored',
+    'broker/append/duplicates',
+    "found === 'different'",
+    'false',
+  ),
+  'duplicate-of-deleted-batch': bug(
+    'A deleted original',
+    'broker/append/duplicates',
+    "(found === 'gone' && isSuspect)",
+    'false',
+  ),
+  'commit-unchecked': bug(
+    'A commit fails after an abort that',
+    'transaction/shard',
+    "condition === 'broken'",
+    'false',
+  ),
+  'commit-across-gap': bug(
+    'A commit fails after the loss of all',
+    'broker/transactions/integrity',
+    'return !hasChanged',
+    'return true',
+  ),
+  'continue-across-gap': bug(
+    'A producer cannot continue',
+    'replication/leader',
+    'this.#mayLackEarlier(verdict)',
+    'false',
+  ),
+  'abort-committed-part': bug(
+    'An operator cannot abort',
+    'broker/transactions/coordinator',
+    "isPart && status === 'PrepareCommit'",
+    'false',
+  ),
+  'hanging-abort-unannounced': bug(
+    'A commit fails after its stray',
+    'broker/transactions/hanging',
+    '!(await integrity.revoke(hanging))',
+    'false',
+  ),
+  'transactions-unsynced': bug(
+    'A transaction survives a power cut of 1',
+    'log/partition/held-position',
+    'return isPending &&',
+    'return false &&',
+  ),
+  'gap-aborts-committed': bug(
+    'A transaction survives a power cut of 3',
+    'replication/replica-log',
+    'this.#owner.placement.keepsTransactions === true',
+    'false',
+  ),
+  'cut-off-names-itself': bug(
+    'A cut-off broker names no',
+    'broker/metadata/topic-view',
+    '!isDisowned && ',
+  ),
+  'cut-off-holds-consumers': bug(
+    'A cut-off broker sends',
+    'broker/kafka/fetch/fetch-task',
+    'leader?.isCutOff === true',
+    'false',
+  ),
+  'cut-off-holds-groups': bug(
+    'A cut-off coordinator',
+    'coordinator/runtime',
+    'this.#ports.log.isCutOff?.(index) === true',
+    'false',
+  ),
   'zombie-acks': anyProcess('A replaced follower'),
   'zombie-votes': anyProcess('A replaced voter'),
   'zombie-known-by-metadata-only': bug(

@@ -1,8 +1,11 @@
 // All directed scenarios. test/mutants/directed.ts names the bugs that they must find.
 import { ADMISSION_SCENARIOS } from './admission.ts'
+import { CUT_OFF } from './cut-off.ts'
+import { DUPLICATES } from './duplicates.ts'
 import { FULL_FOLLOWERS } from './full-followers.ts'
 import { GAUGE_SCENARIOS } from './gauges.ts'
 import { INTERNAL } from './internal-topics.ts'
+import { PARTIAL_ABORTS } from './partial-aborts.ts'
 import { PLACEMENT_SCENARIOS } from './placement.ts'
 import { REPLACED } from './replaced.ts'
 import { SEGMENT_SCENARIOS } from './segments.ts'
@@ -25,4 +28,7 @@ export const DIRECTED: Scenarios = {
   ...GAUGE_SCENARIOS,
   ...PLACEMENT_SCENARIOS,
   ...VOTER_SCENARIOS,
+  ...DUPLICATES,
+  ...PARTIAL_ABORTS,
+  ...CUT_OFF,
 }

@@ -272,6 +272,7 @@ export class Session {
           error,
           ErrorCode.CONCURRENT_TRANSACTIONS,
           ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+          ErrorCode.UNKNOWN_PRODUCER_ID,
         )
         if (!isExpected && !isRefusal(error) && !isRetriable(error)) throw error
       }
