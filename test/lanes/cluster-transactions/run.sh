@@ -1,8 +1,13 @@
 #!/usr/bin/env bash
 # Runs transactions on three brokers through kills, pauses, network partitions and damaged files.
 # Without arguments it starts rounds for 15 seconds. A full run is `--transactions 20000 --seed S`.
-# `--seconds` and `--heal-seconds` work as in ../cluster-damage/run.sh, which has the same needs.
+# `--real 20000` runs that many transactions of librdkafka and Java alone, through kills and pauses.
+# `--seconds` and `--heal-seconds` work as in ../cluster-damage/run.sh. It has the needs of that
+# lane and of ../java/run.sh.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
+root=$PWD CACHE=${venv%/*} WORK=${venv%/*}
+source test/lanes/support/clients.sh
+if install_kafka_jars; then export LANE_KAFKA_JARS=$KAFKA_JARS; else echo 'skip  the Java clients'; fi
 if [ $# = 0 ]; then set -- --seconds 15 --heal-seconds 60; fi
 isolated test/lanes/cluster-transactions/transactions.ts "$@"

@@ -1,4 +1,4 @@
-// Runs the simulator's transactional clients and librdkafka against broker processes, on local,
+// Runs librdkafka, Java and the simulator's transactional clients against brokers, on local,
 // compacted and tiered topics. Each round brings an outage or a damaged file. librdkafka also
 // follows every partition and does the final read, so the verdict is that of a real consumer.
 import { setTimeout as pause } from 'node:timers/promises'
@@ -21,7 +21,12 @@ import { outagesOf } from '../cluster/outages.ts'
 
 const APPLICATIONS = 6
 const COMMITS_PER_ROUND = 400
+/** The producers of each real client in a run with `--real`. */
+const TRANSACTORS = 4
+const REAL_PER_ROUND = 1000
 const ROUND_MS = 10_000
+/** Two paused followers make a leader store batches that it cannot acknowledge. */
+const VICTIMS: Readonly<Record<string, number[]>> = { kill: [1, 1, 2, 3], pause: [1, 2] }
 const COMPACTED = [
   'cleanup.policy=compact',
   'segment.ms=2000',
@@ -43,11 +48,14 @@ const TOPICS = [
 const { values } = parseArgs({
   options: {
     transactions: { type: 'string', default: '20000' },
+    real: { type: 'string' },
     seed: { type: 'string', default: '1' },
     seconds: { type: 'string', default: 'Infinity' },
     'heal-seconds': { type: 'string', default: '30' },
   },
 })
+const isReal = values.real !== undefined
+if (isReal) must(process.env['LANE_KAFKA_JARS'], 'The Java clients are installed')
 const prng = new Prng(Number(values.seed))
 const brokers = new Brokers(3)
 const damage = new FileDamage(brokers, prng)
@@ -105,7 +113,7 @@ function stageOf(targets: readonly Target[]): Stage {
 
 async function outage([name, fault]: (typeof outages)[number]): Promise<void> {
   const others = sample(prng, brokers.ids, Infinity)
-  const victims = others.splice(0, name === 'kill' ? pick(prng, [1, 1, 2, 3]) : 1)
+  const victims = others.splice(0, pick(prng, VICTIMS[name] ?? [1]))
   brokers.note(`${name} ${victims.join()}`)
   const repair = await fault(victims, others)
   // Silence causes a failover only if it outlasts the session timeout of 1.5 s.
@@ -124,6 +132,19 @@ async function commits(): Promise<void> {
   await until('commits', () => (committed() - before < wanted() ? [...tasks] : []))
 }
 
+/** Alternates kills and pauses until the real clients have ended `wanted` transactions. */
+async function realRounds({ operations }: Load, wanted: number): Promise<void> {
+  const ended = (): number =>
+    operations.filter(({ kind, outcome }) => kind === 'end' && outcome === 'ok').length
+  const faults = outages.filter(([name]) => name in VICTIMS)
+  for (let round = 0; ended() < wanted && process.uptime() < Number(values.seconds); round++) {
+    const [before, lateMs] = [ended(), now() + 3 * ROUND_MS]
+    const isDue = (): boolean => ended() - before >= (now() > lateMs ? 1 : REAL_PER_ROUND)
+    await until('transactions', () => (isDue() ? [] : ['librdkafka and Java']))
+    await outage(must(faults[round % faults.length], 'A fault exists'))
+  }
+}
+
 await brokers.run(async () => {
   brokers.settings.push(
     'journal.file.bytes=1048576',
@@ -140,18 +161,20 @@ await brokers.run(async () => {
   const partitions = stage.targets.map(({ name }) => name)
   const load = new Load(brokers, {
     partitions,
-    rate: 50,
+    rate: isReal ? 500 : 50,
+    transactors: isReal ? TRANSACTORS : 1,
     settings: QUICK_TIMEOUTS,
     hasTransactions: true,
   })
   const workload = new TransactionWorkload(stage)
-  workload.start(APPLICATIONS)
+  workload.start(isReal ? 0 : APPLICATIONS)
   await load.start()
   const isDone = (): boolean =>
     (counts['transaction'] ?? 0) >= Number(values.transactions) ||
     process.uptime() > Number(values.seconds)
+  if (isReal) await realRounds(load, Number(values.real))
   // Even a short run has a kill and a damaged file.
-  for (let round = 0; round < 2 || !isDone(); round++) {
+  for (let round = 0; !isReal && (round < 2 || !isDone()); round++) {
     await commits()
     if (round % 3 === 1) {
       const victim = pick(prng, brokers.ids)

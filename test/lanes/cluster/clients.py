@@ -2,6 +2,7 @@
 # every partition once more when it closes. Each output line is a `Line` of load.ts, and the argument
 # is its `LoadOptions`.
 import faulthandler
+import functools
 import itertools
 import json
 import os
@@ -23,6 +24,7 @@ if 'LANE_CLIENT_DEBUG' in os.environ:
 stopping = threading.Event()
 output = threading.Lock()
 PADDING = ' ' * 3000
+TRANSACTION_TIMEOUT_MS = 3000
 
 
 def now():
@@ -95,8 +97,20 @@ def produce():
     producer.flush()
 
 
+def end(producer, client, transaction, is_commit):
+    requested, outcome = now(), 'unknown'
+    try:
+        (producer.commit_transaction if is_commit else producer.abort_transaction)(20)
+        outcome = 'ok'
+    finally:
+        record('end', client.rsplit('.', 1)[0], requested, outcome, client, transaction=transaction,
+               isCommit=is_commit)
+
+
 def transact_once(producer, client, transaction):
+    """Most transactions commit. Some abort while a batch waits for its retry, or time out."""
     invoked, names, acknowledged = now(), random.sample(options['partitions'], 2), {}
+    draw = random.random()
 
     def done(error, message):
         if not error:
@@ -107,33 +121,29 @@ def transact_once(producer, client, transaction):
         producer.begin_transaction()
         for to in map(place, names):
             producer.produce(to.topic, transaction, transaction, to.partition, on_delivery=done)
-        producer.flush()
+        producer.flush(random.random() / 100 if draw < 0.05 else 1.5)
     finally:
         for name in names:
             record('send', name, invoked, 'ok' if name in acknowledged else 'unknown', client,
                    value=transaction, transaction=transaction, **acknowledged.get(name, {}))
-    is_commit = len(acknowledged) == len(names) and random.random() < 0.85
-    requested, outcome = now(), 'unknown'
-    try:
-        (producer.commit_transaction if is_commit else producer.abort_transaction)(20)
-        outcome = 'ok'
-    finally:
-        record('end', 'librdkafka', requested, outcome, client, transaction=transaction,
-               isCommit=is_commit)
+    if draw > 0.998:
+        time.sleep(TRANSACTION_TIMEOUT_MS / 1000 + 0.2)
+    end(producer, client, transaction, len(acknowledged) == len(names) and draw >= 0.15)
 
 
-def transact():
+def transact(name):
     """Starts a new producer after any error, as an application that restarts."""
     names = itertools.count()
     while not stopping.is_set():
-        client, invoked = f'librdkafka.{next(names)}', now()
-        producer = Producer({**settings, 'transactional.id': 'librdkafka', 'linger.ms': 0,
-                             'transaction.timeout.ms': 3000})
+        client, invoked = f'{name}.p{next(names)}', now()
+        producer = Producer({**settings, 'transactional.id': name, 'linger.ms': 0,
+                             'transaction.timeout.ms': TRANSACTION_TIMEOUT_MS,
+                             'request.timeout.ms': 200})
         try:
             producer.init_transactions(20)
-            record('init', 'librdkafka', invoked, client=client)
+            record('init', name, invoked, client=client)
             while not stopping.wait(1 / options['rate']):
-                transact_once(producer, client, f'r{next(names)}')
+                transact_once(producer, client, f'{name}.t{next(names)}')
         except KafkaException as error:
             print(f'{client}: {error}', file=sys.stderr)
 
@@ -229,7 +239,8 @@ def crash(failure):
 threading.excepthook = crash
 jobs = [produce] if options.get('onlyProduces') else [produce, follow, commit]
 if options.get('hasTransactions'):
-    jobs = [transact, follow]
+    ids = [f'librdkafka.{i}' for i in range(options.get('transactors', 1))]
+    jobs = [follow, *(functools.partial(transact, name) for name in ids)]
 threads = [threading.Thread(target=job) for job in jobs]
 for thread in threads:
     thread.start()

@@ -49,6 +49,8 @@ export interface LoadOptions {
   readonly onlyProduces?: boolean
   /** Whether librdkafka writes in transactions. Then keys mark no bulk data, and kafkajs rests. */
   readonly hasTransactions?: boolean
+  /** Transactional producers of librdkafka, and of Java if its clients are installed. */
+  readonly transactors?: number
   /** Whether clients can reach a deposed leader, which may serve an old group offset. */
   readonly hasStaleLeaders?: boolean
 }
@@ -84,6 +86,7 @@ export class Load {
   readonly #errors: string[] = []
   readonly #active = new Set<string>()
   #python: ChildProcess | null = null
+  #java: ChildProcess | null = null
   #isStopping = false
 
   constructor(brokers: Brokers, options: LoadOptions) {
@@ -107,12 +110,34 @@ export class Load {
     })
     const lines = createInterface({ input: must(python.stdout, 'The output is a pipe') })
     lines.on('line', (line) => this.#take(JSON.parse(line) as Line))
+    if (hasTransactions === true) this.#startJava()
     const shared =
       onlyProduces === true || hasTransactions === true
         ? []
         : partitions.filter((name) => name.endsWith('-0'))
     for (const name of [...shared, ...lossy]) void this.#produce(name, !lossy.includes(name))
     await this.progress()
+  }
+
+  #startJava(): void {
+    const jars = process.env['LANE_KAFKA_JARS']
+    if (jars === undefined) return
+    const { ids, directory } = this.#brokers
+    const { partitions, rate, transactors = 1 } = this.#options
+    const jvm = ['-Xmx256m', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xlog:disable']
+    const source = join(import.meta.dirname, '../cluster-transactions/Transactors.java')
+    const args = [ids.map(kafkaOf).join(), String(transactors), String(rate), ...partitions]
+    const java = spawn('java', [...jvm, '-cp', `${jars}/*`, source, ...args], {
+      stdio: ['pipe', 'pipe', openSync(join(directory, 'java.log'), 'a')],
+    })
+    this.#java = java
+    this.#active.add('java')
+    java.on('close', (code) => {
+      if (code !== 0) throw new Error('The Java clients failed. See java.log.')
+      this.#active.delete('java')
+    })
+    const lines = createInterface({ input: must(java.stdout, 'The output is a pipe') })
+    lines.on('line', (line) => this.#take(JSON.parse(line) as Line))
   }
 
   /** Waits until every partition has acknowledged a record that was sent after this call. */
@@ -143,6 +168,7 @@ export class Load {
   async stop(): Promise<void> {
     this.#isStopping = true
     this.#python?.stdin?.write('\n')
+    this.#java?.stdin?.end()
     await until('the clients to stop', () => [...this.#active])
   }
 
@@ -159,8 +185,9 @@ export class Load {
       throw new Error(`${problems.length} problems:\n${problems.slice(0, 20).join('\n')}`)
     }
     const counts: Record<string, number> = {}
-    for (const { client, kind, outcome } of this.operations) {
-      const key = `${client.split('.')[0]} ${kind} ${outcome}`
+    for (const one of this.operations) {
+      const ending = one.kind === 'end' && (one.isCommit ? 'commit' : 'abort')
+      const key = `${one.client.split('.')[0]} ${ending || one.kind} ${one.outcome}`
       counts[key] = (counts[key] ?? 0) + 1
     }
     return counts
