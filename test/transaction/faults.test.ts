@@ -216,8 +216,8 @@ describe('A hanging transaction', () => {
   test(
     'is aborted within seconds, while a known one stays open',
     world({ settings }, async (it, cluster) => {
-      const producer = await it.producer(1)
-      await producer.send(it.topic, 'known')
+      const [producer, other] = [await it.producer(1), await it.producer(1, 'other')]
+      await other.send(it.topic, 'known')
       expect(await producer.produce(it.topic, 'stray', 1)).toBe(0)
       expect((await it.read(1)).lag).toBe(1)
       await cluster.sleep(2500)

@@ -101,16 +101,18 @@ export class HangingTransactions {
 
   async #resolve(suspects: Open[]): Promise<void> {
     const { grants, integrity, markers } = this.#deps
+    const isQuiet = ({ leader, producerId }: Open): boolean =>
+      markers.queuedOffsets(leader, producerId) === null
     while (suspects.length > 0) {
       const unknown = await this.#unknown(suspects.splice(0, QUESTION_MAX), false)
-      const hanging = unknown.length === 0 ? [] : await this.#unknown(unknown, true)
+      const confirmed = unknown.length === 0 ? [] : await this.#unknown(unknown, true)
+      const hanging = confirmed.filter(isQuiet)
       const before = hanging.map(progressOf)
       if (hanging.length === 0 || !(await integrity.revoke(hanging))) continue
       await Promise.all(
         hanging.flatMap((branch, at) => {
           const { leader, producerId } = branch
-          if (progressOf(branch) !== before[at]) return []
-          if (markers.queuedOffsets(leader, producerId) !== null) return []
+          if (progressOf(branch) !== before[at] || !isQuiet(branch)) return []
           grants.end(producerId, Infinity)
           return markers.abortOlder(leader, producerId, Infinity) ?? []
         }),

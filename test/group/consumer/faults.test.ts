@@ -101,6 +101,15 @@ test.each([
   expect([await world.describe(), world.state()]).toEqual([description, state])
 })
 
+test('a pattern whose topics do not fit in a record is reported', async () => {
+  const world = await start()
+  world.log.bytesMax = 1000
+  for (let i = 0; i < 10; i++) world.modern.setTopic(`a${i}`.padEnd(200, 'x'), 1)
+  await world.finish(world.send({ memberId: 'm', subscribedTopicRegex: 'a.*' }))
+  await world.clock.pass(1000)
+  expect(world.telemetry.events).toContain('group.pattern-too-large')
+})
+
 test('a conversion that cannot be stored leaves the classic group', async () => {
   const world = await start()
   const old = new Classic(world, ['a'])

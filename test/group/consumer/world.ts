@@ -43,6 +43,10 @@ export class World {
   /** Decides whether the next response is lost. */
   loses = (): boolean => false
 
+  get telemetry(): Broker['telemetry'] {
+    return this.#broker.telemetry
+  }
+
   constructor(limits: Partial<GroupLimits> = {}, options: Partial<ConsumerOptions> = {}) {
     this.#broker = new Broker({ partitions: 1, ...limits }, this)
     this.options = {
