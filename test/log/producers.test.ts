@@ -286,6 +286,9 @@ class Model {
     const since = this.markers.findLast((marker) => marker.id === id && marker.epoch !== epoch)
     const window = last.filter((entry) => since === undefined || entry.base > since.at).slice(-5)
     if (epoch === known) {
+      const reused = window.findLast((entry) => entry.first === first)
+      if (txn && reused !== undefined && reused.base < (this.open.get(id) ?? Infinity))
+        return `error ${ErrorCode.UNKNOWN_PRODUCER_ID}`
       const same = window.find((entry) => entry.first === first && entry.count === count)
       if (same !== undefined) return `dup ${same.base}`
     }
