@@ -2,6 +2,8 @@
 // inside a change, and commits that arrive late.
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
+import type { ConsumerGroup } from '../../../src/group/consumer/group.ts'
+import { PatternSearches } from '../../../src/group/consumer/patterns.ts'
 import type { Heartbeat as Join, HeartbeatReply } from '../../../src/group/consumer/group.ts'
 import { StreamsGroup } from '../../../src/group/streams/group.ts'
 import type { Heartbeat } from '../../../src/group/streams/request.ts'
@@ -106,6 +108,8 @@ test('a pattern whose topics do not fit in a record is reported', async () => {
   world.log.bytesMax = 1000
   for (let i = 0; i < 10; i++) world.modern.setTopic(`a${i}`.padEnd(200, 'x'), 1)
   await world.finish(world.send({ memberId: 'm', subscribedTopicRegex: 'a.*' }))
+  const search = { groupId: 'g', group: world.group as ConsumerGroup, pattern: 'a.*' }
+  new PatternSearches(world.coordinator).start({ ...search, mayDescribe: () => true })
   await world.clock.pass(1000)
   expect(world.telemetry.events).toContain('group.pattern-too-large')
 })
