@@ -1,0 +1,148 @@
+// The site of a restore drill on loopback: brokers, gateways and `tier restore` as processes, and
+// KafkaJS as the transactional producer.
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as pause } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { Kafka, logLevel } from 'kafkajs'
+import type { Prng } from '../../../src/base/prng.ts'
+import { peerFlags } from '../../interop/peers.ts'
+import { pick } from '../../simulator/plan.ts'
+import { Unavailable } from '../../simulator/restore/site.ts'
+import type { Http, KafkaProducer, Restore, Site } from '../../simulator/restore/site.ts'
+import { BrokerProcess, freePort } from '../support/durability.ts'
+
+const LAUNCHER = join(import.meta.dirname, '../../../bin/stratalog')
+const TIMEOUT_MS = 15_000
+const SMALL_BROKER = {
+  'journal.file.bytes': String(4 << 20),
+  'offsets.topic.num.partitions': '2',
+  'transaction.state.log.num.partitions': '3',
+}
+
+const httpAt =
+  (address: string): Http =>
+  (path, init) =>
+    fetch(`http://${address}${path}`, { ...init, signal: AbortSignal.timeout(TIMEOUT_MS) })
+      .then(async (response) => ({ status: response.status, text: await response.text() }))
+      .catch((error: unknown) => ({ status: 0, text: String(error) }))
+
+function unavailable(error: unknown): never {
+  throw new Unavailable(String(error))
+}
+
+/** The processes of one round. All their files are in one directory. */
+export class Processes implements Site {
+  readonly prng: Prng
+  readonly patienceMs = 60_000
+  /** A busy machine delays uploads and clients. The simulation checks the tight bound. */
+  readonly cutMarginMs = 5000
+  readonly #bucket: string
+  readonly #data: string
+  readonly #store: readonly string[]
+  readonly #settings: readonly string[]
+  #brokers: BrokerProcess[] = []
+
+  constructor(directory: string, prng: Prng, settings: Readonly<Record<string, string>>) {
+    this.prng = prng
+    this.#bucket = join(directory, 'bucket')
+    this.#data = join(directory, 'data')
+    this.#store = ['--store', `file://${this.#bucket}`]
+    this.#settings = Object.entries({ ...SMALL_BROKER, ...settings }).flatMap((pair) => [
+      '--set',
+      pair.join('='),
+    ])
+  }
+
+  /** The end of the latest brokers' logs. */
+  get errors(): string {
+    return this.#brokers.map(({ errors }) => errors.slice(-2000)).join('\n')
+  }
+
+  /** Starts a new cluster. */
+  async found(count: number): Promise<void> {
+    mkdirSync(this.#bucket)
+    await this.#start(count, count > 1 ? await peerFlags(count) : [])
+  }
+
+  /** Kills the brokers. */
+  async close(): Promise<void> {
+    await Promise.all(this.#brokers.map((broker) => broker.stop('SIGKILL')))
+  }
+
+  readonly http: Http = (path, init) => httpAt(pick(this.prng, this.#brokers).http)(path, init)
+
+  wallMs(): number {
+    return Date.now()
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return pause(delayMs)
+  }
+
+  async producer(transactionalId: string): Promise<KafkaProducer> {
+    const brokers = this.#brokers.map(({ bootstrap }) => bootstrap)
+    const retry = { retries: 4, initialRetryTime: 30, maxRetryTime: 300 }
+    const kafka = new Kafka({ brokers, retry, logLevel: logLevel.NOTHING })
+    const producer = kafka.producer({ transactionalId, maxInFlightRequests: 1, retry })
+    const close = (): Promise<void> => producer.disconnect()
+    await producer.connect().catch((error: unknown) => close().then(() => unavailable(error)))
+    const run: KafkaProducer['run'] = async ({ records, group, position }, end) => {
+      const transaction = await producer.transaction()
+      for (const [topic, messages] of Object.entries(records)) {
+        await transaction.send({ topic, messages: [...messages] })
+      }
+      const partitions = [{ partition: position.partition, offset: String(position.offset) }]
+      const topics = [{ topic: position.topic, partitions }]
+      await transaction.sendOffsets({ consumerGroupId: group, topics })
+      await transaction[end]()
+    }
+    return { run: (transaction, end) => run(transaction, end).catch(unavailable), close }
+  }
+
+  async withBucket<T>(read: (http: Http) => Promise<T>): Promise<T> {
+    const flags = ['gateway', '--http', '127.0.0.1:0', ...this.#store]
+    const gateway = spawn(LAUNCHER, flags, { stdio: ['ignore', 'pipe', 'ignore'] })
+    const exited = once(gateway, 'exit')
+    try {
+      for await (const line of createInterface({ input: gateway.stdout })) {
+        const address = /^ready .*http=(\S+)/.exec(line)?.[1]
+        if (address !== undefined) return await read(httpAt(address))
+      }
+      throw new Error('The gateway does not start')
+    } finally {
+      gateway.kill('SIGKILL')
+      await exited
+    }
+  }
+
+  async destroyAfter(delayMs: number): Promise<number> {
+    await pause(delayMs)
+    const lostMs = Date.now()
+    await this.close()
+    rmSync(this.#data, { recursive: true })
+    return lostMs
+  }
+
+  async restore(atMs: number | undefined): Promise<Restore> {
+    const at = atMs === undefined ? [] : ['--at', new Date(atMs).toISOString()]
+    const flags = [...this.#store, '--data-dir', join(this.#data, '1'), '--json', ...at]
+    const { stdout, stderr } = await promisify(execFile)(LAUNCHER, ['tier', 'restore', ...flags])
+    await this.#start(1, [])
+    const { cutMs } = JSON.parse(stdout) as Pick<Restore, 'cutMs'>
+    return { cutMs, warnings: stderr.split('\n') }
+  }
+
+  async #start(count: number, peers: readonly string[]): Promise<void> {
+    this.#brokers = []
+    for (let id = 1; id <= count; id++) {
+      const flags = ['--node-id', String(id), ...this.#store, ...this.#settings, ...peers]
+      const directory = join(this.#data, String(id))
+      this.#brokers.push(new BrokerProcess(directory, await freePort(), [], { flags }))
+    }
+    await Promise.all(this.#brokers.map((broker) => broker.start()))
+  }
+}

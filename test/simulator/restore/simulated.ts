@@ -1,0 +1,183 @@
+// Runs a restore drill on a simulated cluster. Half of the seeds have faults before the disaster,
+// and some restores crash and are repeated. Requests call the gateways' routes directly.
+import { GATEWAY_LIMITS, createGateway, type Gateway } from '../../../edge/gateway.ts'
+import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
+import { Prng } from '../../../src/base/prng.ts'
+import type { Broker } from '../../../src/broker/broker.ts'
+import { restoreCluster } from '../../../src/broker/tier/restore.ts'
+import { Settings } from '../../../src/config/settings.ts'
+import { SimClock } from '../../sim/clock.ts'
+import { simCrypto } from '../../sim/crypto.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
+import { SimCluster } from '../cluster.ts'
+import type { Machine } from '../machine.ts'
+import { pick } from '../plan.ts'
+import { TOOLS } from '../records.ts'
+import { drill, type Summary } from './drill.ts'
+import { startProducer } from './kafka.ts'
+import { drawLayout, type Scale } from './layout.ts'
+import { Violation, type Http, type KafkaProducer, type Restore, type Site } from './site.ts'
+
+const SCALE: Scale = {
+  recordBytes: [0, 100, 1000],
+  segmentBytes: [4096, 16_384, 1 << 20],
+  uploadLagsMs: [1000, 2000, 4000],
+  snapshotIntervalsMs: [200, 700, 2000],
+  pausesMs: [300, 800],
+}
+const FAULTS = ['kill', 'powerCut', 'pause', 'isolate', 'outage'] as const
+const TIMEOUT_MS = 4000
+const NO_RESPONSE = { status: 0, text: 'no response' }
+
+class SimSite implements Site {
+  readonly prng: Prng
+  readonly patienceMs = 30_000
+  cutMarginMs: number | null = null
+  readonly #cluster: SimCluster
+  readonly #gateways = new WeakMap<Broker, Gateway>()
+  readonly #failed = (error: unknown): void => {
+    this.#cluster.scheduler.schedule(0, () => {
+      throw error
+    })
+  }
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster
+    this.prng = cluster.prng.fork()
+  }
+
+  readonly http: Http = (path, init) => {
+    const { running } = this.#cluster
+    if (running.length === 0) return Promise.resolve(NO_RESPONSE)
+    const { broker, clock } = pick(this.prng, running)
+    const { upstream, transactor, queues, tables } = broker
+    const services = { upstream, transactor, queues, tables }
+    const gateway =
+      this.#gateways.get(broker) ?? createGateway({ ...this.#ports(clock), ...services })
+    this.#gateways.set(broker, gateway)
+    return this.#request(gateway, path, init)
+  }
+
+  wallMs(): number {
+    return this.#cluster.clock.wallMs()
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return this.#cluster.sleep(delayMs)
+  }
+
+  producer(transactionalId: string): Promise<KafkaProducer> {
+    return startProducer(this.#cluster, transactionalId)
+  }
+
+  withBucket<T>(read: (http: Http) => Promise<T>): Promise<T> {
+    const { bucket, clock } = this.#cluster
+    const deps = standaloneDeps({
+      ...this.#ports(clock),
+      store: bucket.connect(),
+      mirrors: [],
+      brokers: [],
+      fetch,
+      auth: null,
+      cacheBytes: 1 << 20,
+      log: () => undefined,
+      background: () => undefined,
+    })
+    const gateway = createGateway(deps)
+    return read((path, init) => this.#request(gateway, path, init))
+  }
+
+  async destroyAfter(delayMs: number): Promise<number> {
+    const cluster = this.#cluster
+    const endMs = cluster.nowMs + delayMs
+    const machines = cluster.running
+    const wait = async (mostMs: number): Promise<boolean> => {
+      await cluster.sleep(Math.max(0, Math.min(this.prng.below(mostMs), endMs - cluster.nowMs)))
+      return cluster.nowMs < endMs
+    }
+    const hasFaults = this.prng.chance(0.5)
+    this.cutMarginMs = hasFaults ? null : 1000
+    while (hasFaults && (await wait(4000))) {
+      this.#strike(machines)
+      if (!(await wait(3000))) break
+      cluster.heal()
+      for (const machine of machines) {
+        machine.resume()
+        if (machine.state === 'down') machine.start().catch(this.#failed)
+      }
+    }
+    await cluster.sleep(Math.max(0, endMs - cluster.nowMs))
+    for (const machine of machines) machine.wipe()
+    cluster.heal()
+    return this.wallMs()
+  }
+
+  async restore(atMs: number | undefined): Promise<Restore> {
+    const cluster = this.#cluster
+    const machine = cluster.addMachine()
+    const settings = new Settings(new Map(Object.entries(machine.settings)))
+    const attempt = (): { done: Promise<Restore>; crash: () => void } => {
+      const warnings: string[] = []
+      const store = cluster.bucket.connect()
+      const clock = new SimClock(cluster.scheduler)
+      const telemetry = new SimTelemetry(() => undefined)
+      const ports = { ...this.#ports(clock), disk: machine.disk, telemetry, store }
+      const warn = (text: string): void => void warnings.push(text)
+      const restored = restoreCluster(ports, settings, warn, atMs === undefined ? {} : { atMs })
+      const crash = (): void => {
+        for (const part of [store, clock]) part.kill()
+        machine.wipe()
+      }
+      return { done: restored.then(({ cutMs }) => ({ cutMs, warnings })), crash }
+    }
+    if (this.prng.chance(0.25)) {
+      const { done, crash } = attempt()
+      await Promise.race([done, cluster.sleep(this.prng.below(3000))])
+      crash()
+    }
+    const restore = await attempt().done
+    await machine.start()
+    return restore
+  }
+
+  #strike(machines: readonly Machine[]): void {
+    const { bucket, nowMs, running } = this.#cluster
+    const controller = running.find(({ broker }) => broker.member.isController)
+    const victim = (this.prng.chance(0.5) ? controller : null) ?? pick(this.prng, machines)
+    const fault = pick(this.prng, FAULTS)
+    if (fault === 'outage') bucket.faults.window('outage', nowMs, nowMs + this.prng.below(3000))
+    else if (fault === 'isolate') this.#cluster.isolate([victim.id])
+    else victim[fault]()
+  }
+
+  #ports(clock: SimClock) {
+    const crypto = simCrypto(this.prng.fork(), TOOLS.crypto)
+    return { ...TOOLS, crypto, clock, limits: GATEWAY_LIMITS, failed: this.#failed }
+  }
+
+  async #request(gateway: Gateway, path: string, init: RequestInit): ReturnType<Http> {
+    const exchange = async (): ReturnType<Http> => {
+      const response = await gateway.request(path, init)
+      return { status: response.status, text: await response.text() }
+    }
+    const result = await Promise.race([exchange(), this.sleep(TIMEOUT_MS).then(() => NO_RESPONSE)])
+    // Runtimes need different numbers of microtasks for a body. A new event hides that.
+    await new Promise<void>((resolve) => this.#cluster.clock.turn(resolve))
+    return result
+  }
+}
+
+/** Runs the drill of a seed. Throws a Violation. */
+export function simulateRestore(seed: number): Promise<Summary> {
+  const prng = new Prng(seed)
+  const layout = drawLayout(prng, SCALE)
+  // A slow network spreads the markers of a transaction over a longer time.
+  const network = { latencyMs: [0.1, pick(prng, [1, 10, 25])] as const }
+  const options = { seed, brokers: layout.brokers, settings: layout.brokerSettings, network }
+  return SimCluster.run(options, async (cluster) => {
+    const summary = await drill(new SimSite(cluster), layout)
+    const [bug] = [...cluster.logged('background work failed'), ...cluster.logged('by a bug')]
+    if (bug !== undefined) throw new Violation(`Logged bug: ${JSON.stringify(bug)}`)
+    return summary
+  })
+}
