@@ -132,8 +132,8 @@ export class Processes implements Site {
     const flags = [...this.#store, '--data-dir', join(this.#data, '1'), '--json', ...at]
     const { stdout, stderr } = await promisify(execFile)(LAUNCHER, ['tier', 'restore', ...flags])
     await this.#start(1, [])
-    const { cutMs } = JSON.parse(stdout) as Pick<Restore, 'cutMs'>
-    return { cutMs, warnings: stderr.split('\n') }
+    const { cut } = JSON.parse(stdout) as { cut: string | null }
+    return { cutMs: cut === null ? null : Date.parse(cut), warnings: stderr.split('\n') }
   }
 
   async #start(count: number, peers: readonly string[]): Promise<void> {

@@ -10,6 +10,7 @@ import { availableParallelism } from 'node:os'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { DIRECTED_MUTANTS } from '../../mutants/directed.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
+import { RESTORE_MUTANTS } from '../../mutants/restore.ts'
 import { REUSED_MEMORY, THROUGHPUT_FLAGS } from '../../node-flags.ts'
 import { WAYS } from '../../simulator/faults/corruption.ts'
 import { FAULT_NAMES, PROFILE_NAMES, TASK_NAMES, profileOf } from '../../simulator/plan.ts'
@@ -146,7 +147,7 @@ async function runMutants(names: readonly string[]): Promise<void> {
   const all =
     names.length > 0
       ? names
-      : Object.keys({ ...CLUSTER_MUTANTS, ...DIRECTED_MUTANTS, ...RAFT_MUTANTS })
+      : Object.keys({ ...CLUSTER_MUTANTS, ...DIRECTED_MUTANTS, ...RAFT_MUTANTS, ...RESTORE_MUTANTS })
   let [tried, killed] = [0, 0]
   await distribute(
     all.map((mutant) => ({ mutant })),

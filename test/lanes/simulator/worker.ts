@@ -6,8 +6,10 @@ import { DIRECTED_MUTANTS, type DirectedMutant } from '../../mutants/directed.ts
 import { loadMutant } from '../../mutants/load.ts'
 import type { Mutant } from '../../mutants/load.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
+import { RESTORE_MUTANTS } from '../../mutants/restore.ts'
 import type { Scenarios } from '../../simulator/directed/support.ts'
 import type { Profile } from '../../simulator/plan.ts'
+import type { simulateRestore } from '../../simulator/restore/simulated.ts'
 import type { Report, simulate } from '../../simulator/simulation.ts'
 
 /** A mutant that passes this many seeds has survived. */
@@ -44,10 +46,20 @@ async function raftCheck(edits: Mutant): Promise<Check> {
       .then(() => null, String)
 }
 
+async function restoreCheck(edits: Mutant): Promise<Check> {
+  const drills = await loadMutant<{ simulateRestore: typeof simulateRestore }>(
+    'test/simulator/restore/simulated.ts',
+    edits,
+  )
+  return (seed) => drills.simulateRestore(seed).then(() => null, String)
+}
+
 /** Returns the checks with and without the mutant. */
 async function checksOf(name: string): Promise<readonly [Check, Check]> {
   const raftEdits = RAFT_MUTANTS[name]
   if (raftEdits !== undefined) return [await raftCheck(raftEdits), await raftCheck([])]
+  const restoreEdits = RESTORE_MUTANTS[name]
+  if (restoreEdits !== undefined) return [await restoreCheck(restoreEdits), await restoreCheck([])]
   const { edits, profile } = must(CLUSTER_MUTANTS[name], 'The mutant exists')
   const checkOf =
     (module: Awaited<typeof original>): Check =>

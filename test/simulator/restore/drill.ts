@@ -54,6 +54,7 @@ async function loseAndRestore(site: Site, layout: Layout, pipeline: Pipeline): P
   const archived = await readBucket(site)
   const atMs = prng.chance(0.2) ? lostMs - prng.below(lifeMs / 2) : undefined
   const { cutMs, warnings } = await site.restore(atMs)
+  if (cutMs === null) throw new Violation(`No cut: ${warnings.join('\n')}`)
   const contents = await persist(site, () => readContents(site.http))
   const problems = [
     ...stateProblems(contents, layout),

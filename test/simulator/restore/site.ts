@@ -30,7 +30,7 @@ export interface KafkaProducer {
 
 /** The outcome of `tier restore`. */
 export interface Restore {
-  readonly cutMs: number
+  readonly cutMs: number | null
   readonly warnings: readonly string[]
 }
 
