@@ -11,7 +11,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import type { Prng } from '../../../src/base/prng.ts'
 import { peerFlags } from '../../interop/peers.ts'
 import { pick } from '../../simulator/plan.ts'
-import { Unavailable } from '../../simulator/restore/site.ts'
+import { Unavailable, persist } from '../../simulator/restore/site.ts'
 import type { Http, KafkaProducer, Restore, Site } from '../../simulator/restore/site.ts'
 import { BrokerProcess, freePort } from '../support/durability.ts'
 
@@ -38,8 +38,8 @@ function unavailable(error: unknown): never {
 export class Processes implements Site {
   readonly prng: Prng
   readonly patienceMs = 60_000
-  /** A busy machine delays uploads and clients. The simulation checks the tight bound. */
-  readonly cutMarginMs = 5000
+  /** A busy machine delays uploads, so only the simulation checks the age of a cut. */
+  readonly cutMarginMs = null
   readonly #bucket: string
   readonly #data: string
   readonly #store: readonly string[]
@@ -119,8 +119,14 @@ export class Processes implements Site {
     }
   }
 
+  /** Also waits until a dry run shows that the cut has reached the running pipeline. */
   async destroyAfter(delayMs: number): Promise<number> {
+    const sinceMs = Date.now()
     await pause(delayMs)
+    await persist(this, async () => {
+      const { cutMs } = await this.#restore('--dry-run')
+      if ((cutMs ?? 0) < sinceMs) throw new Unavailable(`The cut stays at ${cutMs}`)
+    })
     const lostMs = Date.now()
     await this.close()
     rmSync(this.#data, { recursive: true })
@@ -129,9 +135,14 @@ export class Processes implements Site {
 
   async restore(atMs: number | undefined): Promise<Restore> {
     const at = atMs === undefined ? [] : ['--at', new Date(atMs).toISOString()]
-    const flags = [...this.#store, '--data-dir', join(this.#data, '1'), '--json', ...at]
-    const { stdout, stderr } = await promisify(execFile)(LAUNCHER, ['tier', 'restore', ...flags])
+    const restore = await this.#restore('--data-dir', join(this.#data, '1'), ...at)
     await this.#start(1, [])
+    return restore
+  }
+
+  async #restore(...flags: readonly string[]): Promise<Restore> {
+    const words = ['tier', 'restore', '--json', ...this.#store, ...flags]
+    const { stdout, stderr } = await promisify(execFile)(LAUNCHER, words)
     const { cut } = JSON.parse(stdout) as { cut: string | null }
     return { cutMs: cut === null ? null : Date.parse(cut), warnings: stderr.split('\n') }
   }

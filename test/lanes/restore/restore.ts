@@ -13,9 +13,9 @@ import { Processes } from './processes.ts'
 const SCALE: Scale = {
   recordBytes: [0, 2000, 30_000],
   segmentBytes: [1 << 20, 1 << 30],
-  uploadLagsMs: [1000, 2000, 4000],
-  snapshotIntervalsMs: [200, 700, 2000],
-  pausesMs: [100, 300],
+  uploadLagsMs: [2000, 4000, 7000],
+  snapshotIntervalsMs: [500, 2000],
+  pausesMs: [300, 800],
 }
 
 const { values } = parseArgs({

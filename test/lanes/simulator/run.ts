@@ -147,7 +147,12 @@ async function runMutants(names: readonly string[]): Promise<void> {
   const all =
     names.length > 0
       ? names
-      : Object.keys({ ...CLUSTER_MUTANTS, ...DIRECTED_MUTANTS, ...RAFT_MUTANTS, ...RESTORE_MUTANTS })
+      : Object.keys({
+          ...CLUSTER_MUTANTS,
+          ...DIRECTED_MUTANTS,
+          ...RAFT_MUTANTS,
+          ...RESTORE_MUTANTS,
+        })
   let [tried, killed] = [0, 0]
   await distribute(
     all.map((mutant) => ({ mutant })),

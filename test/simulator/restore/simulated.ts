@@ -23,7 +23,7 @@ const SCALE: Scale = {
   segmentBytes: [4096, 16_384, 1 << 20],
   uploadLagsMs: [1000, 2000, 4000],
   snapshotIntervalsMs: [200, 700, 2000],
-  pausesMs: [300, 800],
+  pausesMs: [400, 1000, 1500],
 }
 const FAULTS = ['kill', 'powerCut', 'pause', 'isolate', 'outage'] as const
 const TIMEOUT_MS = 4000

@@ -41,7 +41,7 @@ export interface Site {
   readonly http: Http
   /** How long a step may take before the drill fails. */
   readonly patienceMs: number
-  /** How much older than its settings allow a cut may be, or null if a life had faults. */
+  /** How much older than its settings allow a cut may be, or null if its age is unbounded. */
   readonly cutMarginMs: number | null
   wallMs(): number
   sleep(delayMs: number): Promise<void>
