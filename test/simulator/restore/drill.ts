@@ -17,30 +17,41 @@ export interface Summary {
 }
 
 const ARCHIVED = [...TIERED, 'accounts'] as const
+const UNCOMPACTED = TIERED.filter((topic) => topic !== 'ledger')
+
+/** The state that the lives of a drill share. */
+interface Drill {
+  readonly site: Site
+  readonly layout: Layout
+  /** The topics that a restore could not return to an earlier time, and has named in a warning. */
+  readonly excused: Set<string>
+}
 
 /** Runs a drill on a new cluster. Throws a Violation. */
 export async function drill(site: Site, layout: Layout): Promise<Summary> {
   const { prng } = site
   const summary = { restores: prng.chance(0.25) ? 2 : 1, commits: 0, restoredCommits: 0 }
+  const shared = { site, layout, excused: new Set<string>() }
   await create(site, layout)
   let pipeline = new Pipeline(site, layout)
   try {
     for (let life = 0; life < summary.restores; life++) {
-      const { logs } = await loseAndRestore(site, layout, pipeline)
+      const { logs } = await loseAndRestore(shared, pipeline)
       const isRestored = ({ topic, key }: { topic: string; key: string }): boolean =>
         logs.get(topic)?.some((record) => record.key === key) === true
       summary.commits += pipeline.commits.length
       summary.restoredCommits += pipeline.commits.filter(isRestored).length
       pipeline = new Pipeline(site, layout, pipeline)
     }
-    await finish(site, layout, pipeline)
+    await finish(shared, pipeline)
   } finally {
     await pipeline.stop()
   }
   return summary
 }
 
-async function loseAndRestore(site: Site, layout: Layout, pipeline: Pipeline): Promise<Contents> {
+async function loseAndRestore(shared: Drill, pipeline: Pipeline): Promise<Contents> {
+  const { site, layout, excused } = shared
   const { prng } = site
   const { cutAgeMsMax } = layout
   const startedMs = site.wallMs()
@@ -56,11 +67,15 @@ async function loseAndRestore(site: Site, layout: Layout, pipeline: Pipeline): P
   const { cutMs, warnings } = await site.restore(atMs)
   if (cutMs === null) throw new Violation(`No cut: ${warnings.join('\n')}`)
   const contents = await persist(site, () => readContents(site.http))
+  const bucket = await readBucket(site)
+  const passed = warnings.find((text) => atMs !== undefined && text.startsWith('Compaction has'))
+  for (const topic of passed?.split(': ')[1]?.split(', ') ?? []) excused.add(topic)
+  const commits = pipeline.commits.filter(({ topic }) => !excused.has(topic))
   const problems = [
-    ...stateProblems(contents, layout),
+    ...stateProblems(contents, shared),
     ...checks.offsetProblems(contents, pipeline.highest),
-    ...checks.commitProblems(contents, pipeline.commits, { cutMs, untilMs: atMs ?? Infinity }),
-    ...checks.bucketProblems(contents.logs, await readBucket(site)),
+    ...checks.commitProblems(contents, commits, { cutMs, untilMs: atMs ?? Infinity }),
+    ...checks.lacks('Different bucket: only it has', contents.logs, bucket, UNCOMPACTED),
   ]
   if (atMs === undefined) {
     problems.push(...checks.lacks('Lost archive: of', contents.logs, archived, layout.plain))
@@ -72,43 +87,52 @@ async function loseAndRestore(site: Site, layout: Layout, pipeline: Pipeline): P
   const time = atMs === undefined ? '' : ` at ${atMs - startedMs} ms`
   const story = `a life of ${lifeMs} ms was restored${time}, with a cut at ${cutMs - startedMs} ms`
   report(problems, [`Found after ${story}.`, ...warnings].join('\n'))
+  // A transaction that was open at the cut hides later records there until its abort is archived.
+  const [hidden] = checks.bucketProblems(contents.logs, bucket)
+  if (hidden !== undefined) await untilArchived(site, contents)
   return contents
 }
 
 /** Lets the restored cluster take new input and work off all of it. */
-async function finish(site: Site, layout: Layout, pipeline: Pipeline): Promise<void> {
-  const until = (problemsOf: () => Promise<Iterable<string>>): Promise<void> =>
-    persist(site, async () => {
-      const [problem] = await problemsOf()
-      if (problem === undefined) return
-      await site.sleep(700)
-      throw new Unavailable(problem)
-    })
+async function finish(shared: Drill, pipeline: Pipeline): Promise<void> {
+  const { site, layout } = shared
   pipeline.start()
   await site.sleep(1500)
   await pipeline.drain()
   const topics = ['orders', 'invoices', 'shipments', 'jobs', 'results'] as const
-  await until(async () => checks.backlog(await readLogs(site.http, topics)))
+  await until(site, async () => checks.backlog(await readLogs(site.http, topics)))
   await pipeline.stop()
   await site.sleep(layout.cutAgeMsMax)
   const contents = await persist(site, () => readContents(site.http))
   const times = { cutMs: Infinity, untilMs: Infinity }
   report(
     [
-      ...stateProblems(contents, layout),
+      ...stateProblems(contents, shared),
       ...checks.commitProblems(contents, pipeline.commits, times),
     ],
     'Found after the restored pipeline had ended.',
   )
-  await until(async () => checks.bucketProblems(contents.logs, await readBucket(site)))
+  await untilArchived(site, contents)
 }
+
+const untilArchived = (site: Site, { logs }: Contents): Promise<void> =>
+  until(site, async () => checks.bucketProblems(logs, await readBucket(site)))
+
+/** Waits until there is no problem. */
+const until = (site: Site, problemsOf: () => Promise<Iterable<string>>): Promise<void> =>
+  persist(site, async () => {
+    const [problem] = await problemsOf()
+    if (problem === undefined) return
+    await site.sleep(700)
+    throw new Unavailable(problem)
+  })
 
 const readBucket = (site: Site): Promise<Logs> =>
   persist(site, () => site.withBucket((http) => readLogs(http, ARCHIVED)))
 
-const stateProblems = (contents: Contents, layout: Layout): string[] => [
-  ...checks.ledgerProblems(contents),
-  ...checks.accountProblems(contents),
+const stateProblems = (contents: Contents, { layout, excused }: Drill): string[] => [
+  ...(excused.has('ledger') ? [] : checks.ledgerProblems(contents)),
+  ...(excused.has('accounts') ? [] : checks.accountProblems(contents)),
   ...checks.stageProblems(contents, layout),
 ]
 
