@@ -57,9 +57,16 @@ export class Processes implements Site {
     ])
   }
 
-  /** The end of the latest brokers' logs. */
+  /** The latest warnings and errors of the brokers. */
   get errors(): string {
-    return this.#brokers.map(({ errors }) => errors.slice(-2000)).join('\n')
+    return this.#brokers
+      .map(({ errors }) =>
+        errors
+          .split('\n')
+          .filter((line) => !line.includes('"info"'))
+          .join('\n'),
+      )
+      .join('\n')
   }
 
   /** Starts a new cluster. */

@@ -21,9 +21,10 @@ function currentOf(logs: Logs, topic: string): readonly Stored[] {
   return [...latest.values()].filter(({ value }) => value !== null)
 }
 
-const missing = (wanted: readonly string[], found: readonly string[]): string[] => [
-  ...new Set(wanted).difference(new Set(found)),
-]
+const missing = (wanted: readonly string[], found: readonly string[]): string[] => {
+  const present = new Set(found)
+  return [...new Set(wanted)].filter((one) => !present.has(one))
+}
 
 /** Each stage has written an input once if its group has passed it, and otherwise not at all. */
 export function* stageProblems({ logs, positions }: Contents, { plain }: Layout): Problems {

@@ -92,7 +92,10 @@ export async function readContents(http: Http): Promise<Contents> {
   }
   const accounts = new Map<string, unknown>()
   for (let query: string | null = ''; query !== null;) {
-    type Scan = { entries: { key: string; value?: unknown; text?: string }[]; cursor?: string }
+    interface Scan {
+      entries: { key: string; value?: unknown; text?: string }[]
+      cursor?: string
+    }
     const page: Scan = await call(http, `GET tables/accounts/keys?limit=1000${query}`)
     for (const { key, value, text } of page.entries) accounts.set(key, value ?? text)
     query = typeof page.cursor === 'string' ? `&cursor=${page.cursor}` : null

@@ -17,7 +17,7 @@ export async function startProducer(cluster: SimCluster, id: string): Promise<Ka
   if (errorCode !== 0) throw new Unavailable(`InitProducerId got error ${errorCode}`)
   return {
     run: (transaction, end) => run(cluster, producer, transaction, end).catch(unavailable),
-    close: () => Promise.resolve(producer.client.disconnect()),
+    close: () => Promise.resolve().then(() => producer.client.disconnect()),
   }
 }
 

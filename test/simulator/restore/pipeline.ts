@@ -193,7 +193,9 @@ export class Pipeline {
   /** Writes the result of each job, and then acknowledges the jobs. */
   async #work(): Promise<void> {
     const { http, prng } = this.#site
-    type Jobs = { records: { key: string; receipt: string }[] }
+    interface Jobs {
+      records: { key: string; receipt: string }[]
+    }
     const { records } = await call<Jobs>(http, `POST ${QUEUE}/receive?limit=8&leaseMs=5000`)
     if (records.length === 0) return
     for (const { key } of records) {
@@ -216,7 +218,9 @@ export class Pipeline {
       { op: 'put', key: `transfer-${number}`, value },
     ]
     const startedMs = site.wallMs()
-    type Written = { results: { revision: number }[] }
+    interface Written {
+      results: { revision: number }[]
+    }
     const { results } = await call<Written>(site.http, 'POST tables/accounts/batch', { changes })
     for (const [at, { key }] of changes.entries()) {
       this.#acknowledged(`accounts/${key}`, results[at]?.revision ?? -1)
