@@ -68,6 +68,10 @@ export const isInternalTopic = (name: string): boolean =>
 export const isHiddenTopic = (name: string): boolean =>
   isInternalTopic(name) && TOPIC_ROLES.get(name) !== 'audit'
 
+/** Whether a topic holds users' records, so that a restore must cut it like the others. */
+export const hasUserRecords = (name: string): boolean =>
+  !isHiddenTopic(name) || isDeadJobsTopic(name)
+
 /** The replication factor that the controller gives a topic as brokers join, or 0. */
 export function replicasWanted(
   topic: Configured,

@@ -3,15 +3,17 @@ import { expect, test } from 'vitest'
 import { Release, type Queue, type QueueRecord } from '../../edge/client/client.ts'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
+import type { RestoreOptions } from '../../src/broker/tier/restore-plan.ts'
 import { restoreCluster } from '../../src/broker/tier/restore.ts'
 import { CONSISTENCY_LEVEL, SHARE_FEATURE } from '../../src/cluster/decide/features.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { AcknowledgeType } from '../../src/share/delivery.ts'
 import { grant, secured } from '../broker/authorization/secured.ts'
-import { Api, fetchBody } from '../broker/requests.ts'
+import { Api, fetchBody, type TopicRef } from '../broker/requests.ts'
 import { acl } from '../security/acl/support.ts'
 import { simCrypto } from '../sim/crypto.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
+import type { SimCluster } from '../simulator/cluster.ts'
 import { TOOLS } from '../simulator/records.ts'
 import { GROUP, ShareConsumer, configure, lettersIn, subscribe } from './consumer.ts'
 import { Yard } from './workers.ts'
@@ -288,30 +290,103 @@ test("A group's own dead-letter topic gets its jobs instead, with their error", 
     expect((await yard.queue().deadJobs()).jobs).toMatchObject([{ offset: 1, hasRecord: false }])
   }))
 
+const ARCHIVING = { 'tier.snapshot.interval.ms': '1000', 'tier.check.interval.ms': '200' }
+const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+
+/** Loses the broker's disk, starts a restored broker, and returns the topic of jobs. */
+async function restore(
+  cluster: SimCluster,
+  options: RestoreOptions = {},
+  warnings: string[] = [],
+): Promise<TopicRef> {
+  cluster.machine(1).wipe()
+  const machine = cluster.addMachine()
+  const ports = {
+    ...TOOLS,
+    crypto: simCrypto(cluster.prng.fork(), TOOLS.crypto),
+    disk: machine.disk,
+    clock: cluster.clock,
+    telemetry: new SimTelemetry(() => undefined),
+    store: cluster.bucket.connect(),
+  }
+  const values = new Settings(new Map(Object.entries(machine.settings)))
+  await restoreCluster(ports, values, (text) => warnings.push(text), options)
+  await machine.start()
+  const { id } = must(machine.broker.member.image().topicByName('jobs'), 'A topic')
+  return { name: 'jobs', topicId: id }
+}
+
+test.each([300, 600, 900, 1200, 1500])('A job given up %i ms before a loss is restored', (ms) =>
+  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+    const queue = yard.queue()
+    await yard.produce(['a', 'b'])
+    await reject(queue, 1)
+    await cluster.sleep(5000)
+    await reject(queue, 1)
+    await cluster.sleep(ms)
+    await restore(cluster)
+    const jobs = [...(await queue.receive({ waitMs: 5000 })), ...(await queue.deadJobs()).jobs]
+    expect(new Set(jobs.map((job) => job.text()))).toEqual(new Set(['a', 'b']))
+  }),
+)
+
+test('An earlier time has the dead jobs of that time', () =>
+  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+    const queue = yard.queue()
+    await yard.produce(['a', 'b'])
+    await reject(queue, 1)
+    await cluster.sleep(5000)
+    const atMs = cluster.clock.wallMs()
+    await cluster.sleep(2000)
+    await reject(queue, 1)
+    await cluster.sleep(5000)
+    await restore(cluster, { atMs })
+    expect(await deadIn(queue)).toEqual(['a rejected'])
+    expect(seen(await queue.receive({ waitMs: 5000 }))).toEqual(['b#1'])
+  }))
+
+test('A restore names the retried jobs that it cannot repeat, although their output is lost', () =>
+  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+    const configs = { ...TIERED, 'tier.upload.max.lag.ms': '600000' }
+    const output = await cluster.client.createTopic('output', { configs })
+    const queue = yard.queue()
+    await yard.produce(['a'])
+    await reject(queue, 1)
+    await cluster.sleep(5000)
+    await queue.retryDead()
+    const jobs = await queue.receive({ waitMs: 5000 })
+    await yard.produce(['done'], output)
+    await queue.acknowledge(must(jobs[0], 'The job returns'))
+    await cluster.sleep(30_000)
+    const warnings: string[] = []
+    await restore(cluster, {}, warnings)
+    expect(warnings.join('\n')).toMatch(/have since lost records.*\(dead jobs of jobs\)/)
+  }))
+
+test('A retry from before a restore sends no later dead job back', () =>
+  Yard.run({ settings: ARCHIVING }, async (yard, cluster) => {
+    const queue = yard.queue()
+    await cluster.client.createTopic('archived', { configs: TIERED })
+    await yard.produce(['a'])
+    await reject(queue, 1)
+    await cluster.until(async () => (await queue.deadJobs()).count === 1)
+    await queue.retryDead()
+    await cluster.sleep(5000)
+    await yard.produce(['b'], await restore(cluster))
+    await reject(queue, 1)
+    await cluster.sleep(2000)
+    expect(await queue.deadJobs()).toMatchObject({ count: 1, retrying: 0 })
+  }))
+
 test('Dead jobs survive a restore, also if their topic was tiered after them', () => {
-  const settings = { 'tier.snapshot.interval.ms': '1000', 'tier.check.interval.ms': '200' }
-  return Yard.run({ settings }, async (yard, cluster) => {
+  return Yard.run({ settings: ARCHIVING }, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['a', 'b'])
     await reject(queue, 2, 'why')
     await cluster.until(async () => (await queue.deadJobs()).count === 2)
     await configure(cluster.client, { 'remote.storage.enable': 'true' }, TOPIC)
     await cluster.sleep(10_000)
-    cluster.machine(1).wipe()
-    const machine = cluster.addMachine()
-    const ports = {
-      ...TOOLS,
-      crypto: simCrypto(cluster.prng.fork(), TOOLS.crypto),
-      disk: machine.disk,
-      clock: cluster.clock,
-      telemetry: new SimTelemetry(() => undefined),
-      store: cluster.bucket.connect(),
-    }
-    const values = new Settings(new Map(Object.entries(machine.settings)))
-    await restoreCluster(ports, values, () => undefined)
-    await machine.start()
-    const topicId = must(machine.broker.member.image().topicByName('jobs'), 'A topic').id
-    await yard.produce(['c'], { name: 'jobs', topicId })
+    await yard.produce(['c'], await restore(cluster))
     await reject(queue, 1)
     await cluster.until(async () => (await queue.deadJobs()).count === 3)
     expect(await deadIn(queue)).toEqual(['a rejected why', 'b rejected why', 'c rejected'])

@@ -7,7 +7,7 @@
 // markers, and none is written during the hold. Only commits wait, usually for milliseconds.
 import { OperatingError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { TRANSACTIONS_TOPIC, isHiddenTopic } from '../../cluster/topic-name.ts'
+import { TRANSACTIONS_TOPIC, hasUserRecords } from '../../cluster/topic-name.ts'
 import type { GroupState } from '../../tier/bucket/snapshot.ts'
 import { topicSettingsOf } from '../partitions/topic-rules.ts'
 import { coordinatorEpochs, keyOf, type MomentDeps } from './context.ts'
@@ -89,7 +89,7 @@ function checkedTopics(
   image: ClusterImage,
   reports: ReadonlyMap<string, Report>,
 ): TopicImage[] {
-  const topics = [...image.allTopics()].filter(({ name }) => !isHiddenTopic(name))
+  const topics = [...image.allTopics()].filter(({ name }) => hasUserRecords(name))
   for (const topic of topics) {
     if (!topicSettingsOf(image, settings, topic).isArchiving) continue
     for (const { index, leaderEpoch } of topic.partitions.values()) {

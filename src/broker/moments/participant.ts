@@ -1,7 +1,7 @@
 // Every broker's part in a moment. It holds the commits of its coordinators and reports the
 // partitions that it leads. It also keeps compaction below the cut: a record beyond the cut must
 // not cancel an older one, because a restore would then lose both.
-import { isHiddenTopic } from '../../cluster/topic-name.ts'
+import { hasUserRecords } from '../../cluster/topic-name.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Partition } from '../../replication/partition.ts'
@@ -48,7 +48,7 @@ async function readPositions({ member, partitions, stores }: MomentDeps): Promis
   const reports: Report[] = []
   const names = stores.map(({ name }) => name)
   for (const topic of [...member.image().allTopics()]) {
-    const entry = isHiddenTopic(topic.name) ? null : partitions.byId(topic.id)
+    const entry = hasUserRecords(topic.name) ? partitions.byId(topic.id) : null
     if (entry === null) continue
     for (const { index, leader: id } of topic.partitions.values()) {
       if (id !== member.peers.selfId) continue

@@ -1,8 +1,10 @@
 // Tells the operator what a restore leaves out, and which topics it cannot return whole. All
 // functions are pure, so a dry run says the same as the restore.
+import { QUEUE_TOPIC } from '../../cluster/decide/internal-topics.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { TRANSACTIONS_TOPIC, isHiddenTopic } from '../../cluster/topic-name.ts'
+import { TRANSACTIONS_TOPIC, hasUserRecords, isDeadJobsTopic } from '../../cluster/topic-name.ts'
 import { decodeRecord } from '../../group/records.ts'
+import { fromArchived } from '../../share-state/archive.ts'
 import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
 import { lacking, type TopicPositions } from '../../tier/cut/cut.ts'
 import { keyOf } from '../moments/context.ts'
@@ -26,7 +28,7 @@ export interface Outcome {
 }
 
 const userTopics = (image: ClusterImage): TopicImage[] =>
-  [...image.allTopics()].filter(({ name }) => !isHiddenTopic(name))
+  [...image.allTopics()].filter(({ name }) => hasUserRecords(name))
 
 /** Lists the partitions that end before their archives did. */
 export const leftOutOf = ({ image, found }: Outcome): LeftOut[] =>
@@ -50,8 +52,12 @@ export const behindOf = ({ plan }: Outcome): string[] =>
 
 /** Yields one warning for each way in which the result is not one whole moment. */
 export function* warningsOf(outcome: Outcome): Generator<string> {
+  const labelOf = (name: string): string => {
+    const queue = outcome.image.topicByName(name)?.configs.get(QUEUE_TOPIC)
+    return queue === undefined ? name : `${name} (dead jobs of ${queue})`
+  }
   for (const [names, text] of findings(outcome)) {
-    if (names.length > 0) yield `${text}: ${[...new Set(names)].sort().join(', ')}`
+    if (names.length > 0) yield `${text}: ${[...new Set(names)].sort().map(labelOf).join(', ')}`
   }
 }
 
@@ -125,7 +131,7 @@ function withoutCut({ options, newest }: RestorePlan): string {
   return `${reason}${newest ? ' before that time' : ''}, so timestamps decide`
 }
 
-/** The topics that no longer have the records which a group or an earlier time needs. */
+/** The topics that no longer have the records which a group, a queue or a time needs. */
 function trimmedTopics({ image, plan, found }: Outcome): string[] {
   const startOf = (id: string, index: number): number => found.get(keyOf(id, index))?.logStart ?? 0
   const topics = plan.cut?.topics ?? []
@@ -143,6 +149,14 @@ function trimmedTopics({ image, plan, found }: Outcome): string[] {
     const { start = Infinity, end = 0 } = positions[record.partition] ?? {}
     const next = Math.max(record.committed.offset, start)
     if (next < Math.min(startOf(id, record.partition), end)) names.push(record.topic)
+  }
+  // A job that was sent back is deleted when it is done, which can precede its output's upload.
+  const byId = new Map(topics.map((topic) => [topic.id, topic]))
+  for (const { key, state } of plan.groups.flatMap((record) => fromArchived(record) ?? [])) {
+    const { name = '', positions = [] } = byId.get(key.topicId) ?? {}
+    const { start = Infinity, end = 0 } = positions[key.partition] ?? {}
+    const next = Math.max(state?.startOffset ?? Infinity, isDeadJobsTopic(name) ? 0 : start)
+    if (next < Math.min(startOf(key.topicId, key.partition), end)) names.push(name)
   }
   return names
 }

@@ -31,6 +31,7 @@ import {
   SHARE_STATE_TOPIC,
   isRegistryTopic,
   TRANSACTIONS_TOPIC,
+  hasUserRecords,
   isHiddenTopic,
 } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -304,7 +305,7 @@ const keptTopics = (image: ClusterImage, found: ReadonlyMap<string, unknown>): T
   [...image.allTopics()].filter((topic) => isKept(topic, found))
 
 const emptyTopics = (image: ClusterImage, found: ReadonlyMap<string, unknown>): TopicImage[] =>
-  [...image.allTopics()].filter((topic) => !isHiddenTopic(topic.name) && !isKept(topic, found))
+  [...image.allTopics()].filter((topic) => hasUserRecords(topic.name) && !isKept(topic, found))
 
 /** Tells the operator which logins return and which do not. */
 function* userAdvice(users: NotedUsers, isSecured: boolean): Generator<string> {
