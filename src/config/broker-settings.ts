@@ -292,7 +292,7 @@ const tier: readonly Setting[] = [
       min: 10,
     },
   ),
-  long('tier.restore.window.ms', 604_800_000, 'How far back `tier restore --at` can go.', {
+  long('tier.restore.window.ms', 604_800_000, 'How far back a restore with `--at` can go.', {
     min: 0,
   }),
   long(

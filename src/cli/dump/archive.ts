@@ -1,5 +1,5 @@
-// Decoders for tiered storage files: manifest heads and pages, cluster snapshots, ownership files
-// and the block cache. They read a `file:` bucket or downloaded objects. The local copy of a
+// Decoders for tiered storage files: manifest heads and pages, cluster snapshots, moments, ownership
+// files and the block cache. They read a `file:` bucket or downloaded objects. The local copy of a
 // manifest in a partition directory has the same format.
 import { FormatError } from '../../base/errors.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
@@ -8,8 +8,9 @@ import type { Crypto } from '../../ports/crypto.ts'
 import { int32At } from '../../record/header.ts'
 import { fromArchived } from '../../share-state/archive.ts'
 import { decodeOwner } from '../../tier/bucket/claim.ts'
-import { decodeClusterSnapshot } from '../../tier/bucket/snapshot.ts'
+import { decodeClusterSnapshot, type GroupState } from '../../tier/bucket/snapshot.ts'
 import { decodeIndex, type SlotEntry } from '../../tier/cache/slot-index.ts'
+import { decodeMoment } from '../../tier/cut/moments.ts'
 import type { SegmentEntry } from '../../tier/manifest/entry.ts'
 import { decodeHead } from '../../tier/manifest/head.ts'
 import { Page } from '../../tier/manifest/page.ts'
@@ -21,6 +22,7 @@ const FILE_BYTES_MAX = 256 * 1024 * 1024
 const MAGIC_HEAD = 0x53544844
 const MAGIC_PAGE = 0x53545047
 const MAGIC_SNAPSHOT = 0x53544d53
+const MAGIC_MOMENT = 0x53544d4d
 const MAGIC_SLOTS = 0x534c4243
 
 const hasMagic = (head: Uint8Array, magic: number): boolean =>
@@ -43,6 +45,11 @@ export const archiveDecoders = (crypto: Crypto): readonly FileDecoder[] => [
     name: 'cluster snapshot',
     matches: (_, head) => hasMagic(head, MAGIC_SNAPSHOT),
     dump: (path, options) => dumpFile({ path, options }, (bytes) => snapshotRows(crypto, bytes)),
+  },
+  {
+    name: 'moment',
+    matches: (_, head) => hasMagic(head, MAGIC_MOMENT),
+    dump: (path, options) => dumpFile({ path, options }, (bytes) => momentRows(crypto, bytes)),
   },
   {
     name: 'cluster.json',
@@ -127,6 +134,22 @@ function snapshotRows(crypto: Crypto, bytes: Uint8Array): DumpRow[] {
   for (const { kind, ...record } of imageRecords(decodeSnapshot(metadata))) {
     rows.push({ what: kind, ...record })
   }
+  return [...rows, ...groupRows(groups)]
+}
+
+function momentRows(crypto: Crypto, bytes: Uint8Array): DumpRow[] {
+  const { atMs, generation, topics, groups } = decodeMoment(crypto, bytes)
+  return [
+    { what: 'moment', at: timeOf(atMs), generation },
+    ...topics.flatMap(({ name: topic, positions }) =>
+      positions.map((position, partition) => ({ what: 'position', topic, partition, ...position })),
+    ),
+    ...groupRows(groups),
+  ]
+}
+
+function groupRows(groups: readonly GroupState[]): DumpRow[] {
+  const rows: DumpRow[] = []
   for (const { key, value } of groups) {
     const share = fromArchived({ key, value })
     if (share !== null) {
