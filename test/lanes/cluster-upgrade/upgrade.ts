@@ -15,7 +15,7 @@ import { addressOf } from '../cluster/network.ts'
 /** Each step switches this broker to the other version. */
 const STEPS = [1, 2, 1, 3, 1]
 /** The highest feature level of the release that run.sh names. */
-const OLD_LEVEL = 2
+const OLD_LEVEL = Number(process.env['LANE_RELEASE_LEVEL'])
 const feature = must(SUPPORTED_FEATURES[0], 'The build has a feature')
 const brokers = new Brokers(3)
 const upgraded = new Set<number>()
