@@ -9,40 +9,22 @@
 //   read snapshot ▶ plan ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark as clean
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { MiB, leaderEpoch } from '../../base/units.ts'
-import {
-  SECURITY_FEATURE,
-  SHARE_FEATURE,
-  TRANSACTION_FEATURE,
-} from '../../cluster/decide/features.ts'
-import { icebergMark } from '../../cluster/iceberg-rules.ts'
-import { icebergPrefix } from '../../tier/keys.ts'
-import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
+import { leaderEpoch } from '../../base/units.ts'
 import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
-import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
-import { isSecurityRecord } from '../../cluster/security/security-records.ts'
-import { isUserNote, notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
-import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
+import { encodeEntry } from '../../cluster/records.ts'
+import { notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
+import { decodeSnapshot } from '../../cluster/snapshot.ts'
 import {
   OFFSETS_TOPIC,
   RESTORES_PROPERTY,
   SHARE_STATE_TOPIC,
-  isRegistryTopic,
-  TRANSACTIONS_TOPIC,
   hasUserRecords,
-  isHiddenTopic,
 } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { Keyring } from '../../encryption/keyring.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
-import { packBatch } from '../../coordinator/batches.ts'
-import { partitionFor } from '../../coordinator/hash.ts'
-import type { KeyValue } from '../../coordinator/batches.ts'
-import { decodeRecord, encodeRecord } from '../../group/records.ts'
-import { Shard } from '../../group/shard.ts'
-import { LogStore } from '../../log/store/log-store.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -64,13 +46,12 @@ import type { ArchiveOwner } from '../../tier/upload/partition-archive.ts'
 import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
 import { DataDirectory } from '../data-directory.ts'
 import type { DiskEncryption } from '../security/disk-encryption.ts'
-import { groupLimits } from '../groups/group-limits.ts'
 import { restoreTables } from '../iceberg/restore.ts'
 import { keyOf } from '../moments/context.ts'
-import { Partitions } from '../partitions/partitions.ts'
 import { schemaAdvice } from '../schemas/restore.ts'
 import { saveLife } from './bucket-claims.ts'
-import { SUCCESSOR_PROPERTY } from './membership.ts'
+import { groupLogs, movedOffset, writeLogs } from './restore-groups.ts'
+import { isKept, writeMetadata } from './restore-metadata.ts'
 import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
 import { behindOf, leftOutOf, warningsOf, type LeftOut, type Outcome } from './restore-report.ts'
 import { restoredStates, withRestoredIds, type RestoredTopics } from './restore-shares.ts'
@@ -119,17 +100,6 @@ export interface Restored {
 }
 
 const RESTORE_CONCURRENCY = 8
-/** Skips producer ids that may have been allocated after the snapshot. */
-const PRODUCER_IDS_SKIPPED = 1_000_000
-const RECORDS_PER_PROPOSAL = 500
-const BATCH_BYTES = MiB
-/** A single broker cannot meet a value above 1 for these settings. */
-const REPLICA_COUNTS: ReadonlySet<string> = new Set([
-  'min.insync.replicas',
-  'write.quorum',
-  'read.quorum',
-  'default.replication.factor',
-])
 
 const SHARE_ADVICE =
   'Queues resume at a time whose output is archived, and get later records again. A share group ' +
@@ -296,11 +266,6 @@ async function startEmptyTopics(
   return starts
 }
 
-/** Whether a topic keeps its id. The registry needs its gap, or it would issue lost ids again. */
-const isKept = (topic: TopicImage, found: ReadonlyMap<string, unknown>): boolean =>
-  isRegistryTopic(topic) ||
-  [...topic.partitions.keys()].some((index) => found.has(keyOf(topic.id, index)))
-
 const keptTopics = (image: ClusterImage, found: ReadonlyMap<string, unknown>): TopicImage[] =>
   [...image.allTopics()].filter((topic) => isKept(topic, found))
 
@@ -400,200 +365,4 @@ async function restorePartitions(
     )
   })
   return found
-}
-
-/** Writes the metadata with this node as leader. */
-async function writeMetadata(
-  node: MetadataNode,
-  image: ClusterImage,
-  found: ReadonlyMap<string, RestoredPartition>,
-  {
-    nodeId,
-    crypto,
-    warn,
-  }: { readonly nodeId: number; readonly crypto: Crypto; readonly warn: (message: string) => void },
-): Promise<void> {
-  // Empty topics get new ids, so that a broker of the old life cannot archive under theirs.
-  const ids = new Map<string, string>()
-  for (const topic of image.allTopics()) {
-    if (isKept(topic, found)) continue
-    ids.set(topic.id, crypto.uuid())
-    if (image.property(icebergMark(topic.id)) !== undefined) {
-      warn(
-        `The Iceberg table of ${topic.name} starts empty, like its topic. The former one stays ` +
-          `under ${icebergPrefix(topic.id)} until you delete it`,
-      )
-    }
-  }
-  const records: MetadataRecord[] = []
-  const wasCluster = !image.isAlone
-  for (const record of imageRecords(image)) {
-    if (record.kind === 'config' && wasCluster && needsReplicas(record)) {
-      const owner = image.topicById(record.ownerId)?.name ?? 'the brokers'
-      warn(
-        `Removed ${record.name}=${String(record.value)} from ${owner}: ` +
-          'one broker cannot meet it; set it again after adding replicas',
-      )
-      continue
-    }
-    const next = restoredRecord(record, ids, found, nodeId)
-    if (next !== null) records.push(next)
-  }
-  for (const [old, value] of ids) {
-    if (isHiddenTopic(image.topicById(old)?.name ?? '')) continue
-    const name = SUCCESSOR_PROPERTY + old
-    records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value })
-  }
-  if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
-  if (image.topicByName(TRANSACTIONS_TOPIC) !== undefined) records.unshift(TRANSACTION_FEATURE)
-  if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) records.unshift(SHARE_FEATURE)
-  for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
-    const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
-    await node.propose(encodeEntry(chunk))
-  }
-}
-
-const needsReplicas = ({ name, value }: MetadataRecord & { readonly kind: 'config' }): boolean =>
-  REPLICA_COUNTS.has(name) && Number(value) > 1
-
-/** Adapts a metadata record to the new life. Returns null to drop it. */
-function restoredRecord(
-  record: MetadataRecord,
-  ids: ReadonlyMap<string, string>,
-  found: ReadonlyMap<string, RestoredPartition>,
-  nodeId: number,
-): MetadataRecord | null {
-  const idOf = (topicId: string): string => ids.get(topicId) ?? topicId
-  switch (record.kind) {
-    case 'broker':
-    case 'brokerDetails':
-    case 'drain':
-    case 'feature':
-    case 'fence':
-      return null
-    case 'secret':
-      return isUserNote(record.name) ? null : record
-    case 'producerIds':
-      return { ...record, next: record.next + PRODUCER_IDS_SKIPPED }
-    case 'topic':
-      return { ...record, topicId: idOf(record.topicId) }
-    case 'config':
-      if (record.ownerId === PROPERTY_OWNER && record.name.startsWith(SUCCESSOR_PROPERTY)) {
-        return { ...record, value: idOf(record.value ?? '') }
-      }
-      // Other properties, such as the bucket's life, belong to the old cluster.
-      if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) {
-        // A topic that keeps its id keeps its Iceberg table.
-        const hasArchive = found.has(keyOf(record.name.slice(-36), 0))
-        return hasArchive && record.name.startsWith(icebergMark('')) ? record : null
-      }
-      return record.owner === 'topic' ? { ...record, ownerId: idOf(record.ownerId) } : record
-    case 'partition':
-      return {
-        ...record,
-        topicId: idOf(record.topicId),
-        leader: nodeId,
-        leaderEpoch:
-          found.get(keyOf(record.topicId, record.index))?.epoch ?? record.leaderEpoch + 1,
-        leaderBrokerEpoch: -1,
-        ...settledOn([nodeId], { write: 1, seal: 1 }),
-      }
-    default:
-      return record
-  }
-}
-
-/**
- * Moves a committed offset at or beyond the archive's end to the partition's next offset. The
- * group then has no false lag and misses no new records. Earlier offsets remain valid.
- */
-function movedOffset(stored: KeyValue, image: ClusterImage, topics: RestoredTopics): KeyValue {
-  const record = decodeRecord(stored.key, stored.value)
-  if (record?.kind !== 'offset' || record.committed === null) return stored
-  const topic = image.topicByName(record.topic)
-  if (topic === undefined) return stored
-  const { archivedEnd, nextOffset } = topics.rangeOf(topic.id, record.partition)
-  const { committed } = record
-  if (committed.offset < archivedEnd) return stored
-  // Clear the leader epoch. It refers to lost records and would make clients rewind.
-  const moved = { ...committed, offset: nextOffset, leaderEpoch: -1, topicId: topic.id }
-  return encodeRecord({ ...record, committed: moved })
-}
-
-/**
- * Returns the records of the offsets topic by partition. If the snapshot has the same offset key
- * from several partitions, the latest commit wins.
- */
-function groupLogs(
-  groups: readonly KeyValue[],
-  settings: Settings,
-  count: number,
-): Map<number, KeyValue[]> {
-  const shards = new Map<number, Shard>()
-  for (const { key, value } of groups) {
-    const record = decodeRecord(key, value)
-    if (record === null) continue
-    const index = partitionFor(record.groupId, count)
-    const shard = shards.get(index) ?? new Shard(groupLimits(settings))
-    shard.adopt(record)
-    shards.set(index, shard)
-  }
-  return new Map(
-    Array.from(shards, ([index, shard]) => [index, Array.from(shard.records(), encodeRecord)]),
-  )
-}
-
-/** Fills coordinators' topics, given their partition counts. Returns the number of records. */
-async function writeLogs(
-  ports: RestorePorts,
-  settings: Settings,
-  image: ClusterImage,
-  contents: Readonly<Record<string, (count: number) => Map<number, KeyValue[]>>>,
-): Promise<number> {
-  const logs = Object.entries(contents).flatMap(([name, recordsOf]) => {
-    const topic = image.topicByName(name)
-    if (topic === undefined) return []
-    return Array.from(recordsOf(topic.partitions.size), ([index, records]) => ({
-      topic,
-      index,
-      records,
-    }))
-  })
-  if (image.topicByName(OFFSETS_TOPIC) === undefined && logs.length === 0) return 0
-  const { broker: values } = settings
-  const store = await LogStore.open(
-    ports,
-    {
-      cacheBytes: 32 * MiB,
-      readCacheBytes: MiB,
-      indexCacheBytes: MiB,
-      diskReserveBytes: 0,
-      journal: { fileBytes: values.journalFileBytes, filesTarget: 1, filesMax: 3 },
-    },
-    {
-      clean: true,
-      settingsOf: ({ topicId, index }) => Partitions.logSettingsOf(image, settings, topicId, index),
-      topicName: (topicId) => image.topicById(topicId)?.name ?? topicId,
-    },
-    (error) => ports.telemetry.log('error', 'restore failed', { error: String(error) }),
-  )
-  let count = 0
-  for (const { topic, index, records } of logs) {
-    const logSettings = Partitions.logSettingsOf(image, settings, topic.id, index)
-    const partition = topic.partitions.get(index)
-    if (logSettings === null || partition === undefined) continue
-    const log = await store.open({ topicId: topic.id, index }, logSettings)
-    log.startEpoch(leaderEpoch(partition.leaderEpoch))
-    for (let at = 0; at < records.length;) {
-      const wallMs = ports.clock.wallMs()
-      const { batch, end } = packBatch(records, at, BATCH_BYTES, wallMs, ports)
-      if (store.pressed) await new Promise<void>((resolve) => store.onRelief(resolve))
-      log.append(batch, wallMs)
-      at = end
-    }
-    await log.persist()
-    count += records.length
-  }
-  await store.close()
-  return count
 }

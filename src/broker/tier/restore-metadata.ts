@@ -1,0 +1,144 @@
+// Writes the metadata of a snapshot as that of a single broker in the cluster's new life.
+import { leaderEpoch } from '../../base/units.ts'
+import {
+  SECURITY_FEATURE,
+  SHARE_FEATURE,
+  TRANSACTION_FEATURE,
+} from '../../cluster/decide/features.ts'
+import { icebergMark } from '../../cluster/iceberg-rules.ts'
+import { icebergPrefix } from '../../tier/keys.ts'
+import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
+import { PROPERTY_OWNER } from '../../cluster/image.ts'
+import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
+import { MetadataNode } from '../../cluster/metadata-node.ts'
+import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
+import { isSecurityRecord } from '../../cluster/security/security-records.ts'
+import { isUserNote } from '../../cluster/security/user-notes.ts'
+import { imageRecords } from '../../cluster/snapshot.ts'
+import {
+  SHARE_STATE_TOPIC,
+  isRegistryTopic,
+  TRANSACTIONS_TOPIC,
+  isHiddenTopic,
+} from '../../cluster/topic-name.ts'
+import type { Crypto } from '../../ports/crypto.ts'
+import type { RestoredPartition } from '../../tier/bucket/restore-partition.ts'
+import { keyOf } from '../moments/context.ts'
+import { SUCCESSOR_PROPERTY } from './membership.ts'
+
+/** Skips producer ids that may have been allocated after the snapshot. */
+const PRODUCER_IDS_SKIPPED = 1_000_000
+const RECORDS_PER_PROPOSAL = 500
+/** A single broker cannot meet a value above 1 for these settings. */
+const REPLICA_COUNTS: ReadonlySet<string> = new Set([
+  'min.insync.replicas',
+  'write.quorum',
+  'read.quorum',
+  'default.replication.factor',
+])
+
+/** Whether a topic keeps its id. The registry needs its gap, or it would issue lost ids again. */
+export const isKept = (topic: TopicImage, found: ReadonlyMap<string, unknown>): boolean =>
+  isRegistryTopic(topic) ||
+  [...topic.partitions.keys()].some((index) => found.has(keyOf(topic.id, index)))
+
+/** Writes the metadata with this node as leader. */
+export async function writeMetadata(
+  node: MetadataNode,
+  image: ClusterImage,
+  found: ReadonlyMap<string, RestoredPartition>,
+  {
+    nodeId,
+    crypto,
+    warn,
+  }: { readonly nodeId: number; readonly crypto: Crypto; readonly warn: (message: string) => void },
+): Promise<void> {
+  // Empty topics get new ids, so that a broker of the old life cannot archive under theirs.
+  const ids = new Map<string, string>()
+  for (const topic of image.allTopics()) {
+    if (isKept(topic, found)) continue
+    ids.set(topic.id, crypto.uuid())
+    if (image.property(icebergMark(topic.id)) !== undefined) {
+      warn(
+        `The Iceberg table of ${topic.name} starts empty, like its topic. The former one stays ` +
+          `under ${icebergPrefix(topic.id)} until you delete it`,
+      )
+    }
+  }
+  const records: MetadataRecord[] = []
+  const wasCluster = !image.isAlone
+  for (const record of imageRecords(image)) {
+    if (record.kind === 'config' && wasCluster && needsReplicas(record)) {
+      const owner = image.topicById(record.ownerId)?.name ?? 'the brokers'
+      warn(
+        `Removed ${record.name}=${String(record.value)} from ${owner}: ` +
+          'one broker cannot meet it; set it again after adding replicas',
+      )
+      continue
+    }
+    const next = restoredRecord(record, ids, found, nodeId)
+    if (next !== null) records.push(next)
+  }
+  for (const [old, value] of ids) {
+    if (isHiddenTopic(image.topicById(old)?.name ?? '')) continue
+    const name = SUCCESSOR_PROPERTY + old
+    records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value })
+  }
+  if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
+  if (image.topicByName(TRANSACTIONS_TOPIC) !== undefined) records.unshift(TRANSACTION_FEATURE)
+  if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) records.unshift(SHARE_FEATURE)
+  for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
+    const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
+    await node.propose(encodeEntry(chunk))
+  }
+}
+
+const needsReplicas = ({ name, value }: MetadataRecord & { readonly kind: 'config' }): boolean =>
+  REPLICA_COUNTS.has(name) && Number(value) > 1
+
+/** Adapts a metadata record to the new life. Returns null to drop it. */
+function restoredRecord(
+  record: MetadataRecord,
+  ids: ReadonlyMap<string, string>,
+  found: ReadonlyMap<string, RestoredPartition>,
+  nodeId: number,
+): MetadataRecord | null {
+  const idOf = (topicId: string): string => ids.get(topicId) ?? topicId
+  switch (record.kind) {
+    case 'broker':
+    case 'brokerDetails':
+    case 'drain':
+    case 'feature':
+    case 'fence':
+      return null
+    case 'secret':
+      return isUserNote(record.name) ? null : record
+    case 'producerIds':
+      return { ...record, next: record.next + PRODUCER_IDS_SKIPPED }
+    case 'topic':
+      return { ...record, topicId: idOf(record.topicId) }
+    case 'config':
+      if (record.ownerId === PROPERTY_OWNER && record.name.startsWith(SUCCESSOR_PROPERTY)) {
+        return { ...record, value: idOf(record.value ?? '') }
+      }
+      // Other properties, such as the bucket's life, belong to the old cluster.
+      if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) {
+        // A topic that keeps its id keeps its Iceberg table.
+        const hasArchive = found.has(keyOf(record.name.slice(-36), 0))
+        return hasArchive && record.name.startsWith(icebergMark('')) ? record : null
+      }
+      return record.owner === 'topic' ? { ...record, ownerId: idOf(record.ownerId) } : record
+    case 'partition':
+      return {
+        ...record,
+        topicId: idOf(record.topicId),
+        leader: nodeId,
+        leaderEpoch:
+          found.get(keyOf(record.topicId, record.index))?.epoch ?? record.leaderEpoch + 1,
+        leaderBrokerEpoch: -1,
+        ...settledOn([nodeId], { write: 1, seal: 1 }),
+      }
+    default:
+      return record
+  }
+}
