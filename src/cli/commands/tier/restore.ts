@@ -101,5 +101,9 @@ async function print(io: Io, flags: RestoreFlags, restored: Restored): Promise<v
     { json: false, empty: '' },
   )
   const words = ['tier', 'export', first.topic, '--store', flags.store, ...keyFileWords(flags)]
-  if (!flags.dryRun) await io.out.write(`export them with: ${commandLine('stratalog', ...words)}\n`)
+  if (flags.dryRun) return
+  await io.out.write(
+    'A cache or CDN in front of a gateway may still serve them: purge it.\n' +
+      `export them with: ${commandLine('stratalog', ...words)}\n`,
+  )
 }
