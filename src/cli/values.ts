@@ -83,10 +83,18 @@ export function position(text: string, name: string, nowMs: number): Position {
   if (ago !== null && unit !== undefined) {
     return { kind: 'time', timeMs: nowMs - Number(ago[1]) * unit }
   }
-  const timeMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN
+  const timeMs = parseTime(text)
   if (!Number.isNaN(timeMs)) return { kind: 'time', timeMs }
   const examples = 'start, end, an offset, a time such as 2026-01-31T12:00:00Z, or -15m'
   throw new UsageError(`${name} takes ${examples}; not '${text}'`)
+}
+
+/** Parses an ISO 8601 time, whose zone may lack the minutes. Returns NaN for any other text. */
+export function parseTime(text: string): number {
+  const [date = '', day] = /^\d{4}-\d\d-(\d\d)/.exec(text) ?? []
+  // Date.parse reads February 30 as a day in March.
+  if (new Date(date).getUTCDate() !== Number(day)) return Number.NaN
+  return Date.parse(text.replace(/:[\d.]+[+-]\d\d$/, '$&:00'))
 }
 
 /** Parses one of a fixed set of words. */

@@ -60,6 +60,10 @@ afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 test.each([
   [['--at', '2026-01-31T12:00:00'], 'a time with a zone'],
   [['--at', '2026-13-45T12:00:00Z'], 'a time with a zone'],
+  [['--at', '2026-02-30T12:00:00Z'], 'a time with a zone'],
+  [['--at', '2026-01-31'], 'a time with a zone'],
+  [['--at', '9999-01-01 00:00:00.716307+00'], 'is in the future'],
+  [['--at', '9999-01-01 00:00:00 UTC'], 'is in the future'],
   [['--at', 'start'], 'a time with a zone'],
   [['--at', '9999-01-01T00:00:00Z'], 'is in the future'],
   [['--at', '-1h', '--latest'], 'either --at or --latest'],

@@ -145,4 +145,13 @@ describe('position()', () => {
     expect(read('-15m')).toEqual({ kind: 'time', timeMs: 100_000 })
     expect(() => read('99999999999999999999')).toThrow(UsageError)
   })
+
+  test.each(['2026-01-31 13:00:00+01', '2026-01-31T07:00:00.000000-05', '2026-01-31 12:00:00 UTC'])(
+    'reads %s, as databases print it',
+    (text) => expect(position(text, '--at', 0)).toEqual({ kind: 'time', timeMs: 1769860800000 }),
+  )
+
+  test.each(['2026-02-29T12:00:00Z', '2026-04-31'])('refuses %s, which is no day', (text) => {
+    expect(() => position(text, '--at', 0)).toThrow(UsageError)
+  })
 })

@@ -7,7 +7,7 @@ import type { Io } from '../../io.ts'
 import { printFields, printRows, printStatus } from '../../output.ts'
 import type { Services } from '../../services.ts'
 import { commandLine } from '../../shell.ts'
-import { position, wholeNumber } from '../../values.ts'
+import { parseTime, position, wholeNumber } from '../../values.ts'
 import { keyFileWords, readArchiveOwner, withStore, withTier, type StoreFlags } from './archives.ts'
 
 interface RestoreFlags extends StoreFlags {
@@ -62,9 +62,9 @@ function timeOf({ at, latest }: RestoreFlags): number | undefined {
   if (at === undefined) return undefined
   if (latest) throw new UsageError('Give either --at or --latest')
   const nowMs = Date.now()
-  const isTime = /^-\d+[smhd]$|^\d{4}-\d\d-\d\d[T ].*(Z|[+-]\d\d:?\d\d)$/i.test(at)
+  const isTime = /^-\d+[smhd]$|^\d{4}-\d\d-\d\d[T ].*(Z|UTC|[+-]\d\d(:?\d\d)?)$/i.test(at)
   const parsed =
-    isTime && (at.startsWith('-') || Date.parse(at) >= 0) ? position(at, '--at', nowMs) : null
+    isTime && (at.startsWith('-') || parseTime(at) >= 0) ? position(at, '--at', nowMs) : null
   if (parsed?.kind !== 'time') {
     throw new UsageError(
       `--at takes a time with a zone, such as 2026-01-31T12:00:00Z, or -15m; not '${at}'`,
