@@ -470,3 +470,20 @@ test('The log names the records that retention or a reset skips', () =>
       ],
     )
   }))
+
+test('An earlier time forgets that later dead jobs were sent back', () =>
+  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+    const queue = yard.queue()
+    await yard.produce(['a'])
+    await reject(queue, 1)
+    await cluster.sleep(5000)
+    const atMs = cluster.clock.wallMs()
+    await cluster.sleep(2000)
+    await yard.produce(['b', 'c'])
+    await reject(queue, 2)
+    await cluster.sleep(2000)
+    expect(await queue.retryDead()).toBe(3)
+    await cluster.sleep(5000)
+    await restore(cluster, { atMs })
+    expect(await queue.deadJobs()).toMatchObject({ count: 0, retrying: 1 })
+  }))

@@ -8,6 +8,7 @@ import {
 import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
+import { RETRY_OFFSET } from '../../cluster/decide/internal-topics.ts'
 import { PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
@@ -126,6 +127,12 @@ function restoredRecord(
         // A topic that keeps its id keeps its Iceberg table.
         const hasArchive = found.has(keyOf(record.name.slice(-36), 0))
         return hasArchive && record.name.startsWith(icebergMark('')) ? record : null
+      }
+      if (record.name === RETRY_OFFSET) {
+        // The offsets of the gap would count as jobs that were sent back.
+        const { archivedEnd = 0 } = found.get(keyOf(record.ownerId, 0)) ?? {}
+        const value = String(Math.min(Number(record.value), archivedEnd))
+        return { ...record, ownerId: idOf(record.ownerId), value }
       }
       return record.owner === 'topic' ? { ...record, ownerId: idOf(record.ownerId) } : record
     case 'partition':
