@@ -1,4 +1,5 @@
 // Queues keep their jobs: through outages, crashing workers, failovers and restores.
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { Release, type Queue, type QueueRecord } from '../../edge/client/client.ts'
 import { must } from '../../src/base/assert.ts'
@@ -486,4 +487,34 @@ test('An earlier time forgets that later dead jobs were sent back', () =>
     await cluster.sleep(5000)
     await restore(cluster, { atMs })
     expect(await queue.deadJobs()).toMatchObject({ count: 0, retrying: 1 })
+  }))
+
+test('A dead job keeps the reason of any error', () =>
+  Yard.run({}, async (yard, cluster) => {
+    // Node throws this if no address of a host accepts the connection.
+    const refused = new AggregateError([new Error('ECONNREFUSED')], '')
+    const circular = { message: 'timeout', self: {} }
+    circular.self = circular
+    const endless = new Error('again')
+    endless.cause = endless
+    const cases: [unknown, unknown][] = [
+      [refused, 'AggregateError: Error: ECONNREFUSED'],
+      [new TypeError('fetch failed', { cause: refused }), expect.stringMatching(/ECONNREFUSED$/)],
+      [new Error('a', { cause: new Error('b', { cause: 'c' }) }), 'Error: a: Error: b: c'],
+      [runInNewContext('new Error("of another realm")'), 'Error: of another realm'],
+      [circular, 'timeout'],
+      [endless, expect.stringMatching(/^Error: again/)],
+      [`${'x'.repeat(999)}😀`, `${'x'.repeat(999)}\ufffd`],
+    ]
+    await configure(cluster.client, { [LIMIT]: '2' })
+    await yard.produce(names(cases.length))
+    const worker = yard.start(({ offset }) => {
+      throw cases[offset]?.[0]
+    }, 1)
+    await cluster.until(() => yard.metric('records_total', 'dead_lettered') === cases.length)
+    const { jobs } = await yard.queue().deadJobs()
+    const errors = jobs.toSorted((a, b) => a.offset - b.offset).map(({ error }) => error)
+    expect(errors).toEqual(cases.map(([, text]) => text))
+    worker.crash()
+    await worker.ended
   }))

@@ -65,6 +65,7 @@ const RECEIPTS_MAX = 1000
 /** So many of the longest errors fit in the gateway's limit on a body. */
 const DETAILED_MAX = 100
 const ERROR_LENGTH_MAX = 1000
+const CAUSES_MAX = 4
 /** Retries of a receipt whose partition is unavailable. They take a few seconds. */
 const UNAVAILABLE_RETRIES_MAX = 5
 
@@ -174,7 +175,9 @@ export class Queue {
     const receipt = typeof lease === 'string' ? lease : lease.receipt
     const details = {
       ...(delayMs !== 0 && { delayMs: checkedDelay(delayMs) }),
-      ...(error !== undefined && { error: textOf(error).slice(0, ERROR_LENGTH_MAX) }),
+      ...(error !== undefined && {
+        error: textOf(error).slice(0, ERROR_LENGTH_MAX).toWellFormed(),
+      }),
     }
     const isEssential = delayMs !== 0 || action === 'start'
     if (!isEssential && error === undefined) return this.#repeat(action, receipt, null)
@@ -227,16 +230,19 @@ export class Queue {
   }
 }
 
-/** Describes anything that a handler may throw. `fetch` puts its reason into `cause`. */
-function textOf(error: unknown): string {
-  if (error instanceof Error) {
-    return String(error) + (error.cause instanceof Error ? `: ${error.cause.message}` : '')
-  }
+/**
+ * Describes anything that a handler may throw. `fetch` puts its reason into `cause`, and a failed
+ * connection into `errors`. An error of another realm is no `instanceof Error`.
+ */
+function textOf(error: unknown, depth = 0): string {
+  const { stack, message, cause, errors } = Object(error) as Partial<AggregateError>
   try {
-    const json = typeof error === 'object' ? JSON.stringify(error) : null
-    return json ?? String(error)
+    const isData = typeof error === 'object' && (!stack || error?.constructor === Object)
+    const text = isData ? JSON.stringify(error) : String(error)
+    const inner: unknown = isData || depth === CAUSES_MAX ? undefined : (cause ?? errors?.[0])
+    return inner === undefined ? text : `${text}: ${textOf(inner, depth + 1)}`
   } catch {
-    return 'An error that has no text'
+    return typeof message === 'string' ? message : 'An error that has no text'
   }
 }
 
