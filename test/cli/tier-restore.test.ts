@@ -72,6 +72,19 @@ test.each([
   expect([code, err]).toEqual([2, expect.stringContaining(text)])
 })
 
+test('A trial of an earlier time on a copy leaves the bucket as it was', async () => {
+  const copy = join(folder, 'copy')
+  fs.mkdirSync(copy)
+  expect((await tier('mirror', '--to', `file://${copy}`)).code).toBe(0)
+  const contents = (): string[] => files(/./).map((name) => fs.readFileSync(name, 'latin1'))
+  const before = contents()
+  const source = ['--store', `file://${copy}`, '--key-file', keys]
+  const target = ['--at', at, '--data-dir', join(folder, 'trial'), '--json']
+  const { out } = await runCli(['tier', 'restore', ...source, ...target], { services })
+  expect(JSON.parse(out)).toMatchObject({ records: 1, cut: expect.any(String) as unknown })
+  expect(contents()).toEqual(before)
+})
+
 test('tier restore previews an earlier time, returns to it and keeps the rest for export', async () => {
   expect((await tier('restore')).err).toContain('--data-dir')
   expect((await tier('export', 'prices')).err).toContain('No restore has left records')

@@ -8,15 +8,18 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import { decodeRecord } from '../../group/records.ts'
 import { fromArchived, toArchived } from '../../share-state/archive.ts'
 import { coordinatorKey, encodeState } from '../../share-state/records.ts'
+import { listAll } from '../../tier/bucket/bulk-operations.ts'
 import { GAP_OFFSETS_MIN } from '../../tier/bucket/offset-gap.ts'
 import { isCut, lacking, type ExtentOf, type Position, type TimeBound } from '../../tier/cut/cut.ts'
 import { listMoments, readMoment } from '../../tier/cut/moments.ts'
 import type { ListedMoment, Moment, MomentPorts } from '../../tier/cut/moments.ts'
 import type { Cutting } from '../../tier/cut/shorten.ts'
+import { INTAKE_PREFIX, parseIntakeKey } from '../../tier/intake/intake-keys.ts'
 import { headKey, type ArchiveIdentity } from '../../tier/keys.ts'
 import { readHead } from '../../tier/manifest/head.ts'
 import { archiveEnd, type Manifest } from '../../tier/manifest/manifest.ts'
 import { keyOf } from '../moments/context.ts'
+import { SUCCESSOR_PROPERTY } from './membership.ts'
 
 /** The operator's choices. */
 export interface RestoreOptions {
@@ -37,6 +40,11 @@ export interface RestorePlan {
   /** The newest moment of all, and the one to return to. Null if there is none. */
   readonly newest: Moment | null
   readonly cut: Moment | null
+  /** The moments on both sides of the chosen time. */
+  readonly before: Moment | null
+  readonly after: Moment | null
+  /** The topics for which the intake holds records from after the chosen time. */
+  readonly lateTopics: readonly string[]
   /** The newest moment up to the cut whose archived topics are all complete. */
   readonly completeMs: number | null
   /** The records of groups and queues to restore, like those of a snapshot. */
@@ -110,6 +118,9 @@ export async function planRestore(
     extentOf,
     newest,
     cut,
+    before,
+    after,
+    lateTopics: atMs < Infinity ? await lateTopics(sources, atMs) : [],
     completeMs,
     groups: [...records, ...states],
     newGroups,
@@ -149,6 +160,16 @@ async function readManifests({
     manifests.set(keyOf(identity.topicId, identity.partition), manifest)
   })
   return manifests
+}
+
+async function lateTopics({ image, store }: PlanSources, atMs: number): Promise<string[]> {
+  const names = new Set<string>()
+  for await (const { key } of listAll(store, INTAKE_PREFIX)) {
+    const { topicId = '', madeMs = 0 } = parseIntakeKey(key) ?? {}
+    const topic = image.topicById(image.property(SUCCESSOR_PROPERTY + topicId) ?? topicId)
+    if (topic !== undefined && madeMs > atMs) names.add(topic.name)
+  }
+  return [...names]
 }
 
 /** Yields the intact moments of `listed`, each read on demand. */

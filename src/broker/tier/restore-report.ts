@@ -2,11 +2,16 @@
 // functions are pure, so a dry run says the same as the restore.
 import { QUEUE_TOPIC } from '../../cluster/decide/internal-topics.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { TRANSACTIONS_TOPIC, hasUserRecords, isDeadJobsTopic } from '../../cluster/topic-name.ts'
+import {
+  TRANSACTIONS_TOPIC,
+  hasUserRecords,
+  isDeadJobsTopic,
+  isRegistryTopic,
+} from '../../cluster/topic-name.ts'
 import { decodeRecord } from '../../group/records.ts'
 import { fromArchived } from '../../share-state/archive.ts'
 import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
-import { lacking, type TopicPositions } from '../../tier/cut/cut.ts'
+import { holds, lacking, type TopicPositions } from '../../tier/cut/cut.ts'
 import { keyOf } from '../moments/context.ts'
 import type { RestorePlan } from './restore-plan.ts'
 
@@ -78,6 +83,10 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
         }),
       )
       .map(({ name }) => name)
+  yield [
+    plan.lateTopics,
+    'The intake holds records from after that time, which will still reach these topics',
+  ]
   if (cut === null) {
     const hasTransactions = image.topicByName(TRANSACTIONS_TOPIC) !== undefined
     const text = `${withoutCut(plan)}. Transactions may be torn, and groups ahead of their output`
@@ -118,8 +127,35 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
     'These groups first committed in a partition after the cut. They start there at their ' +
       'auto.offset.reset, and skip records if that is latest',
   ]
-  if (isTimed) yield [behindOf(outcome), 'These topics were not archived up to the cut']
+  if (!isTimed) return
+  yield [
+    shortTopics(outcome),
+    'These topics may lack records from before that time, which were not archived or which an ' +
+      'earlier restore has left out',
+  ]
 }
+
+/** The topics whose archives may end before the chosen time. */
+function shortTopics({ plan: { before, after, extentOf }, found }: Outcome): string[] {
+  // An archive with a record from after the time has all earlier ones.
+  const unproven = (after?.topics ?? []).filter(({ id, positions }) =>
+    positions.some((position, index) => {
+      const extent = position.isCopied ? extentOf(id, index) : null
+      return extent !== null && !holds(extent, position) && !found.get(keyOf(id, index))?.leftOut
+    }),
+  )
+  return [...(before ? lacking(before, extentOf) : []), ...unproven].map(({ name }) => name)
+}
+
+/** Whether the time precedes all moments and records, as one with a mistyped year does. */
+export const isBeforeAll = (outcome: Outcome): boolean =>
+  outcome.plan.before === null &&
+  leftOutOf(outcome).length > 0 &&
+  userTopics(outcome.image).every(
+    (topic) =>
+      isRegistryTopic(topic) ||
+      [...topic.partitions.keys()].every((at) => !outcome.found.get(keyOf(topic.id, at))?.records),
+  )
 
 function withoutCut({ options, newest }: RestorePlan): string {
   if (options.isLatest === true) return 'With --latest, each partition keeps its whole archive'

@@ -53,7 +53,14 @@ import { saveLife } from './bucket-claims.ts'
 import { groupLogs, movedOffset, writeLogs } from './restore-groups.ts'
 import { isKept, writeMetadata } from './restore-metadata.ts'
 import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
-import { behindOf, leftOutOf, warningsOf, type LeftOut, type Outcome } from './restore-report.ts'
+import {
+  behindOf,
+  isBeforeAll,
+  leftOutOf,
+  warningsOf,
+  type LeftOut,
+  type Outcome,
+} from './restore-report.ts'
 import { restoredStates, withRestoredIds, type RestoredTopics } from './restore-shares.ts'
 
 /** The ports that a restore needs. */
@@ -132,6 +139,12 @@ export async function restoreCluster(
   await forEachConcurrent(plan.manifests, RESTORE_CONCURRENCY, async ([key, manifest]) => {
     previews.set(key, (await previewPartition({ store, crypto, ...plan }, manifest)).outcome)
   })
+  if (isBeforeAll({ image, plan, found: previews })) {
+    throw new OperatingError(
+      'refused',
+      'Cannot restore: that time is before the archive, so the cluster would keep no record',
+    )
+  }
   const { found, groupRecords } =
     options.isDryRun === true
       ? { found: previews, groupRecords: plan.groups.length }

@@ -384,3 +384,64 @@ test(
     }
   }),
 )
+
+test(
+  'An earlier time names the topics that lack records from before it',
+  world(1, async (it) => {
+    const { cluster } = it
+    await it.create({ invoices: FAST, notes: NEVER })
+    const times: number[] = []
+    for (const n of [0, 1]) {
+      await it.bill(n, n + 1, ['invoices'])
+      await cluster.sleep(4000)
+      times.push(cluster.clock.wallMs())
+    }
+    await it.produce('notes', ['after the last moment'])
+    const atMs = cluster.clock.wallMs()
+    await cluster.sleep(3000)
+    await it.restore({ atMs, isDryRun: true })
+    expect(it.warnings).toEqual([expect.stringMatching(/before that time.*: notes$/)])
+
+    // The first attempt goes back too far, and the second cannot undo that.
+    await it.restore({ atMs: times[0] })
+    await it.restore({ atMs: times[1] })
+    expect(await it.read('invoices')).toEqual(['0'])
+    expect(it.warnings).toContainEqual(expect.stringMatching(/earlier restore.*: invoices$/))
+  }),
+)
+
+test(
+  'A time before all records and moments is refused, and the archive stays',
+  world(1, async (it) => {
+    await it.cluster.sleep(4000)
+    const atMs = it.cluster.clock.wallMs() - 365 * 86_400_000
+    await expect(it.restore({ atMs })).rejects.toThrow('would keep no record')
+    await it.restore()
+    expect(await it.read('orders')).toEqual(numbers(0, 200))
+  }),
+)
+
+test(
+  'An earlier time names the topics that get later records from the intake',
+  world(1, async (it) => {
+    const { clock, bucket, prng } = it.cluster
+    await it.create({ invoices: FAST })
+    await it.produce('invoices', ['archived'])
+    await it.cluster.sleep(4000)
+    for (const machine of it.cluster.running) machine.wipe()
+    const crypto = simCrypto(prng.fork(), TOOLS.crypto)
+    const inbox = new Inbox({ store: bucket.connect(), clock, crypto })
+    const put = (topic: string, value: string): Promise<string> => {
+      const producer = { producerId: 0, producerEpoch: 0, baseSequence: 0 }
+      const bytes = encodeBatch([{ key: 'k', value }], clock.wallMs(), producer)
+      return inbox.put(must(it.ids.get(topic), 'A topic'), [{ partition: 0, bytes }])
+    }
+    await put('invoices', 'good')
+    const atMs = clock.wallMs()
+    await it.cluster.sleep(1000)
+    await put('orders', 'nonsense')
+    await it.restore({ atMs })
+    expect((await it.read('orders')).at(-1)).toBe('nonsense')
+    expect(it.warnings).toEqual([expect.stringMatching(/intake.*: orders$/)])
+  }),
+)
