@@ -60,12 +60,29 @@ afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 test.each([
   [['--at', '2026-01-31T12:00:00'], 'a time with a zone'],
   [['--at', '2026-13-45T12:00:00Z'], 'a time with a zone'],
+  [['--at', '2026-02-30T12:00:00Z'], 'a time with a zone'],
+  [['--at', '2026-01-31'], 'a time with a zone'],
+  [['--at', '9999-01-01 00:00:00.716307+00'], 'is in the future'],
+  [['--at', '9999-01-01 00:00:00 UTC'], 'is in the future'],
   [['--at', 'start'], 'a time with a zone'],
   [['--at', '9999-01-01T00:00:00Z'], 'is in the future'],
   [['--at', '-1h', '--latest'], 'either --at or --latest'],
 ])('tier restore refuses %j', async (words, text) => {
   const { code, err } = await tier('restore', '--dry-run', ...words)
   expect([code, err]).toEqual([2, expect.stringContaining(text)])
+})
+
+test('A trial of an earlier time on a copy leaves the bucket as it was', async () => {
+  const copy = join(folder, 'copy')
+  fs.mkdirSync(copy)
+  expect((await tier('mirror', '--to', `file://${copy}`)).code).toBe(0)
+  const contents = (): string[] => files(/./).map((name) => fs.readFileSync(name, 'latin1'))
+  const before = contents()
+  const source = ['--store', `file://${copy}`, '--key-file', keys]
+  const target = ['--at', at, '--data-dir', join(folder, 'trial'), '--json']
+  const { out } = await runCli(['tier', 'restore', ...source, ...target], { services })
+  expect(JSON.parse(out)).toMatchObject({ records: 1, cut: expect.any(String) as unknown })
+  expect(contents()).toEqual(before)
 })
 
 test('tier restore previews an earlier time, returns to it and keeps the rest for export', async () => {
