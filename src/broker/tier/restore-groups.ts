@@ -38,6 +38,17 @@ export function movedOffset(
 }
 
 /**
+ * Empties a classic group, whose retention then starts at `nowMs`. A member that outlived the
+ * cluster would otherwise keep its position, and skip the records since the cut.
+ */
+export function withoutMembers(stored: KeyValue, nowMs: number): KeyValue {
+  const record = decodeRecord(stored.key, stored.value)
+  if (record?.kind !== 'group' || !record.group?.members.length) return stored
+  const empty = { protocol: null, leader: null, members: [], stateTimestampMs: nowMs }
+  return encodeRecord({ ...record, group: { ...record.group, ...empty } })
+}
+
+/**
  * Returns the records of the offsets topic by partition. If the snapshot has the same offset key
  * from several partitions, the latest commit wins.
  */

@@ -50,7 +50,7 @@ import { restoreTables } from '../iceberg/restore.ts'
 import { keyOf } from '../moments/context.ts'
 import { schemaAdvice } from '../schemas/restore.ts'
 import { saveLife } from './bucket-claims.ts'
-import { groupLogs, movedOffset, writeLogs } from './restore-groups.ts'
+import { groupLogs, movedOffset, withoutMembers, writeLogs } from './restore-groups.ts'
 import { isKept, writeMetadata } from './restore-metadata.ts'
 import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
 import { behindOf, leftOutOf, warningsOf, type LeftOut, type Outcome } from './restore-report.ts'
@@ -229,9 +229,9 @@ async function writeDirectory(
             nextOffset: starts.get(keyOf(id, index)) ?? 0,
           },
       }
-      const groups = plan.groups.map((entry) =>
-        withRestoredIds(movedOffset(entry, restored, topics), topics),
-      )
+      const groups = plan.groups
+        .map((entry) => withRestoredIds(movedOffset(entry, restored, topics), topics))
+        .map((entry) => (plan.cut === null ? entry : withoutMembers(entry, ports.clock.wallMs())))
       const groupRecords = await writeLogs(ports, settings, restored, {
         [OFFSETS_TOPIC]: (count) => groupLogs(groups, settings, count),
         [SHARE_STATE_TOPIC]: (count) => restoredStates(plan.groups, topics, count),

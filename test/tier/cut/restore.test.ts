@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { must } from '../../../src/base/assert.ts'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { RestoreOptions } from '../../../src/broker/tier/restore-plan.ts'
 import { restoreCluster, type Restored } from '../../../src/broker/tier/restore.ts'
 import { Settings } from '../../../src/config/settings.ts'
@@ -14,6 +15,7 @@ import { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { stableEnd } from '../../../src/tier/read/aborted.ts'
 import { PageCache } from '../../../src/tier/read/page-cache.ts'
+import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
@@ -207,6 +209,44 @@ test.each([1, 3])(
       await it.bill(billed, 70, ['invoices', 'ledger'])
       expect(await it.read('invoices')).toEqual(numbers(0, 70))
     })(),
+)
+
+test(
+  'A consumer that outlives the cluster must join again, and so returns to the cut',
+  world(1, async (it) => {
+    const { cluster } = it
+    const groupId = 'readers'
+    const coordinator = () => cluster.client.retry(() => cluster.client.coordinatorOf(groupId))
+    await it.create({ invoices: FAST })
+    await it.bill(0, 2, ['invoices'])
+    const none = new Uint8Array()
+    const { memberId, generationId } = await cluster.client.call(1, Api.joinGroup, 3, {
+      groupId,
+      sessionTimeoutMs: 60_000,
+      rebalanceTimeoutMs: 60_000,
+      memberId: '',
+      protocolType: 'consumer',
+      protocols: [{ name: 'range', metadata: none }],
+    })
+    const member = { groupId, memberId, generationId }
+    const assignments = [{ memberId, assignment: none }]
+    await cluster.client.call(1, Api.syncGroup, 3, { ...member, assignments })
+    const commit = async (committedOffset: number): Promise<number | undefined> => {
+      const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset }] }]
+      const body = { ...member, generationIdOrMemberEpoch: generationId, topics }
+      const response = await cluster.client.call(await coordinator(), Api.offsetCommit, 7, body)
+      return response.topics[0]?.partitions[0]?.errorCode
+    }
+    expect(await commit(10)).toBe(ErrorCode.NONE)
+    await cluster.sleep(3000)
+    const atMs = cluster.clock.wallMs()
+    await cluster.sleep(100)
+    expect(await commit(50)).toBe(ErrorCode.NONE)
+    await cluster.sleep(3000)
+    await it.restore({ atMs })
+    expect(await commit(51)).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
+    expect(await it.call('groups/readers/offsets')).toMatchObject([{ offset: 10 }])
+  }),
 )
 
 test(

@@ -92,6 +92,12 @@ async function print(io: Io, flags: RestoreFlags, restored: Restored): Promise<v
         `A group that wrote such records is ahead of its output.${advice}\n`,
     )
   }
+  if (cutMs !== null && rest.groupRecords > 0) {
+    await io.out.write(
+      'Stop all consumers before you start the broker. One that keeps running may keep its ' +
+        'position, and skip the records since the cut.\n',
+    )
+  }
   const [first] = leftOut
   if (first === undefined) return
   await io.out.write('These archived records lie beyond the cut. They stay in the bucket:\n')
