@@ -8,15 +8,18 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import { decodeRecord } from '../../group/records.ts'
 import { fromArchived, toArchived } from '../../share-state/archive.ts'
 import { coordinatorKey, encodeState } from '../../share-state/records.ts'
+import { listAll } from '../../tier/bucket/bulk-operations.ts'
 import { GAP_OFFSETS_MIN } from '../../tier/bucket/offset-gap.ts'
 import { isCut, lacking, type ExtentOf, type Position, type TimeBound } from '../../tier/cut/cut.ts'
 import { listMoments, readMoment } from '../../tier/cut/moments.ts'
 import type { ListedMoment, Moment, MomentPorts } from '../../tier/cut/moments.ts'
 import type { Cutting } from '../../tier/cut/shorten.ts'
+import { INTAKE_PREFIX, parseIntakeKey } from '../../tier/intake/intake-keys.ts'
 import { headKey, type ArchiveIdentity } from '../../tier/keys.ts'
 import { readHead } from '../../tier/manifest/head.ts'
 import { archiveEnd, type Manifest } from '../../tier/manifest/manifest.ts'
 import { keyOf } from '../moments/context.ts'
+import { SUCCESSOR_PROPERTY } from './membership.ts'
 
 /** The operator's choices. */
 export interface RestoreOptions {
@@ -37,6 +40,10 @@ export interface RestorePlan {
   /** The newest moment of all, and the one to return to. Null if there is none. */
   readonly newest: Moment | null
   readonly cut: Moment | null
+  /** The newest moment up to the chosen time, whether or not the bucket has its records. */
+  readonly before: Moment | null
+  /** The ids of the topics for which the intake has records from after the chosen time. */
+  readonly laterIntake: ReadonlySet<string>
   /** The newest moment up to the cut whose archived topics are all complete. */
   readonly completeMs: number | null
   /** The records of groups and queues to restore, like those of a snapshot. */
@@ -110,6 +117,8 @@ export async function planRestore(
     extentOf,
     newest,
     cut,
+    before,
+    laterIntake: atMs < Infinity ? await intakeAfter(sources, atMs) : new Set(),
     completeMs,
     groups: [...records, ...states],
     newGroups,
@@ -149,6 +158,16 @@ async function readManifests({
     manifests.set(keyOf(identity.topicId, identity.partition), manifest)
   })
   return manifests
+}
+
+async function intakeAfter({ store, image }: PlanSources, atMs: number): Promise<Set<string>> {
+  const ids = new Set<string>()
+  for await (const { key } of listAll(store, INTAKE_PREFIX)) {
+    const name = parseIntakeKey(key)
+    if (name === null || name.madeMs <= atMs) continue
+    ids.add(image.property(SUCCESSOR_PROPERTY + name.topicId) ?? name.topicId)
+  }
+  return ids
 }
 
 /** Yields the intact moments of `listed`, each read on demand. */

@@ -53,8 +53,8 @@ export const behindOf = ({ plan }: Outcome): string[] =>
 /** Yields one warning for each way in which the result is not one whole moment. */
 export function* warningsOf(outcome: Outcome): Generator<string> {
   const labelOf = (name: string): string => {
-    const queue = outcome.image.topicByName(name)?.configs.get(QUEUE_TOPIC)
-    return queue === undefined ? name : `${name} (dead jobs of ${queue})`
+    const queue = outcome.image.topicByName(name)?.configs.get(QUEUE_TOPIC) ?? 'a queue'
+    return isDeadJobsTopic(name) ? `${name} (dead jobs of ${queue})` : name
   }
   for (const [names, text] of findings(outcome)) {
     if (names.length > 0) yield `${text}: ${[...new Set(names)].sort().map(labelOf).join(', ')}`
@@ -78,6 +78,17 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
         }),
       )
       .map(({ name }) => name)
+  yield [
+    topicsWith((one) => one?.isPastCut === true),
+    'Compaction has passed the cut and removed its values, which min.compaction.lag.ms or a ' +
+      "table's history would have kept. These topics keep later writes, and perhaps part of a " +
+      'later transaction',
+  ]
+  yield [
+    [...plan.laterIntake].flatMap((id) => image.topicById(id)?.name ?? []),
+    'Later records wait in the intake. Unless you delete them from intake/ in the bucket, the ' +
+      'broker appends them to these topics',
+  ]
   if (cut === null) {
     const hasTransactions = image.topicByName(TRANSACTIONS_TOPIC) !== undefined
     const text = `${withoutCut(plan)}. Transactions may be torn, and groups ahead of their output`
@@ -105,11 +116,6 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
   )
   yield [gone.map(({ name }) => name), 'These topics existed at the cut, but were deleted since']
   yield [
-    topicsWith((one) => one?.isPastCut === true),
-    'Compaction has passed the cut, so these topics return to a later state and may have part ' +
-      'of a later transaction',
-  ]
-  yield [
     trimmedTopics(outcome),
     'These topics have since lost records that they had at the cut, to retention or DeleteRecords',
   ]
@@ -118,7 +124,12 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
     'These groups first committed in a partition after the cut. They start there at their ' +
       'auto.offset.reset, and skip records if that is latest',
   ]
-  if (isTimed) yield [behindOf(outcome), 'These topics were not archived up to the cut']
+  if (!isTimed) return
+  yield [
+    [cut, plan.before ?? cut].flatMap((one) => lacking(one, plan.extentOf)).map(({ name }) => name),
+    'These topics end before that time, because their later records were not archived or an ' +
+      'earlier restore has left them out',
+  ]
 }
 
 function withoutCut({ options, newest }: RestorePlan): string {

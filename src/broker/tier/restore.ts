@@ -104,7 +104,8 @@ const RESTORE_CONCURRENCY = 8
 const SHARE_ADVICE =
   'Queues resume at a time whose output is archived, and get later records again. A share group ' +
   'that first read a partition after that starts at its share.auto.offset.reset, and skips the ' +
-  'backlog if that is latest: reset its offsets before you start its consumers'
+  'backlog if that is latest: reset its offsets before you start its consumers. That is the ' +
+  'default of Kafka consumers, but not of HTTP workers'
 
 /**
  * Restores into `given.disk`, which must be empty. Calls `warn` for each damaged snapshot, each

@@ -424,3 +424,59 @@ test(
     }
   }),
 )
+
+test(
+  'A later time cannot undo a restore, and the restore names the topics that lack it',
+  world(1, async (it) => {
+    await it.create({ invoices: FAST })
+    await it.bill(0, 4, ['invoices'])
+    await it.cluster.sleep(2000)
+    const earlyMs = it.cluster.clock.wallMs()
+    await it.cluster.sleep(2000)
+    await it.produce('orders', ['good'])
+    await it.bill(4, 8, ['invoices'])
+    await it.cluster.sleep(3000)
+    const rightMs = it.cluster.clock.wallMs()
+    await it.restore({ atMs: earlyMs })
+    expect(it.warnings).toEqual([])
+    await it.restore({ atMs: rightMs })
+    expect(await it.read('invoices')).toEqual(numbers(0, 4))
+    expect(it.warnings).toEqual([expect.stringMatching(/earlier restore.*: invoices, orders$/)])
+  }),
+)
+
+test(
+  'An earlier time names the topics that get records from the intake',
+  world(1, async (it) => {
+    await it.cluster.sleep(3000)
+    const { clock, bucket, prng } = it.cluster
+    const atMs = clock.wallMs()
+    await it.cluster.sleep(100)
+    for (const machine of it.cluster.running) machine.wipe()
+    const crypto = simCrypto(prng.fork(), TOOLS.crypto)
+    const producer = { producerId: 0, producerEpoch: 0, baseSequence: 0 }
+    const bytes = encodeBatch([{ key: 'k', value: 'nonsense' }], atMs, producer)
+    const inbox = new Inbox({ store: bucket.connect(), clock, crypto })
+    await inbox.put(must(it.ids.get('orders'), 'A topic'), [{ partition: 0, bytes }])
+    await it.restore({ atMs })
+    expect(it.warnings).toEqual([expect.stringMatching(/wait in the intake.*: orders$/)])
+    expect((await it.read('orders')).at(-1)).toBe('nonsense')
+  }),
+)
+
+test.each([
+  [{}, 'nonsense', [expect.stringMatching(/min\.compaction\.lag\.ms.*: stock$/)]],
+  [{ 'min.compaction.lag.ms': '3600000' }, 'good', []],
+  [{ 'table.enable': 'true', 'table.history.ms': '3600000' }, 'good', []],
+])('With %j, a compacted topic at an earlier time has the %s value', (configs, value, warnings) =>
+  world(1, async (it) => {
+    await it.create({ stock: { ...COMPACTED, ...configs } })
+    const put = (value: string) => it.call('topics/stock/records', { key: 'tea', value })
+    await put('good')
+    await it.cluster.sleep(3000)
+    const atMs = it.cluster.clock.wallMs()
+    for (let n = 0; n < 20; n++) await it.cluster.sleep(1000).then(() => put('nonsense'))
+    await it.restore({ atMs })
+    expect([(await it.read('stock')).at(-1), it.warnings]).toEqual([value, warnings])
+  })(),
+)
