@@ -107,7 +107,13 @@ test('the dead jobs of a queue are listed, sent back and dropped', async () => {
     await Promise.all(jobs.map((job) => queue.reject(job, { error: 'no\u001b[2J' })))
     await expect.poll(() => queueCli('dead')).toContain('3 dead jobs, 0 being retried\n')
   }
-  expect(await queueCli('dead')).toBe('0 dead jobs, 0 being retried\n')
+  for (const verb of ['dead', 'retry', 'drop']) {
+    expect(await runCli(['queue', verb, 'orders', 'a/b', '--url', url])).toMatchObject({
+      code: 0,
+      out: expect.stringContaining('0 dead jobs'),
+      err: 'No group a/b reads orders: check both names\n',
+    })
+  }
   await rejectAll()
   expect(await queueCli('dead')).toMatch(/ 1 +rejected +no \[2J +c$/m)
   expect(JSON.parse(await queueCli('dead --limit 1 --json'))).toMatchObject({
@@ -118,6 +124,7 @@ test('the dead jobs of a queue are listed, sent back and dropped', async () => {
   await rejectAll()
   expect(await json('group describe a/b')).toMatchObject({ lag: 0, partitions: [{}, {}] })
   expect(await queueCli('drop')).toBe('dropped 3 dead jobs\n')
+  expect(await queueCli('dead')).toBe('0 dead jobs, 0 being retried\n')
   await ok('group delete a/b')
 })
 

@@ -1,6 +1,7 @@
 // `queue dead | retry | drop` manage the jobs that a queue has given up. They use HTTP, because
 // Kafka's protocol has no such requests.
 import { Command } from 'commander'
+import { StratalogError } from '../../../edge/client/error.ts'
 import type { DeadJobJson, DeadJobs } from '../../../edge/client/queue/record.ts'
 import { Transport, pathOf, query } from '../../../edge/client/transport.ts'
 import type { Io } from '../io.ts'
@@ -40,6 +41,27 @@ function rowOf({ partition, offset, deliveries, reason, error, value, ...job }: 
   return { partition, offset, failed, deliveries, reason, error: cell(error), value: shown }
 }
 
+/** A misspelt name must not pass for a queue without dead jobs. */
+async function checkNames(
+  io: Io,
+  transport: Transport,
+  topic: string,
+  group: string,
+): Promise<void> {
+  const path = `/v1/admin/groups/${encodeURIComponent(group)}`
+  try {
+    const found = await transport.json<{ topics: readonly { topic: string }[] }>(path, {
+      retriesMax: 0,
+      signal: io.stopped,
+    })
+    if (found.topics.some((one) => one.topic === topic)) return
+  } catch (error) {
+    if (!(error instanceof StratalogError)) throw error
+    if (error.kafkaError !== 'GROUP_ID_NOT_FOUND') return
+  }
+  await io.err.write(`No group ${group} reads ${topic}: check both names\n`)
+}
+
 function deadCommand(io: Io): Command {
   return ofQueue('dead')
     .description('list the jobs that the queue has given up, oldest first')
@@ -55,6 +77,7 @@ function deadCommand(io: Io): Command {
               deadPath(topic, group) +
               query({ from, limit: Math.min(limit - jobs.length, PAGE_MAX) })
             const page = await transport.json<DeadJobs<DeadJobJson>>(path, { signal: io.stopped })
+            if (page.count + page.retrying === 0) await checkNames(io, transport, topic, group)
             jobs.push(...page.jobs)
             if (page.next === null || jobs.length === limit) return page
             from = page.next
@@ -74,12 +97,13 @@ function changeCommand(io: Io, verb: string, description: string, done: string):
     .description(description)
     .action(async (topic: string, group: string, flags: ListingFlags) => {
       const request = { method: 'POST', signal: io.stopped }
-      const result = await withHttp(flags, io, (options) =>
-        new Transport(options).json<{ count: number }>(
-          `${deadPath(topic, group)}/${verb}`,
-          request,
-        ),
-      )
+      const result = await withHttp(flags, io, async (options) => {
+        const transport = new Transport(options)
+        const path = `${deadPath(topic, group)}/${verb}`
+        const changed = await transport.json<{ count: number }>(path, request)
+        if (changed.count === 0) await checkNames(io, transport, topic, group)
+        return changed
+      })
       const text =
         flags.json === true ? JSON.stringify(result) : `${done} ${jobsText(result.count)}`
       await io.out.write(`${text}\n`)
