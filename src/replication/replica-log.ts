@@ -286,7 +286,7 @@ export class ReplicaLog implements CoreLog {
       const { topicId, index: partition } = this.#log.identity
       const fields = { topicId, partition, from: wanted, to: this.end }
       metrics.losses.value++
-      telemetry.log('error', 'a replica discards acknowledged records', fields)
+      telemetry.log('warn', 'a replica discards acknowledged records', fields)
     }
     this.#rewrite(async () => {
       const end = await this.#beforeDamage(wanted)

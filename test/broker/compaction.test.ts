@@ -121,10 +121,10 @@ describe('a compacted topic', () => {
     const topic = await compactedTopic()
     const producer = { producerId: await newProducer(client), producerEpoch: 0 }
     for (let i = 0; i < 6; i++) await put(topic, 'k', `v${i}`, { ...producer, baseSequence: i })
+    const again = { ...producer, baseSequence: 5, timestampMs: clock }
     await put(topic, 'k', 'other')
     await put(topic, 'active', 'x')
     await settled(topic, 2)
-    const again = { ...producer, baseSequence: 5 }
     expect(await put(topic, 'k', 'v5', again)).toBe(5)
     client = await lab.restart()
     expect(await put(topic, 'k', 'v5', again)).toBe(5)

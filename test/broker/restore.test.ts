@@ -154,7 +154,7 @@ describe('restoreCluster()', () => {
     expect(described.results[0]?.configs[0]?.value).toBe('-1')
     expect(await committed('readers', topic)).toBe(7)
     // A retry of the last archived batch is deduplicated and returns its original offset.
-    const repeat = batchOf([`again`], {
+    const repeat = batchOf([`${archived - 1} ${VALUE}`], {
       producerId,
       producerEpoch: 0,
       baseSequence: archived - 1,

@@ -1,5 +1,4 @@
 // Writes the metadata of a snapshot as that of a single broker in the cluster's new life.
-import { leaderEpoch } from '../../base/units.ts'
 import {
   SECURITY_FEATURE,
   SHARE_FEATURE,
@@ -11,7 +10,7 @@ import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { RETRY_OFFSET } from '../../cluster/decide/internal-topics.ts'
 import { PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { MetadataNode } from '../../cluster/metadata-node.ts'
+import type { MetadataNode } from '../../cluster/metadata-node.ts'
 import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
 import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { isUserNote } from '../../cluster/security/user-notes.ts'

@@ -50,7 +50,7 @@ import { restoreTables } from '../iceberg/restore.ts'
 import { keyOf } from '../moments/context.ts'
 import { schemaAdvice } from '../schemas/restore.ts'
 import { saveLife } from './bucket-claims.ts'
-import { groupLogs, movedOffset, writeLogs } from './restore-groups.ts'
+import { groupLogs, movedOffset, withoutMembers, writeLogs } from './restore-groups.ts'
 import { isKept, writeMetadata } from './restore-metadata.ts'
 import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
 import {
@@ -111,7 +111,8 @@ const RESTORE_CONCURRENCY = 8
 const SHARE_ADVICE =
   'Queues resume at a time whose output is archived, and get later records again. A share group ' +
   'that first read a partition after that starts at its share.auto.offset.reset, and skips the ' +
-  'backlog if that is latest: reset its offsets before you start its consumers'
+  'backlog if that is latest: reset its offsets before you start its consumers. That is the ' +
+  'default of Kafka consumers, but not of HTTP workers'
 
 /**
  * Restores into `given.disk`, which must be empty. Calls `warn` for each damaged snapshot, each
@@ -242,9 +243,9 @@ async function writeDirectory(
             nextOffset: starts.get(keyOf(id, index)) ?? 0,
           },
       }
-      const groups = plan.groups.map((entry) =>
-        withRestoredIds(movedOffset(entry, restored, topics), topics),
-      )
+      const groups = plan.groups
+        .map((entry) => withRestoredIds(movedOffset(entry, restored, topics), topics))
+        .map((entry) => (plan.cut === null ? entry : withoutMembers(entry, ports.clock.wallMs())))
       const groupRecords = await writeLogs(ports, settings, restored, {
         [OFFSETS_TOPIC]: (count) => groupLogs(groups, settings, count),
         [SHARE_STATE_TOPIC]: (count) => restoredStates(plan.groups, topics, count),

@@ -1,6 +1,6 @@
-// Decoders for tiered storage files: manifest heads and pages, cluster snapshots, moments, ownership
-// files and the block cache. They read a `file:` bucket or downloaded objects. The local copy of a
-// manifest in a partition directory has the same format.
+// Decoders for tiered storage files: manifest heads and pages, cluster snapshots, moments,
+// ownership files and the block cache. They read a `file:` bucket or downloaded objects. The local
+// copy of a manifest in a partition directory has the same format.
 import { FormatError } from '../../base/errors.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import { decodeRecord } from '../../group/records.ts'

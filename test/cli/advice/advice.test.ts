@@ -29,6 +29,7 @@ const store = `file://${secured.path('bucket')}`
 const brokers = new Map<number, RunningBroker>()
 let bootstrap = ''
 let serial = 0
+let tokenId = ''
 
 /** The value of each placeholder, by a pattern of the command up to and including it. */
 const VALUES: readonly (readonly [RegExp, () => string | number])[] = [
@@ -41,6 +42,7 @@ const VALUES: readonly (readonly [RegExp, () => string | number])[] = [
   [/--password-file \S+$/, () => 'password'],
   [/--dir \S+$/, () => 'secure'],
   [/--client \S+$/, () => 'app'],
+  [/^token expire/, () => tokenId],
   [/^key rotate/, () => 'master.key'],
   [/^dump/, () => `1/journal/${readdirSync('1/journal').find((name) => name.endsWith('.wal'))}`],
   [/^acl .*\{(attemptFlags\w*|selection)\}$/, () => '--operation Read --topic orders'],
@@ -135,6 +137,8 @@ beforeAll(async () => {
   bootstrap = `127.0.0.1:${must(brokers.get(1), 'Broker 1 runs').kafka.port}`
   await secured.init()
   await secured.start()
+  const token = await secured.ok('token create --owner app --json')
+  tokenId = (JSON.parse(token) as { id: string }).id
   writeFileSync('password', 'correct horse battery')
   const tiered = '--config remote.storage.enable=true --config tier.upload.max.lag.ms=1000'
   for (const line of [

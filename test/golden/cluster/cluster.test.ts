@@ -62,7 +62,7 @@ describe.each(['stopped', 'killed'] as const)('a released cluster that was %s', 
     const plain = refOf(golden.state, 'plain')
     const own = { producerId: producer.id, producerEpoch: 0, timestampMs: golden.clock.wallMs() }
     for (const step of [0, 1]) {
-      const batch = batchOf(['again'], { ...own, baseSequence: producer.sequence + step })
+      const batch = batchOf(['twice'], { ...own, key: 'k', baseSequence: producer.sequence + step })
       expect((await produce(client, plain, batch)).baseOffset).toBe(producer.offset + step)
     }
     client = await golden.open(IDS)

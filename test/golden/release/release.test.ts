@@ -37,7 +37,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
     const timestampMs = golden.clock.wallMs()
     const own = { producerId: producer.id, producerEpoch: 0, timestampMs }
     const send = async (baseSequence: number) =>
-      produce(client, plain, batchOf(['again'], { ...own, baseSequence }))
+      produce(client, plain, batchOf(['twice'], { ...own, key: 'k', baseSequence }))
     expect((await send(producer.sequence)).baseOffset).toBe(producer.offset)
     expect((await send(producer.sequence + 1)).baseOffset).toBe(producer.offset + 1)
     for (const [topic, { partitions }] of Object.entries(golden.state.topics)) {

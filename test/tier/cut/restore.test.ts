@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { must } from '../../../src/base/assert.ts'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { RestoreOptions } from '../../../src/broker/tier/restore-plan.ts'
 import { restoreCluster, type Restored } from '../../../src/broker/tier/restore.ts'
 import { Settings } from '../../../src/config/settings.ts'
@@ -14,6 +15,7 @@ import { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { stableEnd } from '../../../src/tier/read/aborted.ts'
 import { PageCache } from '../../../src/tier/read/page-cache.ts'
+import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
@@ -207,6 +209,44 @@ test.each([1, 3])(
       await it.bill(billed, 70, ['invoices', 'ledger'])
       expect(await it.read('invoices')).toEqual(numbers(0, 70))
     })(),
+)
+
+test(
+  'A consumer that outlives the cluster must join again, and so returns to the cut',
+  world(1, async (it) => {
+    const { cluster } = it
+    const groupId = 'readers'
+    const coordinator = () => cluster.client.retry(() => cluster.client.coordinatorOf(groupId))
+    await it.create({ invoices: FAST })
+    await it.bill(0, 2, ['invoices'])
+    const none = new Uint8Array()
+    const { memberId, generationId } = await cluster.client.call(1, Api.joinGroup, 3, {
+      groupId,
+      sessionTimeoutMs: 60_000,
+      rebalanceTimeoutMs: 60_000,
+      memberId: '',
+      protocolType: 'consumer',
+      protocols: [{ name: 'range', metadata: none }],
+    })
+    const member = { groupId, memberId, generationId }
+    const assignments = [{ memberId, assignment: none }]
+    await cluster.client.call(1, Api.syncGroup, 3, { ...member, assignments })
+    const commit = async (committedOffset: number): Promise<number | undefined> => {
+      const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset }] }]
+      const body = { ...member, generationIdOrMemberEpoch: generationId, topics }
+      const response = await cluster.client.call(await coordinator(), Api.offsetCommit, 7, body)
+      return response.topics[0]?.partitions[0]?.errorCode
+    }
+    expect(await commit(10)).toBe(ErrorCode.NONE)
+    await cluster.sleep(3000)
+    const atMs = cluster.clock.wallMs()
+    await cluster.sleep(100)
+    expect(await commit(50)).toBe(ErrorCode.NONE)
+    await cluster.sleep(3000)
+    await it.restore({ atMs })
+    expect(await commit(51)).toBe(ErrorCode.UNKNOWN_MEMBER_ID)
+    expect(await it.call('groups/readers/offsets')).toMatchObject([{ offset: 10 }])
+  }),
 )
 
 test(
@@ -444,4 +484,41 @@ test(
     expect((await it.read('orders')).at(-1)).toBe('nonsense')
     expect(it.warnings).toEqual([expect.stringMatching(/intake.*: orders$/)])
   }),
+)
+
+test(
+  'A later time cannot undo a restore, and the restore names the topics that lack it',
+  world(1, async (it) => {
+    await it.create({ invoices: FAST })
+    await it.bill(0, 4, ['invoices'])
+    await it.cluster.sleep(2000)
+    const earlyMs = it.cluster.clock.wallMs()
+    await it.cluster.sleep(2000)
+    await it.produce('orders', ['good'])
+    await it.bill(4, 8, ['invoices'])
+    await it.cluster.sleep(3000)
+    const rightMs = it.cluster.clock.wallMs()
+    await it.restore({ atMs: earlyMs })
+    expect(it.warnings).toEqual([])
+    await it.restore({ atMs: rightMs })
+    expect(await it.read('invoices')).toEqual(numbers(0, 4))
+    expect(it.warnings).toEqual([expect.stringMatching(/earlier restore.*: invoices, orders$/)])
+  }),
+)
+
+test.each([
+  [{}, 'nonsense', [expect.stringMatching(/min\.compaction\.lag\.ms.*: stock$/)]],
+  [{ 'min.compaction.lag.ms': '3600000' }, 'good', []],
+  [{ 'table.enable': 'true', 'table.history.ms': '3600000' }, 'good', []],
+])('With %j, a compacted topic at an earlier time has the %s value', (configs, value, warnings) =>
+  world(1, async (it) => {
+    await it.create({ stock: { ...COMPACTED, ...configs } })
+    const put = (value: string) => it.call('topics/stock/records', { key: 'tea', value })
+    await put('good')
+    await it.cluster.sleep(3000)
+    const atMs = it.cluster.clock.wallMs()
+    for (let n = 0; n < 20; n++) await it.cluster.sleep(1000).then(() => put('nonsense'))
+    await it.restore({ atMs })
+    expect([(await it.read('stock')).at(-1), it.warnings]).toEqual([value, warnings])
+  })(),
 )
