@@ -60,12 +60,9 @@ export class OffsetGap {
 
 /** Consecutive gaps from `base` to an offset at least GAP_OFFSETS_MIN beyond `reached`. */
 export function gapsBetween(base: Offset, reached: number): OffsetGap[] {
+  const further = Math.ceil(reached / GAP_OFFSETS_MIN) - Math.ceil(base / GAP_OFFSETS_MIN)
   const gaps = [new OffsetGap(base)]
-  for (let { end } = new OffsetGap(base); end < reached + GAP_OFFSETS_MIN;) {
-    const gap = new OffsetGap(end)
-    gaps.push(gap)
-    end = gap.end
-  }
+  while (gaps.length <= further) gaps.push(new OffsetGap(gaps.at(-1)?.end ?? base))
   return gaps
 }
 
