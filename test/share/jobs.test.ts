@@ -331,6 +331,24 @@ test.each([300, 600, 900, 1200, 1500])('A job given up %i ms before a loss is re
   }),
 )
 
+test.each([600, 900, 1200])('A job that died again %i ms before a loss is restored', (ms) =>
+  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+    const queue = yard.queue()
+    await yard.produce(['a'])
+    await reject(queue, 1)
+    await cluster.sleep(5000)
+    await queue.retryDead()
+    await cluster.sleep(5000)
+    await reject(queue, 1)
+    await cluster.sleep(ms)
+    const warnings: string[] = []
+    await restore(cluster, {}, warnings)
+    const jobs = [...(await queue.receive({ waitMs: 5000 })), ...(await queue.deadJobs()).jobs]
+    const isNamed = warnings.some((text) => /lost records.*dead jobs of jobs/.test(text))
+    expect(jobs.length > 0 || isNamed).toBe(true)
+  }),
+)
+
 test('An earlier time has the dead jobs of that time', () =>
   Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
     const queue = yard.queue()

@@ -2,7 +2,7 @@
 // partition where to end, and gives the groups' offsets and the queues' states that fit those ends.
 // tier/cut/cut.ts has the rules. Archives only grow meanwhile, so the choice stays valid.
 import type { ClusterImage } from '../../cluster/image.ts'
-import { TRANSACTIONS_TOPIC, isRegistryTopic } from '../../cluster/topic-name.ts'
+import { TRANSACTIONS_TOPIC, isDeadJobsTopic, isRegistryTopic } from '../../cluster/topic-name.ts'
 import type { KeyValue } from '../../coordinator/batches.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { decodeRecord } from '../../group/records.ts'
@@ -79,7 +79,8 @@ export async function planRestore(
   const { atMs = Infinity, isLatest = false } = options
   const manifests = await readManifests(sources)
   const extentOf: ExtentOf = (topicId, index) => {
-    if (image.partition(topicId, index) === undefined) return null
+    // A partition that is newer than the snapshot has no manifest here, and so counts as empty.
+    if (image.topicById(topicId) === undefined) return null
     const manifest = manifests.get(keyOf(topicId, index))
     return {
       end: manifest === undefined ? 0 : archiveEnd(manifest),
@@ -245,7 +246,10 @@ async function queueStates(
       states.set(coordinatorKey(key), { key, state: { ...old, stateEpoch: state.stateEpoch } })
     }
     const short = lacking(moment, extentOf)
-    waiting = waiting.filter(({ key }) => short.some(({ id }) => id !== key.topicId))
+    // A job that was sent back and dies again is written to its own topic.
+    waiting = waiting.filter(({ key }) =>
+      short.some(({ id, name }) => id !== key.topicId || isDeadJobsTopic(name)),
+    )
     if (short.length > 0) continue
     completeMs = moment.atMs
     break

@@ -17,6 +17,7 @@ import { encodeEntry } from '../../cluster/records.ts'
 import { notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
 import { decodeSnapshot } from '../../cluster/snapshot.ts'
 import {
+  HTTP_TRANSACTIONS_TOPIC,
   OFFSETS_TOPIC,
   RESTORES_PROPERTY,
   SHARE_STATE_TOPIC,
@@ -104,6 +105,8 @@ export interface Restored {
   readonly emptyTopics: readonly string[]
   /** SCRAM users that the initial credentials do not bring back. Absent if there are none. */
   readonly usersToCreate?: readonly string[]
+  /** Present if the cluster had HTTP transactions, whose keys a restore forgets. */
+  readonly forgetsKeys?: true
 }
 
 const RESTORE_CONCURRENCY = 8
@@ -174,6 +177,7 @@ export async function restoreCluster(
       .map(({ name }) => name)
       .sort(),
     ...(users.others.length > 0 && { usersToCreate: users.others }),
+    ...(image.topicByName(HTTP_TRANSACTIONS_TOPIC) !== undefined && { forgetsKeys: true }),
   }
 }
 

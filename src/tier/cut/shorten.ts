@@ -73,7 +73,9 @@ export class Shortener {
     const manifest = this.#manifest
     const last = await this.#producersAtEnd(manifest)
     const isTransactional = last.hasMarkers || cutting?.isTransactional === true
-    const rule = cutting && (isTransactional ? cutting : { ...cutting, cutEnd: Infinity })
+    // Since an earlier time, the producers that show transactions may have expired.
+    const isCut = isTransactional || cutting?.time !== null
+    const rule = cutting && (isCut ? cutting : { ...cutting, cutEnd: Infinity })
     const wanted = rule === null ? archiveEnd(manifest) : await this.#findEnd(rule)
     // A log that ends inside its compacted part would lack the keys that were written again later.
     const cleanedTo = Math.max(cleanedToOf(manifest), manifest.compacted?.purgedTo ?? 0)

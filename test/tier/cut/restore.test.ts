@@ -9,9 +9,10 @@ import { restoreCluster, type Restored } from '../../../src/broker/tier/restore.
 import { Settings } from '../../../src/config/settings.ts'
 import { auditHead } from '../../../src/tier/audit/audit-head.ts'
 import { auditPartition } from '../../../src/tier/audit/audit-partition.ts'
-import { deletePrefix } from '../../../src/tier/bucket/bulk-operations.ts'
+import { deletePrefix, listAll } from '../../../src/tier/bucket/bulk-operations.ts'
 import { asideBatches, listAsides } from '../../../src/tier/cut/aside.ts'
 import { Inbox } from '../../../src/tier/intake/inbox.ts'
+import { META_PREFIX } from '../../../src/tier/keys.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { stableEnd } from '../../../src/tier/read/aborted.ts'
 import { PageCache } from '../../../src/tier/read/page-cache.ts'
@@ -521,4 +522,31 @@ test.each([
     await it.restore({ atMs })
     expect([(await it.read('stock')).at(-1), it.warnings]).toEqual([value, warnings])
   })(),
+)
+
+test(
+  'A partition that the snapshot lacks moves the cut before its transactions',
+  world(1, async (it) => {
+    await it.create({ invoices: FAST })
+    await it.bill(0, 1, ['invoices'])
+    await it.cluster.sleep(3000)
+    const store = it.cluster.bucket.connect()
+    const old = await Promise.all(
+      (await Array.fromAsync(listAll(store, META_PREFIX))).map(async ({ key }) => ({
+        key,
+        ...must(await store.get(key), 'A snapshot'),
+      })),
+    )
+    const topics = [{ name: 'invoices', count: 2, assignments: null }]
+    await it.cluster.client.call(1, Api.createPartitions, 3, { topics, timeoutMs: 5000 })
+    await it.cluster.sleep(1000)
+    const invoices = [0, 1].map((partition) => ({ partition, value: 'both' }))
+    await it.call('transactions', { records: { invoices } })
+    await it.cluster.sleep(4000)
+    for (const machine of it.cluster.running) machine.wipe()
+    await deletePrefix(store, META_PREFIX)
+    for (const { key, bytes } of old) await store.put(key, bytes)
+    await it.restore()
+    expect(await it.read('invoices')).toEqual(['0'])
+  }),
 )

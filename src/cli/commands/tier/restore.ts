@@ -75,9 +75,14 @@ function timeOf({ at, latest }: RestoreFlags): number | undefined {
 }
 
 async function print(io: Io, flags: RestoreFlags, restored: Restored): Promise<void> {
-  const { snapshotMs, cutMs, completeMs, leftOut, behindTopics, ...rest } = restored
+  const { snapshotMs, cutMs, completeMs, leftOut, behindTopics, forgetsKeys, ...rest } = restored
   const summary = { ...rest, snapshot: timeText(snapshotMs), cut: timeText(cutMs) }
   const complete = timeText(completeMs)
+  if (forgetsKeys === true) {
+    await io.err.write(
+      'warning: the keys of HTTP transactions are forgotten; a resent one is applied again\n',
+    )
+  }
   if (flags.json === true) {
     return io.out.write(
       `${JSON.stringify({ ...summary, behindTopics, complete, leftOut }, null, 2)}\n`,
