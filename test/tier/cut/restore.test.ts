@@ -531,12 +531,9 @@ test(
     await it.bill(0, 1, ['invoices'])
     await it.cluster.sleep(3000)
     const store = it.cluster.bucket.connect()
-    const old = await Promise.all(
-      (await Array.fromAsync(listAll(store, META_PREFIX))).map(async ({ key }) => ({
-        key,
-        ...must(await store.get(key), 'A snapshot'),
-      })),
-    )
+    const old = new Map<string, Uint8Array>()
+    for await (const { key } of listAll(store, META_PREFIX))
+      old.set(key, must(await store.get(key), 'A snapshot').bytes)
     const topics = [{ name: 'invoices', count: 2, assignments: null }]
     await it.cluster.client.call(1, Api.createPartitions, 3, { topics, timeoutMs: 5000 })
     await it.cluster.sleep(1000)
@@ -545,7 +542,7 @@ test(
     await it.cluster.sleep(4000)
     for (const machine of it.cluster.running) machine.wipe()
     await deletePrefix(store, META_PREFIX)
-    for (const { key, bytes } of old) await store.put(key, bytes)
+    for (const [key, bytes] of old) await store.put(key, bytes)
     await it.restore()
     expect(await it.read('invoices')).toEqual(['0'])
   }),
