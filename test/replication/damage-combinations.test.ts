@@ -9,7 +9,7 @@ import { Api } from '../broker/requests.ts'
 import { alter } from '../simulator/directed/support.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { scenario, type Scenario } from './scenario.ts'
-import { BATCH_BYTES, elect, fill, logOf, pathOf, restart, settings } from './segment-damage.ts'
+import { BATCH_BYTES, fill, logOf, pathOf, restart, settings } from './segment-damage.ts'
 
 const LONE = { brokers: 1, replicas: [1], settings }
 const LARGE = { 'journal.file.bytes': String(16 * MiB) }
