@@ -12,13 +12,18 @@ export interface LinkedEndpoint extends Endpoint {
   disconnect(peer: number): void
 }
 
+/** A reset counts as a death for this long, unless a probe confirms it. */
+const PROOF_MS = 3000
+
 /** Routes messages between local replicas and other brokers. */
 export class Links {
   readonly #host: LinkHost
   readonly #links = new Map<number, Link>()
   readonly #dials = new Map<number, Cancel>()
-  /** Peers whose last link was reset. Their processes have probably ended. */
-  readonly #reset = new Set<number>()
+  /** When each peer's last link was reset. Its process has probably ended. */
+  readonly #resetMs = new Map<number, number>()
+  /** Peers whose process is known to have ended. */
+  readonly #dead = new Set<number>()
   readonly #endpoints = new Map<string, LinkedEndpoint>()
   readonly #freeSlots: number[] = []
   #peers: Peers | null = null
@@ -33,6 +38,7 @@ export class Links {
   start(peers: Peers): void {
     this.#peers = peers
     peers.serve('replication', (link) => this.#accept(link))
+    peers.onDown((id) => this.#dead.add(id))
   }
 
   /** Keeps links to exactly these brokers. */
@@ -58,9 +64,11 @@ export class Links {
     return this.#links.get(peer)
   }
 
-  /** Whether the broker's link ended with a reset, as opposed to silence. */
+  /** Whether the link was reset by a death. A live peer or a proxy can reset it too. */
   wasReset(peer: number): boolean {
-    return this.#reset.has(peer)
+    const atMs = this.#resetMs.get(peer)
+    if (atMs === undefined) return false
+    return this.#dead.has(peer) || this.#host.store.clock.monotonicMs() < atMs + PROOF_MS
   }
 
   /** Registers a replica and returns its slot. */
@@ -93,14 +101,15 @@ export class Links {
     if (this.#peers === null) link.close()
     else {
       this.#links.set(peerId, link)
-      this.#reset.delete(peerId)
+      this.#resetMs.delete(peerId)
+      this.#dead.delete(peerId)
       for (const endpoint of this.#endpoints.values()) endpoint.connect(peerId)
     }
     return {
       onFrame: (frame) => link.receive(frame),
       onClose: (cause) => {
         if (this.#links.get(peerId) !== link) return
-        if (cause === 'reset') this.#reset.add(peerId)
+        if (cause === 'reset') this.#resetMs.set(peerId, this.#host.store.clock.monotonicMs())
         this.#drop(peerId)
       },
     }

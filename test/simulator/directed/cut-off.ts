@@ -47,6 +47,18 @@ export const CUT_OFF: Scenarios = {
     },
   ),
 
+  'A broker whose links are reset as it is cut off does not take its peers for dead': world(
+    {},
+    async ({ topic }, cluster) => {
+      await cluster.client.produce(topic, ['a'])
+      cluster.isolate([1])
+      for (const id of [2, 3])
+        cluster.network.reset(cluster.machine(1).host, cluster.machine(id).host)
+      await cluster.sleep(NOTICE_MS)
+      assert.deepEqual(await ask(cluster, 1, topic), { leader: -1, isKept: false })
+    },
+  ),
+
   'A cut-off broker sends its consumers away once they have read its records': world(
     {},
     async ({ topic }, cluster) => {
