@@ -4,7 +4,7 @@ import { LogRecord, type RecordJson } from '../records.ts'
 /** An action on a lease. */
 export type Action = 'acknowledge' | 'release' | 'reject' | 'extend' | 'start'
 
-/** What a worker can add to a release. */
+/** The options of a release. */
 export interface ReleaseOptions {
   /** How long the record waits for its next delivery, up to a day. Defaults to 0. */
   readonly delayMs?: number
