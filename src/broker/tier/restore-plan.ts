@@ -5,7 +5,7 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import { TRANSACTIONS_TOPIC, isDeadJobsTopic, isRegistryTopic } from '../../cluster/topic-name.ts'
 import type { KeyValue } from '../../coordinator/batches.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
-import { decodeRecord } from '../../group/records.ts'
+import { decodeRecord, encodeRecord } from '../../group/records.ts'
 import { fromArchived, toArchived } from '../../share-state/archive.ts'
 import { coordinatorKey, encodeState } from '../../share-state/records.ts'
 import { listAll } from '../../tier/bucket/bulk-operations.ts'
@@ -17,7 +17,7 @@ import type { Cutting } from '../../tier/cut/shorten.ts'
 import { INTAKE_PREFIX, parseIntakeKey } from '../../tier/intake/intake-keys.ts'
 import { headKey, type ArchiveIdentity } from '../../tier/keys.ts'
 import { readHead } from '../../tier/manifest/head.ts'
-import { archiveEnd, type Manifest } from '../../tier/manifest/manifest.ts'
+import { archiveBase, archiveEnd, type Manifest } from '../../tier/manifest/manifest.ts'
 import { keyOf } from '../moments/context.ts'
 import { SUCCESSOR_PROPERTY } from './membership.ts'
 
@@ -98,7 +98,7 @@ export async function planRestore(
   const { states, completeMs } = await queueStates(sources, cut, earlier, extentOf)
   // Without transactions the snapshot's offsets are as good, and may be newer.
   const rewinds = atMs < Infinity || image.topicByName(TRANSACTIONS_TOPIC) !== undefined
-  const { records, newGroups } = groupRecords(sources, rewinds ? cut : null)
+  const { records, newGroups } = groupRecords(sources, rewinds ? cut : null, manifests)
   const at = {
     cut: finder(cut),
     before: finder(before),
@@ -195,10 +195,14 @@ function finder(moment: Moment | null): (identity: ArchiveIdentity) => Position 
   return ({ topicId, partition }) => topics.get(topicId)?.[partition]
 }
 
-/** The snapshot's records of groups, with the offsets of `cut` if there is one. */
+/**
+ * The snapshot's records of groups, with the offsets of `cut` if there is one. A group that came to
+ * a partition after the cut starts at its first record, because `auto.offset.reset` could skip.
+ */
 function groupRecords(
   { image, groups }: PlanSources,
   cut: Moment | null,
+  manifests: ReadonlyMap<string, Manifest>,
 ): { records: KeyValue[]; newGroups: string[] } {
   const own = groups.filter((record) => fromArchived(record) === null)
   if (cut === null) return { records: own, newGroups: [] }
@@ -217,7 +221,14 @@ function groupRecords(
   for (const stored of own) {
     const record = decodeRecord(stored.key, stored.value)
     if (record?.kind !== 'offset') records.push(stored)
-    else if (!known.has(stored.key.join())) newGroups.add(record.groupId)
+    if (record?.kind !== 'offset' || known.has(stored.key.join())) continue
+    const { committed, topic, partition } = record
+    const manifest = manifests.get(keyOf(image.topicByName(topic)?.id ?? '', partition))
+    if (committed === null || manifest === undefined) continue
+    const first = Math.max(manifest.logStart, archiveBase(manifest))
+    const start = { ...committed, offset: first, leaderEpoch: -1, metadata: '' }
+    records.push(encodeRecord({ ...record, committed: start }))
+    newGroups.add(record.groupId)
   }
   return { records, newGroups: [...newGroups].sort() }
 }

@@ -13,6 +13,7 @@ import { fromArchived } from '../../share-state/archive.ts'
 import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
 import { holds, lacking, type TopicPositions } from '../../tier/cut/cut.ts'
 import { keyOf } from '../moments/context.ts'
+import { SUCCESSOR_PROPERTY } from './membership.ts'
 import type { RestorePlan } from './restore-plan.ts'
 
 /** The archived records of one partition that lie beyond the cut. */
@@ -103,9 +104,12 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
     yield [topicsWith(isAffected), `${text}. These topics are affected`]
     return
   }
+  // A topic that an earlier restore has returned empty has another id.
+  const exists = (id: string): boolean =>
+    image.topicById(image.property(SUCCESSOR_PROPERTY + id) ?? id) !== undefined
   const unarchived = cut.topics.filter(
     ({ id, positions }) =>
-      image.topicById(id) !== undefined &&
+      exists(id) &&
       positions.some(
         (one) => !one.isCopied && one.end > one.start && (isTimed || one.isTransactional),
       ),
@@ -116,8 +120,7 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
       'of any transaction',
   ]
   const gone = cut.topics.filter(
-    ({ id, positions }) =>
-      image.topicById(id) === undefined && positions.some((one) => isTimed || one.isTransactional),
+    ({ id, positions }) => !exists(id) && positions.some((one) => isTimed || one.isTransactional),
   )
   yield [gone.map(({ name }) => name), 'These topics existed at the cut, but were deleted since']
   yield [
@@ -126,8 +129,8 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
   ]
   yield [
     plan.newGroups,
-    'These groups first committed in a partition after the cut. They start there at their ' +
-      'auto.offset.reset, and skip records if that is latest',
+    'These groups first committed in a partition after the cut. They start at its first record, ' +
+      'so reset those that must not read old records',
   ]
   if (!isTimed) return
   yield [

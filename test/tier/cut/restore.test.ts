@@ -367,6 +367,22 @@ test(
       expect.stringMatching(/not tiered.*: ledger$/),
       expect.stringMatching(/first committed.*: late$/),
     ])
+    expect(await it.call('groups/late/offsets')).toMatchObject([{ topic: 'orders', offset: 0 }])
+  }),
+)
+
+test(
+  'A second restore to a time does not take a topic that came back empty for a deleted one',
+  world(1, async (it) => {
+    await it.create({ invoices: FAST, ledger: {} })
+    await it.bill(0, 10, ['invoices', 'ledger'])
+    const atMs = it.cluster.clock.wallMs()
+    await it.cluster.sleep(5000)
+    for (let round = 0; round < 2; round++) {
+      await it.restore({ atMs })
+      expect(it.warnings).toEqual([expect.stringMatching(/not tiered.*: ledger$/)])
+      await it.cluster.sleep(5000)
+    }
   }),
 )
 
