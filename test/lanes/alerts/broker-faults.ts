@@ -66,8 +66,16 @@ export async function syncFaults(broker: LoneBroker, alerts: Alerts): Promise<vo
     const tracer = spawn('strace', [...flags.split(' '), ...paths, '-p', String(child.pid)])
     return () => (tracer.kill('SIGKILL') ? once(tracer, 'exit') : Promise.resolve())
   }
+  /** Produces about this many megabytes, in batches that are too small to skip the journal. */
+  const fillJournal = async (megabytes: number): Promise<void> => {
+    const producer = kafkaOf(broker).producer()
+    await producer.connect()
+    const batch = { topic: 'events', messages: [{ value: 'x'.repeat(50_000) }] }
+    for (let sent = 0; sent < megabytes * 20; sent++) await producer.send(batch)
+    await producer.disconnect()
+  }
   await broker.cli('topic create events')
-  await broker.fill('events', 8)
+  await fillJournal(8)
   const stopProducing = repeat(() => broker.cli('produce events', 'a\n'))
   let heal = (): Promise<unknown> => Promise.resolve()
   await alerts.after(['SyncsSlow', 'ProduceSlow'], () => (heal = delaySyncs('600ms')))
@@ -75,10 +83,10 @@ export async function syncFaults(broker: LoneBroker, alerts: Alerts): Promise<vo
 
   // The journal stays fast, and the segments hang.
   const segments = broker.files('data/topics/*/0/*.seg')
-  let filling = Promise.resolve('')
+  let filling = Promise.resolve()
   await alerts.after(['CheckpointsBehind'], () => {
     heal = delaySyncs('600s', segments)
-    filling = pause(500).then(() => broker.fill('events', 40))
+    filling = pause(500).then(() => fillJournal(20))
   })
   await alerts.endAfter(['CheckpointsBehind'], () => Promise.all([heal(), filling]))
 
