@@ -72,10 +72,12 @@ it('gateways share cached blocks and fetch only the head, on every runtime', asy
   const [text, taken] = await read(first, 100)
   expect(taken).toBe(2)
   for (const gateway of others) expect(await read(gateway, 100)).toEqual([text, 1])
-  expect(gateways.map(({ errors }) => errors)).toEqual(['', '', ''])
+  const warning: unknown = expect.stringMatching(/^.*Deno accepts forged X\.509.*\n$/)
+  expect(gateways.map(({ errors }) => errors)).toEqual(['', warning, ''])
 })
 
 it('a hung Redis adds little latency and logs two lines', async () => {
+  for (const gateway of gateways) gateway.errors = ''
   redis.kill('SIGSTOP')
   const slowest = await Promise.all(
     gateways.map(async (gateway) => {
