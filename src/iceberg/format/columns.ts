@@ -60,7 +60,12 @@ export interface Columns {
   readonly lastId: number
   /** Column ids by former names and Protobuf numbers. See rows/evolve.ts. */
   readonly aliases: Readonly<Record<string, number>>
+  /** The oldest version of the conversion rules that has written rows. */
+  readonly rules: number
 }
+
+/** The version of the rules in rows/. Tables without one have version 1. */
+export const RULES = 2
 
 /** Creates an optional column. */
 export const column = (id: number, name: string, type: ColumnType): Column => {
@@ -93,6 +98,7 @@ const columnsWith = (...more: Column[]): Columns => ({
   schema: { type: 'struct', 'schema-id': 0, fields: [...RECORD_COLUMNS, ...more] },
   lastId: 8 + more.length,
   aliases: {},
+  rules: RULES,
 })
 
 /** The columns of a table that has seen no value yet. */

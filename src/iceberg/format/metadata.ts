@@ -1,7 +1,7 @@
 // The metadata file of an Iceberg table of format version 2, and its pure changes. History is one
 // line of snapshots, oldest first. A snapshot's sequence number is the version of the head that
 // committed it, and its summary holds the next offset of every partition.
-import { TIMESTAMP_ID, type Columns, type Schema } from './columns.ts'
+import { RULES, TIMESTAMP_ID, type Columns, type Schema } from './columns.ts'
 
 /** The state of a table after one commit. */
 export interface Snapshot {
@@ -43,6 +43,8 @@ export const NEXT_OFFSETS = 'stratalog.next-offsets'
 /** The summary's key for the leader epoch of each partition's last batch, in the same form. */
 export const EPOCHS = 'stratalog.leader-epochs'
 const ALIASES = 'stratalog.aliases'
+/** A writer with the first rules drops this property, which shows that it has been at work. */
+const RULES_VERSION = 'stratalog.rules'
 /** Every commit rewrites all snapshots, and every query reads them. */
 const SNAPSHOTS_MAX = 100
 
@@ -65,6 +67,7 @@ export const columnsOf = (metadata: Metadata): Columns => ({
   schema: metadata.schemas.at(-1) as Schema,
   lastId: metadata['last-column-id'],
   aliases: JSON.parse(metadata.properties[ALIASES] ?? '{}') as Columns['aliases'],
+  rules: metadata.snapshots.length === 0 ? RULES : Number(metadata.properties[RULES_VERSION] ?? 1),
 })
 
 /** Returns each partition's first offset that the table lacks. A missing partition starts at 0. */
@@ -92,7 +95,7 @@ export function withSnapshot(metadata: Metadata, snapshot: Snapshot, columns: Co
     'current-schema-id': schema['schema-id'],
     schemas: [...metadata.schemas.filter(isOlder), schema],
     snapshots,
-    properties: { [ALIASES]: JSON.stringify(aliases) },
+    properties: { [ALIASES]: JSON.stringify(aliases), [RULES_VERSION]: String(columns.rules) },
   }
 }
 

@@ -151,5 +151,5 @@ export function evolve(
   const isSame = JSON.stringify(fields) === JSON.stringify(old.fields)
   const schema = isSame ? old : { ...old, 'schema-id': old['schema-id'] + 1, fields }
   const { lastId, aliases, binding } = evolution
-  return { columns: { schema, lastId, aliases }, binding }
+  return { columns: { ...columns, schema, lastId, aliases }, binding }
 }
