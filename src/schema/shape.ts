@@ -27,6 +27,8 @@ export interface RecordShape {
   readonly kind: 'record'
   /** The full name, or '' in JSON Schema, whose objects may have further members. */
   readonly name: string
+  /** Avro's former full names of the record. */
+  readonly aliases?: readonly string[]
   readonly fields: readonly Field[]
 }
 

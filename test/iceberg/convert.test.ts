@@ -179,47 +179,32 @@ test('A Protobuf column has its newer name, even if the older schema comes later
 })
 
 test('A Protobuf field keeps its column when its number gets another name', () => {
-  const { columns } = runEach([
-    [proto('string a = 1;'), { a: 'x' }],
-    [proto('string b = 1; uint64 c = 2;'), { b: 'y' }],
-    [proto('string a = 1;'), { a: 'z' }],
-  ])
+  const schemas = [proto('string a = 1;'), proto('string b = 1; uint64 c = 2;')] as const
+  const [older, newer] = [serializer(1, schemas[0])({ a: 'x' }), serializer(2, schemas[1])({})]
+  const { columns } = run([older, newer, older], schemas)
   expect(described(columns)).toEqual(['9 b "string"', '10 c "decimal(20, 0)"'])
 })
 
-test('Records that do not fit become dead letters, and change no column', async () => {
-  const good = [avro(['id', 'int']), { id: 1 }] as const
-  const result = runEach([
-    good,
-    [avro(['extra', 'int'], ['id', 'string']), { extra: 1, id: 'x' }],
-    [avro(['ID', 'int']), { ID: 2 }],
-    [avro(['page', 'int'], ['Page', 'int']), { page: 1, Page: 2 }],
-    [avro(['kafka_offset', 'long']), { kafka_offset: 1 }],
-    good,
-  ])
-  expect(await reasonsOf(result)).toEqual([
-    "The value has the field id, whose type string does not fit the column's int: rename it",
-    'The value has the field ID, which engines cannot tell from id: they ignore case',
-    'The value has the field Page, which engines cannot tell from page: they ignore case',
-    'The value has the field kafka_offset, whose name every table uses itself',
-  ])
-  expect(described(result.columns)).toEqual(['9 id "int"'])
-  expect(await select(result.files, 'kafka_offset')).toEqual([['0'], ['5']])
+test('Long aliases do not inflate the metadata', () => {
+  const { columns } = runEach([[avro(['a', 'int', { aliases: ['x'.repeat(600_000)] }]), { a: 1 }]])
+  expect(described(columns)).toEqual(['9 a "int"'])
+  expect(JSON.stringify(columns).length).toBeLessThan(2000)
 })
 
-test('Names that would break engines or inflate the metadata become dead letters', async () => {
-  const aliases = (letter: string) => ({ aliases: [letter.repeat(600_000)] })
+test('A schema that would give the table too many columns changes none', async () => {
+  const wide = (letter: string) =>
+    avro(
+      ...Array.from(
+        { length: 1200 },
+        (_, at) => [`${letter}${at}`, 'int', { default: 0 }] as const,
+      ),
+    )
   const result = runEach([
-    [avro(['kafka_day', 'int']), { kafka_day: 1 }],
-    [avro(['n'.repeat(256), 'int', { default: 0 }]), {}],
-    [avro(['a', 'int', aliases('x')]), { a: 1 }],
-    [avro(['b', 'int', aliases('y')]), { b: 1 }],
+    [wide('a'), {}],
+    [wide('b'), {}],
   ])
-  expect(await reasonsOf(result)).toEqual([
-    'The value has the field kafka_day, whose name every table uses itself',
-    expect.stringContaining('whose name is too long'),
-    'The value has the field b, and too many aliases',
-  ])
+  expect(await reasonsOf(result)).toEqual([expect.stringContaining('over 2000 columns')])
+  expect(described(result.columns)).toHaveLength(1200)
 })
 
 test('Bad payloads become dead letters, and leave no half row', async () => {
@@ -229,7 +214,8 @@ test('Bad payloads become dead letters, and leave no half row', async () => {
   const result = run(
     [
       bytes('not Avro'),
-      plain('{"text":"half","at":9223372036854775807}'),
+      plain({ text: 'half', at: 1 }).subarray(0, -1),
+      plain('{"text":"distant","at":9223372036854775807}'),
       plain({ text: 'whole', at: 1 }),
       Uint8Array.of(0, 0, 0, 0, 2, 0x80, 0xb4, 0x89, 0x13, 0),
       Uint8Array.of(0, 0, 0, 0, 3, 0),
@@ -239,14 +225,14 @@ test('Bad payloads become dead letters, and leave no half row', async () => {
   )
   expect(await reasonsOf(result)).toEqual([
     expect.stringContaining('does not start with a schema id'),
-    'The value has a time beyond 64 bits of microseconds',
+    expect.stringMatching(/^The field at /),
     expect.stringMatching(/^The field all /),
     'The value names the schema 3, which the registry does not have',
   ])
-  expect(await select(result.files, 'text')).toEqual([['whole']])
+  expect(await select(result.files, 'text')).toEqual([['distant'], ['whole']])
 })
 
-test('A schema whose shared types expand to millions of columns is refused', async () => {
+test('A schema whose shared types expand to millions of columns nests less deeply', async () => {
   let type: unknown = 'int'
   for (let level = 0; level < 10; level++) {
     const inner = (at: number): unknown => (at === 0 || level === 0 ? type : `T${level - 1}`)
@@ -254,7 +240,8 @@ test('A schema whose shared types expand to millions of columns is refused', asy
     type = { type: 'record', name: `T${level}`, fields }
   }
   const result = runEach([[avro(['wide', ['null', type]]), { wide: null }]])
-  expect(await reasonsOf(result)).toEqual([expect.stringContaining('over 2000 columns')])
+  expect(await reasonsOf(result)).toEqual([])
+  expect(result.columns.lastId).toBeLessThan(2000)
 })
 
 test('A small payload that would fill gigabytes of columns is refused', async () => {

@@ -53,12 +53,48 @@ export interface Schema extends Struct {
   readonly 'schema-id': number
 }
 
+/** What a column's type does not show: JSON text, a time of day, only nulls, or branches. */
+export type Meaning = 'json' | 'time' | 'null' | 'union'
+
+/** A column of a field. */
+export interface FieldColumn {
+  readonly id: number
+  /** It applies inside all lists and maps. */
+  readonly meaning?: Meaning
+  /** The column with the text of the values that this one only approximates. */
+  readonly exactId?: number
+  /** Set if the first rules have made it. */
+  readonly isOld?: true
+}
+
+/** A field through all its names and types. See rows/identity.ts. */
+export interface Identity {
+  readonly name: string
+  /** Each former name, with the registry id of the first schema without it, or 0. */
+  readonly former: readonly (readonly [string, number])[]
+  /** The records or messages that hold it. See `Member`. */
+  readonly owners: readonly string[]
+  /** The lowest and the highest registry id of its schemas, or 0. */
+  readonly firstId: number
+  readonly lastId: number
+  /** There are several if no column could take a new type. */
+  readonly columns: readonly FieldColumn[]
+  /** Set if the first rules have made it. */
+  readonly isAdopted?: true
+  /** Set if it has values of a field whose rename became known too late. */
+  readonly isStranded?: true
+}
+
 /** A schema and the state that its next change needs. */
 export interface Columns {
   readonly schema: Schema
   /** The highest id that was ever assigned. */
   readonly lastId: number
-  /** Column ids by former names and Protobuf numbers. See rows/evolve.ts. */
+  /** The fields of each struct, by its id. The table's id is 0. */
+  readonly fields: Readonly<Record<number, readonly Identity[]>>
+  /** Whether a writer with the first rules would put values into the wrong columns. */
+  readonly isFenced: boolean
+  /** HAS_TEXT, and the state of the first rules: NEWEST, and column ids by former names. */
   readonly aliases: Readonly<Record<string, number>>
   /** The oldest version of the conversion rules that has written rows. */
   readonly rules: number
@@ -66,6 +102,40 @@ export interface Columns {
 
 /** The version of the rules in rows/. Tables without one have version 1. */
 export const RULES = 2
+/** The alias which shows that a table has taken values without a schema. */
+export const HAS_TEXT = 'text'
+/** The alias that holds the highest registry id which the first rules have seen. */
+export const NEWEST = 'newest'
+
+/** Whether the column `value` holds values without a schema. */
+export const holdsText = ({ aliases }: Columns): boolean => HAS_TEXT in aliases
+
+/** Returns the ids of all columns inside a type. */
+export function idsOf(type: ColumnType): number[] {
+  if (typeof type === 'string') return []
+  if (type.type === 'struct') return type.fields.flatMap((each) => [each.id, ...idsOf(each.type)])
+  if (type.type === 'list') return [type['element-id'], ...idsOf(type.element)]
+  return [type['key-id'], type['value-id'], ...idsOf(type.value)]
+}
+
+/**
+ * Encodes the state beside the schema. Writers with the first rules keep all entries of this text.
+ * They compare NEWEST with a number, so an object that has no number makes them fail before they
+ * write a row, and the table waits for a newer writer. Readers of those releases are not affected.
+ */
+export function stateText({ aliases, fields, isFenced }: Columns): string {
+  const fence = { id: aliases[NEWEST], valueOf: null, toString: null }
+  return JSON.stringify({ ...aliases, fields, ...(isFenced && { [NEWEST]: fence }) })
+}
+
+/** Decodes `stateText`. */
+export function stateOf(text: string): Pick<Columns, 'aliases' | 'fields' | 'isFenced'> {
+  type Stored = { fields?: Columns['fields']; [NEWEST]?: number | { id?: number } }
+  const { fields = {}, [NEWEST]: newest, ...rest } = JSON.parse(text) as Stored
+  const id = typeof newest === 'object' ? newest.id : newest
+  const aliases = { ...rest, ...(id !== undefined && { [NEWEST]: id }) }
+  return { aliases, fields, isFenced: typeof newest === 'object' }
+}
 
 /** Creates an optional column. */
 export const column = (id: number, name: string, type: ColumnType): Column => {
@@ -97,6 +167,8 @@ export const RECORD_COLUMNS: readonly Column[] = [
 const columnsWith = (...more: Column[]): Columns => ({
   schema: { type: 'struct', 'schema-id': 0, fields: [...RECORD_COLUMNS, ...more] },
   lastId: 8 + more.length,
+  fields: {},
+  isFenced: false,
   aliases: {},
   rules: RULES,
 })

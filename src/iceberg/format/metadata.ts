@@ -1,7 +1,7 @@
 // The metadata file of an Iceberg table of format version 2, and its pure changes. History is one
 // line of snapshots, oldest first. A snapshot's sequence number is the version of the head that
 // committed it, and its summary holds the next offset of every partition.
-import { RULES, TIMESTAMP_ID, type Columns, type Schema } from './columns.ts'
+import { RULES, TIMESTAMP_ID, stateOf, stateText, type Columns, type Schema } from './columns.ts'
 
 /** The state of a table after one commit. */
 export interface Snapshot {
@@ -66,7 +66,7 @@ export function emptyMetadata(uuid: string, location: string, columns: Columns):
 export const columnsOf = (metadata: Metadata): Columns => ({
   schema: metadata.schemas.at(-1) as Schema,
   lastId: metadata['last-column-id'],
-  aliases: JSON.parse(metadata.properties[ALIASES] ?? '{}') as Columns['aliases'],
+  ...stateOf(metadata.properties[ALIASES] ?? '{}'),
   rules: metadata.snapshots.length === 0 ? RULES : Number(metadata.properties[RULES_VERSION] ?? 1),
 })
 
@@ -86,7 +86,7 @@ export function withSnapshot(metadata: Metadata, snapshot: Snapshot, columns: Co
     const gaps = times.slice(2).map((time, at) => time - (times[at] as number))
     snapshots.splice(gaps.indexOf(Math.min(...gaps)) + 1, 1)
   }
-  const { schema, lastId, aliases } = columns
+  const { schema, lastId } = columns
   const isOlder = ({ 'schema-id': id }: Schema): boolean =>
     id !== schema['schema-id'] && snapshots.some((each) => each['schema-id'] === id)
   return {
@@ -95,7 +95,7 @@ export function withSnapshot(metadata: Metadata, snapshot: Snapshot, columns: Co
     'current-schema-id': schema['schema-id'],
     schemas: [...metadata.schemas.filter(isOlder), schema],
     snapshots,
-    properties: { [ALIASES]: JSON.stringify(aliases), [RULES_VERSION]: String(columns.rules) },
+    properties: { [ALIASES]: stateText(columns), [RULES_VERSION]: String(columns.rules) },
   }
 }
 

@@ -15,12 +15,12 @@ import { PayloadError, type Codecs } from '../../schema/codec/codec.ts'
 import { SCHEMA_HEADERS, schemaKeyOf, unframe, type SchemaKey } from '../../schema/codec/framing.ts'
 import { SchemaError } from '../../schema/limits.ts'
 import type { Shape, Value } from '../../schema/shape.ts'
-import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, type Columns } from '../format/columns.ts'
+import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, HAS_TEXT, type Columns } from '../format/columns.ts'
 import type { BuiltFile } from '../parquet/file.ts'
 import { DayFiles, isUtf8 } from './day-files.ts'
-import { evolve, type Binding } from './evolve.ts'
+import { Inexact, evolve, type Feed } from './evolve.ts'
 import { shredderOf, type Shredder } from './shred.ts'
-import { membersOf, type Member } from './source.ts'
+import { TEXT, membersOf } from './source.ts'
 import { VERSIONS } from './versions.ts'
 
 /** The output of one job before compression. Small batches can expand to far more. */
@@ -35,16 +35,13 @@ export const WANTED_MAX = 1_000
 const DECOMPRESSED_MAX = 512 * MiB
 
 const SCHEMA_HEADER = new TextEncoder().encode(SCHEMA_HEADERS.value)
-const TEXT: Shape = { kind: 'string' }
-/** The entry in a table's aliases which shows that it has taken values without a schema. */
-const HAS_TEXT = 'text'
 const NOTHING: Shape = { kind: 'null' }
 const DEAD_LETTER: Shape = {
   kind: 'record',
   name: '',
   fields: [
     { name: 'value', shape: { kind: 'bytes' } },
-    { name: 'reason', shape: TEXT },
+    { name: 'reason', shape: { kind: 'string' } },
   ],
 }
 
@@ -56,8 +53,10 @@ function isJson(value: Uint8Array): boolean {
   return (first === 0x7b || first === 0x5b) && isUtf8(value)
 }
 
-/** Whether the column `value` holds values without a schema. */
-export const holdsText = ({ aliases }: Columns): boolean => HAS_TEXT in aliases
+export { holdsText } from '../format/columns.ts'
+
+/** A newer schema has a higher id. A schema that was found by its GUID may lack one. */
+const idOf = (source: SchemaSource): number => ('id' in source ? Number(source.id) || 0 : 0)
 
 /** The batches of one partition. Records below `from` are in the table already. */
 export interface Slice {
@@ -98,7 +97,7 @@ export interface ConvertTools extends RecordTools {
 class Rows {
   columns: Columns
   readonly files: DayFiles
-  readonly #fits = new Map<Shape, { members: readonly Member[]; binding: Binding } | PayloadError>()
+  readonly #fits = new Map<Shape, Feed | PayloadError>()
   readonly #shredders = new Map<Shape, Shredder>()
 
   constructor(columns: Columns, tools: RecordTools) {
@@ -106,31 +105,38 @@ class Rows {
     this.files = new DayFiles(columns.schema, tools)
   }
 
-  /** Adds a row, or throws PayloadError. */
-  add(partition: number, record: BatchRecord, shape: Shape, value: Value, key?: SchemaKey): void {
-    const shredder = this.#shredders.get(shape) ?? this.#compile(shape, key)
-    this.files.add(partition, record, shredder, value)
+  /** Adds a row, or throws PayloadError. `id` is that of the shape's schema, or 0. */
+  add(partition: number, record: BatchRecord, shape: Shape, value: Value, id = 0): void {
+    for (;;) {
+      const shredder = this.#shredders.get(shape) ?? this.#compile(shape, id)
+      try {
+        return this.files.add(partition, record, shredder, value)
+      } catch (error) {
+        if (!(error instanceof Inexact)) throw error
+        this.#fits.set(shape, this.#fit(shape, id, error.columnId))
+        this.#shredders.delete(shape)
+      }
+    }
   }
 
-  #compile(shape: Shape, key?: SchemaKey): Shredder {
-    const fit = this.#fits.get(shape) ?? orRefusal(() => this.#fit(shape, key))
-    this.#fits.set(shape, fit)
-    if (fit instanceof PayloadError) throw fit
-    const shredder = shredderOf(this.files, fit.members, fit.binding)
+  #compile(shape: Shape, id: number): Shredder {
+    const feed = this.#fits.get(shape) ?? orRefusal(() => this.#fit(shape, id))
+    this.#fits.set(shape, feed)
+    if (feed instanceof PayloadError) throw feed
+    const shredder = shredderOf(this.files, feed)
     this.#shredders.set(shape, shredder)
     return shredder
   }
 
-  #fit(shape: Shape, key?: SchemaKey): { members: readonly Member[]; binding: Binding } {
-    const members = membersOf(shape)
-    const { columns, binding } = evolve(this.columns, members, typeof key === 'number' ? key : 0)
+  #fit(shape: Shape, id: number, inexactId?: number): Feed {
+    const { columns, feed } = evolve(this.columns, membersOf(shape), id, inexactId)
     if (columns.schema !== this.columns.schema) {
       this.files.change(columns.schema)
       this.#shredders.clear()
     }
     const aliases = { ...columns.aliases, ...(shape === TEXT && { [HAS_TEXT]: 1 }) }
     this.columns = { ...columns, aliases }
-    return { members, binding }
+    return feed
   }
 }
 
@@ -203,7 +209,8 @@ class Conversion {
       throw new PayloadError(`names the schema ${key}, which the registry does not have`)
     }
     const { codec, payloadView } = unframe(this.#codecsOf(source), value, framing)
-    this.rows.add(partition, record, codec.shape, codec.decode(payloadView), key)
+    const id = typeof key === 'number' ? key : idOf(source)
+    this.rows.add(partition, record, codec.shape, codec.decode(payloadView), id)
   }
 
   /** Takes the newest version that the text fits. Otherwise the latest gives the reason. */
@@ -218,7 +225,7 @@ class Conversion {
         return { shape: codec.shape, value: codec.decode(codec.fromJson(text)) }
       })
       if (fit instanceof PayloadError) refusal ??= fit
-      else return this.rows.add(partition, record, fit.shape, fit.value)
+      else return this.rows.add(partition, record, fit.shape, fit.value, idOf(source))
     }
     throw must(refusal, 'The subject has a version')
   }

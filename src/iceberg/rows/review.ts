@@ -1,23 +1,153 @@
 // Judges a table by its stored columns, and says how a rebuild from the log begins.
-import { RECORD_COLUMNS, RULES, type Columns } from '../format/columns.ts'
-import { holdsText } from './convert.ts'
+import { HAS_TEXT, RECORD_COLUMNS, RULES, holdsText } from '../format/columns.ts'
+import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
+import { named } from './evolve.ts'
+import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
+
+/** The most fields that a list of reasons or notes names. */
+const CLAUSES_MAX = 10
+
+/** Returns the id and the columns of the struct inside all lists and maps, if there is one. */
+function structOf(type: ColumnType, id: number): [number, readonly Column[]] | null {
+  if (typeof type === 'string') return null
+  if (type.type === 'struct') return [id, type.fields]
+  return type.type === 'list'
+    ? structOf(type.element, type['element-id'])
+    : structOf(type.value, type['value-id'])
+}
+
+/** Returns the form of one column for all values of a field, or null. */
+function joinedForm({ columns }: Identity, typeOf: (id: number) => ColumnType): Form | null {
+  const forms = columns.map(({ id, meaning }) => formOf(typeOf(id), meaning))
+  const form = forms.reduce<Form | null>((a, b) => a && commonForm(a, b), 'null')
+  // A new struct would have no members.
+  const isNew = form !== null && !forms.some((each) => isSame(each, form))
+  return isNew && /^(struct|union)$/.test(itemOf(form)) ? null : form
+}
+
+/** A field, with the full name of each of its columns. */
+interface Seen {
+  readonly field: Identity
+  readonly path: string
+  readonly nameOf: (id: number) => string
+  readonly isJoinable: boolean
+}
+
+function* walk(table: Columns, id: number, columns: readonly Column[], at = ''): Generator<Seen> {
+  const byId = new Map(columns.map((each) => [each.id, each]))
+  const nameOf = (own: number): string => `${at}${byId.get(own)?.name ?? ''}`
+  const typeOf = (own: number): ColumnType => (byId.get(own) as Column).type
+  for (const field of table.fields[id] ?? []) {
+    const isJoinable = field.columns.length > 1 && joinedForm(field, typeOf) !== null
+    yield { field, path: `${at}${field.name}`, nameOf, isJoinable }
+  }
+  for (const { id: own, type } of columns) {
+    const inner = structOf(type, own)
+    if (inner !== null) yield* walk(table, ...inner, `${nameOf(own)}.`)
+  }
+}
+
+const fieldsOf = (columns: Columns): Seen[] => [...walk(columns, 0, columns.schema.fields)]
+
+const listed = ({ field, nameOf }: Seen): string =>
+  field.columns.map(({ id }) => nameOf(id)).join(' and ')
+
+const bounded = (clauses: string[]): string[] =>
+  clauses.length <= CLAUSES_MAX
+    ? clauses
+    : [...clauses.slice(0, CLAUSES_MAX), `${clauses.length - CLAUSES_MAX} more fields are alike`]
+
+/** Says which fields have several columns that a rebuild would join. Each entry is a clause. */
+export const splitFields = (columns: Columns): string[] =>
+  bounded(
+    fieldsOf(columns).flatMap((seen) => {
+      if (seen.field.isStranded) return `${listed(seen)} has values of a field that was renamed`
+      return seen.isJoinable ? `the values of ${seen.path} are spread over ${listed(seen)}` : []
+    }),
+  )
 
 /** Says why a rebuild would correct or improve a table. Each reason is a clause for an operator. */
 export function rebuildReasons(columns: Columns): string[] {
   const isText = holdsText(columns) && columns.schema.fields.length === RECORD_COLUMNS.length + 1
-  if (columns.rules >= RULES || isText) return []
-  return ['an older release has written rows, which may have wrong values or be dead letters']
+  const old = 'an older release has written rows, which may have wrong values or be dead letters'
+  return [...(columns.rules >= RULES || isText ? [] : [old]), ...splitFields(columns)]
 }
 
 /** Says what a reader of the columns must know, even after a rebuild. Each note is a clause. */
-export const columnNotes = (_: Columns): string[] => []
+export const columnNotes = (columns: Columns): string[] =>
+  bounded(
+    fieldsOf(columns).flatMap((seen) => {
+      const { field, path, nameOf, isJoinable } = seen
+      const notes = field.columns.flatMap(({ id, exactId }) =>
+        exactId === undefined
+          ? []
+          : `${nameOf(id)} cannot hold some values exactly, so ${nameOf(exactId)} has their text`,
+      )
+      if (field.columns.length === 1 || isJoinable) return notes
+      return [...notes, `no type holds all values of ${path}, so they are in ${listed(seen)}`]
+    }),
+  )
 
 /**
  * Returns the columns with which the first conversion of a rebuild starts. They keep what the table
- * has learnt, so a field gets one column for all its types. No column id or schema id is reused.
+ * has learnt, so a field gets one column for all its types. No id gets another meaning.
  */
-export function columnsForRebuild(columns: Columns): Columns {
-  const id = columns.schema['schema-id'] + 1
-  const schema = { ...columns.schema, 'schema-id': id, fields: RECORD_COLUMNS }
-  return { ...columns, schema, aliases: holdsText(columns) ? { text: 1 } : {}, rules: RULES }
+export function columnsForRebuild(table: Columns): Columns {
+  const fields: Record<number, Identity[]> = {}
+  let { lastId } = table
+  const newType = (form: Form): ColumnType => {
+    if (typeof form === 'string') return primitiveOf(form)
+    const [id, of] = [++lastId, newType(form.of)]
+    if (form.key === undefined) {
+      return { type: 'list', 'element-id': id, 'element-required': false, element: of }
+    }
+    const ids = { 'key-id': ++lastId, 'value-id': id }
+    return { type: 'map', ...ids, key: newType(form.key), 'value-required': false, value: of }
+  }
+  /** Returns null if a struct has no column left. */
+  const keptType = (type: ColumnType, id: number): ColumnType | null => {
+    if (typeof type === 'string') return type
+    if (type.type === 'list') {
+      const element = keptType(type.element, type['element-id'])
+      return element && { ...type, element }
+    }
+    if (type.type === 'map') {
+      const value = keptType(type.value, type['value-id'])
+      return value && { ...type, value }
+    }
+    const columns = keptColumns(id, type.fields)
+    return columns.length === 0 ? null : { ...type, fields: columns }
+  }
+  const keptColumns = (parentId: number, columns: readonly Column[]): Column[] => {
+    const old = new Map(columns.map(({ id, type }) => [id, type]))
+    const typeOf = (id: number): ColumnType => old.get(id) as ColumnType
+    const types = new Map<number, ColumnType>()
+    const joined = (field: Identity): FieldColumn[] => {
+      const form = joinedForm(field, typeOf)
+      const isKept = ({ id, meaning }: FieldColumn): boolean =>
+        form === null || isSame(form, formOf(typeOf(id), meaning))
+      if (form !== null && !field.columns.some(isKept)) {
+        const [id, meaning] = [++lastId, meaningOf(form)]
+        types.set(id, newType(form))
+        return [{ id, ...(meaning && { meaning }) }]
+      }
+      return field.columns.filter(isKept).flatMap(({ id, meaning }) => {
+        const type = keptType(typeOf(id), id)
+        if (type !== null) types.set(id, type)
+        return type === null ? [] : { id, ...(meaning && { meaning }) }
+      })
+    }
+    fields[parentId] = (table.fields[parentId] ?? []).flatMap(({ isAdopted, ...field }) => {
+      // The first rules may have put several fields into one column.
+      if (field.isStranded || (isAdopted && field.owners.length > 1)) return []
+      const own = field.columns.filter(({ isOld }) => isOld !== true)
+      const kept = own.length === 0 ? [] : joined({ ...field, columns: own })
+      return kept.length === 0 ? [] : { ...field, columns: kept }
+    })
+    return named(fields[parentId], types, parentId === 0)
+  }
+  const columns = [...RECORD_COLUMNS, ...keptColumns(0, table.schema.fields)]
+  const schema = { ...table.schema, 'schema-id': table.schema['schema-id'] + 1, fields: columns }
+  const aliases = holdsText(table) ? { [HAS_TEXT]: 1 } : {}
+  return { ...table, schema, lastId, aliases, fields, rules: RULES }
 }

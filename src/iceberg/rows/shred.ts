@@ -5,10 +5,9 @@ import type { Value } from '../../schema/shape.ts'
 import { RECORD_COLUMNS, type Column, type ColumnType, type Schema } from '../format/columns.ts'
 import type { Layout } from '../parquet/layout.ts'
 import type { Leaf, LeafType } from '../parquet/leaf.ts'
-import type { Binding } from './evolve.ts'
-import type { Member, Source } from './source.ts'
+import type { Feed } from './evolve.ts'
 
-/** Adds a value's entries. `definition` is the level of its parent. May throw PayloadError. */
+/** Adds a value's entries. `definition` is the level of its parent. It throws as a Feed does. */
 export type Shredder = (
   leaves: readonly Leaf[],
   value: Value,
@@ -23,8 +22,8 @@ type Put = (leaf: Leaf, value: never) => void
 
 const PUTS: Readonly<Record<string, Put>> = {
   BOOLEAN: (leaf, value: boolean) => leaf.boolean(value),
-  INT32: (leaf, value: number | bigint) => leaf.int32(Number(value)),
-  INT64: (leaf, value: number | bigint) => leaf.int64(BigInt(value)),
+  INT32: (leaf, value: number | bigint | boolean) => leaf.int32(Number(value)),
+  INT64: (leaf, value: number | bigint | boolean) => leaf.int64(BigInt(value)),
   FLOAT: (leaf, value: number) => leaf.float32(value),
   DOUBLE: (leaf, value: number) => leaf.float64(value),
   FIXED_LEN_BYTE_ARRAY: (leaf, value: bigint) => leaf.fixed(value),
@@ -35,8 +34,7 @@ const PUTS: Readonly<Record<string, Put>> = {
 /** Returns the shredder for all columns after the RECORD_COLUMNS. */
 export function shredderOf(
   { schema, layout }: { readonly schema: Schema; readonly layout: Layout },
-  members: readonly Member[],
-  binding: Binding,
+  top: Feed,
 ): Shredder {
   const spanOf = (id: number): readonly [number, number] => layout.spans.get(id) ?? [0, 0]
   let entries = 0
@@ -51,42 +49,40 @@ export function shredderOf(
       for (let at = from; at < to; at++) (leaves[at] as Leaf).level(repetition, definition)
     }
   }
-  const struct = (fields: readonly Column[], own: readonly Member[], depth: number): Shredder => {
-    const byId = new Map(own.map((member) => [binding.get(member), member]))
+  const struct = (fields: readonly Column[], { members }: Feed, depth: number): Shredder => {
     const parts = fields.map(({ id, type }) => {
-      const member = byId.get(id)
+      const member = members?.get(id)
       if (member === undefined) return { pick: () => null, shred: absent(id) }
-      return { pick: member.pick, shred: optional(id, type, member.source, depth) }
+      return { pick: member.pick, shred: optional(id, type, member.feed, depth) }
     })
     return (leaves, value, repetition, definition) => {
       for (const { pick, shred } of parts) {
-        shred(leaves, value === null ? null : pick(value as Value[]), repetition, definition)
+        shred(leaves, value === null ? null : pick(value), repetition, definition)
       }
     }
   }
-  const optional = (id: number, type: ColumnType, source: Source, depth: number): Shredder => {
-    const [ifNull, otherwise] = [absent(id), present(id, type, source, depth)]
-    return (leaves, value, repetition, definition) => {
+  const optional = (id: number, type: ColumnType, feed: Feed, depth: number): Shredder => {
+    const [ifNull, otherwise] = [absent(id), present(id, type, feed, depth)]
+    const { convert } = feed
+    return (leaves, given, repetition, definition) => {
+      const value = given === null || convert === undefined ? given : convert(given)
       if (value === null) ifNull(leaves, value, repetition, definition)
       else otherwise(leaves, value, repetition, definition + 1)
     }
   }
   /** `depth` counts the lists and maps around the column. */
-  const present = (id: number, type: ColumnType, source: Source, depth: number): Shredder => {
+  const present = (id: number, type: ColumnType, feed: Feed, depth: number): Shredder => {
     if (typeof type === 'string') {
       const [at] = spanOf(id)
       const put = PUTS[(layout.leaves[at] as LeafType).element.type ?? ''] as Put
-      const convert = 'convert' in source ? source.convert : undefined
       return (leaves, value, repetition, definition) => {
         const leaf = leaves[at] as Leaf
         leaf.level(repetition, definition)
-        put(leaf, (convert === undefined ? value : convert(value)) as never)
+        put(leaf, value as never)
       }
     }
-    if (type.type === 'struct') {
-      return struct(type.fields, (source as Extract<Source, { type: 'struct' }>).members, depth)
-    }
-    const nested = source as Extract<Source, { type: 'map' }>
+    if (type.type === 'struct') return struct(type.fields, feed, depth)
+    const nested = feed as Required<Feed>
     const ifEmpty = absent(id)
     if (type.type === 'list') {
       const element = optional(type['element-id'], type.element, nested.of, depth + 1)
@@ -107,13 +103,13 @@ export function shredderOf(
       if (map.size === 0) ifEmpty(leaves, null, repetition, definition)
       let level = repetition
       for (const [key, item] of map) {
-        shredKey(leaves, key, level, definition + 1)
+        shredKey(leaves, nested.key.convert?.(key) ?? key, level, definition + 1)
         shredValue(leaves, item, level, definition + 1)
         level = depth + 1
       }
     }
   }
-  const row = struct(schema.fields.slice(RECORD_COLUMNS.length), members, 0)
+  const row = struct(schema.fields.slice(RECORD_COLUMNS.length), top, 0)
   return (leaves, value, repetition, definition) => {
     entries = 0
     row(leaves, value, repetition, definition)

@@ -1,46 +1,66 @@
-// Maps a shape to the Iceberg types that can hold its values. Every column is optional, so that
-// records of all versions of a schema fit one table. A union becomes a struct with one member for
-// each branch. A value without an Iceberg type becomes JSON text.
-//
-// Symbols and names take no bytes in a payload, so their text is paid from the payload's budget.
-import { spend } from '../../schema/codec/budget.ts'
+// Maps a shape to the forms that fit its values. Every column is optional, so that records of all
+// versions of a schema fit one table. A union becomes a struct with one member for each branch. A
+// value without an Iceberg type becomes JSON text.
+import { crc32c } from '../../base/crc32c.ts'
 import { PayloadError } from '../../schema/codec/codec.ts'
-import { valueToJson } from '../../schema/codec/json-out.ts'
-import type { Field, Shape, TimeUnit, Value } from '../../schema/shape.ts'
-import type { Primitive } from '../format/columns.ts'
+import type { Field, RecordShape, Shape, Value } from '../../schema/shape.ts'
+import { FIRST_COLUMNS, idsOf } from '../format/columns.ts'
+import { decimalForm, type Form, type Item } from './forms.ts'
 
 /** The most columns of a table, with nested ones. Records that share types can expand hugely. */
 export const COLUMNS_MAX = 2_000
 /** Deeper values become JSON text. Engines limit the nesting of schemas. */
 const DEPTH_MAX = 12
+/** Every footer repeats a name for each leaf below it, and every commit rewrites all names. */
+const NAME_LENGTH_MAX = 255
+
+/** The shape of values without a schema. */
+export const TEXT: Shape = { kind: 'string' }
+/** The owner of their field. */
+export const TEXT_OWNER = 'text:'
 
 /** A field of a record, or a branch of a union. */
 export interface Member {
   readonly name: string
-  /** Its former names and its Protobuf number. Only a number has a dot. */
+  /** Its former names. */
   readonly aliases: readonly string[]
+  /** `avro:Record` for each name of its record, or `protobuf:package.Message.number`. */
+  readonly owners: readonly string[]
   /** Takes the member's value from that of its parent. */
-  readonly pick: (parent: readonly Value[]) => Value
+  readonly pick: (parent: Value) => Value
   readonly source: Source
 }
 
-/** A shape in Iceberg's terms. `convert` never gets null, and may throw PayloadError. */
-export type Source =
-  | { readonly type: Primitive; readonly convert?: (value: Value) => Value }
-  | { readonly type: 'struct'; readonly members: readonly Member[] }
-  | { readonly type: 'list'; readonly of: Source }
-  | { readonly type: 'map'; readonly key: Source; readonly of: Source }
+/** A shape in Iceberg's terms. Lists and maps have `of`, and structs and unions `members`. */
+export interface Source {
+  /** It is not optional. */
+  readonly shape: Shape
+  readonly form: Form
+  readonly members?: readonly Member[]
+  readonly key?: Source
+  readonly of?: Source
+}
 
-const TYPES: Readonly<Partial<Record<Shape['kind'], Primitive>>> = {
+/** The top-level fields of a shape. */
+export interface Row {
+  /** The fields of a record, or else `whole`. */
+  readonly members: readonly Member[]
+  /** The value as one field, `value`. */
+  readonly whole: Member
+}
+
+const ITEMS: Readonly<Partial<Record<Shape['kind'], Item>>> = {
+  null: 'null',
   boolean: 'boolean',
   int: 'int',
   long: 'long',
   float: 'float',
   double: 'double',
   date: 'date',
+  time: 'time',
   string: 'string',
   uuid: 'string',
-  json: 'string',
+  enum: 'string',
   bytes: 'binary',
   fixed: 'binary',
 }
@@ -49,70 +69,108 @@ const TYPES: Readonly<Partial<Record<Shape['kind'], Primitive>>> = {
 export const tooWide = (): PayloadError =>
   new PayloadError(`has a schema that would give the table over ${COLUMNS_MAX} columns`)
 
-function micros(value: bigint, unit: TimeUnit): bigint {
-  if (unit === 'us') return value
-  const scaled = unit === 'ms' ? value * 1000n : (value < 0n ? value - 999n : value) / 1000n
-  if (BigInt.asIntN(64, scaled) === scaled) return scaled
-  throw new PayloadError('has a time beyond 64 bits of microseconds')
+/** Returns a name without its namespace. */
+export const simpleName = (name: string): string => name.slice(name.lastIndexOf('.') + 1)
+
+/** Replaces the end of a long name with its checksum. */
+export function shortened(name: string): string {
+  if (name.length <= NAME_LENGTH_MAX) return name
+  return `${name.slice(0, 200)}_${crc32c(new TextEncoder().encode(name)).toString(16)}`
 }
 
-function paid(symbol: Value): Value {
-  spend((symbol as string).length)
-  return symbol
+/** Avro resolves a named type without its namespace, and by its aliases. */
+const namesOf = (shape: Shape): string[] =>
+  'name' in shape && shape.name !== ''
+    ? [shape.name, ...('aliases' in shape ? shape.aliases : [])].map(simpleName).map(shortened)
+    : []
+
+function ownersOf(shape: RecordShape, number?: number): string[] {
+  if (number !== undefined) return [`protobuf:${shortened(shape.name)}.${number}`]
+  return namesOf(shape).map((name) => `avro:${name}`)
 }
 
-/** Iceberg joins nested names with dots, and Parquet readers refuse an empty name. */
-const columnName = (name: string): string => name.toWellFormed().replaceAll('.', '_') || '_'
+/** Parquet has no empty struct, so a record without values has this member. */
+const emptyMember = (shape: RecordShape): Member => ({
+  name: '_empty',
+  aliases: [],
+  owners: ownersOf(shape),
+  pick: () => true,
+  source: { shape: { kind: 'boolean' }, form: 'boolean' },
+})
 
-/** Returns the top-level columns of a shape. Anything but a record is one column, `value`. */
-export function membersOf(top: Shape): readonly Member[] {
-  let count = 0
-  const members = (shape: Shape, fields: readonly Field[], outer: readonly Shape[]): Member[] =>
-    fields.flatMap(({ name, number, aliases = [], shape: inner }, at) => {
-      const source = sourceOf(inner, [...outer, shape])
-      if (source === null) return []
-      const numbered = number !== undefined && 'name' in shape ? [`${shape.name}.${number}`] : []
-      const pick: Member['pick'] =
-        shape.kind === 'union'
-          ? (parent) => (parent[0] === at ? (parent[1] as Value) : null)
-          : (parent) => parent[at] as Value
-      const former = [...aliases.map(columnName), ...numbered]
-      return { name: columnName(name), aliases: former, pick, source }
+/** Returns the name that Avro gives a shape in a union. */
+function branchName(shape: Shape): string {
+  if ('name' in shape) return shape.name
+  if (shape.kind === 'time') return shape.unit === 'ms' ? 'int' : 'long'
+  const names = { list: 'array', date: 'int', timestamp: 'long', decimal: 'bytes', uuid: 'string' }
+  return shape.kind in names ? names[shape.kind as keyof typeof names] : shape.kind
+}
+
+/** Returns a value that is no union as the only branch of one. */
+export function asBranch(source: Source): Member {
+  const [name, aliases] = [shortened(branchName(source.shape)), namesOf(source.shape)]
+  return { name, aliases, owners: [], pick: (value) => value, source }
+}
+
+function sourceOf(top: Shape, depthMax: number): Source {
+  let count = idsOf(FIRST_COLUMNS.schema).length
+  const fieldsOf = (shape: RecordShape, outer: readonly Shape[]): Member[] => {
+    const members = shape.fields.flatMap(({ name, number, aliases = [], shape: inner }, at) => {
+      if (inner.kind === 'null') return []
+      const pick = (parent: Value): Value => (parent as Value[])[at] as Value
+      const names = { name: shortened(name), aliases: aliases.map(shortened) }
+      return { ...names, owners: ownersOf(shape, number), pick, source: visit(inner, outer) }
     })
-  /** Returns null for a shape without data. Parquet has no empty struct. */
-  const sourceOf = (shape: Shape, outer: readonly Shape[]): Source | null => {
-    if (shape.kind === 'optional') return sourceOf(shape.of, outer)
-    if (++count > COLUMNS_MAX) throw tooWide()
-    const type = TYPES[shape.kind]
-    if (type !== undefined) return { type }
-    if (shape.kind === 'null') return null
-    if (shape.kind === 'enum') return { type: 'string', convert: paid }
-    if (shape.kind === 'time' || shape.kind === 'timestamp') {
-      const convert = (value: Value): Value => micros(value as bigint, shape.unit)
-      // Spark cannot open a table with a column of Iceberg's type `time`.
-      if (shape.kind === 'time') return { type: 'long', convert }
-      return { type: shape.isUtc ? 'timestamptz' : 'timestamp', convert }
-    }
-    if (shape.kind === 'decimal' && shape.precision <= 38) {
-      return { type: `decimal(${shape.precision}, ${shape.scale})` }
-    }
-    const isNested = outer.length < DEPTH_MAX && !outer.includes(shape)
-    if (isNested && (shape.kind === 'record' || shape.kind === 'union')) {
-      const own = members(shape, shape.kind === 'record' ? shape.fields : shape.branches, outer)
-      return own.length === 0 ? null : { type: 'struct', members: own }
-    }
-    if (isNested && (shape.kind === 'list' || shape.kind === 'map')) {
-      const of = sourceOf(shape.of, [...outer, shape])
-      if (of === null || shape.kind === 'list') return of && { type: 'list', of }
-      return { type: 'map', key: sourceOf(shape.key, outer) as Source, of }
-    }
-    return {
-      type: 'string',
-      convert: (value) => valueToJson(shape, value, (steps) => spend(4 * steps)),
-    }
+    return members.length > 0 ? members : [emptyMember(shape)]
   }
-  const shape = top.kind === 'optional' ? top.of : top
-  if (shape.kind === 'record') return members(shape, shape.fields, [])
-  const source = sourceOf(shape, [])
-  return source === null ? [] : [{ name: 'value', aliases: [], pick: (value) => value, source }]
+  const branchesOf = (branches: readonly Field[], outer: readonly Shape[]): Member[] => {
+    const sources = branches.map(({ shape }) => visit(shape, outer))
+    const uses = Map.groupBy(branches, ({ name }) => simpleName(name))
+    return branches.map(({ name, shape }, at) => ({
+      name: shortened(name),
+      aliases: uses.get(simpleName(name))?.length === 1 ? namesOf(shape) : [],
+      owners: [],
+      pick: (parent) => ((parent as Value[])[0] === at ? ((parent as Value[])[1] as Value) : null),
+      source: sources[at] as Source,
+    }))
+  }
+  const visit = (shape: Shape, outer: readonly Shape[]): Source => {
+    if (shape.kind === 'optional') return visit(shape.of, outer)
+    if (++count > COLUMNS_MAX) throw tooWide()
+    const form = ITEMS[shape.kind]
+    if (form !== undefined) return { shape, form }
+    if (shape.kind === 'decimal') return { shape, form: decimalForm(shape.precision, shape.scale) }
+    if (shape.kind === 'timestamp') return { shape, form: `timestamp${shape.isUtc ? 'tz' : ''}` }
+    if (outer.length >= depthMax || outer.includes(shape)) return { shape, form: 'json' }
+    const path = [...outer, shape]
+    if (shape.kind === 'record') return { shape, form: 'struct', members: fieldsOf(shape, path) }
+    if (shape.kind === 'union') {
+      return { shape, form: 'union', members: branchesOf(shape.branches, path) }
+    }
+    if (shape.kind !== 'list' && shape.kind !== 'map') return { shape, form: 'json' }
+    const of = visit(shape.of, path)
+    if (shape.kind === 'list') return { shape, form: { of: of.form }, of }
+    const key = visit(shape.key, outer)
+    return { shape, form: { key: key.form, of: of.form }, key, of }
+  }
+  return visit(top, [])
+}
+
+/** Nests less deeply until the columns fit. */
+function fittingSource(shape: Shape, depthMax: number): Source {
+  try {
+    return sourceOf(shape, depthMax)
+  } catch (error) {
+    if (!(error instanceof PayloadError)) throw error
+    return fittingSource(shape, depthMax - 1)
+  }
+}
+
+/** Returns the top-level fields of a shape. */
+export function membersOf(shape: Shape): Row {
+  const source = fittingSource(shape, DEPTH_MAX)
+  const owners = shape === TEXT ? [TEXT_OWNER] : []
+  const whole: Member = { name: 'value', aliases: [], owners, pick: (value) => value, source }
+  if (source.form === 'null') return { members: [], whole }
+  return { members: source.form === 'struct' ? (source.members ?? []) : [whole], whole }
 }

@@ -307,7 +307,7 @@ class Compiler {
     const fields: Field[] = []
     const wires: Wire[] = []
     const record: Wire = {
-      shape: { kind: 'record', name: type.name, fields },
+      shape: { kind: 'record', name: type.name, aliases: type.aliases, fields },
       read(cursor) {
         spend(wires.length * VALUE_STEPS)
         cursor.enter()

@@ -1,0 +1,169 @@
+// Decides which field of a table a member of a schema is, and what its columns are called.
+//
+// A Protobuf field is its message and its number. An Avro field is its record and its name, which
+// an alias changes. A JSON property is its name, and so is a field that moves to another format.
+// Schemas arrive in any order. Their registry ids show which is newer, and 0 is an unknown id.
+import type { Identity } from '../format/columns.ts'
+import { TEXT_OWNER, simpleName, type Member } from './source.ts'
+
+/** The most former names and owners that one field keeps. */
+const NAMES_MAX = 64
+
+const formatOf = (owner = ''): string => owner.slice(0, owner.indexOf(':'))
+const isNumbered = (owner = ''): boolean => formatOf(owner) === 'protobuf'
+const holderOf = (owner = ''): string =>
+  owner.slice(owner.indexOf(':') + 1, isNumbered(owner) ? owner.lastIndexOf('.') : undefined)
+
+/** Iceberg joins nested names with dots, and Parquet readers refuse an empty name. */
+export const columnName = (name: string): string => name.toWellFormed().replaceAll('.', '_') || '_'
+
+/** Whether a field holds the values without a schema. */
+export const isText = ({ owners }: Pick<Member, 'owners'>): boolean => owners[0] === TEXT_OWNER
+
+/** Returns the id of the first schema in which a field no longer has the name. */
+const endOf = ({ former }: Identity, name: string): number | undefined =>
+  former.find((entry) => entry[0] === name)?.[1]
+
+const wasCalled = (field: Identity, name: string): boolean => endOf(field, name) !== undefined
+
+const rivalsOf = ({ owners }: Identity, member: Member): string[] =>
+  owners.filter((owner) => formatOf(owner) === formatOf(member.owners[0]))
+
+const isOwned = (field: Identity, { owners }: Member): boolean =>
+  owners.some((owner) => field.owners.includes(owner))
+
+/** Whether a name may decide. The first rules let all Avro records share their columns. */
+function isOpenTo(field: Identity, member: Member): boolean {
+  if (isText(field) !== isText(member)) return false
+  if (rivalsOf(field, member).length === 0) return true
+  return !isNumbered(member.owners[0]) && (field.isAdopted === true || isOwned(field, member))
+}
+
+/** Returns the known field of each member that has one. No two members get the same. */
+export function match(
+  fields: readonly Identity[],
+  members: readonly Member[],
+  id: number,
+): Map<Member, Identity> {
+  const index = new Map<string, Identity[]>()
+  for (const field of fields) {
+    const numbers = field.owners.filter(isNumbered)
+    for (const key of [field.name, ...field.former.map(([name]) => name), ...numbers]) {
+      if (index.get(key)?.push(field) === undefined) index.set(key, [field])
+    }
+  }
+  const declared = new Set(members.map(({ name }) => name))
+  const aliased = new Set(members.flatMap(({ aliases }) => aliases))
+  const isOlder = (field: Identity, name: string): boolean =>
+    id > 0 && id < (endOf(field, name) ?? 0)
+  const isKnown = (name: string, member: Member): boolean =>
+    index
+      .get(name)
+      ?.some(
+        (field) => (field.name === name || isOlder(field, name)) && isOpenTo(field, member),
+      ) === true
+  const hasNumber = (field: Identity, member: Member): boolean =>
+    isNumbered(member.owners[0]) && isOwned(field, member)
+  const byNumber: ((field: Identity, member: Member) => boolean)[] = [
+    (field, { name }) => field.name === name,
+    // A column that messages have shared under the first rules follows no rename of one of them.
+    (field, member) => rivalsOf(field, member).length === 1 || wasCalled(field, member.name),
+  ]
+  const byName: typeof byNumber = [
+    // A rename that the table has seen.
+    (field, { name, aliases }) => field.name === name && aliases.some((a) => wasCalled(field, a)),
+    // A new rename. Its alias wins over a new field with the old name.
+    (field, member) =>
+      member.aliases.includes(field.name) &&
+      (id === 0 || field.firstId < id) &&
+      (!isKnown(member.name, member) || aliased.has(member.name)),
+    // A schema from before a rename, unless it has the field under its present name.
+    (field, { name }) =>
+      isOlder(field, name) &&
+      (!declared.has(field.name) || index.get(field.name)?.some((f) => isOlder(f, field.name))) ===
+        true,
+    (field, { name }) => field.name === name,
+    (field, { name }) => field.isAdopted === true && field.name === columnName(name),
+    (field, { name, aliases }) =>
+      !isNumbered(field.owners[0]) &&
+      (wasCalled(field, name) || aliases.some((a) => a === field.name || wasCalled(field, a))),
+  ]
+  const found = new Map<Member, Identity>()
+  const used = new Set<Identity>()
+  for (const rule of [...byNumber, ...byName]) {
+    const mayBe = byNumber.includes(rule) ? hasNumber : isOpenTo
+    for (const member of members) {
+      if (found.has(member)) continue
+      const { name, aliases, owners } = member
+      const field = [name, columnName(name), ...aliases, ...owners]
+        .flatMap((key) => index.get(key) ?? [])
+        .find((each) => !used.has(each) && mayBe(each, member) && rule(each, member))
+      if (field === undefined) continue
+      found.set(member, field)
+      used.add(field)
+    }
+  }
+  return found
+}
+
+/** Returns a field after it has met a member. An older schema undoes no rename. */
+export function updated(known: Identity | undefined, member: Member, id: number): Identity {
+  const { name, aliases } = member
+  const field = known ?? { name, former: [], owners: [], firstId: id, lastId: id, columns: [] }
+  const [isFormer, isNewer] = [wasCalled(field, name), id > field.lastId]
+  let isRenamed = !isFormer && (isNewer || id === 0)
+  if (aliases.includes(field.name)) isRenamed = !isFormer || isNewer
+  else if (isNumbered(member.owners[0])) isRenamed ||= isNewer
+  const former = new Map(field.former)
+  for (const alias of [...aliases, ...(isRenamed ? [field.name] : [])]) {
+    const end = former.get(alias) ?? 0
+    former.set(alias, end === 0 || (id > 0 && id < end) ? id : end)
+  }
+  if (!isRenamed && !isFormer) former.set(name, 0)
+  former.delete(isRenamed ? name : field.name)
+  // A message has a field under one number.
+  const isOutdated = (owner: string): boolean =>
+    isNumbered(owner) &&
+    owner !== member.owners[0] &&
+    holderOf(owner) === holderOf(member.owners[0])
+  const owners = new Set([...field.owners.filter((owner) => !isOutdated(owner)), ...member.owners])
+  return {
+    ...field,
+    name: isRenamed ? name : field.name,
+    former: [...former].slice(0, NAMES_MAX),
+    owners: [...owners].slice(0, NAMES_MAX),
+    firstId: field.firstId === 0 || id === 0 ? field.firstId || id : Math.min(field.firstId, id),
+    lastId: Math.max(field.lastId, id),
+  }
+}
+
+/** Whether an alias shows, too late, that `other` has the older values of the member's `field`. */
+export const isStranded = (other: Identity, field: Identity, member: Member, id: number): boolean =>
+  other !== field &&
+  other.firstId < id &&
+  member.aliases.includes(other.name) &&
+  !wasCalled(field, other.name) &&
+  isOpenTo(other, member)
+
+/**
+ * Returns the name of each field. Fields of several records that have one name all get that of
+ * their record, so that no query takes one for all. In one record the newest field has the name.
+ */
+export function namesOf(fields: readonly Identity[]): Map<Identity, string> {
+  const names = new Map<Identity, string>()
+  const holder = ({ owners }: Identity): string => holderOf(owners[0])
+  for (const [name, twins] of Map.groupBy(fields, (field) => columnName(field.name))) {
+    const holders = Map.groupBy(twins, holder)
+    const isShared = holders.size - (holders.has('') ? 1 : 0) > 1
+    for (const [owner, own] of holders) {
+      const stem = isShared && owner !== '' ? `${name}__${simpleName(owner)}` : name
+      const newest = own.reduce((a, b) => (b.lastId >= a.lastId ? b : a))
+      for (const field of own) {
+        const [first = ''] = field.owners
+        const isPlain = field === newest || !isNumbered(first)
+        names.set(field, isPlain ? stem : `${stem}__${simpleName(first)}`)
+      }
+    }
+  }
+  return names
+}
