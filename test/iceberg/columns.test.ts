@@ -98,6 +98,16 @@ test('A rebuild joins a chain of renames whose middle came last', () =>
     (table) => (rebuildReasons(table.columns).length > 0 ? table.rebuilt() : table),
   ))
 
+test('A rebuild separates two fields whose rename came after the reuse of the name', () =>
+  expectInAnyOrder(
+    [
+      [avro(['a', 'int']), { a: 1 }, { b: '1' }],
+      [avro(['b', 'int', { aliases: ['a'] }], ['a', 'int']), { b: 2, a: 3 }, { b: '2', a: '3' }],
+      [avro(['a', 'int']), { a: 4 }, { a: '4' }],
+    ],
+    (table) => (rebuildReasons(table.columns).length > 0 ? table.rebuilt() : table),
+  ))
+
 test('Fields of different records and messages have their own columns', async () => {
   const rows = [{ amount__Payment: '1' }, { amount__Refund: '2' }] as const
   await expectInAnyOrder([

@@ -113,6 +113,8 @@ async function createViews(
   refusals: Map<string, KafkaError>,
 ): Promise<void> {
   const { gatherFiles } = await import('../sql/files.ts')
+  const { gatherJoined } = await import('../sql/joined.ts')
+  const { columnNotes, splitFields } = await import('../../iceberg/rows/review.ts')
   const { createView } = await import('../sql/view.ts')
   const progress = startProgress(io, 'read')
   let [records, bytes] = [0, 0]
@@ -131,8 +133,13 @@ async function createViews(
     })
     if (topic === null) continue
     const sources = { ...origin, folder: engine.folder, onRead }
-    const gathering = gatherFiles(sources, topic, times, fields?.length !== 0)
+    const gathering = gatherJoined(sources, topic, fields, (from, first) =>
+      gatherFiles(from, topic, times, fields?.length !== 0, first),
+    )
     const files = await gathering.finally(() => progress.clear())
+    for (const note of [splitFields, columnNotes].flatMap((of) => of(files.columns, fields))) {
+      await io.err.write(`note: in ${name}, ${note}\n`)
+    }
     await withProgress(io, engine, createView(engine, name, files, fields))
   }
 }

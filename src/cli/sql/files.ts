@@ -183,9 +183,11 @@ export async function gatherFiles(
   topic: Topic,
   times: Times | null,
   usesFields: boolean,
+  first: Columns = FIRST_COLUMNS,
 ): Promise<TopicFiles> {
   const { logs, store } = sources
   const gatherer = new Gatherer(sources, topic.name)
+  gatherer.columns = first
   const tables = store && (await readTables(store, topic.id))
   if (store !== null && tables !== null) {
     const { topics: table, dead_letters: refused } = tables

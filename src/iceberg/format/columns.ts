@@ -83,6 +83,8 @@ export interface Identity {
   readonly isAdopted?: true
   /** Set if it has values of a field whose rename became known too late. */
   readonly isStranded?: true
+  /** Set if it may have values of a later field with its former name, for the same reason. */
+  readonly isMixed?: true
 }
 
 /** A schema and the state that its next change needs. */

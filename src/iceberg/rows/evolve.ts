@@ -112,7 +112,10 @@ class Evolution {
       const columns = this.#place(field.columns, member.source, types, (at, feed) =>
         feeds.set(at, { pick: member.pick, feed }),
       )
-      next.set(before ?? field, { ...field, columns })
+      const isLate = before !== undefined && id > 0 && id < before.lastId && !before.isAdopted
+      const isMixed =
+        isLate && before.name !== field.name && members.some((m) => m.name === before.name)
+      next.set(before ?? field, { ...field, columns, ...(isMixed && { isMixed }) })
     }
     for (const [member, field] of found) {
       for (const other of member.aliases.length > 0 ? known : []) {

@@ -7,6 +7,9 @@ import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form }
 /** The most fields that a list of reasons or notes names. */
 const CLAUSES_MAX = 10
 
+/** Names come from producers, and end up in terminals. */
+const printable = (name = ''): string => name.replaceAll(/\p{Cc}/gu, '?')
+
 /** Returns the id and the columns of the struct inside all lists and maps, if there is one. */
 function structOf(type: ColumnType, id: number): [number, readonly Column[]] | null {
   if (typeof type === 'string') return null
@@ -35,11 +38,11 @@ interface Seen {
 
 function* walk(table: Columns, id: number, columns: readonly Column[], at = ''): Generator<Seen> {
   const byId = new Map(columns.map((each) => [each.id, each]))
-  const nameOf = (own: number): string => `${at}${byId.get(own)?.name ?? ''}`
+  const nameOf = (own: number): string => `${at}${printable(byId.get(own)?.name)}`
   const typeOf = (own: number): ColumnType => (byId.get(own) as Column).type
   for (const field of table.fields[id] ?? []) {
     const isJoinable = field.columns.length > 1 && joinedForm(field, typeOf) !== null
-    yield { field, path: `${at}${field.name}`, nameOf, isJoinable }
+    yield { field, path: `${at}${printable(field.name)}`, nameOf, isJoinable }
   }
   for (const { id: own, type } of columns) {
     const inner = structOf(type, own)
@@ -47,7 +50,17 @@ function* walk(table: Columns, id: number, columns: readonly Column[], at = ''):
   }
 }
 
-const fieldsOf = (columns: Columns): Seen[] => [...walk(columns, 0, columns.schema.fields)]
+/** The names of top-level fields in any case, or null for all. */
+type Names = readonly string[] | null
+
+function fieldsOf(columns: Columns, names: Names): Seen[] {
+  const stem = (name: string): string => name.toLowerCase().replace(/(\.|(?<=.)__).*/s, '')
+  const stems = names && new Set(names.map(stem))
+  const all = [...walk(columns, 0, columns.schema.fields)]
+  return all.filter(
+    ({ field, nameOf }) => stems?.has(stem(nameOf(field.columns[0]?.id ?? 0))) ?? true,
+  )
+}
 
 const listed = ({ field, nameOf }: Seen): string =>
   field.columns.map(({ id }) => nameOf(id)).join(' and ')
@@ -58,9 +71,11 @@ const bounded = (clauses: string[]): string[] =>
     : [...clauses.slice(0, CLAUSES_MAX), `${clauses.length - CLAUSES_MAX} more fields are alike`]
 
 /** Says which fields have several columns that a rebuild would join. Each entry is a clause. */
-export const splitFields = (columns: Columns): string[] =>
+export const splitFields = (columns: Columns, names: Names = null): string[] =>
   bounded(
-    fieldsOf(columns).flatMap((seen) => {
+    fieldsOf(columns, names).flatMap((seen) => {
+      if (seen.field.isMixed)
+        return `${listed(seen)} may have values of the field with its old name`
       if (seen.field.isStranded) return `${listed(seen)} has values of a field that was renamed`
       return seen.isJoinable ? `the values of ${seen.path} are spread over ${listed(seen)}` : []
     }),
@@ -74,9 +89,9 @@ export function rebuildReasons(columns: Columns): string[] {
 }
 
 /** Says what a reader of the columns must know, even after a rebuild. Each note is a clause. */
-export const columnNotes = (columns: Columns): string[] =>
+export const columnNotes = (columns: Columns, names: Names = null): string[] =>
   bounded(
-    fieldsOf(columns).flatMap((seen) => {
+    fieldsOf(columns, names).flatMap((seen) => {
       const { field, path, nameOf, isJoinable } = seen
       const notes = field.columns.flatMap(({ id, exactId }) =>
         exactId === undefined
@@ -137,13 +152,15 @@ export function columnsForRebuild(table: Columns): Columns {
         return type === null ? [] : { id, ...(meaning && { meaning }) }
       })
     }
-    fields[parentId] = (table.fields[parentId] ?? []).flatMap(({ isAdopted, ...field }) => {
-      // The first rules may have put several fields into one column.
-      if (field.isStranded || (isAdopted && field.owners.length > 1)) return []
-      const own = field.columns.filter(({ isOld }) => isOld !== true)
-      const kept = own.length === 0 ? [] : joined({ ...field, columns: own })
-      return kept.length === 0 ? [] : { ...field, columns: kept }
-    })
+    fields[parentId] = (table.fields[parentId] ?? []).flatMap(
+      ({ isAdopted, isMixed: _, ...field }) => {
+        // The first rules may have put several fields into one column.
+        if (field.isStranded || (isAdopted && field.owners.length > 1)) return []
+        const own = field.columns.filter(({ isOld }) => isOld !== true)
+        const kept = own.length === 0 ? [] : joined({ ...field, columns: own })
+        return kept.length === 0 ? [] : { ...field, columns: kept }
+      },
+    )
     return named(fields[parentId], types, parentId === 0)
   }
   const columns = [...RECORD_COLUMNS, ...keptColumns(0, table.schema.fields)]

@@ -1,0 +1,33 @@
+// Gives a query one column for each field. A change of type can spread a field over several
+// columns. The records are then converted again, from the columns that a rebuild starts with.
+import type { Columns } from '../../iceberg/format/columns.ts'
+import { readTables } from '../../iceberg/reader.ts'
+import { columnsForRebuild, splitFields } from '../../iceberg/rows/review.ts'
+import type { Sources, TopicFiles } from './files.ts'
+import type { Topic } from './logs.ts'
+
+/** Joined structs can show further splits inside them. */
+const ROUNDS_MAX = 3
+
+/** Whether the log reaches as far as the table. An archive may not. */
+async function hasTableRecords({ logs, store }: Sources, topic: Topic): Promise<boolean> {
+  const ends = (store && (await readTables(store, topic.id)))?.topics.nextOffsets ?? []
+  const ranges = await Promise.all(ends.map((_, partition) => logs.range(topic, partition, null)))
+  return ranges.every(({ to }, partition) => to >= (ends[partition] ?? 0))
+}
+
+/** Gathers a topic's files, and again without its table if one of `fields` is split. */
+export async function gatherJoined(
+  sources: Sources,
+  topic: Topic,
+  fields: readonly string[] | null,
+  gather: (sources: Sources, first?: Columns) => Promise<TopicFiles>,
+): Promise<TopicFiles> {
+  let files = await gather(sources)
+  for (let round = 0; round < ROUNDS_MAX; round++) {
+    if (splitFields(files.columns, fields).length === 0) break
+    if (round === 0 && !(await hasTableRecords(sources, topic))) break
+    files = await gather({ ...sources, store: null }, columnsForRebuild(files.columns))
+  }
+  return files
+}
