@@ -3,9 +3,17 @@
 //
 // A value carries no type of its own: its shape says how to read it. Records may contain
 // themselves, so a walk over shapes must stop at a record that it has already entered.
+//
+// Shapes are natural: Debezium's counts are dates, and Google's Duration is a decimal. A payload
+// with a value that such a type cannot hold has a wider shape (`Codec.read`, codec/meaning.ts).
 
 /** The resolution of a time or a timestamp. */
 export type TimeUnit = 'ms' | 'us' | 'ns'
+
+/** The date `infinity`, as DuckDB stores it. Its negation is `-infinity`. */
+export const DATE_INFINITY: number = 2 ** 31 - 1
+/** The timestamp `infinity` in microseconds, likewise. In nanoseconds it is 1,000 times this. */
+export const TIMESTAMP_INFINITY: bigint = 2n ** 63n - 1n
 
 /** A member of a record. */
 export interface Field {
@@ -49,11 +57,11 @@ export type Shape =
   /** `Uint8Array`, a view of the payload. */
   | { readonly kind: 'bytes' }
   | { readonly kind: 'fixed'; readonly name: string; readonly size: number }
-  /** `bigint`: the number times 10^scale, with at most `precision` digits. */
+  /** `bigint`: the number times 10^scale, of at most `precision` digits. 0 ≤ scale ≤ precision. */
   | { readonly kind: 'decimal'; readonly precision: number; readonly scale: number }
   /** `number`: days since 1970-01-01. */
   | { readonly kind: 'date' }
-  /** `bigint`: units since midnight. */
+  /** `bigint`: units since midnight. Databases also send 24:00:00, and MySQL more or less. */
   | { readonly kind: 'time'; readonly unit: TimeUnit }
   /** `bigint`: units since 1970. Protobuf's nanoseconds exceed 64 bits outside 1678 to 2262. */
   | { readonly kind: 'timestamp'; readonly unit: TimeUnit; readonly isUtc: boolean }

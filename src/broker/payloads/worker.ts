@@ -45,9 +45,6 @@ interface Compiled {
   readonly length: number
 }
 
-const nameOf = (codec: Codec): string =>
-  codec.title ?? ('name' in codec.shape ? codec.shape.name : '')
-
 /** The state of one task. */
 class Run {
   readonly missing = new Set<SchemaKey>()
@@ -88,7 +85,7 @@ class Run {
   use(key: SchemaKey, codec: Codec, part: Part, record: number): void {
     if (this.#used[part].has(codec)) return
     this.#used[part].add(codec)
-    this.uses.push({ key, name: nameOf(codec), part, record })
+    this.uses.push({ key, name: codec.name, part, record })
   }
 
   /** Counts a record's bytes, and returns whether the task's budget has room for it. */

@@ -210,7 +210,8 @@ class Conversion {
     }
     const { codec, payloadView } = unframe(this.#codecsOf(source), value, framing)
     const id = typeof key === 'number' ? key : idOf(source)
-    this.rows.add(partition, record, codec.shape, codec.decode(payloadView), id)
+    const typed = codec.read(payloadView)
+    this.rows.add(partition, record, typed.shape, typed.value, id)
   }
 
   /** Takes the newest version that the text fits. Otherwise the latest gives the reason. */
@@ -222,7 +223,7 @@ class Conversion {
     for (const source of versions) {
       const fit = orRefusal(() => {
         const codec = this.#codecsOf(source).codec()
-        return { shape: codec.shape, value: codec.decode(codec.fromJson(text)) }
+        return codec.read(codec.fromJson(text))
       })
       if (fit instanceof PayloadError) refusal ??= fit
       else return this.rows.add(partition, record, fit.shape, fit.value, idOf(source))

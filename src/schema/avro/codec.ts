@@ -1,20 +1,27 @@
 // Avro's binary encoding (specification 1.12), compiled to closures.
 // Decoding is strict: text is UTF-8, numbers fit their types, and a block's count is paid from the
 // budget before its items are read. An invalid logical type counts as its base type, as in Java.
-import { hex, uuidBytes, uuidText } from '../../base/bytes.ts'
+import { uuidBytes, uuidText } from '../../base/bytes.ts'
 import { Writer } from '../../base/writer.ts'
 import { binaryCodec, type Wire } from '../codec/binary.ts'
 import { VALUE_STEPS, spend } from '../codec/budget.ts'
 import { PayloadError, within, type Codec } from '../codec/codec.ts'
+import { CONNECT_DECIMAL, VARIABLE_DECIMAL, countMeaning, textMeaning } from '../codec/connect.ts'
 import { Cursor, SCRATCH, utf8Bytes, writeScratch, writeZigzag } from '../codec/cursor.ts'
-import { UUID, fitsPrecision, notOneOf } from '../codec/json-in.ts'
+import {
+  PRECISION_MAX,
+  decimalMeaning,
+  fromBytes,
+  unscaledOf,
+  type Scaled,
+} from '../codec/decimals.ts'
+import { UUID, notOneOf } from '../codec/json-in.ts'
+import { meaning, type Meaning } from '../codec/meaning.ts'
 import { optional, type Field, type Shape, type TimeUnit, type Value } from '../shape.ts'
 import { branchName, fits } from './parse.ts'
 import type { AvroRecord, AvroType, Logical } from './types.ts'
 
 const UNITS: Readonly<Record<string, TimeUnit>> = { millis: 'ms', micros: 'us', nanos: 'ns' }
-/** The conversion of a long decimal to text is quadratic. */
-const PRECISION_MAX = 1000
 
 function writeBytes(out: Writer, bytes: Uint8Array): void {
   out.varint(bytes.length)
@@ -89,10 +96,9 @@ function decimalWire(base: Wire, { precision = 0, scale = 0 }: Logical): Wire {
   const isValid = Number.isInteger(precision) && precision >= 1 && precision <= precisionMax
   if (!isValid || !Number.isInteger(scale) || scale < 0 || scale > precision) return base
   const from = (bytes: Uint8Array): bigint => {
-    const isShort = bytes.length <= PRECISION_MAX
-    const value = isShort ? BigInt.asIntN(8 * bytes.length, BigInt(`0x0${hex(bytes)}`)) : null
-    if (value !== null && fitsPrecision(value, precision)) return value
-    throw new PayloadError(`has more than ${precision} digits`)
+    const value = unscaledOf(bytes)
+    if (value !== null) return value
+    throw new PayloadError(`has more than ${PRECISION_MAX} digits`)
   }
   const to = (value: bigint): Uint8Array => {
     const length = size ?? ((value < 0n ? ~value : value).toString(2).length >> 3) + 1
@@ -130,6 +136,35 @@ function logicalWire(base: Wire, logical: Logical): Wire {
   const [, local, suffix = ''] = /^long (local-)?timestamp-(millis|micros|nanos)$/.exec(name) ?? []
   const unit = UNITS[suffix]
   return unit ? { ...base, shape: { kind: 'timestamp', unit, isUtc: local === undefined } } : base
+}
+
+function meaningOf(shape: Shape, { precision, scale, connect }: Logical): Meaning | undefined {
+  if (shape.kind === 'decimal') {
+    return decimalMeaning(shape, (value: bigint) => [value, shape.scale])
+  }
+  if (shape.kind === 'string') return textMeaning(connect?.name)
+  if (shape.kind !== 'bytes' && shape.kind !== 'fixed') {
+    return /^(int|long|date|time)/.test(shape.kind) ? countMeaning(connect?.name) : undefined
+  }
+  // Connect also writes the scales that Avro forbids.
+  const places = Number(scale ?? connect?.scale)
+  if (connect?.name !== CONNECT_DECIMAL || !Number.isInteger(places)) return undefined
+  const read = (bytes: Uint8Array): Scaled | null => fromBytes(bytes, places)
+  return decimalMeaning({ precision, scale: places }, read)
+}
+
+function scalarWire(base: Wire, logical: Logical): Wire {
+  const wire = logicalWire(base, logical)
+  return { ...wire, shape: meaning(wire.shape, meaningOf(wire.shape, logical)) }
+}
+
+function recordMeaning({ name, fields }: AvroRecord): Meaning | undefined {
+  if (name !== VARIABLE_DECIMAL) return undefined
+  const types = fields.map(({ name, type }) =>
+    'logicalType' in type ? '' : `${type.kind} ${name}`,
+  )
+  if (types.join() !== 'int scale,bytes value') return undefined
+  return decimalMeaning({}, ([scale, bytes]: [number, Uint8Array]) => fromBytes(bytes, scale))
 }
 
 /** Reads the head of a block of an array or a map, and returns its number of items. */
@@ -294,10 +329,10 @@ class Compiler {
         type.branches,
         type.branches.map((branch) => this.wire(branch)),
       )
-    if (type.kind !== 'fixed') return logicalWire(PRIMITIVES[type.kind], type)
+    if (type.kind !== 'fixed') return scalarWire(PRIMITIVES[type.kind], type)
     const { kind, name, size } = type
     const write = (out: Writer, bytes: Uint8Array): void => out.raw(bytes)
-    return logicalWire(
+    return scalarWire(
       { shape: { kind, name, size }, read: (cursor) => cursor.view(size), write },
       type,
     )
@@ -307,7 +342,10 @@ class Compiler {
     const fields: Field[] = []
     const wires: Wire[] = []
     const record: Wire = {
-      shape: { kind: 'record', name: type.name, aliases: type.aliases, fields },
+      shape: meaning(
+        { kind: 'record', name: type.name, aliases: type.aliases, fields },
+        recordMeaning(type),
+      ),
       read(cursor) {
         spend(wires.length * VALUE_STEPS)
         cursor.enter()

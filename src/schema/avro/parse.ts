@@ -45,7 +45,14 @@ function checkNames(names: readonly string[], what: string, path: string): void 
   }
 }
 
-const logicalOf = ({ logicalType, precision, scale }: Json): Logical => ({
+function connectOf(json: Readonly<Record<string, unknown>>): Logical {
+  const { 'connect.name': name, 'connect.parameters': parameters } = json
+  if (typeof name !== 'string') return {}
+  return { connect: { name, scale: isObject(parameters) ? parameters['scale'] : undefined } }
+}
+
+const logicalOf = ({ logicalType, precision, scale, ...rest }: Json): Logical => ({
+  ...connectOf(rest),
   ...(typeof logicalType === 'string' && { logicalType }),
   ...(typeof precision === 'number' && { precision }),
   ...(typeof scale === 'number' && { scale }),

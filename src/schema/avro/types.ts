@@ -17,6 +17,8 @@ export interface Logical {
   readonly logicalType?: string
   readonly precision?: number
   readonly scale?: number
+  /** Kafka Connect's name of the type, and the scale in its parameters. */
+  readonly connect?: { readonly name: string; readonly scale: unknown }
 }
 
 /** The full name and the full former names of a type. */

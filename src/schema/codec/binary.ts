@@ -2,12 +2,13 @@
 // of the shape in both directions, so Avro and Protobuf share one mapping to JSON.
 import { Writer } from '../../base/writer.ts'
 import type { Shape, Value } from '../shape.ts'
-import { budgeted, spend } from './budget.ts'
+import { WIDE_STEPS_PER_BYTE, budgeted, spend } from './budget.ts'
 import { PayloadError, type Codec } from './codec.ts'
 import { Cursor } from './cursor.ts'
 import { parseExact } from './exact-json.ts'
 import { valueFromJson } from './json-in.ts'
 import { valueToJson } from './json-out.ts'
+import { withMeanings } from './meaning.ts'
 
 /** The binary form of a type. Both functions throw PayloadError. */
 export interface Wire {
@@ -18,17 +19,25 @@ export interface Wire {
 
 /** Returns the codec whose payloads are one value of `wire`. */
 export function binaryCodec({ shape, read, write }: Wire): Codec {
-  const decode = budgeted((payload: Uint8Array) => {
+  const parse = (payload: Uint8Array): Value => {
     const cursor = new Cursor(payload)
     const value = read(cursor)
     if (cursor.at === payload.length) return value
     throw new PayloadError(`has ${payload.length - cursor.at} bytes after its end`)
-  })
+  }
   const fromJson = budgeted((text: string) => {
     const out = new Writer(64)
     write(out, valueFromJson(shape, parseExact(text)) as never)
     return out.bytes()
-  })
-  const toJson = (payload: Uint8Array): string => valueToJson(shape, decode(payload), spend)
-  return { shape, decode, check: decode, toJson, fromJson }
+  }, WIDE_STEPS_PER_BYTE)
+  const textOf = (plain: Shape, value: Value): string => valueToJson(plain, value, spend)
+  const { kind } = shape.kind === 'optional' ? shape.of : shape
+  const base = {
+    name: 'name' in shape ? shape.name : '',
+    isText: kind === 'string' || kind === 'uuid' || kind === 'enum',
+    check: budgeted(parse),
+    toJson: budgeted((payload: Uint8Array) => textOf(shape, parse(payload)), WIDE_STEPS_PER_BYTE),
+    fromJson,
+  }
+  return withMeanings(base, shape, parse, textOf)
 }

@@ -7,6 +7,8 @@ import { PayloadError } from './codec.ts'
 
 const STEPS_MIN = 200_000
 const STEPS_PER_BYTE = 64
+/** For work that grows with the schema: absent fields take no bytes, but have names and rules. */
+export const WIDE_STEPS_PER_BYTE = 1024
 const STEPS_MAX = 64_000_000
 
 /** The steps that a decoded value costs. This limits a payload to 8 million values. */
@@ -17,9 +19,12 @@ let limit = 0
 
 /** Gives each call of `work` a budget for the size of its payload or JSON text. */
 export const budgeted =
-  <Input extends { readonly length: number }, Result>(work: (input: Input) => Result) =>
+  <Input extends { readonly length: number }, Result>(
+    work: (input: Input) => Result,
+    stepsPerByte: number = STEPS_PER_BYTE,
+  ) =>
   (input: Input): Result => {
-    limit = spent + Math.min(STEPS_MIN + STEPS_PER_BYTE * input.length, STEPS_MAX)
+    limit = spent + Math.min(STEPS_MIN + stepsPerByte * input.length, STEPS_MAX)
     try {
       return work(input)
     } catch (error) {

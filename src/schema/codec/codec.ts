@@ -30,16 +30,30 @@ export function within(error: unknown, step: string | number): unknown {
   return error
 }
 
+/** A value and its shape. */
+export interface Typed {
+  readonly shape: Shape
+  readonly value: Value
+}
+
 /** Converts the payloads of one type. A payload excludes the framing. */
 export interface Codec {
+  /** The shape of a payload without odd values. */
   readonly shape: Shape
-  /** The `title` of a JSON Schema, which stands for a record's name in a subject. */
-  readonly title?: string
+  /** The record's name in a subject: the type's full name, a JSON Schema's `title`, or ''. */
+  readonly name: string
+  /** Whether the JSON of every payload is a string or null. */
+  readonly isText: boolean
   /** The states of a JSON Schema's patterns. They can take far more memory than its text. */
   readonly patternStates?: number
   /** Throws PayloadError unless the payload is valid. */
   check(payload: Uint8Array): void
-  /** Returns a value of `shape`, which may hold views of the payload. Throws PayloadError. */
+  /**
+   * Returns the value of a valid payload, which may hold views of it. Its shape is `shape`, or one
+   * with wider numbers and further fields for odd values. Throws PayloadError.
+   */
+  read(payload: Uint8Array): Typed
+  /** Like `read`, but throws PayloadError unless the value is one of `shape`. */
   decode(payload: Uint8Array): Value
   /** Returns the payload as JSON text, with exact integers. Throws PayloadError. */
   toJson(payload: Uint8Array): string

@@ -3,6 +3,7 @@
 // hands over the source of each number.
 import { DEPTH_MAX, PayloadError } from './codec.ts'
 import { tooDeep } from './cursor.ts'
+import { exactOf } from './numbers.ts'
 
 /** A number whose digits a double may not hold. */
 export class Digits {
@@ -34,7 +35,7 @@ const keepDigits = (_name: string, value: unknown, context?: { source?: string }
     : value
 
 /** Parses like `JSON.parse`. Throws PayloadError. */
-export function parseRounded(text: string, reviver?: typeof keepDigits): unknown {
+function parseRounded(text: string, reviver?: typeof keepDigits): unknown {
   if (text.length > 2 * DEPTH_MAX) checkDepth(text)
   try {
     return JSON.parse(text, reviver)
@@ -43,12 +44,31 @@ export function parseRounded(text: string, reviver?: typeof keepDigits): unknown
   }
 }
 
-/** Whether `parseRounded` may lose digits of the text. */
-export const hasLongNumber = (text: string): boolean => LONG_NUMBER.test(text)
-
 /** Parses JSON, with long numbers as Digits. Throws PayloadError. */
 export const parseExact = (text: string): unknown =>
-  parseRounded(text, hasLongNumber(text) ? keepDigits : undefined)
+  parseRounded(text, LONG_NUMBER.test(text) ? keepDigits : undefined)
+
+/** Maps each array and object of rounded JSON to the same one with Digits. */
+export type Twins = Map<unknown, Readonly<Record<string, unknown>>>
+
+/** Returns `exact` with finite doubles in place of Digits, and adds its parts to `twins`. */
+export function rounded(exact: unknown, twins: Twins): unknown {
+  if (exact instanceof Digits) {
+    return Math.max(-Number.MAX_VALUE, Math.min(Number(exact.text), Number.MAX_VALUE))
+  }
+  if (typeof exact !== 'object' || exact === null) return exact
+  const copy = Array.isArray(exact)
+    ? exact.map((item) => rounded(item, twins))
+    : Object.fromEntries(Object.entries(exact).map(([key, item]) => [key, rounded(item, twins)]))
+  twins.set(copy, exact as Record<string, unknown>)
+  return copy
+}
+
+/** Whether a double may lose digits of a number in the text. */
+export const hasLongNumber = (text: string): boolean => LONG_NUMBER.test(text)
+
+/** Parses JSON that is known to be valid, at any depth, with long numbers as Digits. */
+export const parseDigits = (text: string): unknown => JSON.parse(text, keepDigits)
 
 /** Whether a parsed value is a JSON object. */
 export const isObject = (json: unknown): json is Readonly<Record<string, unknown>> =>
@@ -56,6 +76,10 @@ export const isObject = (json: unknown): json is Readonly<Record<string, unknown
 
 /** Writes a parsed value as JSON. With `isSorted`, equal values give equal texts. */
 export function stringify(json: unknown, isSorted = false): string {
+  if (isSorted && (json instanceof Digits || typeof json === 'number')) {
+    const { sign, digits, exponent } = exactOf(json instanceof Digits ? json.text : String(json))
+    return `${sign < 0 ? '-' : ''}${digits}e${exponent}`
+  }
   if (json instanceof Digits) return json.text
   if (Array.isArray(json)) return `[${json.map((item) => stringify(item, isSorted)).join(',')}]`
   if (!isObject(json)) return JSON.stringify(json)

@@ -3,6 +3,8 @@
 // alone unless another branch looks the same in JSON; it is then wrapped as {"branch": value}.
 import { toBase64 } from '../../base/base64.ts'
 import type { Field, Shape, Value } from '../shape.ts'
+import { decimalText } from './decimals.ts'
+import { floatText } from './numbers.ts'
 import { timeText } from './times.ts'
 
 type Spend = (steps: number) => void
@@ -12,20 +14,6 @@ export function jsonTypeOf({ kind }: Shape): string {
   if (kind === 'boolean' || kind === 'list') return kind
   if (kind === 'record' || kind === 'map') return 'object'
   return ['int', 'long', 'decimal', 'float', 'double'].includes(kind) ? 'number' : 'string'
-}
-
-/** Returns the shortest text that rounds to the same 32-bit float. */
-function floatText(value: number): string {
-  for (let digits = 6; ; digits++) {
-    const short = Number(value.toPrecision(digits))
-    if (digits === 9 || Math.fround(short) === value) return String(short)
-  }
-}
-
-function decimalText(unscaled: bigint, scale: number): string {
-  if (scale === 0) return String(unscaled)
-  const digits = String(unscaled < 0n ? -unscaled : unscaled).padStart(scale + 1, '0')
-  return `${unscaled < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
 }
 
 function unionJson(
@@ -57,7 +45,7 @@ export function valueToJson(shape: Shape, value: Value, spend: Spend = () => und
       let text = ''
       // Names and symbols take no bytes in a payload, so they could make its JSON huge.
       for (const [at, field] of shape.fields.entries()) {
-        spend(field.name.length >> 2)
+        spend(2 + (field.name.length >> 2))
         const member = valueToJson(field.shape, (value as Value[])[at] as Value, spend)
         text += `${at === 0 ? '' : ','}${JSON.stringify(field.name)}:${member}`
       }

@@ -48,7 +48,6 @@ export const unknownSchema = (key: SchemaKey): PayloadError =>
 export class JsonEncoder {
   readonly codec: Codec
   readonly #prefix: Uint8Array
-  readonly #isText: boolean
 
   /** `message` names a Protobuf message. Throws PayloadError if the schema lacks it. */
   constructor(id: number, codecs: Codecs, message: string | null) {
@@ -56,15 +55,12 @@ export class JsonEncoder {
     if (indexes === null) throw new PayloadError(`names a message that the schema ${id} lacks`)
     this.codec = codecs.codec(indexes)
     this.#prefix = prefixOf(id, codecs.hasIndexes ? indexes : null)
-    const { shape } = this.codec
-    const { kind } = shape.kind === 'optional' ? shape.of : shape
-    this.#isText = kind === 'string' || kind === 'uuid' || kind === 'enum'
   }
 
   /** Returns the framed payload. A schema of a string also takes text without quotes. */
   encode(json: Uint8Array): Uint8Array {
     const text = utf8Of(json)
-    const isBare = this.#isText && !text.startsWith('"')
+    const isBare = this.codec.isText && !text.startsWith('"')
     const payload = this.codec.fromJson(isBare ? JSON.stringify(text) : text)
     const bytes = new Uint8Array(this.#prefix.length + payload.length)
     bytes.set(this.#prefix)

@@ -7,9 +7,11 @@ export type TimeShape = Extract<Shape, { kind: 'date' | 'time' | 'timestamp' }>
 
 const DIGITS = { ms: 3, us: 6, ns: 9 }
 const DAY_SECONDS = 86_400n
-const DATE = /^(\d{4})-(\d\d)-(\d\d)$/
-const TIME = /^([01]\d|2[0-3]):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?$/
-const TIMESTAMP = /^(.{10})[Tt ]([\d:.]{8,18})([Zz]|[+-](?:[01]\d|2[0-3]):[0-5]\d)?$/
+const DATE = /^(\d{4}|[+-]\d{4,9})-(\d\d)-(\d\d)$/
+const TIME = /^([01]\d|2[0-3]|24(?=:00:00(?:\.0+)?$)):([0-5]\d):([0-5]\d)(?:\.(\d{1,9}))?$/
+/** Old local times are seconds away from UTC. */
+const TIMESTAMP =
+  /^([\d+-]{10,16})[Tt ]([\d:.]{8,18})(?:([Zz])|([+-])([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?)?$/
 
 const pad = (value: number | bigint, length = 2): string => String(value).padStart(length, '0')
 
@@ -47,9 +49,10 @@ export function timeText(shape: TimeShape, value: number | bigint): string | nul
 /** Parses a text. Returns null if it is malformed, or finer than the shape's unit. */
 export function timeValue(shape: TimeShape, text: string): bigint | null {
   if (shape.kind === 'date') {
-    const [, year, month, day] = DATE.exec(text) ?? []
-    const days = daysOf(Number(year), Number(month), Number(day))
-    return year !== undefined && dateText(days) === text ? BigInt(days) : null
+    const [year = NaN, month = NaN, day = NaN] = DATE.exec(text)?.slice(1).map(Number) ?? []
+    const days = daysOf(year, month, day)
+    const next = month === 12 ? daysOf(year + 1, 1, 1) : daysOf(year, month + 1, 1)
+    return month >= 1 && month <= 12 && day >= 1 && days < next ? BigInt(days) : null
   }
   const digits = DIGITS[shape.unit]
   const second = 10n ** BigInt(digits)
@@ -59,11 +62,12 @@ export function timeValue(shape: TimeShape, text: string): bigint | null {
     const whole = Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)
     return BigInt(whole) * second + BigInt(fraction.padEnd(digits, '0').slice(0, digits))
   }
-  const [, date = '', time = '', zone] = TIMESTAMP.exec(text) ?? []
+  const [, date = '', time = '', utc, sign, hours = 0, minutes = 0, seconds = 0] =
+    TIMESTAMP.exec(text) ?? []
   const days = timeValue({ kind: 'date' }, date)
   const units = timeValue({ kind: 'time', unit: shape.unit }, time)
-  if (days === null || units === null || shape.isUtc !== (zone !== undefined)) return null
-  const minutes = zone?.length === 6 ? Number(zone.slice(1, 3)) * 60 + Number(zone.slice(4)) : 0
-  const ahead = BigInt(zone?.startsWith('-') === true ? -minutes : minutes) * 60n
+  if (days === null || units === null || shape.isUtc !== ((utc ?? sign) !== undefined)) return null
+  const offset = Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)
+  const ahead = BigInt(sign === '-' ? -offset : offset)
   return (days * DAY_SECONDS - ahead) * second + units
 }

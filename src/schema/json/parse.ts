@@ -1,6 +1,7 @@
 // Parses a JSON Schema of any draft from 4 on. It checks the types of known keywords, and resolves
 // each `$ref` among the schema and its references. It never fetches a URL or runs a pattern.
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
+import { hasLongNumber, parseDigits, rounded, type Twins } from '../codec/exact-json.ts'
 import { isObject, parseJson, shown } from '../json-text.ts'
 import { SchemaError } from '../limits.ts'
 import type { Draft, JsonNode, JsonObject, JsonSchema } from './types.ts'
@@ -80,6 +81,7 @@ function locate(reference: string, base: string, path: string): [string, string]
 
 class Resolver {
   readonly targets = new Map<JsonObject, JsonNode>()
+  readonly twins: Twins = new Map()
   /** Documents and subschemas by URL. An anchor has a fragment. */
   readonly #places = new Map<string, JsonNode>()
   readonly #bases = new Map<JsonObject, string>()
@@ -87,7 +89,9 @@ class Resolver {
 
   add(name: string, text: string): JsonNode {
     const [url] = locate(name, BASE, name)
-    const root = this.#visit(parseJson(text), url, `${name}#`)
+    const json = parseJson(text)
+    const node = hasLongNumber(text) ? rounded(parseDigits(text), this.twins) : json
+    const root = this.#visit(node, url, `${name}#`)
     this.#places.set(url, root)
     return root
   }
@@ -161,5 +165,5 @@ export function parseJsonSchema({ text, references }: Omit<SchemaSource, 'type'>
   resolver.resolve()
   const dialect = isObject(root) && isText(root['$schema']) ? root['$schema'] : ''
   const draft = DRAFTS[/draft[-/](\d+)/.exec(dialect)?.[1] ?? ''] ?? 7
-  return { root, draft, documents, targets: resolver.targets }
+  return { root, draft, documents, targets: resolver.targets, twins: resolver.twins }
 }

@@ -3,20 +3,22 @@
 // Ajv never sees a user's schema. It gets a translation to draft 2020-12 that has only known
 // keywords and local references, and in which every subschema pays for its work. Patterns and
 // comparisons use linear algorithms in place of Ajv's. `format` is an annotation.
+// Ajv sees doubles, so the keywords that compare numbers look up their digits.
 import { Ajv2020, _, type ErrorObject, type KeywordDefinition } from 'ajv/dist/2020.js'
 import { FormatError } from '../../base/errors.ts'
 import { compileSearch } from '../../base/regex/search.ts'
 import { spend } from '../codec/budget.ts'
 import { PayloadError, within } from '../codec/codec.ts'
-import { isObject, stringify } from '../codec/exact-json.ts'
+import { Digits, hasLongNumber, isObject, parseExact, rounded } from '../codec/exact-json.ts'
+import { stringify, type Twins } from '../codec/exact-json.ts'
+import { compareExact, exactOf, isMultiple, type Exact } from '../codec/numbers.ts'
 import { SchemaError } from '../limits.ts'
 import type { JsonNode, JsonObject, JsonSchema } from './types.ts'
 
 const words = (text: string): ReadonlySet<string> => new Set(text.split(' '))
 const COPIED = words(
-  'type multipleOf minimum maximum exclusiveMinimum exclusiveMaximum minLength maxLength pattern ' +
-    'minItems maxItems minContains maxContains minProperties maxProperties required ' +
-    'dependentRequired',
+  'type minLength maxLength pattern minItems maxItems minContains maxContains minProperties ' +
+    'maxProperties required dependentRequired',
 )
 const SUBSCHEMAS = words(
   'not if then else contains propertyNames additionalProperties unevaluatedProperties ' +
@@ -25,8 +27,58 @@ const SUBSCHEMAS = words(
 const NAMED_SUBSCHEMAS = words('properties patternProperties dependencies dependentSchemas')
 /** The keywords that look at every character, item or member. */
 const SCANNING = /(Length|Properties|[iI]tems|^propertyNames|^contains)$/
+const NUMERIC = {
+  minimum: 'atLeast',
+  maximum: 'atMost',
+  exclusiveMinimum: 'above',
+  exclusiveMaximum: 'below',
+  multipleOf: 'step',
+}
 const SUBSCHEMA_STEPS = 4
 const PATTERN_STATES_MAX = 200_000
+
+/** Where a value is in its document. */
+interface Place {
+  readonly parentData: unknown
+  readonly parentDataProperty: string | number
+}
+
+/** The document that is being validated, if it has long numbers. */
+let current: { readonly root: unknown; readonly twins: Twins } | null = null
+
+/** Returns a value of the current document with all its digits. */
+function unrounded(json: unknown, place?: Place): unknown {
+  if (current === null) return json
+  if (typeof json !== 'number') return current.twins.get(json) ?? json
+  const parent = current.twins.get(place?.parentData)
+  return parent === undefined ? current.root : parent[place?.parentDataProperty ?? '']
+}
+
+function digitsOf(json: unknown): Exact {
+  const text = json instanceof Digits ? json.text : String(json)
+  spend(SUBSCHEMA_STEPS + text.length)
+  return exactOf(text)
+}
+
+/** A keyword for numbers. Its value in a schema is a number's text. */
+const numeric = (
+  keyword: string,
+  expected: string,
+  test: (limit: Exact, double: number) => (value: number, place?: Place) => boolean,
+): KeywordDefinition => ({
+  keyword,
+  type: 'number',
+  errors: false,
+  error: { message: ({ schema }) => `must be ${expected.replace('#', schema as string)}` },
+  compile: (text: string) => test(exactOf(text), Number(text)),
+})
+
+const bound = (keyword: string, sign: string, test: (order: number) => boolean) =>
+  numeric(keyword, `${sign} #`, (limit, double) => (value, place) => {
+    // Rounding keeps the order of numbers, but can make them equal.
+    const isClose = value === double || Math.abs(value) === Number.MAX_VALUE
+    return test(isClose ? compareExact(digitsOf(unrounded(value, place)), limit) : value - double)
+  })
 
 function canonical(json: unknown): string {
   const text = stringify(json, true)
@@ -41,6 +93,16 @@ function spendOnScan(json: unknown, times: number): void {
 }
 
 const KEYWORDS: KeywordDefinition[] = [
+  bound('atLeast', '>=', (order) => order >= 0),
+  bound('atMost', '<=', (order) => order <= 0),
+  bound('above', '>', (order) => order > 0),
+  bound('below', '<', (order) => order < 0),
+  numeric('step', 'multiple of #', (step) => (value, place) => {
+    return isMultiple(digitsOf(unrounded(value, place)), step)
+  }),
+  numeric('whole', 'integer', () => (value, place) => {
+    return current === null || digitsOf(unrounded(value, place)).exponent >= 0
+  }),
   {
     keyword: 'work',
     before: '$ref',
@@ -57,7 +119,7 @@ const KEYWORDS: KeywordDefinition[] = [
     error: { message: ({ schema }) => `must be one of ${stringify(schema).slice(0, 200)}` },
     compile(values: unknown[]) {
       const texts = new Set(values.map((value) => stringify(value, true)))
-      return (json) => texts.has(canonical(json))
+      return (json, place) => texts.has(canonical(unrounded(json, place)))
     },
   })),
   {
@@ -66,7 +128,8 @@ const KEYWORDS: KeywordDefinition[] = [
     schema: false,
     errors: false,
     error: { message: 'must not have duplicate items' },
-    validate: (items: unknown[]) => new Set(items.map(canonical)).size === items.length,
+    validate: (items: unknown[]) =>
+      new Set((unrounded(items) as unknown[]).map(canonical)).size === items.length,
   },
 ]
 
@@ -159,15 +222,16 @@ class Translator {
       out['prefixItems'] = out['items']
       out['items'] = this.#node(node['additionalItems'])
     }
-    if (node['enum'] !== undefined) out['oneOfValues'] = node['enum']
-    if (node['const'] !== undefined) out['onlyValue'] = [node['const']]
+    const exact = this.#schema.twins.get(node) ?? node
+    if (node['enum'] !== undefined) out['oneOfValues'] = exact['enum']
+    if (node['const'] !== undefined) out['onlyValue'] = [exact['const']]
     if (node['uniqueItems'] === true) out['distinct'] = true
-    // In draft 4, a boolean makes the bound exclusive.
-    if (typeof out['exclusiveMinimum'] === 'boolean') {
-      out['exclusiveMinimum'] = out['exclusiveMinimum'] ? out['minimum'] : undefined
-    }
-    if (typeof out['exclusiveMaximum'] === 'boolean') {
-      out['exclusiveMaximum'] = out['exclusiveMaximum'] ? out['maximum'] : undefined
+    const types = [node['type']].flat()
+    if (types.includes('integer') && !types.includes('number')) out['whole'] = '1'
+    for (const [keyword, own] of Object.entries(NUMERIC)) {
+      // In draft 4, a boolean makes the bound exclusive.
+      const from = node[keyword] === true ? keyword.replace('exclusiveM', 'm') : keyword
+      if (typeof node[from] === 'number') out[own] = stringify(exact[from])
     }
     return out
   }
@@ -197,8 +261,8 @@ function payloadError(errors: readonly ErrorObject[]): PayloadError {
 
 /** A compiled schema. */
 export interface Validator {
-  /** Throws PayloadError for invalid JSON. */
-  readonly validate: (json: unknown) => void
+  /** Returns the result of `parseExact`. Throws PayloadError for invalid JSON. */
+  readonly parse: (text: string) => unknown
   readonly patternStates: number
 }
 
@@ -214,7 +278,6 @@ export function compileValidator(schema: JsonSchema): Validator {
     inlineRefs: false,
     strictNumbers: true,
     ownProperties: true,
-    multipleOfPrecision: 9,
     keywords: KEYWORDS,
     // The default syntax of paths scans each member's name again for every item below it.
     jsPropertySyntax: true,
@@ -222,10 +285,17 @@ export function compileValidator(schema: JsonSchema): Validator {
   })
   try {
     const isValid = ajv.compile(new Translator(schema).translate())
-    const validate = (json: unknown): void => {
-      if (!isValid(json)) throw payloadError(isValid.errors ?? [])
+    const parse = (text: string): unknown => {
+      const root = parseExact(text)
+      current = hasLongNumber(text) ? { root, twins: new Map() } : null
+      try {
+        if (isValid(current === null ? root : rounded(root, current.twins))) return root
+      } finally {
+        current = null
+      }
+      throw payloadError(isValid.errors ?? [])
     }
-    return { validate, patternStates: patterns.states }
+    return { parse, patternStates: patterns.states }
   } catch (cause) {
     if (cause instanceof SchemaError || cause instanceof RangeError) throw cause
     throw new SchemaError((cause as Error).message.slice(0, 200), { cause })

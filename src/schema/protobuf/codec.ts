@@ -9,7 +9,9 @@ import { binaryCodec } from '../codec/binary.ts'
 import { VALUE_STEPS, spend } from '../codec/budget.ts'
 import { PayloadError, within, type Codec, type Codecs } from '../codec/codec.ts'
 import type { Cursor } from '../codec/cursor.ts'
+import { meaning } from '../codec/meaning.ts'
 import { optional, type Field, type RecordShape, type Shape, type Value } from '../shape.ts'
+import { meaningOf } from './meanings.ts'
 import { SCALARS, WireType, enumWire, lengthOf, writeBytes, type ProtoWire } from './scalars.ts'
 import type { Declared, ProtoField, ProtoFile, ProtoMessage, ProtoSchema, Scope } from './types.ts'
 
@@ -269,7 +271,8 @@ class Compiler {
     if (declared?.kind === 'message') {
       const message = this.#message(declared)
       if (isGroup) return groupWire(message, field.number * 8 + WireType.groupEnd)
-      return messageWire(message, declared)
+      const wire = messageWire(message, declared)
+      return { ...wire, shape: meaning(wire.shape, meaningOf(this.#schema, declared, field)) }
     }
     const file = this.#schema.files.get(typeName) as ProtoFile
     const known = must(declared, 'The parser resolves each type')
