@@ -66,15 +66,18 @@ function typedCells(bytes: Uint8Array | null): string {
 }
 
 /** Characters that start a formula, their full-width forms, and the escaping apostrophe. */
-const FORMULA = `=+\\-@'\uff1d\uff0b\uff0d\uff20`
+export const FORMULA: string = `=+\\-@'\uff1d\uff0b\uff0d\uff20`
 /** Matches each position where a spreadsheet could see a formula. Plain numbers are exempt. */
 const FORMULA_START: RegExp = new RegExp(
   `^(?!-\\d+(?:\\.\\d+)?$)(?=[${FORMULA}\t\r\n])|(?<=[;\t\r\n])(?=[${FORMULA}])`,
   'g',
 )
 
+/** Inserts an apostrophe wherever a spreadsheet could see a formula. */
+export const defused = (text: string): string => text.replace(FORMULA_START, "'")
+
 /** Escapes and quotes untrusted text as a CSV cell. */
 function cell(stored: string): string {
-  const text = stored.replace(FORMULA_START, "'")
+  const text = defused(stored)
   return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }

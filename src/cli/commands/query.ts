@@ -9,7 +9,7 @@ import { startProgress } from '../output.ts'
 import type { Services } from '../services.ts'
 import type { Engine } from '../sql/engine.ts'
 import type { Sources } from '../sql/files.ts'
-import { RESULT_FORMATS, printResult, withProgress } from '../sql/results.ts'
+import { RESULT_FORMATS, printResult, printable, withProgress } from '../sql/results.ts'
 import type { Statement } from '../sql/statement.ts'
 import { oneOf } from '../values.ts'
 import { urlOption, withBootstrap, withClient, type ClientFlags } from './common.ts'
@@ -18,10 +18,13 @@ interface Flags extends ClientFlags {
   readonly store?: string
   readonly keyFile?: string
   readonly format: string
+  readonly strict?: boolean
 }
 
 type Origin = Omit<Sources, 'folder' | 'onRead'>
 type Tools = Required<Pick<Services, 'tier' | 'recordTools'>>
+
+const NOTES_MAX = 20
 
 /** The `query` command. */
 export function queryCommand(io: Io, services: Tools): Command {
@@ -31,6 +34,7 @@ export function queryCommand(io: Io, services: Tools): Command {
     .option('--store <url>', 'read this bucket; add --bootstrap for the records that it lacks')
     .option('--key-file <file>', 'master keys (default: as in the environment of a broker)')
     .option('--format <format>', RESULT_FORMATS.join(', '), 'table')
+    .option('--strict', 'fail if a record cannot be decoded, or a value is left out or rounded')
     .addOption(urlOption())
     .action(async (sql: string, flags: Flags) => {
       const format = oneOf(RESULT_FORMATS, flags.format, '--format')
@@ -43,15 +47,26 @@ export function queryCommand(io: Io, services: Tools): Command {
         const statement = await analyse(engine, sql)
         const refusals = new Map<string, KafkaError>()
         if (statement.tables.size > 0) {
-          await withOrigin(io, services, flags, (origin) =>
-            createViews(io, engine, statement, origin, refusals),
-          )
+          await withOrigin(io, services, flags, async (origin) => {
+            const notes = await createViews(io, engine, statement, origin, refusals)
+            await report(io, notes, flags)
+          })
         }
         await printResult(io, engine, statement.sql, format).catch((error: unknown) => {
           throw explained(error, refusals)
         })
       })
     })
+}
+
+/** Says what the result lacks. With `--strict` there is then no result. */
+async function report(io: Io, notes: readonly string[], { strict }: Flags): Promise<void> {
+  const more = notes.length > NOTES_MAX ? [`there are ${notes.length - NOTES_MAX} more`] : []
+  for (const note of [...notes.slice(0, NOTES_MAX), ...more]) {
+    await io.err.write(`warning: ${printable(note)}\n`)
+  }
+  if (strict !== true || notes.length === 0) return
+  throw new OperatingError('refused', 'The result would lack values, which --strict forbids')
 }
 
 /** DuckDB speaks of tables, and quotes the statement that wraps the user's query. */
@@ -104,19 +119,22 @@ async function withOrigin(
   })
 }
 
-/** ACLs also refuse names that are no topics, such as those of `WITH`. They go to `refusals`. */
+/**
+ * Returns what the views lack. ACLs also refuse names that are no topics, such as those of `WITH`.
+ * They go to `refusals`.
+ */
 async function createViews(
   io: Io,
   engine: Engine,
   { tables, fields }: Statement,
   origin: Origin,
   refusals: Map<string, KafkaError>,
-): Promise<void> {
+): Promise<string[]> {
   const { gatherFiles } = await import('../sql/files.ts')
-  const { gatherJoined } = await import('../sql/joined.ts')
-  const { columnNotes, splitFields } = await import('../../iceberg/rows/review.ts')
+  const { gatherJoined, tangledFields } = await import('../sql/joined.ts')
   const { createView } = await import('../sql/view.ts')
   const progress = startProgress(io, 'read')
+  const notes: string[] = []
   let [records, bytes] = [0, 0]
   const onRead = (count: number, size: number): void => {
     io.stopped.throwIfAborted()
@@ -137,9 +155,9 @@ async function createViews(
       gatherFiles(from, topic, times, fields?.length !== 0, first),
     )
     const files = await gathering.finally(() => progress.clear())
-    for (const note of [splitFields, columnNotes].flatMap((of) => of(files.columns, fields))) {
-      await io.err.write(`note: in ${name}, ${note}\n`)
-    }
-    await withProgress(io, engine, createView(engine, name, files, fields))
+    const lacks = await withProgress(io, engine, createView(engine, name, files, { fields, times }))
+    lacks.push(...tangledFields(files.columns, fields))
+    notes.push(...lacks.map((note) => `${name}: ${note}`))
   }
+  return notes
 }

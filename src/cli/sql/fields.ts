@@ -1,112 +1,245 @@
 // Finds the fields of JSON values and their types. All rows decide, because a type that was guessed
 // from some would turn the values of others into nulls. Only the fields of the query are examined.
+//
+// A field has the kind of most of its values, so one odd record changes no answer about the others.
+// Without a majority it is text, which holds every value.
+import { RECORD_COLUMNS } from '../../iceberg/format/columns.ts'
+import { HUGE, LONG, marked, numberTypes, unmarked } from './digits.ts'
 import { literal, type Engine } from './engine.ts'
+import { eachOf, memberOf, structOf, type Typed } from './types.ts'
 
-/** A type in the form that DuckDB's `json_transform` takes: a name, `[item]` or an object. */
-export type Structure = string | readonly [Structure] | { readonly [name: string]: Structure }
+/** The names, in lower case, of the columns that are no fields. */
+export const OWN_NAMES: readonly string[] = [
+  ...RECORD_COLUMNS.map(({ name }) => name),
+  ...['kafka_value', 'kafka_bytes', 'kafka_error', 'kafka_json'],
+]
 
-/** The column `value` where it is JSON. */
-export const JSON_VALUE = 'if(json_valid(value), value, NULL)'
+/** The fields of the texts in the column `kafka_value`. */
+export interface Found {
+  /** The rows with the column `kafka_json`, from which the fields are read. */
+  readonly rows: string
+  readonly fields: ReadonlyMap<string, Typed>
+  /** The count of texts that are no JSON objects. */
+  readonly strays: number
+  /** What the fields lack. Each note is a clause. */
+  readonly notes: readonly string[]
+}
 
-/** The fields of a value, and the members and forms of an object. A larger object stays JSON. */
+/** A type in the form of DuckDB's `json_structure`: a name, `[item]` or an object. */
+type Structure = string | readonly [Structure] | { readonly [name: string]: Structure }
+/** `any` is a value that is too deep, or an item of a mixed list. */
+type Kind = 'text' | 'number' | 'boolean' | 'list' | 'object' | 'any'
+
+/** The text where it is a JSON object. */
+const JSON_VALUE = String.raw`if(regexp_matches(kafka_value, '^\s*\{') AND json_valid(kafka_value),
+  kafka_value, NULL)`
+/** The fields of a value, and the members of an object. A larger object stays JSON. */
 const COUNT_MAX = 1000
-/** The rows that give the order of the fields, and their case if the query has another. */
-const SAMPLE_ROWS = 2000
-/** An integer that may not fit 64 signed bits. */
-const HUGE = String.raw`[,:[\s]-?(9[2-9]\d{17}|\d{20})`
+/** The forms of a field. One with more stays JSON. */
+const FORMS_MAX = 50_000
 /** A deeper value stays JSON. DuckDB recurses to find a type, and limits the depth of types. */
 const DEPTH_MAX = 20
 const FLAT = String.raw`(?:[^\[\]{}"]|"(?:[^"\\]|\\.)*"`
 const SHALLOW = `${`${FLAT}|[\\[{]`.repeat(DEPTH_MAX)}${FLAT})*${'[\\]}])*'.repeat(DEPTH_MAX)}`
-const INTEGER = /^(U?BIG|HUGE)INT$/
+const KINDS: Readonly<Record<string, Kind>> = { VARCHAR: 'text', BOOLEAN: 'boolean', JSON: 'any' }
 
 const isList = (type: Structure): type is readonly [Structure] => Array.isArray(type)
-const isColumnName = (name: string): boolean => name !== '' && !name.includes('\0')
 
-/** Returns the type that holds the values of both. */
-function merged(a: Structure, b: Structure): Structure {
-  if (a === 'NULL' || b === 'NULL' || a === b) return a === 'NULL' ? b : a
-  if (typeof a === 'string' || typeof b === 'string') {
-    const numbers = [a, b].filter(
-      (type) => typeof type === 'string' && (type === 'DOUBLE' || INTEGER.test(type)),
-    )
-    return numbers.length < 2 ? 'JSON' : numbers.includes('DOUBLE') ? 'DOUBLE' : 'BIGINT'
+/** Says how many records something concerns. */
+export const records = (count: number | bigint): string =>
+  `${count} record${Number(count) === 1 ? '' : 's'}`
+
+/** The values at one path. */
+class Tally {
+  readonly counts = new Map<Kind, number>()
+  readonly members = new Map<string, Tally>()
+  item: Tally | undefined
+  /** With nulls. */
+  uses = 0
+  total = 0
+  kind: Kind = 'text'
+  numberType = 'BIGINT'
+
+  member(name: string): Tally {
+    const tally = this.members.get(name) ?? new Tally()
+    this.members.set(name, tally)
+    return tally
   }
-  if (isList(a) || isList(b)) return isList(a) && isList(b) ? [merged(a[0], b[0])] : 'JSON'
-  const members = new Map(Object.entries(a))
-  for (const [name, type] of Object.entries(b))
-    members.set(name, merged(members.get(name) ?? 'NULL', type))
-  return Object.fromEntries(members)
-}
 
-/** Replaces what DuckDB cannot take as a type. */
-function usable(type: Structure, integer: string): Structure {
-  if (typeof type === 'string') return type === 'NULL' ? 'VARCHAR' : type.replace(INTEGER, integer)
-  if (isList(type)) return [usable(type[0], integer)]
-  const members = Object.entries(type)
-  const distinct = new Set(members.map(([name]) => name.toLowerCase()).filter(isColumnName))
-  const { length } = members
-  if (length === 0 || distinct.size < length || length > COUNT_MAX) return 'JSON'
-  return Object.fromEntries(members.map(([name, inner]) => [name, usable(inner, integer)]))
-}
-
-/** Returns one spelling of each name that can be a field of the query. */
-async function namesOf(
-  engine: Engine,
-  rows: string,
-  wanted: readonly string[] | null,
-): Promise<string[]> {
-  const keys = `unnest(json_keys(${JSON_VALUE}))`
-  const sampled = await engine.rows(`SELECT ${keys} FROM (FROM (${rows}) LIMIT ${SAMPLE_ROWS})`)
-  const others =
-    wanted ??
-    (
-      await engine.rows(`SELECT DISTINCT ${keys} FROM (${rows}) ORDER BY 1 LIMIT ${COUNT_MAX}`)
-    ).flat()
-  const folded = wanted && new Set(wanted.map((name) => name.toLowerCase()))
-  const names = new Map<string, string>()
-  for (const name of [...sampled.flat(), ...others] as string[]) {
-    const lower = name.toLowerCase()
-    const isWanted =
-      folded?.has(lower) !== false && isColumnName(name) && !lower.startsWith('kafka_')
-    if (isWanted && !names.has(lower) && names.size < COUNT_MAX) names.set(lower, name)
+  add(form: Structure | null, count: number): void {
+    this.uses += count
+    if (form === null || form === 'NULL') return
+    const kind =
+      typeof form === 'string' ? (KINDS[form] ?? 'number') : isList(form) ? 'list' : 'object'
+    this.counts.set(kind, (this.counts.get(kind) ?? 0) + count)
+    this.total += count
+    if (form === 'DOUBLE') this.numberType = form
+    if (typeof form === 'string') return
+    if (isList(form)) (this.item ??= new Tally()).add(form[0], count)
+    else for (const [name, inner] of Object.entries(form)) this.member(name).add(inner, count)
   }
-  return [...names.values()]
+
+  get strays(): number {
+    const holdsAll = this.kind === 'text' || this.kind === 'any'
+    return holdsAll ? 0 : this.total - (this.counts.get(this.kind) ?? 0)
+  }
+
+  /** Removes the members that cannot be columns. Of two spellings the more frequent stays. */
+  prune(path: string, notes: string[]): void {
+    const taken = new Map(path === '' ? OWN_NAMES.map((name) => [name, name]) : [])
+    for (const [name, { uses }] of [...this.members].sort((a, b) => b[1].uses - a[1].uses)) {
+      const twin = taken.get(name.toLowerCase())
+      if (twin === undefined && name !== '' && !name.includes('\0')) {
+        taken.set(name.toLowerCase(), name)
+        continue
+      }
+      this.members.delete(name)
+      const reason = twin === undefined ? 'no column can have its name' : `${twin} has its name`
+      notes.push(`the field "${path}${name}" of ${records(uses)} is left out, because ${reason}`)
+    }
+  }
+
+  /** Chooses the kinds, and returns the tallies of all single values with their paths. */
+  settle(path: string, notes: string[]): [Tally, string][] {
+    const [major] = [...this.counts].find(([, count]) => 2 * count > this.total) ?? []
+    const isAny = this.counts.has('any') && !this.counts.has('text')
+    this.kind = major ?? (isAny ? 'any' : 'text')
+    if (this.kind === 'object' && this.members.size <= COUNT_MAX) this.prune(`${path}.`, notes)
+    const { size } = this.members
+    if (this.kind === 'object' && (size === 0 || size > COUNT_MAX)) this.kind = 'any'
+    if (this.strays > 0) {
+      notes.push(`${path} is null in ${records(this.strays)} where it is no ${this.kind}`)
+    }
+    if (this.kind === 'list') return (this.item as Tally).settle(`${path}[]`, notes)
+    if (this.kind !== 'object') return [[this, path]]
+    return [...this.members].flatMap(([name, inner]) => inner.settle(`${path}.${name}`, notes))
+  }
+
+  /** Whether DuckDB's own conversion would change a value. */
+  #needsText(isMarked: boolean): boolean {
+    return this.strays > 0 || (isMarked && this.kind === 'number')
+  }
+
+  get #type(): string {
+    if (this.kind === 'number') return this.numberType
+    return this.kind === 'text' ? 'VARCHAR' : this.kind === 'any' ? 'JSON' : 'BOOLEAN'
+  }
+
+  /** Returns the argument of `json_transform`. */
+  structure(isMarked: boolean): Structure {
+    if (this.kind === 'list') return [(this.item as Tally).structure(isMarked)]
+    if (this.kind !== 'object') return this.#needsText(isMarked) ? 'JSON' : this.#type
+    return Object.fromEntries([...this.members].map(([n, inner]) => [n, inner.structure(isMarked)]))
+  }
+
+  /** Returns the value, given the result of `json_transform`. */
+  read(sql: string, isMarked: boolean): Typed {
+    if (this.kind === 'list')
+      return eachOf(sql, (item) => (this.item as Tally).read(item, isMarked))
+    if (this.kind === 'object') {
+      const read = ([name, inner]: [string, Tally]) =>
+        [name, inner.read(memberOf(sql, name), isMarked)] as const
+      const members = new Map([...this.members].map(read))
+      const struct = structOf(sql, members)
+      const isSame = [...members].every(([name, member]) => member.sql === memberOf(sql, name))
+      return isSame ? { ...struct, sql } : struct
+    }
+    const type = this.#type
+    if (!isMarked && !this.#needsText(isMarked)) return { sql, type }
+    const text = isMarked ? unmarked(`${sql}::VARCHAR`) : `${sql}::VARCHAR`
+    if (this.kind !== 'boolean') return { sql: `TRY_CAST(${text} AS ${type})`, type }
+    return { sql: `CASE ${text} WHEN 'true' THEN true WHEN 'false' THEN false END`, type }
+  }
+
+  /** Returns the list of the texts of each number in it, in the order of `settle`. */
+  numbers(sql: string): string[] {
+    if (this.kind === 'number') return [`[${sql}::VARCHAR]`]
+    if (this.kind === 'object') {
+      return [...this.members].flatMap(([name, inner]) => inner.numbers(memberOf(sql, name)))
+    }
+    const item = `kafka_item_${sql.length}`
+    const lists = this.kind === 'list' ? (this.item as Tally).numbers(item) : []
+    return lists.map((list) => `flatten(list_transform(${sql}, lambda ${item}: ${list}))`)
+  }
 }
 
-/** Returns the types of the `wanted` fields that occur in `rows`, or of all if that is null. */
+/** A key as JSON, the type of its value, and the counts of its uses and its repetitions. */
+type Use = [string | null, string, bigint, bigint]
+
+/** Returns the uses of the wanted keys, in the order of the records. Null is for other values. */
+async function usesOf(engine: Engine, rows: string, wanted: readonly string[] | null) {
+  const names = wanted?.map((name) => `lower(${literal(name)})`).join()
+  return (await engine.rows(
+    `WITH forms AS (SELECT json_keys(json) AS keys, json_type(json, '$.*') AS types, count(*) AS n
+        FROM (SELECT ${JSON_VALUE} AS json
+          FROM (${rows}) WHERE kafka_value IS NOT NULL) GROUP BY ALL),
+      uses AS (SELECT keys, n, unnest(coalesce(keys, [NULL])) AS key, unnest(types) AS type,
+        generate_subscripts(keys, 1) AS place FROM forms)
+    SELECT to_json(key), type, sum(n), sum(if(list_position(keys, key) < place, n, 0)) FROM uses
+    WHERE key IS NULL OR ${names === undefined ? 'true' : `lower(key) IN (${names})`}
+    GROUP BY key, type ORDER BY key IS NOT NULL, min(place), key, type LIMIT ${FORMS_MAX}`,
+  )) as Use[]
+}
+
+async function addForms(engine: Engine, rows: string, name: string, tally: Tally): Promise<void> {
+  const path = literal(`/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`)
+  const json = `json_extract(${JSON_VALUE}, ${path})`
+  const form = `if(NOT regexp_full_match(json, ${literal(SHALLOW)}), '"JSON"', json_structure(json))`
+  const forms = await engine.rows(
+    `SELECT ${form}, count(*) FROM (SELECT ${json} AS json FROM (${rows}))
+    WHERE json IS NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT ${FORMS_MAX}`,
+  )
+  if (forms.length === FORMS_MAX) return tally.add('JSON', FORMS_MAX)
+  for (const [text, count] of forms) tally.add(JSON.parse(String(text)) as Structure, Number(count))
+}
+
+/** Finds the `wanted` fields in `rows`, or all if that is null. */
 export async function findFields(
   engine: Engine,
   rows: string,
   wanted: readonly string[] | null,
-): Promise<Map<string, Structure>> {
-  const names = await namesOf(engine, rows, wanted)
-  if (names.length === 0) return new Map()
-  const paths = names.map((name) => literal(`/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`))
-  const types = `unnest(json_type(${JSON_VALUE}, [${paths.join()}]))`
-  const found = await engine.rows(
-    `SELECT DISTINCT unnest([${[...names.keys()].join()}]), ${types} FROM (${rows})`,
-  )
-  const fields = new Map<string, Structure>()
-  for (const [index, name] of names.entries()) {
-    let forms = found.flatMap(([at, type]) =>
-      at === index && type !== null ? [type as Structure] : [],
-    )
-    if (forms.includes('OBJECT') || forms.includes('ARRAY')) {
-      const json = `json_extract(${JSON_VALUE}, ${paths[index] ?? ''})`
-      const isDeep = `NOT regexp_full_match(${json}, ${literal(SHALLOW)})`
-      const form = `if(${isDeep}, '"JSON"', json_structure(${json}))`
-      const texts = await engine.rows(`SELECT DISTINCT ${form} FROM (${rows}) LIMIT ${COUNT_MAX}`)
-      forms = texts.map(([text]) => (JSON.parse(String(text)) as Structure | null) ?? 'NULL')
+): Promise<Found> {
+  const [top, notes] = [new Tally(), [] as string[]]
+  let strays = 0
+  for (const [key, uses] of Map.groupBy(await usesOf(engine, rows, wanted), ([json]) => json)) {
+    const name = JSON.parse(key ?? 'null') as string | null
+    const sum = (at: 2 | 3): number => uses.reduce((total, use) => total + Number(use[at]), 0)
+    if (name === null) strays = sum(2)
+    else if (top.members.size === COUNT_MAX) {
+      notes.push(`the fields after the first ${COUNT_MAX} are left out, unless a query names them`)
+      break
+    } else {
+      const tally = top.member(name)
+      const isNested = uses.some(([, type]) => type === 'OBJECT' || type === 'ARRAY')
+      if (isNested && !name.includes('\0')) await addForms(engine, rows, name, tally)
+      else for (const [, type, count] of uses) tally.add(type, Number(count))
+      if (sum(3) > 0) notes.push(`${name} is repeated in ${records(sum(3))}, and the first counts`)
     }
-    if (forms.length > 0) fields.set(name, forms.length < COUNT_MAX ? forms.reduce(merged) : 'JSON')
   }
-  const hasInteger = JSON.stringify([...fields.values()]).includes('INT"')
-  const huge =
-    hasInteger &&
-    (await engine.rows(
-      `SELECT 1 FROM (${rows}) WHERE regexp_matches(value, ${literal(HUGE)}) LIMIT 1`,
-    ))
-  const integer = huge && huge.length > 0 ? 'HUGEINT' : 'BIGINT'
-  return new Map(Array.from(fields, ([name, type]) => [name, usable(type, integer)]))
+  top.kind = 'object'
+  top.prune('', notes)
+  if (top.members.size === 0) return { rows, fields: new Map(), strays, notes }
+  const leaves = [...top.members].flatMap(([name, tally]) => tally.settle(name, notes))
+  const hasFraction = leaves.some(
+    ([t]) => t.numberType === 'DOUBLE' || t.kind === 'any' || t.counts.size > 1,
+  )
+  const pattern = hasFraction ? LONG : HUGE
+  const long = `SELECT 1 FROM (${rows}) WHERE regexp_matches(kafka_value, ${pattern}) LIMIT 1`
+  const isText = leaves.every(([{ counts, total }]) => (counts.get('text') ?? 0) === total)
+  const isMarked = !isText && (await engine.rows(long)).length > 0
+  const json = isMarked ? marked(JSON_VALUE, pattern) : JSON_VALUE
+  const structure = literal(JSON.stringify(top.structure(isMarked)))
+  const parsed = `SELECT *, json_transform(${json}, ${structure}) AS kafka_json FROM (${rows})`
+  const types = await numberTypes(engine, parsed, isMarked ? top.numbers('kafka_json') : [])
+  const numbers = leaves.filter(([{ kind }]) => kind === 'number')
+  for (const [at, { type, misses }] of types.entries()) {
+    const [tally, path] = numbers[at] as [Tally, string]
+    tally.numberType = type
+    if (misses > 0) notes.push(`${path} is rounded or null where ${misses} numbers fit no ${type}`)
+  }
+  const fields = new Map<string, Typed>()
+  for (const [name, tally] of top.members) {
+    fields.set(name, { ...tally.read(memberOf('kafka_json', name), isMarked), isFound: true })
+  }
+  return { rows: parsed, fields, strays, notes }
 }

@@ -1,5 +1,5 @@
-// Gives a query one column for each field. A change of type can spread a field over several
-// columns. The records are then converted again, from the columns that a rebuild starts with.
+// Gives a query one column for each field. The view joins columns of primitive types. After other
+// changes the records are converted again, from the columns that a rebuild starts with.
 import type { Columns } from '../../iceberg/format/columns.ts'
 import { readTables } from '../../iceberg/reader.ts'
 import { columnsForRebuild, splitFields } from '../../iceberg/rows/review.ts'
@@ -8,6 +8,10 @@ import type { Topic } from './logs.ts'
 
 /** Joined structs can show further splits inside them. */
 const ROUNDS_MAX = 3
+
+/** Says which of `fields` only another conversion can join. Each entry is a clause. */
+export const tangledFields = (columns: Columns, fields: readonly string[] | null): string[] =>
+  splitFields(columns, fields, true)
 
 /** Whether the log reaches as far as the table. An archive may not. */
 async function hasTableRecords({ logs, store }: Sources, topic: Topic): Promise<boolean> {
@@ -25,7 +29,7 @@ export async function gatherJoined(
 ): Promise<TopicFiles> {
   let files = await gather(sources)
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    if (splitFields(files.columns, fields).length === 0) break
+    if (tangledFields(files.columns, fields).length === 0) break
     if (round === 0 && !(await hasTableRecords(sources, topic))) break
     files = await gather({ ...sources, store: null }, columnsForRebuild(files.columns))
   }

@@ -6,11 +6,11 @@ import pc from 'picocolors'
 import type { Io } from '../io.ts'
 import { tableLines, type Column } from '../table.ts'
 import { literal, type Engine } from './engine.ts'
+import { FORMATS, NUMBER, TABLE, selectOf, type Format } from './formats.ts'
 
 /** The formats of a result. The first is the default. */
 export const RESULT_FORMATS = ['table', 'csv', 'ndjson', 'parquet'] as const
 
-const COPY_OPTIONS = { csv: 'csv, HEADER', ndjson: 'json', parquet: 'parquet, COMPRESSION zstd' }
 /** The rows of a table are held in memory to align them. */
 const TABLE_ROWS_MAX = 10_000
 const PROGRESS_MS = 200
@@ -34,9 +34,29 @@ export async function withProgress<Result>(
   }
 }
 
-/** Values come from producers, and must not control the terminal. */
-const printable = (text: string): string =>
-  text.replaceAll(/\p{Cc}/gu, (code) => `\\x${code.charCodeAt(0).toString(16).padStart(2, '0')}`)
+/** Values come from producers, and must not control the terminal or the order of the text. */
+export const printable = (text: string): string =>
+  text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, (character) => {
+    const code = character.charCodeAt(0).toString(16)
+    return code.length > 2 ? `\\u${code.padStart(4, '0')}` : `\\x${code.padStart(2, '0')}`
+  })
+
+async function printFile(io: Io, engine: Engine, sql: string, format: Format): Promise<void> {
+  const path = join(engine.folder, 'result')
+  const select = selectOf(format, await engine.connection.prepare(`FROM (${sql}\n)`), sql)
+  const copy = `COPY (${select ?? `FROM (${sql}\n)`}) TO ${literal(path)} (FORMAT ${format.options})`
+  await withProgress(io, engine, engine.rows(copy))
+  if (format.lines === undefined) {
+    for await (const chunk of createReadStream(path)) await io.out.write(chunk as Uint8Array)
+    return
+  }
+  let rest = ''
+  for await (const chunk of createReadStream(path, 'utf8') as AsyncIterable<string>) {
+    const end = chunk.lastIndexOf('\n') + 1
+    if (end > 0) await io.out.write(format.lines(rest + chunk.slice(0, end)))
+    rest = end > 0 ? chunk.slice(end) : rest + chunk
+  }
+}
 
 /** Prints the result of `sql`. */
 export async function printResult(
@@ -45,22 +65,19 @@ export async function printResult(
   sql: string,
   format: (typeof RESULT_FORMATS)[number],
 ): Promise<void> {
-  if (format !== 'table') {
-    const path = join(engine.folder, 'result')
-    const copy = `COPY (FROM (${sql}\n)) TO ${literal(path)} (FORMAT ${COPY_OPTIONS[format]})`
-    await withProgress(io, engine, engine.rows(copy))
-    for await (const chunk of createReadStream(path)) await io.out.write(chunk as Uint8Array)
-    return
-  }
-  const reading = engine.connection.runAndReadAll(`FROM (${sql}\n) LIMIT ${TABLE_ROWS_MAX + 1}`)
+  if (format !== 'table') return printFile(io, engine, sql, FORMATS[format])
+  const { connection } = engine
+  const first = `FROM (${sql}\n) LIMIT ${TABLE_ROWS_MAX + 1}`
+  const prepared = await connection.prepare(first)
+  const select = selectOf(TABLE, prepared, first)
+  const reading = select === null ? prepared.runAndReadAll() : connection.runAndReadAll(select)
   const result = await withProgress(io, engine, reading)
   const columns = result.columnNames().map((name, at): Column => {
-    const isNumber = /^(U?[A-Z]*INT(EGER)?|FLOAT|DOUBLE|DECIMAL\(.*\))$/.test(
-      String(result.columnType(at)),
-    )
+    const isNumber = NUMBER.test(String(result.columnType(at)))
     return { title: printable(name), align: isNumber ? 'right' : 'left' }
   })
   const rows = result.getRows()
+
   const cells = rows
     .slice(0, TABLE_ROWS_MAX)
     .map((row) => row.map((value) => printable(String(value ?? 'NULL'))))

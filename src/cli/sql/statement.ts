@@ -7,6 +7,7 @@
 import { UsageError } from '../../base/errors.ts'
 import { exactNumbers } from '../commands/table/connection.ts'
 import { literal, type Engine } from './engine.ts'
+import { OWN_NAMES } from './fields.ts'
 
 /** The timestamps `[fromMs, toMs)`. */
 export interface Times {
@@ -221,5 +222,5 @@ function fieldsOf(nodes: readonly Node[]): string[] | null {
   if (usesRow || usesAll) return null
   return lists
     .flat()
-    .flatMap((name) => (name === 'kafka_value' ? 'value' : name.startsWith('kafka_') ? [] : name))
+    .flatMap((name) => (name === 'kafka_value' ? 'value' : OWN_NAMES.includes(name) ? [] : name))
 }

@@ -1,21 +1,30 @@
 // Defines a topic as a view of its Parquet files. Older files are matched to the current columns by
-// their ids. If values are JSON without a schema, their fields become columns too.
+// their ids. Each field is one column, whatever types and encodings it has had. Values without a
+// schema are text, and the fields of those that are JSON objects join the others.
 import type { Column, ColumnType, Schema } from '../../iceberg/format/columns.ts'
+import { RECORD_COLUMNS } from '../../iceberg/format/columns.ts'
 import { SCHEMA_KEY } from '../../iceberg/parquet/file.ts'
-import { holdsText } from '../../iceberg/rows/convert.ts'
+import { SCHEMA_HEADERS } from '../../schema/codec/framing.ts'
 import { identifier, literal, type Engine } from './engine.ts'
-import { JSON_VALUE, findFields, type Structure } from './fields.ts'
+import { findFields, records } from './fields.ts'
 import type { LocalFile, TopicFiles } from './files.ts'
+import { declaredFields, textColumn, type Declared, type Mode } from './declared.ts'
+import type { Times } from './statement.ts'
+import { typeOf, typeText, united, type Typed } from './types.ts'
 
-const TYPES: Readonly<Record<string, string>> = { long: 'BIGINT', binary: 'BLOB' }
-
-function sqlType(type: ColumnType): string {
-  if (typeof type === 'string') return TYPES[type] ?? type
-  if (type.type === 'list') return `${sqlType(type.element)}[]`
-  if (type.type === 'map') return `MAP(${sqlType(type.key)}, ${sqlType(type.value)})`
-  const members = type.fields.map((field) => `${identifier(field.name)} ${sqlType(field.type)}`)
-  return `STRUCT(${members.join(', ')})`
+/** What a query can use of a topic. Null stands for all. */
+export interface Needs {
+  readonly fields: readonly string[] | null
+  readonly times: Times | null
 }
+
+/** The text of a dead letter that names no schema. A table that began with text has it as a row. */
+const DEAD_TEXT = `if(value >= '\\x02'::BLOB AND NOT list_contains(list_transform(coalesce(kafka_headers,
+  []), lambda header: header.key), '${SCHEMA_HEADERS.value}'), try(decode(value)), NULL)`
+const REASONS_MAX = 5
+const PLAIN: Mode = { isWide: false, hasParts: false }
+
+const sqlType = (type: ColumnType): string => typeText(typeOf(type))
 
 /** Returns the expression of the current `column` over the `stored` columns of a file or struct. */
 function columnOf(prefix: string, stored: readonly Column[], { id, type }: Column): string {
@@ -73,44 +82,98 @@ async function rowsOf(engine: Engine, { columns: { schema }, files }: TopicFiles
   return parts.join(' UNION ALL ') || `${select([])} WHERE false`
 }
 
-/** Adds the fields of the JSON objects in the text column `value`. */
-function withFields(
-  rows: string,
-  { fields }: Schema,
-  types: ReadonlyMap<string, Structure>,
-): string {
-  if (types.size === 0) return rows
-  const found = new Map([...types.keys()].map((name) => [name.toLowerCase(), name]))
-  const type = literal(JSON.stringify(Object.fromEntries(types)))
-  // A topic that has moved from JSON to a schema has a field in both places.
-  const columns = fields.map(({ name, type: own }) => {
-    const twin = found.get(name.toLowerCase())
-    if (twin === undefined) return identifier(name)
-    if (name === 'value') return 'value AS kafka_value'
-    found.delete(name.toLowerCase())
-    const fromJson = `TRY_CAST(kafka_json.${identifier(twin)} AS ${sqlType(own)})`
-    return `coalesce(${identifier(name)}, ${fromJson}) AS ${identifier(name)}`
-  })
-  for (const name of found.values())
-    columns.push(`kafka_json.${identifier(name)} AS ${identifier(name)}`)
-  const parsed = `SELECT *, json_transform(${JSON_VALUE}, ${type}) AS kafka_json FROM (${rows})`
-  return `SELECT ${columns.join(', ')} FROM (${parsed})`
+/** Returns the rows with their dead letters. The text of a value is in `kafka_value`. */
+async function allRows(engine: Engine, topic: TopicFiles, times: Times | null, notes: string[]) {
+  const text = textColumn(topic.columns)
+  let rows = await rowsOf(engine, topic)
+  if (text !== null) rows = `SELECT * RENAME (${identifier(text)} AS kafka_value) FROM (${rows})`
+  if (topic.deadLetters.length === 0) return { rows, hasText: text !== null, hasErrors: false }
+  const dead = `SELECT * EXCLUDE (value, reason), ${DEAD_TEXT} AS kafka_value,
+    if(kafka_value IS NULL, value, NULL) AS kafka_bytes,
+    if(kafka_value IS NULL, reason, NULL) AS kafka_error FROM ${scanOf(topic.deadLetters)}`
+  const [from, to] = [times?.fromMs, times?.toMs].map((ms) => `'${ms}'::DOUBLE`)
+  const isUsed = times
+    ? `epoch_ms(kafka_timestamp) >= ${from} AND epoch_ms(kafka_timestamp) < ${to}`
+    : true
+  const reasons = (await engine.rows(
+    `SELECT kafka_error, count(*) FILTER (${isUsed}) FROM (${dead}) GROUP BY 1 ORDER BY 2 DESC, 1`,
+  )) as [string | null, bigint][]
+  const errors = reasons.filter(([reason, count]) => reason !== null && count > 0)
+  const total = errors.reduce((sum, [, count]) => sum + count, 0n)
+  const listed = errors.slice(0, REASONS_MAX).map(([reason, count]) => `${reason} (${count})`)
+  if (total > 0) notes.push(`${records(total)} could not be decoded. ${listed.join('. ')}`)
+  return {
+    rows: `FROM (${rows}) UNION ALL BY NAME ${dead}`,
+    hasText: text !== null || reasons.some(([reason]) => reason === null),
+    hasErrors: reasons.some(([reason]) => reason !== null),
+  }
 }
 
-/** Creates the view `name`. It has the given fields of JSON values, or all if that is null. */
+/** Returns the form of a field that changes the fewest values, and the count of those rows. */
+async function bestOf(engine: Engine, rows: string, form: (mode: Mode) => Typed) {
+  const measure = async (value: Typed): Promise<number> => {
+    const sql = `SELECT count(*) FROM (${rows}) WHERE ${value.changed}`
+    return value.changed ? Number((await engine.rows(sql))[0]?.[0]) : 0
+  }
+  const narrow = await measure(form(PLAIN))
+  const wide = narrow === 0 ? narrow : await measure(form({ ...PLAIN, isWide: true }))
+  const misses = Math.min(narrow, wide)
+  return { ...form({ isWide: misses < narrow, hasParts: misses > 0 }), misses }
+}
+
+/** Returns each field of the schemas and of JSON, with the values that JSON has for it. */
+function joined(declared: readonly Declared[], found: ReadonlyMap<string, Typed>) {
+  const fields = declared.map((field) => ({ ...field, found: [] as Typed[] }))
+  for (const [name, value] of found) {
+    const lower = name.toLowerCase()
+    const twin =
+      fields.find((field) => field.name.toLowerCase() === lower) ??
+      fields.find(({ spellings }) => spellings.includes(lower))
+    if (twin !== undefined) twin.found.push(value)
+    else fields.push({ name, spellings: [lower], parts: [], values: () => [], found: [value] })
+  }
+  return fields
+}
+
+/** Creates the view `name`. Returns what it lacks of the values that the query needs, as clauses. */
 export async function createView(
   engine: Engine,
   name: string,
   topic: TopicFiles,
-  fields: readonly string[] | null,
-): Promise<void> {
-  let rows = await rowsOf(engine, topic)
-  if (fields?.length !== 0 && holdsText(topic.columns)) {
-    rows = withFields(rows, topic.columns.schema, await findFields(engine, rows, fields))
+  { fields: names, times }: Needs,
+): Promise<string[]> {
+  const notes: string[] = []
+  const { rows: stored, hasText, hasErrors } = await allRows(engine, topic, times, notes)
+  const wanted = names && new Set(names.map((each) => each.toLowerCase()))
+  const isWanted = (field: string): boolean => wanted?.has(field.toLowerCase()) !== false
+  const declared = declaredFields(topic.columns)
+  const spellings = declared.flatMap((field) => (isWanted(field.name) ? field.spellings : []))
+  const found =
+    hasText && names?.length !== 0
+      ? await findFields(engine, stored, names && [...names, ...spellings])
+      : { rows: stored, fields: new Map<string, Typed>(), strays: 0, notes: [] }
+  const fields = joined(declared, found.fields)
+  if (found.strays > 0 && fields.some((field) => isWanted(field.name))) {
+    notes.push(`${records(found.strays)} could not be decoded. The value is no JSON object`)
   }
-  if (topic.deadLetters.length > 0) {
-    const renamed = '* RENAME (value AS kafka_bytes, reason AS kafka_error)'
-    rows = `FROM (${rows}) UNION ALL BY NAME SELECT ${renamed} FROM ${scanOf(topic.deadLetters)}`
+  const columns = RECORD_COLUMNS.map((column) => column.name)
+  const hasValue = fields.some((field) => field.name.toLowerCase() === 'value')
+  if (hasText) columns.push(hasValue ? 'kafka_value' : 'kafka_value AS value')
+  for (const field of fields) {
+    const form = (mode: Mode): Typed => united([...field.values(mode), ...field.found], mode.isWide)
+    const { sql, type, misses } = isWanted(field.name)
+      ? await bestOf(engine, found.rows, form)
+      : { ...form(PLAIN), misses: 0 }
+    columns.push(`${sql} AS ${identifier(field.name)}`)
+    const parts = field.parts.filter((part) => misses > 0 || wanted?.has(part.toLowerCase()))
+    columns.push(...parts.map(identifier))
+    if (misses === 0) continue
+    const where = `${records(misses)} whose value fits no ${typeText(type).slice(0, 100)}`
+    const others = parts.length > 0 ? `; see ${parts.join(', ')}` : ''
+    notes.push(`${field.name} is rounded or null in ${where}${others}`)
   }
-  await engine.rows(`CREATE VIEW ${identifier(name)} AS ${rows}`)
+  if (hasErrors) columns.push('kafka_bytes', 'kafka_error')
+  const select = `SELECT ${columns.join(', ')} FROM (${found.rows})`
+  await engine.rows(`CREATE VIEW ${identifier(name)} AS ${select}`)
+  return [...notes, ...found.notes]
 }

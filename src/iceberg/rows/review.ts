@@ -34,6 +34,8 @@ interface Seen {
   readonly path: string
   readonly nameOf: (id: number) => string
   readonly isJoinable: boolean
+  /** Whether one of its columns has more than a plain primitive type. */
+  readonly isNested: boolean
 }
 
 function* walk(table: Columns, id: number, columns: readonly Column[], at = ''): Generator<Seen> {
@@ -42,7 +44,8 @@ function* walk(table: Columns, id: number, columns: readonly Column[], at = ''):
   const typeOf = (own: number): ColumnType => (byId.get(own) as Column).type
   for (const field of table.fields[id] ?? []) {
     const isJoinable = field.columns.length > 1 && joinedForm(field, typeOf) !== null
-    yield { field, path: `${at}${printable(field.name)}`, nameOf, isJoinable }
+    const isNested = field.columns.some((c) => c.meaning || typeof typeOf(c.id) !== 'string')
+    yield { field, path: `${at}${printable(field.name)}`, nameOf, isJoinable, isNested }
   }
   for (const { id: own, type } of columns) {
     const inner = structOf(type, own)
@@ -71,12 +74,13 @@ const bounded = (clauses: string[]): string[] =>
     : [...clauses.slice(0, CLAUSES_MAX), `${clauses.length - CLAUSES_MAX} more fields are alike`]
 
 /** Says which fields have several columns that a rebuild would join. Each entry is a clause. */
-export const splitFields = (columns: Columns, names: Names = null): string[] =>
+export const splitFields = (columns: Columns, names: Names = null, onlyNested = false): string[] =>
   bounded(
     fieldsOf(columns, names).flatMap((seen) => {
       if (seen.field.isMixed)
         return `${listed(seen)} may have values of the field with its old name`
       if (seen.field.isStranded) return `${listed(seen)} has values of a field that was renamed`
+      if (onlyNested && !seen.isNested) return []
       return seen.isJoinable ? `the values of ${seen.path} are spread over ${listed(seen)}` : []
     }),
   )

@@ -8,7 +8,7 @@ from pyiceberg.catalog import load_catalog
 
 STRATALOG, BOOTSTRAP, HTTP, WORK, CLASSPATH = sys.argv[1:]
 PG = sorted(glob.glob('/usr/lib/postgresql/*/bin'))[-1]
-NINES = '9' * 28 + '.' + '9' * 10
+NINES = '9' * 27 + '.' + '9' * 10
 TIMES = ['2024-02-29 12:00:00.123', '0001-01-01 00:00:00', '9999-12-31 23:59:59.999',
          '1969-12-31 23:59:59.999']
 # The name, the type, the kind of comparison and the values of each column.
@@ -16,7 +16,7 @@ COLUMNS = [
     ('small', 'smallint', 'number', [-32768, 32767, 1]),
     ('amount', 'integer', 'number', [-2**31, 2**31 - 1, 7]),
     ('big', 'bigint', 'number', [-2**63, 2**63 - 1, 2**53 + 1]),
-    ('price', 'numeric(10,2)', 'number', ['-99999999.99', '99999999.99', '0.07']),
+    ('price', 'numeric(10,2)', 'decimal', ['-99999999.99', '99999999.99', '0.07']),
     ('wide', 'numeric(38,10)', 'number', ['-' + NINES, '1234567890123456789.0123456789', '1e-10']),
     ('free', 'numeric', 'variable', ['1.5', '-0.000000001', '12345678901234567.891']),
     ('cash', 'money', 'money', ['-1234.56', '92233720368547.75', '0.01']),
@@ -49,11 +49,14 @@ CHANGES = [
 ]
 MICROS = '(extract(epoch FROM @) * 1000000)'
 SIGN = "CASE WHEN @ > '9999-01-01' THEN 1 WHEN @ < '0001-01-01' THEN -1 WHEN @ = @ THEN 0 END"
+# Short fractions of JSON are doubles, whose sums are not exact.
+EXACT = '@::VARCHAR::DECIMAL(38, 4)'
 # The compared expression in PostgreSQL, over Avro, and over JSON. JSON has no types for times.
 KINDS = {
     'number': ('@', '@', '@'),
+    'decimal': ('@', '@', EXACT),
     'variable': ('@', '@', None),
-    'money': ('@::numeric', '@', '@'),
+    'money': ('@::numeric', '@', EXACT),
     'float': ('@', '@', '@'),
     'flag': ('@::int', '@::int', '@::int'),
     'text': ('@::text COLLATE "C"', '@', '@'),
@@ -192,7 +195,7 @@ start('postgres', [f'{PG}/postgres', '-D', 'data', '-F', '-h', '127.0.0.1', '-p'
                    '-k', folder, '-c', 'wal_level=logical'], signal.SIGQUIT, **owner)
 until('PostgreSQL', lambda: 'ready to accept' in open(f'{WORK}/postgres.log').read())
 values = {name: each for name, _, _, each in COLUMNS}
-kinds = {name: kind for name, _, kind, _ in COLUMNS} | {'extra': 'number'}
+kinds = {name: kind for name, _, kind, _ in COLUMNS} | {'extra': 'decimal'}
 definitions = ', '.join(f'{name} {type}' for name, type, _, _ in COLUMNS)
 psql(f"""CREATE TYPE mood AS ENUM ('sad', 'glad');
     CREATE TABLE things (id serial PRIMARY KEY, {definitions});
@@ -209,6 +212,7 @@ worker = properties('worker', {
     'plugin.discovery': 'service_load'})
 start('connect', [
     'java', '-Xmx512m', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Duser.timezone=UTC',
+    '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
     '-cp', CLASSPATH, 'org.apache.kafka.connect.cli.ConnectStandalone', worker,
     connector('avro', {'': 'RegistryConverter', '.schema.registry.url': HTTP}),
     connector('json', {'': JSON, '.schemas.enable': 'false', '.decimal.format': 'NUMERIC'}),

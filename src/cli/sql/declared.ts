@@ -1,0 +1,112 @@
+// Finds the fields in a table's columns. Iceberg cannot change most types, so a table adds a column
+// such as `amount__double` for a new one. SQL can, so a query has all values under `amount`.
+import { RECORD_COLUMNS, holdsText } from '../../iceberg/format/columns.ts'
+import type { Column, ColumnType, Columns, Identity } from '../../iceberg/format/columns.ts'
+import { isText, namesOf } from '../../iceberg/rows/identity.ts'
+import { anyOf, eachOf, memberOf, structOf, typeOf, united, type Typed } from './types.ts'
+
+/** How columns are joined. */
+export interface Mode {
+  /** See `united`. */
+  readonly isWide: boolean
+  /** Whether a struct also keeps the columns that it joins. Those with exact texts always stay. */
+  readonly hasParts: boolean
+}
+
+/** A field of a record. */
+export interface Declared {
+  readonly name: string
+  /** Its present and former names in lower case. JSON without a schema may use any. */
+  readonly spellings: readonly string[]
+  /** The names of its other columns in the table. */
+  readonly parts: readonly string[]
+  /** Returns the value of each of its columns. */
+  values(mode: Mode): Typed[]
+}
+
+/** Returns the name of the column with the values that have no schema, or null. */
+export function textColumn(columns: Columns): string | null {
+  const id = columns.fields[0]?.find(isText)?.columns[0]?.id
+  const name = columns.schema.fields.find((column) => column.id === id)?.name
+  return name ?? (holdsText(columns) ? 'value' : null)
+}
+
+/** Returns the condition that a column for exact texts has one. */
+function hasText(sql: string, type: ColumnType): string {
+  if (typeof type === 'string' || type.type === 'struct') return `${sql} IS NOT NULL`
+  const [of, key] = type.type === 'list' ? [type.element] : [type.value, 'key']
+  return eachOf(sql, (item) => ({ sql, type: '', changed: hasText(item, of) }), key).changed ?? ''
+}
+
+function valueOf(table: Columns, sql: string, type: ColumnType, id: number, mode: Mode): Typed {
+  if (typeof type === 'string') return { sql, type: typeOf(type) }
+  if (type.type === 'list') {
+    return eachOf(sql, (item) => valueOf(table, item, type.element, type['element-id'], mode))
+  }
+  if (type.type === 'map') {
+    const value = (item: string): Typed => valueOf(table, item, type.value, type['value-id'], mode)
+    return eachOf(sql, value, typeOf(type.key) as string)
+  }
+  const members = new Map<string, Typed>()
+  for (const { name, parts, values } of fieldsOf(table, sql, type.fields, id)) {
+    const value = united(values(mode), mode.isWide)
+    members.set(name, value)
+    const stays = (part: string): boolean => mode.hasParts || part.endsWith('__exact')
+    for (const part of type.fields.filter(
+      (each) => stays(each.name) && parts.includes(each.name),
+    )) {
+      members.set(part.name, { sql: memberOf(sql, part.name), type: typeOf(part.type) })
+    }
+  }
+  const struct = structOf(sql, members)
+  const isSame = type.fields.every(({ name }) => members.get(name)?.sql === memberOf(sql, name))
+  return isSame && members.size === type.fields.length ? { ...struct, sql } : struct
+}
+
+function fieldsOf(
+  table: Columns,
+  struct: string,
+  columns: readonly Column[],
+  id: number,
+): Declared[] {
+  const byId = new Map(columns.map((column) => [column.id, column]))
+  const known = (table.fields[id] ?? []).filter((field) => !isText(field))
+  const stems = namesOf(known)
+  const owners = new Map<number | undefined, Identity>(
+    known.flatMap((field) =>
+      field.columns.flatMap((c) => [c.id, c.exactId].map((at) => [at, field])),
+    ),
+  )
+  const taken = new Set(
+    [...(id === 0 ? RECORD_COLUMNS : []), ...columns].map(({ name }) => name.toLowerCase()),
+  )
+  return [...Map.groupBy(columns, (column) => owners.get(column.id) ?? column)].map(
+    ([field, own]) => {
+      const identity = 'columns' in field ? field : undefined
+      const stem = (identity && stems.get(identity)) ?? field.name
+      const name = taken.has(stem.toLowerCase()) ? (own[0] as Column).name : stem
+      taken.add(name.toLowerCase())
+      const former = identity?.former.map(([old]) => old) ?? []
+      const values = (mode: Mode): Typed[] =>
+        (identity?.columns ?? [{ id: (own[0] as Column).id, exactId: undefined }]).map((each) => {
+          const [column, exact] = [byId.get(each.id) as Column, byId.get(each.exactId ?? 0)]
+          const value = valueOf(table, memberOf(struct, column.name), column.type, column.id, mode)
+          const isInexact = exact && hasText(memberOf(struct, exact.name), exact.type)
+          return { ...value, changed: anyOf([value.changed, isInexact]) }
+        })
+      return {
+        name,
+        spellings: [field.name, ...former].map((each) => each.toLowerCase()),
+        parts: own.map((column) => column.name).filter((part) => part !== name),
+        values,
+      }
+    },
+  )
+}
+
+/** Returns the top-level fields of the schemas that a table has seen. */
+export function declaredFields(table: Columns): Declared[] {
+  const text = textColumn(table)
+  const own = table.schema.fields.slice(RECORD_COLUMNS.length).filter(({ name }) => name !== text)
+  return fieldsOf(table, '', own, 0)
+}
