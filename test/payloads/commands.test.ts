@@ -28,7 +28,9 @@ const cli = (words: string[], input = '') =>
 
 async function csv(sql: string, flags = brokers()): Promise<string[]> {
   const { code, out, err } = await runCli(['query', sql, '--format', 'csv', ...flags], { services })
-  expect([code, err]).toEqual([0, ''])
+  // Only these topics have odd records.
+  const isOdd = /FROM ("web.clicks"|odd)|JOIN "web.clicks"/.test(sql)
+  expect([code, isOdd ? err.replaceAll(/^warning: .*\n/gm, '') : err]).toEqual([0, ''])
   return out.trimEnd().split('\n').slice(1)
 }
 
