@@ -184,7 +184,8 @@ async function usesOf(engine: Engine, rows: string, wanted: readonly string[] | 
 async function addForms(engine: Engine, rows: string, name: string, tally: Tally): Promise<void> {
   const path = literal(`/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`)
   const json = `json_extract(${JSON_VALUE}, ${path})`
-  const form = `if(NOT regexp_full_match(json, ${literal(SHALLOW)}), '"JSON"', json_structure(json))`
+  const isDeep = `NOT regexp_full_match(json, ${literal(SHALLOW)})`
+  const form = `if(${isDeep}, '"JSON"', json_structure(json))`
   const forms = await engine.rows(
     `SELECT ${form}, count(*) FROM (SELECT ${json} AS json FROM (${rows}))
     WHERE json IS NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT ${FORMS_MAX}`,

@@ -44,7 +44,8 @@ export const printable = (text: string): string =>
 async function printFile(io: Io, engine: Engine, sql: string, format: Format): Promise<void> {
   const path = join(engine.folder, 'result')
   const select = selectOf(format, await engine.connection.prepare(`FROM (${sql}\n)`), sql)
-  const copy = `COPY (${select ?? `FROM (${sql}\n)`}) TO ${literal(path)} (FORMAT ${format.options})`
+  const query = select ?? `FROM (${sql}\n)`
+  const copy = `COPY (${query}) TO ${literal(path)} (FORMAT ${format.options})`
   await withProgress(io, engine, engine.rows(copy))
   if (format.lines === undefined) {
     for await (const chunk of createReadStream(path)) await io.out.write(chunk as Uint8Array)

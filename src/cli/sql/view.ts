@@ -19,8 +19,9 @@ export interface Needs {
 }
 
 /** The text of a dead letter that names no schema. A table that began with text has it as a row. */
-const DEAD_TEXT = `if(value >= '\\x02'::BLOB AND NOT list_contains(list_transform(coalesce(kafka_headers,
-  []), lambda header: header.key), '${SCHEMA_HEADERS.value}'), try(decode(value)), NULL)`
+const DEAD_TEXT = `if(value >= '\\x02'::BLOB AND NOT list_contains(
+  list_transform(coalesce(kafka_headers, []), lambda header: header.key),
+  '${SCHEMA_HEADERS.value}'), try(decode(value)), NULL)`
 const REASONS_MAX = 5
 const PLAIN: Mode = { isWide: false, hasParts: false }
 
@@ -135,7 +136,7 @@ function joined(declared: readonly Declared[], found: ReadonlyMap<string, Typed>
   return fields
 }
 
-/** Creates the view `name`. Returns what it lacks of the values that the query needs, as clauses. */
+/** Creates the view `name`. Returns what it lacks for the query, as clauses. */
 export async function createView(
   engine: Engine,
   name: string,
