@@ -10,7 +10,7 @@ import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { BatchVerdict, validateBatch } from '../../record/validate.ts'
 import type { Refusal } from '../../replication/partition.ts'
-import { stepsSpent } from '../../schema/codec/budget.ts'
+import { WIDE_STEPS_PER_BYTE, stepsSpent } from '../../schema/codec/budget.ts'
 import { PayloadError, type Codec, type Codecs } from '../../schema/codec/codec.ts'
 import { compileCodecs } from '../../schema/codec/compile.ts'
 import { unframe, type Part, type SchemaKey } from '../../schema/codec/framing.ts'
@@ -28,7 +28,8 @@ const CACHED_LENGTH_MAX = 8_000_000
 /** A state of a pattern counts as this many characters. */
 const STATE_LENGTH = 8
 /** Small records could each spend their minimum budget, so a batch has a budget too. */
-const batchStepsMax = (bytes: number): number => Math.min(2_000_000 + 64 * bytes, 256_000_000)
+const batchStepsMax = (bytes: number): number =>
+  Math.min(2_000_000 + WIDE_STEPS_PER_BYTE * bytes, 256_000_000)
 /** The leader applies the topic's own rules later. */
 const ANY_BATCH = {
   maxBytes: Infinity,

@@ -40,8 +40,12 @@ export function spend(steps: number): void {
     return
   }
   limit = spent
-  throw new PayloadError('has too many items for its size, or takes too long to check')
+  throw tooCostly()
 }
+
+/** Creates the error of a payload that exceeds a bound on work. */
+export const tooCostly = (): PayloadError =>
+  new PayloadError('has too many items for its size, or takes too long to check')
 
 /** The steps of all payloads so far. */
 export const stepsSpent = (): number => spent

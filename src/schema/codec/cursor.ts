@@ -30,6 +30,8 @@ export class Cursor {
   /** The upper 32 bits of the last varint, unsigned. */
   high = 0
   depth = 0
+  /** The declared fields of the Protobuf messages so far. */
+  fields = 0
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes

@@ -1,13 +1,15 @@
 // Turns parsed JSON into a value of a shape. It reads what json-out.ts writes, and the usual other
 // spellings: numbers in strings, times as counts, Avro's wrapped unions and Protobuf's camel case.
 // It never rounds an integer or a decimal, and never drops a member that a schema lacks.
+// A union takes the branch that changes the value least, and never one that rounds its number.
 import { fromBase64 } from '../../base/base64.ts'
 import type { Field, RecordShape, Shape, Value } from '../shape.ts'
 import { VALUE_STEPS, spend } from './budget.ts'
 import { PayloadError, within } from './codec.ts'
 import { jsonTypeOf } from './json-out.ts'
 import { Digits, isObject, stringify } from './exact-json.ts'
-import { timeValue, type TimeShape } from './times.ts'
+import { compareExact, exactOf, floatText, holds } from './numbers.ts'
+import { timeText, timeValue, type TimeShape } from './times.ts'
 
 /** The text of a UUID. */
 export const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i
@@ -16,6 +18,58 @@ const DIGITS_MAX = 1000
 /** An error's stack trace costs as much as many values. */
 const ATTEMPT_STEPS = 400
 const TIME_FORMS = { date: '2030-01-31', time: '23:59:59.999', timestamp: '2030-01-31T23:59:59' }
+
+/** What a branch can do to a value: store it in another form, or store another value. */
+const REINTERPRETED = 1
+const CHANGED = 2 ** 24
+
+/** Returns how much `value`, which `json` gave, differs from it. */
+function lossOf(shape: Shape, json: unknown, value: Value): number {
+  const type = jsonTypeOf(shape)
+  if (type === 'number' && typeof json === 'string' && !NUMBER.test(json)) return 0
+  const quoted = type === 'number' && typeof json === 'string' ? REINTERPRETED : 0
+  switch (shape.kind) {
+    case 'float':
+    case 'double': {
+      const text = json instanceof Digits ? json.text : String(json)
+      if (holds(value as number, text)) return quoted
+      const short = shape.kind === 'float' && exactOf(floatText(value as number))
+      return short && compareExact(short, exactOf(text)) === 0 ? REINTERPRETED : CHANGED
+    }
+    case 'int':
+    case 'long':
+    case 'decimal':
+      return Object.is(json, -0) ? REINTERPRETED : quoted
+    case 'bytes':
+    case 'fixed':
+      return REINTERPRETED
+    case 'uuid':
+      return json === (json as string).toLowerCase() ? 0 : REINTERPRETED
+    case 'enum':
+      spend(shape.symbols.length >> 2)
+      return shape.symbols.includes(json as string) ? 0 : CHANGED
+    case 'date':
+    case 'time':
+    case 'timestamp':
+      return timeText(shape, value as bigint) === json ? 0 : REINTERPRETED
+    default:
+      return 0
+  }
+}
+
+/** The loss of the branch that is being tried, or null outside a choice. */
+let loss: number | null = null
+
+/** Returns a value and its loss. */
+function attempt(shape: Shape, json: unknown): readonly [Value, number] {
+  const outer = loss
+  loss = 0
+  try {
+    return [valueFromJson(shape, json), loss]
+  } finally {
+    loss = outer
+  }
+}
 
 function fail(expected: string): never {
   throw new PayloadError(`must be ${expected}`)
@@ -75,7 +129,7 @@ function recordOf({ name: type, fields }: RecordShape, json: unknown): Value {
       if (isGiven && (json[member] !== null || number === undefined)) {
         return valueFromJson(shape, json[member])
       }
-      spend(VALUE_STEPS)
+      spend(VALUE_STEPS >> 1)
       if (fallback !== undefined) return fallback()
       if (shape.kind === 'optional' || shape.kind === 'null') return null
       throw new PayloadError('is missing')
@@ -109,14 +163,24 @@ function unionOf(branches: readonly Field[], json: unknown): Value {
   const named = branches.findIndex((branch) => branch.name === name)
   if (named >= 0) attempts.unshift({ index: named, json: wrapped })
   let first: unknown = null
+  let best: { value: Value; lost: number } | null = null
   for (const { index, json: candidate } of attempts) {
     try {
-      return [index, valueFromJson((branches[index] as Field).shape, candidate)]
+      const [value, lost] = attempt((branches[index] as Field).shape, candidate)
+      const isNamed = candidate !== json
+      if (type === 'number' && lost >= CHANGED)
+        fail('a number that a branch holds without rounding')
+      if (best === null || lost < best.lost) best = { value: [index, value], lost }
+      if (isNamed || lost === 0) break
     } catch (error) {
       if (!(error instanceof PayloadError)) throw error
       first ??= error
       spend(ATTEMPT_STEPS)
     }
+  }
+  if (best !== null) {
+    if (loss !== null) loss += best.lost
+    return best.value
   }
   if (first instanceof PayloadError && (named >= 0 || attempts.length === 1)) throw first
   return fail(`one of ${some(branches.map((branch) => branch.name))}`)
@@ -154,6 +218,12 @@ function each<Item>(
 /** Converts a result of `parseExact`, within the current budget. Throws PayloadError. */
 export function valueFromJson(shape: Shape, json: unknown): Value {
   spend(VALUE_STEPS)
+  const value = valueOf(shape, json)
+  if (loss !== null) loss += lossOf(shape, json, value)
+  return value
+}
+
+function valueOf(shape: Shape, json: unknown): Value {
   switch (shape.kind) {
     case 'null':
       return json === null ? null : fail('null')
@@ -221,7 +291,7 @@ export function valueFromJson(shape: Shape, json: unknown): Value {
 }
 
 /** Whether an unscaled decimal has at most `precision` digits. */
-export const fitsPrecision = (value: bigint, precision: number): boolean =>
+const fitsPrecision = (value: bigint, precision: number): boolean =>
   String(value < 0n ? -value : value).length <= precision
 
 /** Throws the PayloadError for a value that is not a symbol of its enum. */

@@ -6,7 +6,7 @@
 import { must } from '../../base/assert.ts'
 import { Writer } from '../../base/writer.ts'
 import { binaryCodec } from '../codec/binary.ts'
-import { VALUE_STEPS, spend } from '../codec/budget.ts'
+import { VALUE_STEPS, spend, tooCostly } from '../codec/budget.ts'
 import { PayloadError, within, type Codec, type Codecs } from '../codec/codec.ts'
 import type { Cursor } from '../codec/cursor.ts'
 import { meaning } from '../codec/meaning.ts'
@@ -17,6 +17,10 @@ import type { Declared, ProtoField, ProtoFile, ProtoMessage, ProtoSchema, Scope 
 
 const NONE: readonly Value[] = []
 const NO_ENTRIES: ReadonlyMap<Value, Value> = new Map()
+/** A message with more fields inherits its absent values instead of copying them. */
+const COPIED_MAX = 64
+/** The fields of all messages in a payload, with absent ones. Each is an entry of a table. */
+const FIELDS_MAX = 1 << 24
 const SECOND = 1_000_000_000n
 const WRAPPER = /^google\.protobuf\.(Double|Float|U?Int(32|64)|Bool|String|Bytes)Value$/
 
@@ -52,16 +56,25 @@ class Message {
   readonly absent: Value[] = []
   readonly required: Slot[] = []
   readonly shape: RecordShape
+  #inherited: readonly Value[] | undefined
 
   constructor(name: string) {
     this.shape = { kind: 'record', name, fields: this.fields }
   }
 
+  #blank(): Value[] {
+    if (this.absent.length <= COPIED_MAX) return [...this.absent]
+    return Object.create((this.#inherited ??= [...this.absent])) as Value[]
+  }
+
   /** Reads fields up to the cursor's end, or up to the `endTag` of a group. */
   read(cursor: Cursor, earlier: Value[] | null, endTag = -1): Value[] {
-    spend((this.absent.length + 1) * VALUE_STEPS)
+    const width = this.absent.length
+    spend(VALUE_STEPS + (Math.min(width, COPIED_MAX) >> 1))
+    if ((cursor.fields += width) > FIELDS_MAX) throw tooCostly()
     cursor.enter()
-    const values = earlier ?? [...this.absent]
+    const values = earlier ?? this.#blank()
+    let hasArm = earlier !== null
     while (cursor.at < cursor.end || endTag >= 0) {
       const tag = cursor.varint()
       if (tag === endTag) break
@@ -70,6 +83,8 @@ class Message {
       if (slot === undefined) skipField(cursor, tag)
       else {
         try {
+          if (hasArm) clearRivals(slot, values)
+          hasArm ||= slot.rivals !== null
           readField(cursor, slot, tag, values)
         } catch (error) {
           throw within(error, slot.name)
@@ -118,18 +133,20 @@ class Message {
 
 const UNKNOWN_GROUP = new Message('')
 
+function clearRivals({ rivals, index }: Slot, values: Value[]): void {
+  if (rivals === null) return
+  spend(rivals.length >> 2)
+  for (const rival of rivals) if (rival !== index && values[rival] !== null) values[rival] = null
+}
+
 function readField(cursor: Cursor, slot: Slot, tag: number, values: Value[]): void {
-  const { wire, index, form, message, rivals } = slot
+  const { wire, index, form, message } = slot
   const isPacked = (tag & 7) !== wire.wireType
   if (isPacked && (form !== 'list' || (tag & 7) !== WireType.length || message !== null)) {
     throw new PayloadError('has the wrong wire type')
   }
   if (form === 'single') {
     const earlier = values[index] as Value[] | null
-    if (rivals !== null) {
-      spend(rivals.length)
-      for (const rival of rivals) values[rival] = null
-    }
     if (message === null) values[index] = wire.read(cursor)
     else if (wire.wireType === WireType.group)
       values[index] = message.read(cursor, earlier, tag + 1)
@@ -347,12 +364,18 @@ function packs(field: ProtoField, { wireType }: ProtoWire, file: ProtoFile): boo
   return (optionOf(field, 'packed') ?? String(file.syntax !== 'proto2')) === 'true'
 }
 
-/** Confluent's message indexes do not count the entries of maps. */
-const declaredIn = ({ messages }: Scope): ProtoMessage[] =>
-  messages.filter(({ isMapEntry }) => !isMapEntry)
+/**
+ * Serializers count the entries of maps in a descriptor. None sends an entry alone, so the index of
+ * one comes from a writer that skips them.
+ */
+function messageAt({ messages }: Scope, index: number): ProtoMessage | undefined {
+  if (messages[index]?.isMapEntry !== true) return messages[index]
+  return messages.filter(({ isMapEntry }) => !isMapEntry)[index]
+}
 
 function find(scope: Scope, name: string): number[] | null {
-  for (const [index, message] of declaredIn(scope).entries()) {
+  for (const [index, message] of scope.messages.entries()) {
+    if (message.isMapEntry) continue
     const rest = message.fullName === name || message.name === name ? [] : find(message, name)
     if (rest !== null) return [index, ...rest]
   }
@@ -365,7 +388,7 @@ export function protobufCodecs(schema: ProtoSchema): Codecs {
   const codecs = new Map<string, Codec>()
   const compile = (indexes: readonly number[]): Codec => {
     let scope: Scope | undefined = schema.file
-    for (const index of indexes) scope &&= declaredIn(scope)[index]
+    for (const index of indexes) scope &&= messageAt(scope, index)
     if (scope === undefined || scope === schema.file) {
       throw new PayloadError(`names the message [${indexes.join()}], which its schema lacks`)
     }
