@@ -176,7 +176,8 @@ function Details({ topic, state }: { readonly topic: string; readonly state: Sta
   const [engine, setEngine] = useChoice('engine', ENGINES)
   const [namespace, setNamespace] = useChoice('table', ['topics', 'dead_letters'])
   const isSecured = hasLogin()
-  const lines = linesFor(engine, { catalog: absolute('/iceberg'), namespace, topic, isSecured })
+  const lake = { namespace, topic, isSecured, location: metadata.location }
+  const lines = linesFor(engine, { ...lake, catalog: absolute('/iceberg') })
   const choices = (
     <>
       <Segmented

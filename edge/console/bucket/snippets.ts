@@ -27,18 +27,31 @@ export interface Lake {
   readonly namespace: 'topics' | 'dead_letters'
   readonly topic: string
   readonly isSecured: boolean
+  /** The URL of the table's files. */
+  readonly location: string
 }
+
+/** What engines need to read a store, by the scheme of its URL. */
+const STORES: Readonly<Record<string, { bundle: string; extra: string; secret: string }>> = {
+  s3: { bundle: 'aws', extra: '', secret: 's3, PROVIDER credential_chain' },
+  gs: { bundle: 'gcp', extra: '', secret: "gcs, KEY_ID 'HMAC_KEY', SECRET 'HMAC_SECRET'" },
+  abfss: { bundle: 'azure', extra: ',adlfs', secret: 'azure, PROVIDER credential_chain' },
+}
+const storeOf = ({ location }: Lake) => STORES[location.split(':')[0] ?? '']
 
 const quoted = (mark: string, text: string): string =>
   mark + text.replaceAll(mark, mark + mark) + mark
 /** JSON's strings are Python's too. */
 const python = (text: string): string => JSON.stringify(text)
 
-function duckdb({ catalog, namespace, topic, isSecured }: Lake): string[] {
+function duckdb(lake: Lake): string[] {
+  const { catalog, namespace, topic, isSecured } = lake
+  const secret = storeOf(lake)?.secret
   // Only DuckDB's own shell has `getenv`.
   const login = isSecured ? `TOKEN '${TOKEN}'` : "AUTHORIZATION_TYPE 'none'"
   const table = `lake.${namespace}.${quoted('"', topic)}`
   return [
+    ...(secret ? [`CREATE SECRET (TYPE ${secret});`] : []),
     `ATTACH '' AS lake (TYPE iceberg, ENDPOINT ${quoted("'", catalog)}, ${login});`,
     namespace === 'topics'
       ? `SELECT * FROM ${table} LIMIT 10;`
@@ -46,9 +59,11 @@ function duckdb({ catalog, namespace, topic, isSecured }: Lake): string[] {
   ]
 }
 
-function pyiceberg({ catalog, namespace, topic, isSecured }: Lake): string[] {
+function pyiceberg(lake: Lake): string[] {
+  const { catalog, namespace, topic, isSecured } = lake
   const login = isSecured ? `, token=os.environ["${TOKEN}"]` : ''
   return [
+    `# pip install 'pyiceberg[pyarrow,pandas${storeOf(lake)?.extra ?? ''}]'`,
     `${isSecured ? 'import os\n' : ''}from pyiceberg.catalog import load_catalog\n`,
     `catalog = load_catalog("lake", type="rest", uri=${python(catalog)}${login})`,
     // As one string, a name would be split at its dots.
@@ -57,11 +72,14 @@ function pyiceberg({ catalog, namespace, topic, isSecured }: Lake): string[] {
   ]
 }
 
-function spark({ catalog, namespace, topic, isSecured }: Lake): string[] {
+function spark(lake: Lake): string[] {
+  const { catalog, namespace, topic, isSecured } = lake
+  const cloud = storeOf(lake)?.bundle
+  const names = ['iceberg-spark-runtime-4.1_2.13', ...(cloud ? [`iceberg-${cloud}-bundle`] : [])]
   const config = (name: string, value: string): string =>
     `    .config("spark.sql.catalog.lake${name}", ${value})`
   return [
-    '# spark-submit --packages org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.12.0',
+    `# spark-submit --packages ${names.map((name) => `org.apache.iceberg:${name}:1.12.0`).join()}`,
     `${isSecured ? 'import os\n' : ''}from pyspark.sql import SparkSession\n`,
     'spark = (\n    SparkSession.builder',
     config('', '"org.apache.iceberg.spark.SparkCatalog"'),

@@ -115,6 +115,18 @@ test.each([
   ['Spark', `"http://h/o'b/iceberg"`, '"lake.topics.`1.a-b`"'],
 ] as const)('the lines for %s quote the URL and the name', (engine, catalog, table) => {
   const lake = { catalog: "http://h/o'b/iceberg", namespace: 'topics', topic: '1.a-b' } as const
-  const lines = linesFor(engine, { ...lake, isSecured: true })
+  const lines = linesFor(engine, { ...lake, isSecured: true, location: 'file:///t' })
   for (const part of [catalog, table, 'STRATALOG_TOKEN']) expect(lines).toContain(part)
+  expect(lines).not.toMatch(/bundle|SECRET/)
+})
+
+test.each([
+  ['s3://b/t', 'iceberg-aws-bundle:', 'TYPE s3', 'pandas]'],
+  ['gs://b/t', 'iceberg-gcp-bundle:', 'TYPE gcs', 'pandas]'],
+  ['abfss://c@a.example/t', 'iceberg-azure-bundle:', 'TYPE azure', 'adlfs]'],
+])('the lines for a table at %s name a client for its store', (location, bundle, secret, extra) => {
+  const lake = { catalog: '', namespace: 'topics', topic: 't', isSecured: false, location } as const
+  expect(linesFor('Spark', lake)).toContain(bundle)
+  expect(linesFor('DuckDB', lake)).toContain(secret)
+  expect(linesFor('pyiceberg', lake)).toContain(extra)
 })
