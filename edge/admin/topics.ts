@@ -112,6 +112,7 @@ export const TOPICS: Descriptions<types.TopicRoutes> = {
     response: object<types.SettingList>({
       settings: list(SETTING),
       archivingError: nullable(TEXT),
+      icebergStatus: nullable(TEXT),
     }),
   },
   'POST /v1/admin/topics/{topic}/settings': {

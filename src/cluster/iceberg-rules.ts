@@ -2,10 +2,10 @@
 // would let its table fall behind, so the setting needs a feature level.
 import { ErrorCode } from '../base/error-codes.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from './decision.ts'
-import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from './image.ts'
+import { PROPERTY_OWNER, type ClusterImage, type ConfigMap, type TopicImage } from './image.ts'
 import type { MetadataRecord } from './records.ts'
 import { TOPIC_ROLES } from './topic-name.ts'
-import { TABLE_FEATURE, firstUseFault, hasLevel } from './decide/features.ts'
+import { CONSISTENCY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from './decide/features.ts'
 
 /**
  * The name of the property that says which store holds a topic's tables. It is set before their
@@ -16,9 +16,18 @@ export const icebergMark = (topicId: string): string => `iceberg.store.${topicId
 /** The name of the property with a rollback that a restore has left to the tables' next writer. */
 export const icebergRollback = (topicId: string): string => `iceberg.rollback.${topicId}`
 
+/** The name of the property with the id of the last rebuild that has ended. */
+export const icebergRebuilt = (topicId: string): string => `iceberg.rebuilt.${topicId}`
+
+const REBUILD_ID = 'iceberg.rebuild.id'
+
+/** Whether a topic asks for a rebuild that has not ended. */
+export const pendingRebuild = (image: ClusterImage, { id, configs }: TopicImage): boolean =>
+  Number(configs.get(REBUILD_ID) ?? 0) > Number(image.property(icebergRebuilt(id)) ?? 0)
+
 /** Removes the properties of a deleted topic. */
 export function icebergRemovalRecords(image: ClusterImage, topicId: string): MetadataRecord[] {
-  return [icebergMark(topicId), icebergRollback(topicId)]
+  return [icebergMark(topicId), icebergRollback(topicId), icebergRebuilt(topicId)]
     .filter((name) => image.property(name) !== undefined)
     .map((name) => ({
       kind: 'config',
@@ -41,9 +50,11 @@ export function icebergRecords(
     const text = `The internal topic ${name} cannot have an Iceberg table.`
     return errorOutcome(ErrorCode.INVALID_CONFIG, text)
   }
-  if (hasLevel(image, TABLE_FEATURE.level)) return []
-  const fault = firstUseFault(image, TABLE_FEATURE, policy.cluster().finalizesFeatures)
-  if (fault === null) return [TABLE_FEATURE]
-  const text = `Cannot give ${name} an Iceberg table: ${fault}.`
+  const rebuilds = next.has(REBUILD_ID)
+  const feature = rebuilds ? { ...TABLE_FEATURE, level: CONSISTENCY_LEVEL } : TABLE_FEATURE
+  if (hasLevel(image, feature.level)) return []
+  const fault = firstUseFault(image, feature, policy.cluster().finalizesFeatures)
+  if (fault === null) return [feature]
+  const text = `Cannot give ${name} ${rebuilds ? 'a rebuilt' : 'an'} Iceberg table: ${fault}.`
   return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, text)
 }

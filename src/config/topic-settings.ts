@@ -433,6 +433,10 @@ const iceberg: readonly Setting[] = [
     min: 1_000,
     max: 24 * HOUR_MS,
   }),
+  long('iceberg.rebuild.id', 0, 'Raising it rebuilds the Iceberg table from the log.', {
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
+  }),
   long(
     'iceberg.snapshot.retention.ms',
     HOUR_MS,

@@ -65,6 +65,7 @@ export interface TopicSettings {
 export interface IcebergSettings {
   readonly commitMs: number
   readonly snapshotRetentionMs: number
+  readonly rebuildId: number
 }
 
 /**
@@ -136,6 +137,7 @@ export const topicValues = (
     ...(booleanOf(text('iceberg.enable')) && {
       iceberg: {
         commitMs: number('iceberg.commit.interval.ms'),
+        rebuildId: number('iceberg.rebuild.id'),
         snapshotRetentionMs: number('iceberg.snapshot.retention.ms'),
       },
     }),

@@ -28,9 +28,17 @@ export interface Head {
   readonly version: number
   /** The wall time of the commit. */
   readonly madeMs: number
-  /** The key and the checksum of each table's metadata file. */
-  readonly tables: Readonly<Record<TableName, { readonly key: string; readonly crc32c: number }>>
+  readonly tables: MetadataFiles
+  /** The highest `iceberg.rebuild.id` that `tables` satisfy. */
+  readonly rebuilt?: number
+  /** The tables that a rebuild is filling. Readers ignore them. */
+  readonly staged?: { readonly id: number; readonly tables: MetadataFiles }
 }
+
+/** The key and the checksum of each table's metadata file. */
+export type MetadataFiles = Readonly<
+  Record<TableName, { readonly key: string; readonly crc32c: number }>
+>
 
 const FORMAT = 1
 /** A reader starts again if a commit and a sweep overtake it. */
@@ -48,10 +56,11 @@ export const damaged = (key: string): OperatingError =>
   new OperatingError(
     'corrupt',
     `Cannot use the Iceberg table: ${key} is missing or damaged; restore it, or rebuild the ` +
-      'table by turning iceberg.enable off and on',
+      "table with 'stratalog topic rebuild-iceberg TOPIC'",
   )
 
-function decodeHead(key: string, bytes: Uint8Array): Head {
+/** Decodes a head. Throws `corrupt`, or `refused` for a newer format. */
+export function decodeHead(key: string, bytes: Uint8Array): Head {
   let head: (Partial<Head> & { readonly format?: number }) | null
   try {
     head = JSON.parse(new TextDecoder().decode(bytes)) as typeof head
@@ -74,6 +83,15 @@ export interface Committed {
   readonly texts: readonly string[]
 }
 
+/** Returns the text of a metadata file, or null if it is missing or damaged. */
+export async function readMetadata(
+  store: Pick<ObjectStore, 'get'>,
+  { key, crc32c: sum }: MetadataFiles[TableName],
+): Promise<string | null> {
+  const bytes = (await store.get(key))?.bytes
+  return bytes !== undefined && crc32c(bytes) === sum ? new TextDecoder().decode(bytes) : null
+}
+
 /** Reads the head and the metadata of `tables`. Returns null if the topic has no tables. */
 export async function readCommitted(
   store: Pick<ObjectStore, 'get'>,
@@ -86,10 +104,9 @@ export async function readCommitted(
     const head = decodeHead(icebergHeadKey(topicId), found.bytes)
     const texts: string[] = []
     for (const name of tables) {
-      const { key, crc32c: sum } = head.tables[name]
-      const bytes = (await store.get(key))?.bytes
-      if (bytes !== undefined && crc32c(bytes) === sum) texts.push(new TextDecoder().decode(bytes))
-      else if (attempt === ATTEMPTS_MAX) throw damaged(key)
+      const text = await readMetadata(store, head.tables[name])
+      if (text !== null) texts.push(text)
+      else if (attempt === ATTEMPTS_MAX) throw damaged(head.tables[name].key)
     }
     if (texts.length === tables.length) return { head, token: found.token, texts }
   }

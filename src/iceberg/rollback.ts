@@ -1,11 +1,12 @@
 // Takes a topic's tables back to the offsets of a restored log. One commit removes the later rows
 // and lowers the next offsets, so the tables are consistent before and after it. The writer then
-// adds what the log has from there on. Going back too far therefore costs only time.
+// adds what the log has from there on. Going back too far therefore costs only time. Rows that
+// return do so in an overwrite, because streams have had them.
 //
 // Rows beyond the log's end are first copied to a folder that no sweep touches. A tagged snapshot
 // would also keep all earlier rows, beyond their retention.
 import { icebergPrefix } from '../tier/keys.ts'
-import { epochsOf, nextOffsetsOf } from './format/metadata.ts'
+import { REPEATS, epochsOf, nextOffsetsOf, repeatsOf } from './format/metadata.ts'
 import { TABLES, damaged, type TableName } from './head.ts'
 import type { BuiltFile } from './parquet/file.ts'
 import type { RewriteJob, Rewritten } from './parquet/rewrite.ts'
@@ -75,6 +76,7 @@ export async function rollBack(
 ): Promise<number> {
   const changes: Partial<Record<TableName, Change>> = {}
   let rowsAside = 0
+  await writer.unstage()
   for (const name of TABLES) {
     const { files, metadata } = writer.tables[name]
     const removed = files.filter((file) => reaches(file, stables))
@@ -91,7 +93,11 @@ export async function rollBack(
     // The restored log may continue with a lower epoch than the lost records had.
     const epochs = epochsOf(metadata).map(() => -1)
     const streamed = keptOf(deps, removed, stables)
-    changes[name] = { operation: 'overwrite', added: [], streamed, removed, nextOffsets, epochs }
+    const repeats = before.map((next, at) =>
+      Math.min(Math.max(next, repeatsOf(metadata)[at] ?? 0), ends[at] ?? 0),
+    )
+    const rest = { nextOffsets, epochs, properties: { [REPEATS]: JSON.stringify(repeats) } }
+    changes[name] = { operation: 'overwrite', added: [], streamed, removed, ...rest }
   }
   await writer.commit(changes)
   await writer.hint()

@@ -4,10 +4,10 @@ import { forEachConcurrent } from '../flow/for-each.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import type { Columns } from './format/columns.ts'
 import { decodeManifest, decodeManifestList, encodeManifest } from './format/manifest.ts'
-import { encodeManifestList, manifestRow, specOf, sumOf } from './format/manifest.ts'
-import type { DataFile, FileFacts, ManifestRow } from './format/manifest.ts'
+import { Status, encodeManifestList, manifestRow, specOf, sumOf } from './format/manifest.ts'
+import type { DataFile, FileFacts, Listing, ManifestRow } from './format/manifest.ts'
 import { EPOCHS, NEXT_OFFSETS, columnsOf, epochsOf, nextOffsetsOf } from './format/metadata.ts'
-import { withSnapshot, type Metadata, type Snapshot } from './format/metadata.ts'
+import { withSnapshot, type Held, type Metadata, type Snapshot } from './format/metadata.ts'
 import { REQUESTS_MAX, keyOfPath, readObject } from './reader.ts'
 import type { KnownFile } from './upkeep.ts'
 
@@ -44,16 +44,47 @@ export interface Change {
   readonly columns?: Columns
   readonly nextOffsets?: readonly number[]
   readonly epochs?: readonly number[]
+  readonly properties?: Metadata['properties']
+}
+
+/** A change whose files are in the store. */
+interface Written extends Omit<Change, 'added'> {
+  readonly added: readonly KnownFile[]
+  readonly removed: readonly KnownFile[]
+  readonly columns: Columns
 }
 
 interface Manifest {
   readonly row: ManifestRow
+  /** Empty if it lists deleted files. */
   readonly files: readonly KnownFile[]
 }
 
 const known = (file: DataFile): KnownFile => {
   const { path, day, rows, bytes, origin, snapshotId, sequence } = file
   return { path, day, rows, bytes, origin, snapshotId, sequence }
+}
+
+async function writeManifests(
+  files: readonly DataFile[],
+  status: Listing['status'],
+  { schema }: Columns,
+  draft: Draft,
+): Promise<Manifest[]> {
+  const listing = { ...draft, status }
+  const manifests: Manifest[] = []
+  // Engines skip a manifest by its range of days.
+  const sorted = files.toSorted((a, b) => (a.day ?? -1) - (b.day ?? -1) || a.sequence - b.sequence)
+  for (const ofSpec of Map.groupBy(sorted, specOf).values()) {
+    while (ofSpec.length > 0) {
+      const some = ofSpec.splice(0, MANIFEST_FILES_MAX)
+      const bytes = encodeManifest(some, schema, listing)
+      const path = await draft.put('metadata', 'avro', bytes)
+      const row = manifestRow({ path, bytes: bytes.length }, some, listing)
+      manifests.push({ row, files: status === Status.DELETED ? [] : some.map(known) })
+    }
+  }
+  return manifests
 }
 
 /** An immutable version of a table. */
@@ -85,7 +116,7 @@ export class Table {
   }
 
   /** Returns the URLs of all objects that a snapshot needs. */
-  async pathsOf(snapshot: Snapshot): Promise<string[]> {
+  async pathsOf(snapshot: Held): Promise<string[]> {
     const manifests = await this.#manifestsOf(snapshot)
     const paths = manifests.flatMap(({ row, files }) => [row[0], ...files.map(({ path }) => path)])
     return [snapshot['manifest-list'], ...paths]
@@ -93,8 +124,7 @@ export class Table {
 
   /** Writes the data files, the manifests and the manifest list of the next snapshot. */
   async next(change: Change, draft: Draft): Promise<Table> {
-    const { metadata } = this
-    const { removed = [], columns = columnsOf(metadata) } = change
+    const { removed = [], columns = columnsOf(this.metadata) } = change
     const { snapshotId, sequence } = draft
     const added: DataFile[] = []
     const add = async ({ content, ...facts }: NewFile): Promise<void> => {
@@ -103,7 +133,38 @@ export class Table {
     }
     await forEachConcurrent(change.added, REQUESTS_MAX, add)
     for await (const file of change.streamed ?? []) await add(file)
-    const manifests = await this.#nextManifests(added, removed, columns, draft)
+    const gone = removed.map((file) => ({ ...file, statistics: [] }))
+    const manifests = [
+      // A Spark stream misses added files that come after any other entry of their snapshot.
+      ...(await writeManifests(added, Status.ADDED, columns, draft)),
+      ...(await this.#keptManifests(removed, columns, draft)),
+      ...(await writeManifests(gone, Status.DELETED, columns, draft)),
+    ]
+    return this.#withSnapshot({ ...change, added, removed, columns }, manifests, draft)
+  }
+
+  /** Returns the table without its history: one snapshot appends all its files. */
+  async squashed(draft: Draft): Promise<Table> {
+    const { metadata } = this
+    const { snapshotId, sequence } = draft
+    const columns = columnsOf(metadata)
+    const manifests: Manifest[] = []
+    await forEachConcurrent(this.#manifests, REQUESTS_MAX, async ({ row }) => {
+      const files = await this.#read(row[0], decodeManifest)
+      const added = files.map((file) => ({ ...file, snapshotId, sequence }))
+      manifests.push(...(await writeManifests(added, Status.ADDED, columns, draft)))
+    })
+    const place = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata), columns }
+    const change = { operation: 'append', added: this.files, removed: [], ...place } as const
+    const empty = this.with({ ...metadata, snapshots: [] })
+    return empty.#withSnapshot(change, manifests, draft)
+  }
+
+  async #withSnapshot(change: Written, manifests: Manifest[], draft: Draft): Promise<Table> {
+    const properties = { ...this.metadata.properties, ...change.properties }
+    const metadata = { ...this.metadata, properties }
+    const { added, removed, columns } = change
+    const { snapshotId, sequence } = draft
     const files = manifests.flatMap((manifest) => manifest.files)
     const summary = (prefix: string, some: readonly KnownFile[]): Record<string, string> => ({
       [`${prefix}-data-files`]: String(some.length),
@@ -124,6 +185,8 @@ export class Table {
         ...summary('deleted', removed),
         ...summary('total', files),
         'total-delete-files': '0',
+        'total-position-deletes': '0',
+        'total-equality-deletes': '0',
         [NEXT_OFFSETS]: JSON.stringify(change.nextOffsets ?? nextOffsetsOf(metadata)),
         [EPOCHS]: JSON.stringify(change.epochs ?? epochsOf(metadata)),
       },
@@ -135,39 +198,28 @@ export class Table {
   }
 
   /** Rewrites the manifests that lose a file, and the small ones if there are too many. */
-  async #nextManifests(
-    added: readonly DataFile[],
+  async #keptManifests(
     removed: readonly KnownFile[],
-    { schema }: Columns,
+    columns: Columns,
     draft: Draft,
   ): Promise<Manifest[]> {
+    const live = this.#manifests.filter(({ files }) => files.length > 0)
     const gone = new Set(removed.map(({ path }) => path))
     const isSmall = ({ files }: Manifest): boolean => files.length < MANIFEST_FILES_MAX / 2
-    const joinsSmall = this.#manifests.filter(isSmall).length >= SMALL_MANIFESTS_MAX
+    const joinsSmall = live.filter(isSmall).length >= SMALL_MANIFESTS_MAX
     const isTouched = (manifest: Manifest): boolean =>
       (joinsSmall && isSmall(manifest)) || manifest.files.some(({ path }) => gone.has(path))
-    const files = [...added]
-    await forEachConcurrent(this.#manifests.filter(isTouched), REQUESTS_MAX, async (manifest) => {
+    const files: DataFile[] = []
+    await forEachConcurrent(live.filter(isTouched), REQUESTS_MAX, async (manifest) => {
       if (manifest.files.every(({ path }) => gone.has(path))) return
       const old = await this.#read(manifest.row[0], decodeManifest)
       files.push(...old.filter(({ path }) => !gone.has(path)))
     })
-    // Engines skip a manifest by its range of days.
-    files.sort((a, b) => (a.day ?? -1) - (b.day ?? -1) || a.sequence - b.sequence)
-    const manifests = this.#manifests.filter((manifest) => !isTouched(manifest))
-    for (const ofSpec of Map.groupBy(files, specOf).values()) {
-      while (ofSpec.length > 0) {
-        const some = ofSpec.splice(0, MANIFEST_FILES_MAX)
-        const bytes = encodeManifest(some, schema, draft.sequence)
-        const path = await draft.put('metadata', 'avro', bytes)
-        const row = manifestRow({ path, bytes: bytes.length }, some, draft)
-        manifests.push({ row, files: some.map(known) })
-      }
-    }
-    return manifests
+    const untouched = live.filter((manifest) => !isTouched(manifest))
+    return [...untouched, ...(await writeManifests(files, Status.EXISTING, columns, draft))]
   }
 
-  async #manifestsOf(snapshot: Snapshot | undefined): Promise<Manifest[]> {
+  async #manifestsOf(snapshot: Held | undefined): Promise<Manifest[]> {
     if (snapshot === undefined) return []
     const held = new Map(this.#manifests.map(({ row, files }) => [row[0], files]))
     const rows = await this.#read(snapshot['manifest-list'], decodeManifestList)

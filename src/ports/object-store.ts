@@ -126,6 +126,8 @@ export interface StoreTraits {
   readonly kind: 's3' | 'azure' | 'gcs' | 'r2' | 'file' | 'memory'
   /** The scheme, bucket and prefix. It contains no credentials and is safe to log. */
   readonly url: string
+  /** The host of an Azure store that has its own endpoint. */
+  readonly host?: string | undefined
   /** Whether the store enforces the `absent` condition. */
   readonly createsOnlyIfAbsent: boolean
   /** Whether the store enforces the `match` condition (compare-and-swap). */

@@ -5,7 +5,8 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 import type { Machine } from '../simulator/machine.ts'
 import { Producer } from '../transaction/producer.ts'
-import { EAGER, Lake } from './lake.ts'
+import { Follower } from './history.ts'
+import { EAGER, Lake, peeking } from './lake.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['ICEBERG_SEEDS'] ?? 1) }, (_, at) => at + 1)
 const STEPS = ['.parquet', '.avro', '.metadata.json', 'iceberg/head', 'version-hint.text']
@@ -75,6 +76,30 @@ test('A writer dies before and after each step of a commit', () =>
     expect((await lake.expectLog()).length).toBeGreaterThan(40)
     await cluster.sleep(30_000)
     await lake.expectTidy()
+  }))
+
+test('A rebuild survives the death of its writer before and after each step of a commit', () =>
+  SimCluster.run({ start: false }, async (cluster) => {
+    const trap = new Trap(cluster)
+    await cluster.startAll()
+    const configs = { ...EAGER, 'iceberg.commit.interval.ms': '5000' }
+    const lake = await Lake.create(cluster, { partitions: 2, configs })
+    const follower = new Follower(peeking(lake.bucket), lake.topic.topicId)
+    const stop = follower.keepUp(cluster)
+    for (const [at, end] of [...STEPS, ...STEPS].entries()) {
+      await cluster.client.produce(lake.topic, [`v${at}`], at % 2)
+      await lake.caughtUp()
+      await cluster.sleep(500)
+      const struck = trap.arm(end, at < STEPS.length, 'kill')
+      const ended = await lake.rebuild()
+      const machine = await struck
+      await cluster.sleep(1500)
+      await machine.start()
+      await ended()
+      expect(await lake.expectLog()).toHaveLength(at + 1)
+    }
+    await stop()
+    expect(follower.restarts).toBe(10)
   }))
 
 test('A writer that wakes after its successor has committed and swept changes nothing', () =>
@@ -219,8 +244,13 @@ test.each(SEEDS)('Random faults of brokers and the bucket, seed %i', (seed) =>
     const lake = await Lake.create(cluster, { partitions: 3, configs })
     bucket.faults.rates = { before: 0.03, lost: 0.05, conflict: 0.05, hang: 0.005, late: 0.5 }
     const stop = keepProducing(lake)
+    const follower = new Follower(peeking(bucket), lake.topic.topicId)
+    const stopFollowing = follower.keepUp(cluster)
+    let rebuilt = (): Promise<void> => Promise.resolve()
     for (let round = 0; round < 6; round++) {
       await cluster.sleep(prng.between(2000, 8000))
+      if (round % 3 === 1) rebuilt = await lake.rebuild()
+      await cluster.sleep(prng.below(1000))
       const machine = cluster.machine(await cluster.client.leaderOf(lake.topic, prng.below(2)))
       const fault = prng.below(4)
       if (fault === 0) cluster.isolate([machine.id])
@@ -232,8 +262,12 @@ test.each(SEEDS)('Random faults of brokers and the bucket, seed %i', (seed) =>
     }
     await stop()
     bucket.faults.rates = {}
-    await lake.expectLog()
+    await rebuilt()
+    const values = await lake.expectLog()
     await cluster.sleep(45_000)
+    await stopFollowing()
+    expect(follower.restarts).toBeGreaterThan(0)
+    expect(follower.values).toEqual(values)
     await lake.expectTidy()
     await lake.expectLog()
   }),

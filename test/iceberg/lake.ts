@@ -1,6 +1,7 @@
 // A topic with a table on a simulated cluster, and the checks of its scenarios.
 import { expect } from 'vitest'
 import { must } from '../../src/base/assert.ts'
+import { icebergRebuilt } from '../../src/cluster/iceberg-rules.ts'
 import { decodeManifest, decodeManifestList } from '../../src/iceberg/format/manifest.ts'
 import type { Metadata } from '../../src/iceberg/format/metadata.ts'
 import { TABLES, readCommitted, type TableName } from '../../src/iceberg/head.ts'
@@ -12,6 +13,7 @@ import type { SimBucket } from '../sim/object-store.ts'
 import { succeeded, type TopicOptions } from '../simulator/client.ts'
 import type { SimCluster } from '../simulator/cluster.ts'
 import { decodeBatches } from '../simulator/records.ts'
+import { checkHistory } from './history.ts'
 import { rowsOfTable, type Row } from './support.ts'
 
 /** Commits and upkeep as often as the settings allow. */
@@ -82,6 +84,17 @@ export class Lake {
     return responses[0]?.errorMessage ?? null
   }
 
+  /** Requests a rebuild, and returns a function that waits for its end. */
+  async rebuild(): Promise<() => Promise<void>> {
+    const id = String(Math.ceil(this.cluster.nowMs))
+    const request = () => this.alter({ 'iceberg.rebuild.id': id }).catch(String)
+    await this.cluster.until(async () => (await request()) === null)
+    const name = icebergRebuilt(this.topic.topicId)
+    const hasEnded = (): boolean =>
+      this.cluster.running.every(({ broker }) => broker.member.image().property(name) === id)
+    return () => this.cluster.until(hasEnded, 120_000)
+  }
+
   async deleteRecords(partitionIndex: number, offset: number): Promise<void> {
     const { client } = this.cluster
     const topics = [{ name: this.topic.name, partitions: [{ partitionIndex, offset }] }]
@@ -125,9 +138,10 @@ export class Lake {
     return lines.map((line) => line.split(' ')[2] ?? '').sort()
   }
 
-  /** Returns the keys that any snapshot needs. Throws if an engine would miss one. */
+  /** Returns the keys that any snapshot needs. Throws if one is missing, or history is wrong. */
   async neededKeys(): Promise<string[]> {
     const { topicId } = this.topic
+    for (const name of TABLES) await checkHistory(peeking(this.bucket), topicId, name)
     const found = await readCommitted(peeking(this.bucket), topicId, TABLES)
     const keys = new Set(TABLES.flatMap((name) => found?.head.tables[name].key ?? []))
     const read = (path: string): Uint8Array => {

@@ -2,18 +2,22 @@
 import avsc from 'avsc'
 import { expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
+import { openObjectStore } from '../../adapters/object-store/open.ts'
 import { must } from '../../src/base/assert.ts'
 import { MiB } from '../../src/base/units.ts'
 import { FIRST_COLUMNS } from '../../src/iceberg/format/columns.ts'
 import { decodeManifest } from '../../src/iceberg/format/manifest.ts'
+import { emptyMetadata, readableOf, withSnapshot } from '../../src/iceberg/format/metadata.ts'
+import { withoutExpired, type Metadata } from '../../src/iceberg/format/metadata.ts'
 import { icebergHeadKey } from '../../src/iceberg/head.ts'
 import { readTable } from '../../src/iceberg/reader.ts'
 import { convert } from '../../src/iceberg/rows/convert.ts'
 import { planUpkeep, type KnownFile } from '../../src/iceberg/upkeep.ts'
-import { TableWriter, type WriterDeps } from '../../src/iceberg/writer.ts'
+import { TableWriter, engineUrl, type WriterDeps } from '../../src/iceberg/writer.ts'
 import { listAll } from '../../src/tier/bucket/bulk-operations.ts'
 import { JOB_TOOLS } from '../sim/iceberg-jobs.ts'
 import { TOOLS, encodeBatch } from '../simulator/records.ts'
+import { checkHistory } from './history.ts'
 import { rowsOfTable } from './support.ts'
 
 const topicId = '01234567-89ab-4def-8123-456789abcdef'
@@ -78,17 +82,70 @@ test.each([true, false])(
   },
 )
 
-test('Snapshots and manifests stay bounded, and the oldest snapshot stays', async () => {
+test('Manifests and metadata files stay bounded, and the line of snapshots unbroken', async () => {
   const deps = depsOf()
   const writer = await TableWriter.open(deps)
   for (let offset = 0; offset < 140; offset++) await append(writer, offset, 'v')
-  const { snapshots } = writer.tables.topics.metadata
-  expect(snapshots).toHaveLength(100)
-  expect(snapshots[0]?.summary['total-records']).toBe('1')
+  expect(await checkHistory(deps.store, topicId)).toHaveLength(140)
+  await writer.sweep()
+  expect((await keysOf(deps, '.metadata.json')).length).toBeLessThan(103)
   await writer.expire(Infinity)
   await writer.sweep()
   expect((await keysOf(deps, '.avro')).length).toBeLessThan(12)
   expect((await readTable(deps.store, topicId))?.files).toHaveLength(140)
+})
+
+function lineOf(ids: readonly number[], summary = {}): Metadata {
+  const snapshots = ids.map((id) => ({
+    ...{ 'snapshot-id': id, 'parent-snapshot-id': id - 1, 'sequence-number': id },
+    ...{ 'timestamp-ms': id, 'schema-id': 0, 'manifest-list': `${id}.avro`, summary },
+  }))
+  const empty = emptyMetadata('', '', FIRST_COLUMNS)
+  return snapshots.reduce((all, one) => withSnapshot(all, one, FIRST_COLUMNS), empty)
+}
+
+test.each([
+  [1000, {}],
+  [100, { offsets: '0,'.repeat(10_000) }],
+])('withSnapshot() keeps the last %i snapshots, and holds the oldest', (count, summary) => {
+  const ids = Array.from({ length: 1200 }, (_, at) => at + 1)
+  const metadata = lineOf(ids, summary)
+  expect(metadata.snapshots.map((one) => one['snapshot-id'])).toEqual(ids.slice(-count))
+  expect(readableOf(metadata)).toHaveLength(count + 16)
+  const oldestAfter = (ms: number) => readableOf(withoutExpired(metadata, ms, 0))[0]
+  expect(oldestAfter(0)).toMatchObject({ 'sequence-number': 1 })
+  expect(oldestAfter(150)?.['sequence-number']).toBeLessThan(150)
+  expect(oldestAfter(1150)).toMatchObject({ 'sequence-number': 1149 })
+})
+
+test('The line of an older release starts after its last hole', () => {
+  const whole = lineOf([1, 2, 3, 4, 5])
+  const metadata = withoutExpired({ ...whole, snapshots: whole.snapshots.toSpliced(2, 1) }, 0, 0)
+  expect(metadata.snapshots.map((one) => one['snapshot-id'])).toEqual([4, 5])
+  expect(readableOf(metadata)).toHaveLength(4)
+})
+
+test.each([
+  ['', 'shop.dfs.core.windows.net'],
+  ['?endpoint=https://shop.blob.core.cloud.example', 'shop.dfs.core.cloud.example'],
+  ['?endpoint=https://shop.privatelink.blob.core.cloud.example', 'shop.dfs.core.cloud.example'],
+  ['?endpoint=http://127.0.0.1:10000/shop', '127.0.0.1:10000'],
+])('engineUrl() of az://shop/data/p%s', async (query, host) => {
+  const store = await openObjectStore(`az://shop/data/p${query}`, { AZURE_STORAGE_KEY: 'a2V5' })
+  expect(engineUrl(store)).toBe(`abfss://data@${host}/p`)
+  await store.close()
+})
+
+test('A table that names the public cloud keeps its rows, until a rebuild moves it', async () => {
+  const deps = depsOf()
+  Object.assign(deps.store.traits, { url: 'az://shop/data' })
+  await append(await TableWriter.open(deps), 0, 'v')
+  Object.assign(deps.store.traits, { host: 'shop.blob.example' })
+  const writer = await TableWriter.open(deps)
+  expect(writer.tables.topics.files).toHaveLength(1)
+  await writer.stage(1)
+  await writer.promote()
+  expect(writer.tables.topics.metadata.location).toContain('@shop.dfs.example/')
 })
 
 test('A manifest is Avro, and any damage to it is noticed', async () => {

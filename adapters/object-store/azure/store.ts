@@ -29,6 +29,7 @@ import { ResponseError, hasErrorClass, type ErrorHints } from '../shared/failure
 import { base64, utf8, type ReadTarget } from '../shared/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { AzureApi, AzureConditions } from './api.ts'
+import type { AzureLocation } from './rest.ts'
 
 /** Upload options of an Azure store. */
 export interface AzureStoreOptions {
@@ -38,12 +39,14 @@ export interface AzureStoreOptions {
   readonly partsAtOnce?: number
 }
 
+type Container = Omit<AzureLocation, 'credentials'>
+
 const BLOCKS_MAX = 50_000
 
 /** Creates an ObjectStore for one container. */
 export function azureStore(
   api: AzureApi,
-  location: { readonly account: string; readonly container: string },
+  location: Container,
   options: AzureStoreOptions,
 ): ObjectStore {
   return storeFromDriver(new AzureDriver(api, location, options))
@@ -58,7 +61,7 @@ class AzureDriver implements StoreDriver {
 
   constructor(
     api: AzureApi,
-    { account, container }: { readonly account: string; readonly container: string },
+    { account, container, endpoint }: Container,
     options: AzureStoreOptions,
   ) {
     const url = `az://${account}/${container}`
@@ -82,7 +85,8 @@ class AzureDriver implements StoreDriver {
       },
     }
     const conditions = { createsOnlyIfAbsent: true, swapsByToken: true }
-    this.traits = { kind: 'azure', url, ...conditions, rewriteMs: 0 }
+    const host = endpoint && { host: new URL(endpoint).host }
+    this.traits = { kind: 'azure', url, ...host, ...conditions, rewriteMs: 0 }
   }
 
   async put(body: Uint8Array | ObjectSource, target: PutTarget): Promise<PutResult> {

@@ -69,7 +69,7 @@ const COLUMNS: readonly Column<TopicSetting>[] = [
 ]
 
 function Settings(props: SettingList & { topic: Topic; path: string }): JSX.Element {
-  const { settings, archivingError, topic, path } = props
+  const { settings, archivingError, icebergStatus, topic, path } = props
   const [filter] = useParam('filter')
   const [shown, show] = useChoice('show', ['all', 'changed'])
   const [edited, setEdited] = useState<TopicSetting | null>(null)
@@ -97,6 +97,11 @@ function Settings(props: SettingList & { topic: Topic; path: string }): JSX.Elem
   const nothing = part === '' ? 'This topic uses only defaults' : 'No setting matches the filter'
   return (
     <>
+      {icebergStatus && (
+        <Notice tone="warn" title="Iceberg table">
+          {cut(icebergStatus, 1000)}
+        </Notice>
+      )}
       {archivingError !== null && (
         <Notice tone="warn" title="This topic is not being archived">
           {cut(archivingError, 1000)}

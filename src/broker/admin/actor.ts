@@ -55,6 +55,8 @@ export interface AdminDeps {
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>
   /** Returns the topic's current archiving error, or null. */
   readonly archivingError: (topic: string) => string | null
+  /** Returns what an operator should know of the topic's Iceberg table, or null. */
+  readonly icebergStatus?: (topic: string) => string | null
 }
 
 /** A principal's rights, and the components `Used` through which it acts. */

@@ -63,16 +63,16 @@ function withAutomaticDefault(row: ResolvedSetting, image: ClusterImage): Resolv
   return { ...row, value, layers: row.layers.map((layer) => ({ ...layer, value })) }
 }
 
-/** Reports the error as a read-only default, so tools that copy settings skip it. */
-const errorRow = (value: string, documentation: boolean): DescribedSetting => ({
-  name: 'tier.error',
+/** Reports a state as a read-only default, so tools that copy settings skip it. */
+const stateRow = (name: string, value: string, documentation: string | null): DescribedSetting => ({
+  name,
   value,
   readOnly: true,
   configSource: ConfigSource.DEFAULT,
   isSensitive: false,
   synonyms: [],
   configType: SettingTypeCode.string,
-  documentation: documentation ? 'Why the topic is not archived at present.' : null,
+  documentation,
 })
 
 const resourceOf = ({ resourceType, resourceName }: ConfigResource): ConfigResource => ({
@@ -105,7 +105,8 @@ export class SettingAdmin {
 
   /**
    * Returns the settings with the given names, or all if there are none. A topic that fails to
-   * archive has an extra `tier.error` row. Needs DescribeConfigs on the resource.
+   * archive has an extra `tier.error` row, and a rebuild shows in `iceberg.status`. Needs
+   * DescribeConfigs on the resource.
    */
   describe(
     resource: ConfigResource,
@@ -122,9 +123,15 @@ export class SettingAdmin {
         const readOnly = isBroker && row.setting.dynamic !== true
         return describedSetting(row, { readOnly, synonyms, documentation })
       })
-    const isTopic = resource.resourceType === ConfigType.TOPIC
-    const error = isTopic ? this.#actor.archivingError(resource.resourceName) : null
-    if (error !== null && isWanted('tier.error')) configs.unshift(errorRow(error, documentation))
+    if (resource.resourceType !== ConfigType.TOPIC) return { ...OK, configs }
+    const { archivingError, icebergStatus } = this.#actor
+    for (const [name, read, text] of [
+      ['iceberg.status', icebergStatus, 'The need for a rebuild of the table, or its progress.'],
+      ['tier.error', archivingError, 'Why the topic is not archived at present.'],
+    ] as const) {
+      const value = isWanted(name) ? (read?.(resource.resourceName) ?? null) : null
+      if (value !== null) configs.unshift(stateRow(name, value, documentation ? text : null))
+    }
     return { ...OK, configs }
   }
 

@@ -1,6 +1,6 @@
 // Loads the Iceberg service once the metadata has a topic with a table, so a cluster without such
 // topics pays nothing for them.
-import { icebergMark } from '../../cluster/iceberg-rules.ts'
+import { icebergMark, pendingRebuild } from '../../cluster/iceberg-rules.ts'
 import type { Service } from '../services/services.ts'
 import type { IcebergDeps } from './context.ts'
 import type * as loaded from './service.ts'
@@ -14,6 +14,8 @@ export const ICEBERG = {
 export interface BrokerIceberg extends Service {
   /** Returns why this broker cannot update a topic's table, or null. */
   errorOf(topicName: string): string | null
+  /** Returns how far a rebuild of the table is, or why it needs one, or null. */
+  statusOf(topicName: string): string | null
 }
 
 /** Returns the service that writes the tables of the topics whose first partition is led here. */
@@ -51,6 +53,15 @@ export function iceberg(deps: IcebergDeps): BrokerIceberg {
     },
     leave: close,
     close,
-    errorOf: (topicName) => service?.errorOf(topicName) ?? null,
+    errorOf: (name) => service?.stateOf(member.image().topicByName(name)?.id ?? '')?.error ?? null,
+    statusOf(name) {
+      const topic = member.image().topicByName(name)
+      if (topic === undefined || !hasTable(topic.id)) return null
+      const { reasons = [], notes = [], progress = null } = service?.stateOf(topic.id) ?? {}
+      if (pendingRebuild(member.image(), topic)) return `rebuilding: ${progress ?? 'requested'}`
+      if (reasons.length === 0) return notes.join('; ') || null
+      const clauses = [...reasons, ...notes].join('; ')
+      return `${clauses}; rebuild it with: stratalog topic rebuild-iceberg ${name}`
+    },
   }
 }

@@ -1,6 +1,7 @@
 // Decides which store holds a topic's tables, and deletes them from a store that should not. Tables
 // hold nothing that the log lacks, so a move or a disabled setting simply deletes them.
 import { OperatingError } from '../../base/errors.ts'
+import { CONSISTENCY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { MAIN_STORE } from '../../config/broker-values.ts'
 import { icebergHeadKey } from '../../iceberg/head.ts'
@@ -65,7 +66,11 @@ export class Placement {
       const text = `${store.traits.url} is encrypted, and engines read only plaintext`
       throw new OperatingError('refused', `${text}: set iceberg.enable=false`)
     }
-    return { ...this.#deps.ports, store, topicId: this.#topicId, confirm }
+    // An older broker would take URLs with another host for those of a moved bucket.
+    const image = this.#deps.member.image()
+    const namesHost = image.isAlone || hasLevel(image, CONSISTENCY_LEVEL)
+    const traits = namesHost ? store.traits : { ...store.traits, host: undefined }
+    return { ...this.#deps.ports, store: { ...store, traits }, topicId: this.#topicId, confirm }
   }
 
   #open(name: string): Pick<WriterDeps, 'store' | 'confirm'> {

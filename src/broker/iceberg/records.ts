@@ -44,6 +44,15 @@ function lastEpochOf(batches: Uint8Array): number {
   return epoch
 }
 
+/** Cuts a read that ends at `to` before its first batch that starts at `limit` or later. */
+function below(batches: Uint8Array, to: number, limit: number): Pick<Read, 'batches' | 'to'> {
+  for (let at = 0; to > limit && at < batches.length; at += header.batchLength(batches, at)) {
+    const base = header.baseOffset(batches, at)
+    if (base >= limit) return { batches: batches.subarray(0, at), to: base }
+  }
+  return { batches, to }
+}
+
 /** The records of one topic. */
 export class TopicRecords {
   /** The last known range of each partition. */
@@ -96,11 +105,30 @@ export class TopicRecords {
     return { nextOffsets: positions, epochs: positions.map((_, at) => epochs[at] ?? -1) }
   }
 
-  /** Reads from `positions` to the surveyed ends, or about PASS_BYTES, in offset order. */
-  async read(positions: Positions): Promise<{ reads: Read[]; isComplete: boolean }> {
+  /** Whether a partition that can be read has records from `positions` on and below `limits`. */
+  hasBelow({ nextOffsets }: Positions, limits: readonly number[]): boolean {
+    return this.#reachable.some((at) => (nextOffsets[at] ?? 0) < this.#endOf(at, limits))
+  }
+
+  /** Counts the surveyed offsets from `nextOffsets` on. */
+  countFrom(nextOffsets: readonly number[]): number {
+    return this.bounds.reduce<number>((sum, bounds, at) => {
+      const from = Math.max(nextOffsets[at] ?? 0, bounds?.start ?? 0)
+      return sum + Math.max((bounds?.end ?? 0) - from, 0)
+    }, 0)
+  }
+
+  /**
+   * Reads from `positions` to the surveyed ends, or about PASS_BYTES, in offset order. With
+   * `limits`, it reads only the batches that start below them.
+   */
+  async read(
+    positions: Positions,
+    limits?: readonly number[],
+  ): Promise<{ reads: Read[]; isComplete: boolean }> {
     const [next, epochs] = [[...positions.nextOffsets], [...positions.epochs]]
     let hasDiverged = false
-    const hasMore = (at: number): boolean => (next[at] ?? 0) < (this.bounds[at]?.end ?? 0)
+    const hasMore = (at: number): boolean => (next[at] ?? 0) < this.#endOf(at, limits)
     const turnOf = (at: number): number => (at - this.#first + next.length) % next.length
     const waiting = new Set(this.#reachable.filter(hasMore).sort((a, b) => turnOf(a) - turnOf(b)))
     const reads: Read[] = []
@@ -112,9 +140,10 @@ export class TopicRecords {
       const request = { from: next[partition] as number, bytesMax: READ_BYTES, waitMs: 0 }
       const call = { signal: this.#signal }
       const read = await this.#deps.log.read(this.#target(partition), request, call)
-      const batches = concatBytes(read.parts)
+      const limit = limits?.[partition] ?? Infinity
+      const { batches, to } = below(concatBytes(read.parts), read.nextOffset, limit)
       read.release()
-      if (read.nextOffset <= request.from) return
+      if (to <= request.from) return
       const known = epochs[partition] as number
       const epoch = Math.max(lastEpochOf(batches), known)
       if (epoch > known && (await this.#isReused(partition, request.from - 1, known))) {
@@ -122,16 +151,20 @@ export class TopicRecords {
         hasDiverged = true
         return
       }
-      reads.push({ partition, from: request.from, to: read.nextOffset, batches, epoch })
+      reads.push({ partition, from: request.from, to, batches, epoch })
       epochs[partition] = epoch
       bytes += batches.length
-      next[partition] = read.nextOffset
+      next[partition] = to
       if (hasMore(partition)) waiting.add(partition)
     }
     while (waiting.size > 0 && bytes < PASS_BYTES) {
       await forEachConcurrent([...waiting], REQUESTS_MAX, (at) => this.#attempt(() => readOne(at)))
     }
     return { reads, isComplete: waiting.size === 0 && !hasDiverged }
+  }
+
+  #endOf(partition: number, limits?: readonly number[]): number {
+    return Math.min(this.bounds[partition]?.end ?? 0, limits ? (limits[partition] ?? 0) : Infinity)
   }
 
   /** Whether a leader after `epoch` has written `offset`. Throws if that is beyond the log. */

@@ -79,9 +79,11 @@ export class IcebergService {
     }
   }
 
-  errorOf(topicName: string): string | null {
-    const id = this.#deps.member.image().topicByName(topicName)?.id
-    return this.#tasks.get(id ?? '')?.error ?? null
+  /** Returns what this broker knows of a topic's table, if it writes it. */
+  stateOf(
+    topicId: string,
+  ): Pick<TableTask, 'error' | 'reasons' | 'notes' | 'progress'> | undefined {
+    return this.#tasks.get(topicId)
   }
 
   /** Abandons the work in flight. The next writer repeats it. */

@@ -1,21 +1,24 @@
 // Keeps one topic's tables up to date. Each round adds the new records if a commit is due, and then
 // does one step of upkeep, so neither starves the other. The bucket holds all state. After a
 // failure the task reads it again, which is also how another broker takes over.
-import { AssertionError } from '../../base/assert.ts'
+//
+// During a rebuild, each round also adds one pass of records to the staged tables.
+import { AssertionError, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
-import { icebergRollback } from '../../cluster/iceberg-rules.ts'
+import { icebergRebuilt, icebergRollback, pendingRebuild } from '../../cluster/iceberg-rules.ts'
 import type { TopicImage } from '../../cluster/image.ts'
 import type { IcebergSettings } from '../../config/topic-values.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Semaphore } from '../../flow/semaphore.ts'
 import { sumOf } from '../../iceberg/format/manifest.ts'
-import { columnsOf, epochsOf, nextOffsetsOf } from '../../iceberg/format/metadata.ts'
+import { columnsOf, epochsOf, nextOffsetsOf, repeatsOf } from '../../iceberg/format/metadata.ts'
 import { TABLES, type TableName } from '../../iceberg/head.ts'
 import { rollBack, type Rollback, type RollbackDeps } from '../../iceberg/rollback.ts'
-import type { Place } from '../../iceberg/table.ts'
+import { columnNotes, rebuildReasons } from '../../iceberg/rows/review.ts'
+import type { Change, Place } from '../../iceberg/table.ts'
 import type { KnownFile } from '../../iceberg/upkeep.ts'
-import { TableWriter } from '../../iceberg/writer.ts'
+import { TableWriter, engineUrl, unlessCorrupt, type Side } from '../../iceberg/writer.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { IcebergDeps } from './context.ts'
 import { Converter } from './converter.ts'
@@ -32,6 +35,9 @@ const EARLY_MS_MIN = 1_000
 /** Shorter failures are normal while brokers start and leaders change, and are not logged. */
 const QUIET_MS = 15_000
 
+const startsOf = ({ bounds }: TopicRecords): number[] =>
+  Array.from(bounds, (own) => own?.start ?? 0)
+
 /** The dependencies that all tasks of a broker share. */
 export interface TaskDeps extends IcebergDeps {
   /** Limits the tasks that hold records or files in memory. */
@@ -45,11 +51,17 @@ export class TableTask {
   readonly name: string
   /** The reason why the last round failed, or null. */
   error: string | null = null
+  /** Why the table needs a rebuild, and what readers of its columns must know. */
+  reasons: readonly string[] = []
+  notes: readonly string[] = []
+  /** How much of the log a rebuild has, or null. */
+  progress: string | null = null
   readonly #deps: TaskDeps
   readonly #topicId: string
   readonly #stop = new AbortController()
   readonly #placement: Placement
   readonly #records: TopicRecords
+  readonly #stagedRecords: TopicRecords
   readonly #converter: Converter
   readonly #upkeep: Upkeep
   #pause = new AbortController()
@@ -70,6 +82,7 @@ export class TableTask {
     this.#topicId = id
     this.#placement = new Placement(deps, id, signal)
     this.#records = new TopicRecords(deps, id, signal)
+    this.#stagedRecords = new TopicRecords(deps, id, signal)
     this.#converter = new Converter(deps, name)
     this.#upkeep = new Upkeep(deps, signal)
     this.#currentMs = this.#passMs = this.#nowMs
@@ -80,10 +93,7 @@ export class TableTask {
   }
 
   get lagOffsets(): number {
-    return this.#records.bounds.reduce<number>((sum, bounds, at) => {
-      const from = Math.max(this.#nextOffsets[at] ?? 0, bounds?.start ?? 0)
-      return sum + Math.max((bounds?.end ?? 0) - from, 0)
-    }, 0)
+    return this.#records.countFrom(this.#nextOffsets)
   }
 
   get storeName(): string | null {
@@ -116,7 +126,8 @@ export class TableTask {
       this.#pause = new AbortController()
       try {
         waitMs = await this.#round()
-        const partial = this.#upkeep.failure ?? this.#records.failure
+        const staged = this.progress === null ? null : this.#stagedRecords.failure
+        const partial = this.#upkeep.failure ?? this.#records.failure ?? staged
         this.error = partial && `Cannot update the Iceberg table: ${partial.message}`
         failed = 0
         if (partial === null) failures.clear(this)
@@ -164,19 +175,77 @@ export class TableTask {
     const isDue = this.#writer === null || startMs >= this.#dueMs(values)
     if (isDue) await this.#records.survey(topic)
     const writerDeps = this.#placement.writerDeps(marked)
-    const writer = (this.#writer ??= await TableWriter.open(writerDeps))
+    const id = values.rebuildId
+    const request = { id, isPending: pendingRebuild(member.image(), topic) }
+    const writer = (this.#writer ??= await TableWriter.open(writerDeps, request))
     const { rewriteMs } = writerDeps.store.traits
-    await this.#rollBack(writer, writerDeps)
-    if (isDue) await this.#append(writer, startMs)
-    await writer.hint()
-    const starts = Array.from(this.#records.bounds, (bounds) => bounds?.start ?? 0)
-    const hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts })
-    const waitMs = hasMore ? 0 : this.#dueMs(values) - this.#nowMs
+    const rebuilds = request.isPending && (id > writer.rebuilt || writer.isBroken)
+    if (writer.isBroken && !rebuilds) throw new OperatingError('retry', 'Its rebuild was cancelled')
+    await this.#rollBack(writer, writerDeps, rebuilds)
+    if (isDue && !writer.isBroken) await this.#append(writer, startMs)
+    if (rebuilds) await this.#rebuild(writer, writerDeps, topic, id)
+    else await writer.unstage()
+    if (writer.staged === null) this.progress = null
+    let hasMore = false
+    if (!writer.isBroken) {
+      await writer.hint()
+      this.#examine(writer, writerDeps)
+      if (request.isPending && writer.rebuilt >= id) await this.#acknowledge(id)
+      const starts = startsOf(this.#records)
+      hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts })
+    }
+    const stagedMs = this.#stagedRecords.failure === null ? 0 : RETRY_MS
+    const dueMs = writer.isBroken ? Infinity : this.#dueMs(values) - this.#nowMs
+    const waitMs = Math.min(hasMore ? 0 : dueMs, writer.staged === null ? Infinity : stagedMs)
     return Math.max(waitMs, rewriteMs, 1)
   }
 
+  /** Does one step of a rebuild. It ends once the staged tables have all that the others have. */
+  async #rebuild(writer: TableWriter, place: Place, topic: TopicImage, id: number): Promise<void> {
+    const records = this.#stagedRecords
+    await writer.stage(id)
+    await records.survey(topic)
+    const isComplete = await this.#pass(writer, 'staged', records)
+    const staged = nextOffsetsOf(must(writer.staged, 'A rebuild has begun').topics.metadata)
+    const surveyed = records.failure === null ? records : this.#records
+    const all = surveyed.countFrom([])
+    this.progress = `${all - surveyed.countFrom(staged)} of ${all} offsets`
+    const hasTidied = await this.#upkeep.tidy(writer, place, 'staged', startsOf(records))
+    // A read can pass the surveyed end.
+    const isBehind = nextOffsetsOf(writer.tables.topics.metadata).some(
+      (next, at) => next > Math.max(staged[at] ?? 0, records.bounds[at]?.start ?? 0),
+    )
+    if (!isComplete || records.failure !== null || hasTidied || isBehind) return
+    await writer.promote()
+    this.#upkeep.reset()
+    this.#deps.ports.telemetry.log('info', 'an Iceberg table is rebuilt', this.#fields)
+  }
+
+  /** Tells the cluster that a rebuild has ended. */
+  async #acknowledge(id: number): Promise<void> {
+    const { member, log } = this.#deps
+    const name = icebergRebuilt(this.#topicId)
+    await member.controller.setProperty(name, member.image().property(name) ?? null, String(id))
+    await log.fresh.catchUp()
+  }
+
+  #examine(writer: TableWriter, { store }: Place): void {
+    const { metadata } = writer.tables.topics
+    const reasons = rebuildReasons(columnsOf(metadata))
+    if (!metadata.location.startsWith(`${engineUrl(store)}/`)) {
+      reasons.push('its URLs name another host than the store')
+    }
+    if (reasons.length > this.reasons.length) {
+      const command = `stratalog topic rebuild-iceberg ${this.name}`
+      const fields = { ...this.#fields, reason: reasons.join('; '), command }
+      this.#deps.ports.telemetry.log('warn', 'an Iceberg table needs a rebuild', fields)
+    }
+    this.reasons = reasons
+    this.notes = columnNotes(columnsOf(metadata))
+  }
+
   /** Does the rollback that a restore could not do. Repeating it loses no row of the log. */
-  async #rollBack(writer: TableWriter, place: Place): Promise<void> {
+  async #rollBack(writer: TableWriter, place: Place, rebuilds: boolean): Promise<void> {
     const { member, log, jobs, ports } = this.#deps
     const name = icebergRollback(this.#topicId)
     const text = member.image().property(name)
@@ -186,8 +255,11 @@ export class TableTask {
       rewrite: (job, views) => ports.icebergJobs.run(job, views),
     }
     const work = (): Promise<number> => rollBack(writer, deps, JSON.parse(text) as Rollback)
-    const fields = { ...this.#fields, rowsAside: await jobs.with(1, work, this.#stop.signal) }
-    ports.telemetry.log('info', 'an Iceberg table agrees with the restored log', fields)
+    const rolling = writer.isBroken ? null : jobs.with(1, work, this.#stop.signal)
+    const rowsAside = await (rebuilds ? rolling?.catch(unlessCorrupt) : rolling)
+    const fields = { ...this.#fields, rowsAside: rowsAside ?? 0 }
+    if (typeof rowsAside !== 'number') await writer.abandon()
+    else ports.telemetry.log('info', 'an Iceberg table agrees with the restored log', fields)
     await member.controller.setProperty(name, text, null)
     await log.fresh.catchUp()
   }
@@ -198,16 +270,19 @@ export class TableTask {
     return this.#passMs + Math.min(commitMs, this.#fillMs, retryMs)
   }
 
-  /** Commits one pass over the records that the survey at `startMs` has seen. */
-  async #append(writer: TableWriter, startMs: number): Promise<void> {
+  /** Commits one pass over the surveyed records, and returns whether it has reached their end. */
+  async #pass(writer: TableWriter, side: Side, records: TopicRecords): Promise<boolean> {
     const { jobs, rows } = this.#deps
-    const { metadata } = writer.tables.topics
+    const { metadata } = must(writer[side], 'A rebuild has begun').topics
     const stored = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata) }
-    this.#nextOffsets = stored.nextOffsets
-    const { nextOffsets, epochs } = await this.#records.positions(stored)
-    const movesBack = this.#nextOffsets.some((next, at) => next > (nextOffsets[at] as number))
+    const positions = await records.positions(stored)
+    const { nextOffsets, epochs } = positions
+    const movesBack = stored.nextOffsets.some((next, at) => next > (nextOffsets[at] as number))
+    const repeats = records.hasBelow(positions, repeatsOf(metadata))
+    const operation = repeats ? 'overwrite' : 'append'
     const pass = async (): Promise<boolean> => {
-      const { reads, isComplete } = await this.#records.read({ nextOffsets, epochs })
+      const limits = repeats ? repeatsOf(metadata) : undefined
+      const { reads, isComplete } = await records.read(positions, limits)
       if (reads.length === 0 && !movesBack) return isComplete
       const converted = await this.#converter.convert(reads, columnsOf(metadata))
       const { files, deadLetters, columns, stop } = converted
@@ -216,19 +291,27 @@ export class TableTask {
         nextOffsets[partition] = at === stop?.slice ? stop.offset : to
         if (at === stop?.slice) break
       }
-      await writer.commit({
-        topics: { operation: 'append', added: files, columns, nextOffsets, epochs },
-        ...(deadLetters.length > 0 && {
-          dead_letters: { operation: 'append', added: deadLetters, nextOffsets },
-        }),
-      })
-      this.#nextOffsets = nextOffsets
-      this.#readBytes += sumOf(reads, ({ batches }) => batches.length)
-      rows.topics.value += sumOf(files, (file) => file.rows)
-      rows.dead_letters.value += sumOf(deadLetters, (file) => file.rows)
-      return isComplete && stop === null
+      const topics: Change = { operation, added: files, columns, nextOffsets, epochs }
+      const refused: Change = { operation, added: deadLetters, nextOffsets }
+      await writer.commit(
+        { topics, ...(deadLetters.length > 0 && { dead_letters: refused }) },
+        side,
+      )
+      if (side === 'tables') {
+        this.#nextOffsets = nextOffsets
+        this.#readBytes += sumOf(reads, ({ batches }) => batches.length)
+        rows.topics.value += sumOf(files, (file) => file.rows)
+        rows.dead_letters.value += sumOf(deadLetters, (file) => file.rows)
+      }
+      return isComplete && stop === null && !repeats
     }
-    if (!(await jobs.with(1, pass, this.#stop.signal))) return
+    return jobs.with(1, pass, this.#stop.signal)
+  }
+
+  /** Adds records that the survey at `startMs` has seen. */
+  async #append(writer: TableWriter, startMs: number): Promise<void> {
+    this.#nextOffsets = nextOffsetsOf(writer.tables.topics.metadata)
+    if (!(await this.#pass(writer, 'tables', this.#records))) return
     if (this.#records.failure === null) this.#currentMs = startMs
     const fillMs = ((startMs - this.#passMs) * PASS_BYTES) / 2 / (this.#readBytes + 1)
     this.#fillMs = this.#readBytes === 0 ? Infinity : Math.max(fillMs, EARLY_MS_MIN)

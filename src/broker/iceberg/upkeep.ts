@@ -1,17 +1,16 @@
 // Carries out the plans of iceberg/upkeep.ts, expires snapshots and sweeps. Merges follow every
 // commit. Retention and sweeps cost more requests, so they run once in ten commit intervals.
-import { OperatingError } from '../../base/errors.ts'
 import type { IcebergSettings } from '../../config/topic-values.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Semaphore } from '../../flow/semaphore.ts'
 import { sumOf } from '../../iceberg/format/manifest.ts'
-import { TABLES, damaged, type TableName } from '../../iceberg/head.ts'
+import { TABLES, damaged } from '../../iceberg/head.ts'
 import type { BuiltFile } from '../../iceberg/parquet/file.ts'
 import { REQUESTS_MAX, keyOfPath } from '../../iceberg/reader.ts'
 import { DAY_MS } from '../../iceberg/rows/day-files.ts'
-import type { Place } from '../../iceberg/table.ts'
+import type { Change, Place } from '../../iceberg/table.ts'
 import { planUpkeep, type KnownFile, type UpkeepPlan } from '../../iceberg/upkeep.ts'
-import type { TableWriter } from '../../iceberg/writer.ts'
+import { unlessCorrupt, type Side, type TableWriter } from '../../iceberg/writer.ts'
 import type { IcebergDeps } from './context.ts'
 
 const INTERVALS_PER_PERIOD = 10
@@ -64,11 +63,32 @@ export class Upkeep {
       await writer.sweep().catch((error: unknown) => this.#tolerate(error))
       this.#isSwept = true
     }
-    const state = { ...this.#period, today: Math.floor(clock.wallMs() / DAY_MS) }
+    return this.tidy(writer, place, 'tables', this.#period.starts)
+  }
+
+  /** Makes the next step start a period, because the tables were replaced. */
+  reset(): void {
+    this.#period = { ...this.#period, startMs: -Infinity }
+    this.failure = null
+  }
+
+  /** Merges files or removes rows below `starts` in one commit. Returns whether there was work. */
+  async tidy(
+    writer: TableWriter,
+    place: Place,
+    side: Side,
+    starts: readonly number[],
+  ): Promise<boolean> {
+    const today = Math.floor(this.#deps.ports.clock.wallMs() / DAY_MS)
+    const state = { ...this.#period, starts, today, unreadable: this.#damaged }
     for (const name of TABLES) {
-      const plan = planUpkeep(writer.tables[name].files, { ...state, unreadable: this.#damaged })
+      const plan = planUpkeep(writer[side]?.[name].files ?? [], state)
       if (plan.drops.length + plan.rewrites.length === 0) continue
-      await this.#deps.jobs.with(1, () => this.#apply(writer, name, plan, place), this.#signal)
+      const work = async (): Promise<void> => {
+        const change = await this.#changeOf(plan, place, starts)
+        if (change !== null) await writer.commit({ [name]: change }, side)
+      }
+      await this.#deps.jobs.with(1, work, this.#signal)
       return true
     }
     return false
@@ -84,34 +104,36 @@ export class Upkeep {
     return writer.expire(clock.wallMs() - retentionMs, isAged ? seen.version : 0)
   }
 
-  async #apply(
-    writer: TableWriter,
-    name: TableName,
+  async #changeOf(
     { drops, rewrites }: UpkeepPlan,
     place: Place,
-  ): Promise<void> {
+    starts: readonly number[],
+  ): Promise<Change | null> {
     const [removed, added]: [KnownFile[], BuiltFile[]] = [[...drops], []]
     for (const files of rewrites) {
-      const result = await this.#rewrite(files, place)
+      const result = await this.#rewrite(files, place, starts)
       if (result === null) continue
       removed.push(...files)
       added.push(...result)
     }
-    if (removed.length === 0) return
+    if (removed.length === 0) return null
     const keepsRows = sumOf(added, ({ rows }) => rows) === sumOf(removed, ({ rows }) => rows)
     const operation = keepsRows ? 'replace' : added.length > 0 ? 'overwrite' : 'delete'
-    await writer.commit({ [name]: { operation, added, removed } })
+    return { operation, added, removed }
   }
 
   /** Returns the files that replace `files`, or null if one of them is damaged. */
-  async #rewrite(files: readonly KnownFile[], place: Place): Promise<BuiltFile[] | null> {
+  async #rewrite(
+    files: readonly KnownFile[],
+    place: Place,
+    starts: readonly number[],
+  ): Promise<BuiltFile[] | null> {
     const keys = files.map(({ path }) => keyOfPath(place.topicId, path))
     const views: Uint8Array[] = []
     await forEachConcurrent(keys.entries(), REQUESTS_MAX, async ([at, key]) => {
       views[at] = (await place.store.get(key))?.bytes ?? new Uint8Array(0)
     })
     const checksums = files.map(({ origin }) => origin.crc32c)
-    const { starts } = this.#period
     const job = { kind: 'rewrite', day: files[0]?.day ?? null, checksums, starts } as const
     const result = await this.#deps.ports.icebergJobs.run(job, views)
     if ('file' in result) return result.file === null ? [] : [result.file]
@@ -121,7 +143,7 @@ export class Upkeep {
   }
 
   #tolerate(error: unknown): void {
-    if (!(error instanceof OperatingError) || error.kind !== 'corrupt') throw error
-    this.failure = error
+    unlessCorrupt(error)
+    this.failure = error as Error
   }
 }

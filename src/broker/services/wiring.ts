@@ -187,6 +187,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     }),
     volume: async () => ({ totalBytes: -1, usableBytes: await ports.disk.freeBytes() }),
     archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? lake.errorOf(topic),
+    icebergStatus: (topic) => lake.statusOf(topic),
   }
   const dispatch = new Dispatch(servedApis(deps), clock, telemetry)
   const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })

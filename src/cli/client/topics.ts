@@ -114,9 +114,11 @@ export async function describeTopic(client: Client, name: string): Promise<Metad
 export async function topicSettings(client: Client, name: string): Promise<TopicSetting[]> {
   const request = settingsRequest('topic', name)
   const settings = settingsOf(await client.callAny(describeConfigs, request), name)
-  const isTiered = settings.some((one) => one.name === TIERED && one.value === 'true')
-  if (!isTiered || hasTierError(settings) || client.brokers.length < 2) return settings
-  // A broker reports the archiving errors of the partitions that it leads.
+  const isOn = (key: string): boolean =>
+    settings.some((one) => one.name === key && one.value?.trim().toLowerCase() === 'true')
+  if (!(isOn(TIERED) || isOn('iceberg.enable')) || client.brokers.length < 2) return settings
+  // A broker reports the archiving errors of the partitions that it leads. The leader of the first
+  // one also reports on the Iceberg table.
   const { leaders } = await client.layout(name)
   const replies = await Promise.allSettled(
     Array.from(new Set(leaders), async (id) =>
@@ -124,8 +126,18 @@ export async function topicSettings(client: Client, name: string): Promise<Topic
     ),
   )
   const all = replies.flatMap((reply) => (reply.status === 'fulfilled' ? [reply.value] : []))
-  return all.find(hasTierError) ?? settings
+  const [first = settings] = all
+  const error = [...all.flat(), ...settings].find((one) => one.name === TIER_ERROR)
+  return [...first.filter((one) => one.name !== TIER_ERROR), ...(error ? [error] : [])]
 }
+
+/** Returns a topic's settings as the leader of its first partition sees them. */
+export const writerSettings = (client: Client, name: string): Promise<TopicSetting[]> =>
+  retrying(client.stopped, async () => {
+    const [leader = -1] = (await client.layout(name)).leaders
+    const node = await client.node(leader)
+    return settingsOf(await node.call(describeConfigs, settingsRequest('topic', name)), name)
+  })
 
 /** Returns a group's settings, sorted by name. The group need not exist. */
 export const groupSettings = async (client: Client, name: string): Promise<TopicSetting[]> =>
@@ -145,8 +157,7 @@ const settingsRequest = (
   resources: [{ resourceType: RESOURCES[kind], resourceName, configurationKeys: null }],
 })
 
-const hasTierError = (settings: readonly TopicSetting[]): boolean =>
-  settings.some(({ name }) => name === 'tier.error')
+const TIER_ERROR = 'tier.error'
 
 function settingsOf(response: DescribeConfigsResponse, name: string): TopicSetting[] {
   const [result] = response.results

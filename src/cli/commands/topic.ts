@@ -26,6 +26,7 @@ import { awaitMoves, withWait } from './cluster/shared.ts'
 import { collect, withBootstrap, withClient, withListing } from './common.ts'
 import type { ClientFlags, ListingFlags } from './common.ts'
 import { changeSettings } from './settings.ts'
+import { ICEBERG_STATUS, rebuildCommand } from './tier/rebuild-iceberg.ts'
 
 const PARTITIONS_MAX = 1_000_000
 /** The pseudo-setting in which DescribeConfigs reports why archiving fails. */
@@ -46,6 +47,7 @@ export function topicCommand(io: Io): Command {
     .addCommand(describeCommand(io))
     .addCommand(alterCommand(io))
     .addCommand(deleteCommand(io))
+    .addCommand(rebuildCommand(io))
 }
 
 interface CreateFlags extends ClientFlags {
@@ -105,17 +107,25 @@ function describeCommand(io: Io): Command {
         const all = await visibleSettings(client, name)
         const archivingError =
           all?.find((setting) => setting.name === ARCHIVING_ERROR)?.value ?? null
+        const icebergStatus = all?.find((setting) => setting.name === ICEBERG_STATUS)?.value
         const settings = (all ?? [])
-          .filter((setting) => setting.name !== ARCHIVING_ERROR)
+          .filter((setting) => ![ARCHIVING_ERROR, ICEBERG_STATUS].includes(setting.name))
           .filter(({ source }) => flags.all === true || source !== 'default')
           .map((setting): Row => ({ ...setting }))
         if (flags.json === true) {
-          const description = { name, partitions, settings: all && settings, archivingError }
+          const description = {
+            name,
+            partitions,
+            settings: all && settings,
+            archivingError,
+            icebergStatus,
+          }
           await io.out.write(`${JSON.stringify(description, null, 2)}\n`)
           return
         }
         await printRows(io, partitions, { json: false, empty: 'no partitions' })
         if (archivingError !== null) await io.out.write(`\nnot archived: ${archivingError}\n`)
+        if (icebergStatus) await io.out.write(`\nIceberg table: ${icebergStatus}\n`)
         await io.out.write('\n')
         const empty =
           all === null

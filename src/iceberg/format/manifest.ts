@@ -49,7 +49,14 @@ export type ManifestRow = readonly [path: string, ...rest: unknown[]]
 
 const ORIGINS = 'stratalog.origins'
 const SPEC_ID = 'partition-spec-id'
-const [EXISTING, ADDED] = [0, 1]
+
+/** What a snapshot has done with a file. All entries of a manifest have the same status. */
+export const Status = { EXISTING: 0, ADDED: 1, DELETED: 2 } as const
+
+/** The snapshot that writes a manifest, and the status of its entries. */
+export interface Listing extends Pick<DataFile, 'snapshotId' | 'sequence'> {
+  readonly status: (typeof Status)[keyof typeof Status]
+}
 
 const byColumn = (keyId: number, value: AvroType): AvroType => {
   const name = `k${keyId}_v${keyId + 1}`
@@ -121,11 +128,11 @@ const MANIFEST_FILE = record(
 export const specOf = (file: Pick<FileFacts, 'day'> | undefined): number =>
   file?.day === ANY_DAY ? 1 : 0
 
-/** Encodes the manifest that the snapshot with this sequence number writes. */
+/** Encodes a manifest. */
 export function encodeManifest(
   files: readonly DataFile[],
   schema: Schema,
-  sequence: number,
+  { status, snapshotId }: Listing,
 ): Uint8Array {
   const rows = files.map((file): EntryRow => {
     const pairs = <T>(pick: (column: ColumnStatistics) => T | null): Pairs<T> =>
@@ -140,8 +147,8 @@ export function encodeManifest(
       pairs(({ upper }) => upper),
     ]
     const row: FileRow = [0, file.path, 'PARQUET', [file.day], file.rows, file.bytes, ...statistics]
-    const status = file.sequence === sequence ? ADDED : EXISTING
-    return [status, file.snapshotId, file.sequence, file.sequence, row]
+    const by = status === Status.DELETED ? snapshotId : file.snapshotId
+    return [status, by, file.sequence, file.sequence, row]
   })
   const specId = specOf(files[0])
   const header = {
@@ -156,11 +163,12 @@ export function encodeManifest(
   return encodeAvro(entryOf(specId), header, rows)
 }
 
-/** Decodes a manifest. Throws FormatError. */
+/** Returns the files that a manifest keeps in the table. Throws FormatError. */
 export function decodeManifest(manifest: Uint8Array): DataFile[] {
   const { header, rows } = decodeAvro((found) => entryOf(Number(found.get(SPEC_ID))), manifest)
   const origins = JSON.parse(header.get(ORIGINS) ?? '[]') as Origin[]
-  return (rows as EntryRow[]).map(([, snapshotId, sequence, , file], at) => {
+  return (rows as EntryRow[]).flatMap(([status, snapshotId, sequence, , file], at) => {
+    if (status === Status.DELETED) return []
     const [, path, , [day = ANY_DAY], rows, bytes, , nulls, ...bounds] = file
     const [lower, upper] = [new Map(bounds[0]), new Map(bounds[1])]
     const statistics = nulls.map(([id, nulls]) => {
@@ -175,14 +183,15 @@ export function decodeManifest(manifest: Uint8Array): DataFile[] {
 export const sumOf = <T>(files: readonly T[], pick: (file: T) => number): number =>
   files.reduce((sum, file) => sum + pick(file), 0)
 
-/** Describes a manifest that the given snapshot writes. */
+/** Describes a manifest. */
 export function manifestRow(
   { path, bytes }: { readonly path: string; readonly bytes: number },
   files: readonly DataFile[],
-  { snapshotId, sequence }: Pick<DataFile, 'snapshotId' | 'sequence'>,
+  { snapshotId, sequence, status }: Listing,
 ): ManifestRow {
-  const added = files.filter((file) => file.sequence === sequence)
-  const existing = files.filter((file) => file.sequence !== sequence)
+  const byStatus = (count: number): number[] =>
+    [Status.ADDED, Status.EXISTING, Status.DELETED].map((each) => (each === status ? count : 0))
+  const live = status === Status.DELETED ? [] : files.map((file) => file.sequence)
   const days = files.flatMap(({ day }) => day ?? [])
   const bound = (day: number): Uint8Array | null =>
     days.length === 0 ? null : Uint8Array.of(day, day >> 8, day >> 16, day >> 24)
@@ -195,9 +204,9 @@ export function manifestRow(
   const specId = specOf(files[0])
   return [
     path,
-    ...[bytes, specId, 0, sequence, Math.min(...files.map((file) => file.sequence)), snapshotId],
-    ...[added, existing, []].map(({ length }) => length),
-    ...[added, existing, []].map((some) => sumOf(some, ({ rows }) => rows)),
+    ...[bytes, specId, 0, sequence, Math.min(sequence, ...live), snapshotId],
+    ...byStatus(files.length),
+    ...byStatus(sumOf(files, ({ rows }) => rows)),
     specId === 0 ? [range] : [],
   ]
 }

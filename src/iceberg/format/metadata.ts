@@ -1,6 +1,9 @@
 // The metadata file of an Iceberg table of format version 2, and its pure changes. History is one
-// line of snapshots, oldest first. A snapshot's sequence number is the version of the head that
-// committed it, and its summary holds the next offset of every partition.
+// unbroken line of snapshots, oldest first. A snapshot's sequence number is a version of the head,
+// and its summary holds the next offset of every partition.
+//
+// A snapshot can leave the line before it expires. Queries may still read it, so it is then held:
+// engines no longer see it, but sweeps spare its objects.
 import { RULES, TIMESTAMP_ID, stateOf, stateText, type Columns, type Schema } from './columns.ts'
 
 /** The state of a table after one commit. */
@@ -13,6 +16,9 @@ export interface Snapshot {
   readonly 'schema-id': number
   readonly summary: Readonly<Record<string, string>>
 }
+
+/** What a sweep needs to know of a snapshot. */
+export type Held = Pick<Snapshot, 'sequence-number' | 'timestamp-ms' | 'manifest-list'>
 
 /** The fields of a metadata file that are read again. */
 export interface Metadata {
@@ -45,8 +51,17 @@ export const EPOCHS = 'stratalog.leader-epochs'
 const ALIASES = 'stratalog.aliases'
 /** A writer with the first rules drops this property, which shows that it has been at work. */
 const RULES_VERSION = 'stratalog.rules'
+/** The property with the offsets below which a restore has removed rows that streams have had. */
+export const REPEATS = 'stratalog.repeat-offsets'
+const HELD = 'stratalog.held-snapshots'
 /** Every commit rewrites all snapshots, and every query reads them. */
-const SNAPSHOTS_MAX = 100
+const SNAPSHOTS = { min: 100, max: 1000, lengthMax: 1_000_000 }
+const HELD_MAX = 16
+
+const propertiesOf = (columns: Columns): Metadata['properties'] => ({
+  [ALIASES]: stateText(columns),
+  [RULES_VERSION]: String(columns.rules),
+})
 
 /** Returns the metadata of a table without snapshots. */
 export function emptyMetadata(uuid: string, location: string, columns: Columns): Metadata {
@@ -58,7 +73,7 @@ export function emptyMetadata(uuid: string, location: string, columns: Columns):
     'current-schema-id': columns.schema['schema-id'],
     schemas: [columns.schema],
     snapshots: [],
-    properties: {},
+    properties: propertiesOf(columns),
   }
 }
 
@@ -78,14 +93,53 @@ export const nextOffsetsOf = (metadata: Metadata): number[] =>
 export const epochsOf = (metadata: Metadata): number[] =>
   JSON.parse(metadata.snapshots.at(-1)?.summary[EPOCHS] ?? '[]') as number[]
 
-/** Adds a snapshot. Beyond SNAPSHOTS_MAX it drops the one that leaves the smallest gap in time. */
-export function withSnapshot(metadata: Metadata, snapshot: Snapshot, columns: Columns): Metadata {
-  const snapshots = [...metadata.snapshots, snapshot]
-  if (snapshots.length > SNAPSHOTS_MAX) {
-    const times = snapshots.map((each) => each['timestamp-ms'])
+/** Returns the offsets of REPEATS, by partition. */
+export const repeatsOf = (metadata: Metadata): number[] =>
+  JSON.parse(metadata.properties[REPEATS] ?? '[]') as number[]
+
+/** Returns the held snapshots and then the line, oldest first. */
+export const readableOf = (metadata: Metadata): Held[] => [
+  ...(JSON.parse(metadata.properties[HELD] ?? '[]') as Held[]),
+  ...metadata.snapshots,
+]
+
+/**
+ * Replaces the held snapshots. The oldest protects all later objects, so beyond HELD_MAX it drops
+ * those that leave the smallest gaps in time.
+ */
+export function holding(metadata: Metadata, snapshots: readonly Held[]): Metadata {
+  const held = snapshots.map((each): Held => ({
+    'sequence-number': each['sequence-number'],
+    'timestamp-ms': each['timestamp-ms'],
+    'manifest-list': each['manifest-list'],
+  }))
+  while (held.length > HELD_MAX) {
+    const times = held.map((each) => each['timestamp-ms'])
     const gaps = times.slice(2).map((time, at) => time - (times[at] as number))
-    snapshots.splice(gaps.indexOf(Math.min(...gaps)) + 1, 1)
+    held.splice(gaps.indexOf(Math.min(...gaps)) + 1, 1)
   }
+  return { ...metadata, properties: { ...metadata.properties, [HELD]: JSON.stringify(held) } }
+}
+
+/** Starts the line late enough to be short and unbroken. Older releases leave holes in it. */
+function trimmed(metadata: Metadata): Metadata {
+  const { snapshots } = metadata
+  const fitting = Math.floor(SNAPSHOTS.lengthMax / JSON.stringify(snapshots.at(-1) ?? {}).length)
+  const first = Math.max(
+    snapshots.length - Math.min(Math.max(fitting, SNAPSHOTS.min), SNAPSHOTS.max),
+    snapshots.findLastIndex(
+      (each, at) => each['parent-snapshot-id'] !== snapshots[at - 1]?.['snapshot-id'],
+    ),
+  )
+  if (first <= 0) return metadata
+  const held = readableOf(metadata).slice(0, first - snapshots.length)
+  return holding({ ...metadata, snapshots: snapshots.slice(first) }, held)
+}
+
+/** Adds a snapshot. */
+export function withSnapshot(before: Metadata, snapshot: Snapshot, columns: Columns): Metadata {
+  const metadata = trimmed({ ...before, snapshots: [...before.snapshots, snapshot] })
+  const { snapshots } = metadata
   const { schema, lastId } = columns
   const isOlder = ({ 'schema-id': id }: Schema): boolean =>
     id !== schema['schema-id'] && snapshots.some((each) => each['schema-id'] === id)
@@ -94,18 +148,19 @@ export function withSnapshot(metadata: Metadata, snapshot: Snapshot, columns: Co
     'last-column-id': lastId,
     'current-schema-id': schema['schema-id'],
     schemas: [...metadata.schemas.filter(isOlder), schema],
-    snapshots,
-    properties: { [ALIASES]: stateText(columns), [RULES_VERSION]: String(columns.rules) },
+    properties: { ...metadata.properties, ...propertiesOf(columns) },
   }
 }
 
 /** Drops the snapshots that were replaced before `beforeMs` or up to a sequence number. */
 export function withoutExpired(metadata: Metadata, beforeMs: number, sequence: number): Metadata {
-  const { snapshots } = metadata
-  const first = snapshots.findLastIndex(
+  const readable = readableOf(metadata)
+  const first = readable.findLastIndex(
     (snapshot) => snapshot['timestamp-ms'] < beforeMs || snapshot['sequence-number'] <= sequence,
   )
-  return first > 0 ? { ...metadata, snapshots: snapshots.slice(first) } : metadata
+  if (first <= 0) return trimmed(metadata)
+  const snapshots = metadata.snapshots.slice(first - readable.length)
+  return trimmed(holding({ ...metadata, snapshots }, readable.slice(first, -snapshots.length)))
 }
 
 /** Returns the text of a metadata file. */

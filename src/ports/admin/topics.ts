@@ -136,6 +136,8 @@ export interface SettingList {
   readonly settings: readonly TopicSetting[]
   /** Why the answering broker cannot archive the topic at present, or null. */
   readonly archivingError: string | null
+  /** What the answering broker knows of a rebuild of the Iceberg table, or of the need for one. */
+  readonly icebergStatus?: string | null
 }
 
 /** One setting. Values are text, as in Kafka. */

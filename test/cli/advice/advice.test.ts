@@ -96,6 +96,7 @@ const SITUATIONS: readonly (readonly [RegExp, () => Promise<void>])[] = [
     /^acl delete/,
     () => succeeds('acl create --deny-principal app --operation Read --topic orders'),
   ],
+  [/^topic rebuild/, () => succeeds('topic alter orders --config iceberg.enable=true')],
   [/^cluster unlock/, () => succeeds(`cluster lock ${LEAVING}`)],
   [/^cluster drain/, () => Promise.resolve()],
   [

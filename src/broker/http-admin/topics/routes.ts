@@ -107,6 +107,7 @@ export const TOPICS: Area<types.TopicRoutes> = {
       return {
         settings: inherited.map((row) => settingOf(row, described.get(row.setting.name))),
         archivingError: described.get('tier.error')?.value ?? null,
+        icebergStatus: described.get('iceberg.status')?.value ?? null,
       }
     },
 

@@ -1,0 +1,45 @@
+// Deliberate bugs in the history of an Iceberg table, in its rollback and in its rebuild. The
+// stories of test/iceberg must find each.
+import type { Mutant } from './load.ts'
+
+type Story = 'upkeep' | 'rollback' | 'rebuild'
+
+const row = (story: Story, file: string, find: string, replace: string) =>
+  [story, [{ file: `src/${file}.ts`, find, replace }]] as const
+
+/** The story that finds each mutant, and its edits. */
+export const ICEBERG_MUTANTS: Readonly<Record<string, readonly [Story, Mutant]>> = {
+  'no-deleted-entries': row(
+    'upkeep',
+    'iceberg/table',
+    '(gone, Status.DELETED',
+    '([], Status.DELETED',
+  ),
+  'no-resting-place': row('upkeep', 'iceberg/writer', "change.operation !== 'append'", 'false'),
+  'rollback-keeps-offsets': row(
+    'rollback',
+    'iceberg/rollback',
+    'Math.min(next, stables[at] ?? 0)',
+    'next',
+  ),
+  'rollback-appends-again': row(
+    'rollback',
+    'broker/iceberg/task',
+    "repeats ? 'overwrite' : 'append'",
+    "'append'",
+  ),
+  'rollback-hides-new-rows': row('rollback', 'broker/iceberg/records', 'base >= limit', 'false'),
+  'rebuild-ends-early': row(
+    'rebuild',
+    'broker/iceberg/task',
+    'records.failure !== null || hasTidied || isBehind',
+    'hasTidied',
+  ),
+  'rebuild-is-swept': row('rebuild', 'iceberg/writer', ', this.staged?.[name]]', ']'),
+  'rebuild-drops-old-files': row(
+    'rebuild',
+    'iceberg/writer',
+    'readableOf(this.tables[name].metadata)))',
+    '[]))',
+  ),
+}
