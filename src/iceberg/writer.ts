@@ -364,7 +364,10 @@ export class TableWriter {
     }
     const kept = staged === undefined ? before : staged
     const head: Head = {
-      ...{ series, version, madeMs, rebuilt: next.rebuilt ?? this.rebuilt },
+      series,
+      version,
+      madeMs,
+      rebuilt: next.rebuilt ?? this.rebuilt,
       tables: await filesOf(tables, this.tables, files),
       ...(kept && { staged: kept }),
     }

@@ -44,7 +44,7 @@ async function bytesOf(store: Store, topicId: string, path: string): Promise<Buf
 function decode<Row>(bytes: Buffer): Row[] {
   let at = 4
   const next = (type: avsc.Type): unknown => {
-    const decoded = type.decode(bytes, at) as { value: unknown; offset: number }
+    const decoded = type.decode(bytes, at)
     at = decoded.offset
     return decoded.value
   }

@@ -51,7 +51,8 @@ async function stateOf(client: Client, name: string): Promise<State> {
 }
 
 async function watch(client: Client, io: Io, name: string, id: number): Promise<void> {
-  for (let shown = '', hasBegun = false; ; await pause(POLL_MS, io.stopped)) {
+  for (let shown = '', hasBegun = false, waitMs = 0; ; waitMs = POLL_MS) {
+    await pause(waitMs, io.stopped)
     io.stopped.throwIfAborted()
     const state = await stateOf(client, name).catch((error: unknown) => {
       if (isRetriable(error)) return null
