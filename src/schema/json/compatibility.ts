@@ -19,17 +19,15 @@ interface Writer {
 
 /** The keywords that must not change, by the type to which they apply. */
 const FIXED: Readonly<Record<string, readonly string[]>> = {
-  any: ['not', 'if', 'then', 'else', '$dynamicRef', '$recursiveRef'],
+  any: ['if', 'then', 'else', '$dynamicRef', '$recursiveRef'],
   string: ['pattern'],
-  array: ['contains', 'minContains', 'maxContains', 'unevaluatedItems', 'uniqueItems'],
-  object: [
-    'propertyNames',
-    'unevaluatedProperties',
-    'dependencies',
-    'dependentRequired',
-    'dependentSchemas',
-  ],
+  array: ['contains', 'unevaluatedItems', 'uniqueItems'],
+  object: ['propertyNames', 'unevaluatedProperties'],
 }
+/** The keywords whose members may be removed. */
+const DEPENDENCIES = ['dependencies', 'dependentRequired', 'dependentSchemas']
+/** Beside these keywords, an `unevaluated` one does not simply apply to the remaining members. */
+const APPLICATORS = '$ref allOf anyOf oneOf if contains dependencies dependentSchemas'.split(' ')
 const COUNTED: Readonly<Record<string, string>> = {
   string: 'Length',
   array: 'Items',
@@ -51,12 +49,15 @@ const valuesOf = (node: JsonObject): unknown[] | undefined =>
 const membersOf = (node: JsonObject, key: string) => (node[key] ?? {}) as Record<string, JsonNode>
 const listOf = (value: unknown): JsonNode[] => (Array.isArray(value) ? (value as JsonNode[]) : [])
 const tupleOf = (node: JsonObject): JsonNode[] => listOf(node['prefixItems'] ?? node['items'])
+const isPlain = (node: JsonObject): boolean => !APPLICATORS.some((key) => key in node)
+const restOf = (node: JsonObject, key: string, kind: string): JsonNode =>
+  (node[key] ?? (isPlain(node) ? node[`unevaluated${kind}`] : true) ?? true) as JsonNode
 const additionalOf = (node: JsonObject): JsonNode =>
-  (node['additionalProperties'] ?? true) as JsonNode
+  restOf(node, 'additionalProperties', 'Properties')
 
 const itemOf = (node: JsonObject, index: number): JsonNode =>
   tupleOf(node)[index] ??
-  ((node[Array.isArray(node['items']) ? 'additionalItems' : 'items'] ?? true) as JsonNode)
+  restOf(node, Array.isArray(node['items']) ? 'additionalItems' : 'items', 'Items')
 
 /** Returns a numeric bound, negated if it is an upper one, and 1 if it is exclusive. */
 function boundOf(node: JsonObject, side: 'Minimum' | 'Maximum'): [number, number] {
@@ -215,6 +216,7 @@ class Comparison {
   }
 
   #limits(reader: JsonObject, { parts, types: [type = ''] }: Writer, path: string): void {
+    const before = this.#found.length
     const demand = (key: string, holds: (writer: JsonObject) => boolean): void => {
       if (holds({}) || parts.some(holds)) return
       const written = parts.find((part) => key in part)?.[key]
@@ -223,7 +225,32 @@ class Comparison {
     }
     for (const key of [...(FIXED['any'] ?? []), ...(FIXED[type] ?? [])]) {
       if (!(key in reader) || (key === 'uniqueItems' && reader[key] === false)) continue
+      if (key.startsWith('unevaluated') && isPlain(reader)) continue
       demand(key, (writer) => this.#isSame(reader[key], writer[key]))
+    }
+    if ('not' in reader)
+      demand('not', (writer) => this.#excludesNoMore(reader['not'], writer['not']))
+    for (const key of type === 'object' ? DEPENDENCIES : []) {
+      demand(key, (writer) =>
+        Object.entries(membersOf(reader, key)).every(([name, needs]) => {
+          const had = membersOf(writer, key)[name]
+          if (!Array.isArray(needs)) return this.#isSame(needs, had)
+          const known = new Set<unknown>(listOf(had))
+          this.findings.spend(needs.length + known.size)
+          return needs.every((other) => known.has(other))
+        }),
+      )
+    }
+    if (type === 'array' && 'contains' in reader && this.#found.length === before) {
+      const [min, max] = ['minContains', 'maxContains']
+      const holds = (writer: JsonObject): boolean =>
+        this.#isSame(reader['contains'], writer['contains'])
+      demand(min, (writer) => holds(writer) && Number(writer[min] ?? 1) >= Number(reader[min] ?? 1))
+      demand(
+        max,
+        (writer) =>
+          !(max in reader) || (holds(writer) && Number(writer[max]) <= Number(reader[max])),
+      )
     }
     if (type in COUNTED) {
       const [min, max] = [`min${COUNTED[type] ?? ''}`, `max${COUNTED[type] ?? ''}`]
@@ -284,6 +311,15 @@ class Comparison {
       if (!writtenPatterns.has(pattern)) undeclared(node, pathTo(path, pattern))
     }
     this.#compare(additionalOf(reader), others, pathTo(path, '*'))
+  }
+
+  /** Whether the writer's `not` covers the reader's. It reasons only about types and values. */
+  #excludesNoMore(read: unknown, written: unknown): boolean {
+    if (this.#isSame(read, written)) return true
+    const isSimple = (node: unknown): node is JsonObject =>
+      isObject(node) && Object.keys(node).every((key) => ['type', 'enum', 'const'].includes(key))
+    if (!isSimple(read) || !isSimple(written)) return false
+    return this.#attempt(() => this.#compare(written, [read], '')).length === 0
   }
 
   /** Whether two JSON values are equal, and so are the targets of their references. */

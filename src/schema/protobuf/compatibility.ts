@@ -52,6 +52,8 @@ export function compareProtobuf(reader: ProtoSchema, writer: ProtoSchema, sides:
     const before = new Map(from.fields.map((field) => [field.number, field]))
     /** The first member of each of the reader's oneofs that the writer has. */
     const members = new Map<number, ProtoField>()
+    /** The names of the writer's oneofs that the reader has, under whatever name. */
+    const kept = new Set(to.oneofs.map(({ name }) => name))
     for (const read of to.fields) {
       const path = pathTo(to.fullName, read.name)
       const written = before.get(read.number)
@@ -62,13 +64,14 @@ export function compareProtobuf(reader: ProtoSchema, writer: ProtoSchema, sides:
       if (written === undefined) continue
       if (!fits(read, written)) differ(path, `is ${describe(written)}`, describe(read))
       if (read.oneof === null) continue
+      const group = from.oneofs[written.oneof ?? -1]
+      if (group !== undefined) kept.add(group.name)
       const other = members.get(read.oneof)
       if (other === undefined) members.set(read.oneof, written)
       else if (other.oneof === null || other.oneof !== written.oneof) {
         differ(path, `can be set together with ${other.name}`, 'shares a oneof with it')
       }
     }
-    const kept = new Set(to.oneofs.map(({ name }) => name))
     for (const { name, label, oneof } of before.values()) {
       const path = pathTo(from.fullName, name)
       if (label === 'required') differ(path, 'is required', 'missing')
