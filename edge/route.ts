@@ -35,6 +35,8 @@ export interface Operation {
 
 /** An operation, its handler, and the right that it needs on the first name in its path. */
 export interface Route extends Operation, Pick<GuardedRoute, 'needs' | 'quota' | 'hint'> {
+  /** Further paths of the handler. The OpenAPI document omits them. */
+  readonly aliases?: readonly string[]
   handle(context: Context): Response | Promise<Response>
 }
 
@@ -49,7 +51,11 @@ export interface ResponseSpec {
 
 /** Registers routes with the app. If `guard` is set, it checks every request first. */
 export function mount(app: Hono, routes: readonly Route[], guard: Guard | null): void {
-  for (const route of routes) {
+  const all = routes.flatMap((route) => [
+    route,
+    ...(route.aliases ?? []).map((path) => ({ ...route, path })),
+  ])
+  for (const route of all) {
     // A key is the rest of the path.
     const path = route.path.replaceAll(/\{(\w+)\}/g, ':$1').replace(/:key$/, ':key{[^]*}')
     const name = /:(topic|table|group)\b/.exec(path)?.[1]

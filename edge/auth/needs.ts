@@ -60,7 +60,7 @@ const isSubject = (need: Need): boolean => need.endsWith('Subject')
 
 /** Returns the topic whose rights also apply to the resource. */
 const topicOf = (need: Need, name: string): string =>
-  isSubject(need) ? name.replace(/-(key|value)$/, '') || SCHEMAS_TOPIC : name
+  isSubject(need) ? name.replace(/^:\.[^:]+:|-(key|value)$/g, '') || SCHEMAS_TOPIC : name
 
 /** Returns the operation and the resource of a right. */
 export function attemptOf(need: Need, name: string): Attempt {

@@ -48,6 +48,7 @@ export async function handleRegistry(
   const request = {
     route,
     subject,
+    context: req.param('context'),
     item,
     query: req.queries(),
     body: body ? new TextDecoder().decode(body) : '',

@@ -392,6 +392,12 @@ const validation: readonly Setting[] = [
       { check: (value) => (strategyOf(value) === undefined ? STRATEGY_FAULT : null) },
     ),
   ]),
+  string(
+    'confluent.schema.validation.context.name',
+    'default',
+    "The context of the registry that holds the topic's schemas, such as .staging.",
+    { check: (value) => (/^[\w.-]{1,200}$/.test(value.trim()) ? null : 'it must name a context') },
+  ),
   boolean(
     'schema.plain.json',
     'false',

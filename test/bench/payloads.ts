@@ -75,6 +75,7 @@ for (const [type, text] of Object.entries(TEXTS) as [SchemaType, string][]) {
   const task: Task = {
     kind: 'admit',
     era: 0,
+    scope: '',
     plans,
     decompressedMax: 0,
     schemas: new Map([[1, source]]),

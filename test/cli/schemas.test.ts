@@ -49,18 +49,28 @@ it('manages schemas, and imports them with their ids', { timeout: 120_000 }, asy
   await out('delete gone')
   await out('delete gone --permanent')
 
+  await out(`register :.eu:z/money ${file('message Money { int32 cents = 1; }')}`)
+  await out(`register :.eu:${order('Money total = 1;')}`)
+  await out(`register :.eu:gone ${file('message Gone {}')}`)
+  await out('delete :.eu:gone')
+  await out('delete :.eu:gone --permanent')
+  await out('compatibility :.eu: --set none')
+
   for (const _ of [1, 2])
-    expect(await out(`import ${urlOf(source)}`, target)).toMatch(/versions: +3/)
+    expect(await out(`import ${urlOf(source)}`, target)).toMatch(/versions: +5/)
   for (const line of [
     'list --deleted',
     'list a-value --deleted',
     'get a-value --json',
     'compatibility a-value',
     'mode',
+    'get --id 1 --context eu --json',
+    'compatibility :.eu:',
   ]) {
     expect(await out(line, target)).toBe(await out(line))
   }
   expect(await out(`register new ${file('message New {}')}`, target)).toMatch(/id: +5\n/)
+  expect(await out(`register :.eu:new ${file('message New {}')}`, target)).toMatch(/id: +4\n/)
   await out(`register other ${file('message Other {}')}`)
   expect((await run(`import ${urlOf(source)}`, target)).err).toContain('id 5')
   expect(await out('mode', target)).toContain('READWRITE')

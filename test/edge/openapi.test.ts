@@ -20,6 +20,8 @@ test('/openapi.json has all paths, with their parameters', async () => {
   const served = app.routes
     .map(({ method, path }) => `${method} ${path.replaceAll(/:(\w+)(?:\{.*)?/g, '{$1}')}`)
     .filter((route) => / \/(v1\/(?!stream\/)|iceberg|subjects|schemas|co|mode)/.test(route))
+    // The registry's aliases are not listed.
+    .filter((route) => !/\/contexts\/|\/$/.test(route))
   const stream = /^\w+ \/v1\/stream\//
   expect(documented.filter((route) => !stream.test(route)).sort()).toEqual(served.sort())
   for (const [path, methods] of Object.entries(document.paths)) {

@@ -121,6 +121,46 @@ test('the fields of JSON values are columns, and every record is a row', async (
   expect(await cli(['query', 'SELEC 1'])).toMatchObject({ code: 2 })
 })
 
+test('commands and tables use the ids of their own context', async () => {
+  const fields = (name: string) => ({ type: 'record', name: 'R', fields: [{ name, type: 'long' }] })
+  const id = await register(http, ':.eu:visits-value', fields('seconds'))
+  await register(http, ':.us:trips-value', fields('miles'))
+  await register(http, ':.eu:trips-value', fields('seconds'))
+  await register(http, 'cents-value', fields('cents'))
+  const tabled = { ...TIERED, 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+  await create('visits', tabled)
+  await create('trips', { ...tabled, 'confluent.schema.validation.context.name': '.us' })
+  for (const [topic, column] of Object.entries({ visits: 'seconds', trips: 'miles' })) {
+    const sent = await cli(['produce', topic, '--schema', String(id)], `{"${column}":7}`)
+    expect(sent).toMatchObject({ code: 0 })
+    expect((await cli(['consume', topic, '--decode', '--until-end'])).out).toBe(`{"${column}":7}\n`)
+    expect(await csv(`SELECT ${column} FROM ${topic}`)).toEqual(['7'])
+    const table = async () => (await http(`/iceberg/v1/namespaces/topics/tables/${topic}`)).text()
+    await expect.poll(table, PATIENT).toContain(`"${column}"`)
+  }
+  const archived = (sql: string) =>
+    runCli(['query', sql, '--format', 'csv', '--store', store], { services })
+  await expect
+    .poll(async () => (await archived('SELECT seconds FROM visits')).out, PATIENT)
+    .toBe('seconds\n7\n')
+  await expect
+    .poll(async () => (await archived('FROM trips')).err, PATIENT)
+    .toContain('Several contexts')
+})
+
+test('produce follows the latest schema while its input lasts', async () => {
+  await create('pipe', {})
+  await register(http, 'pipe-value', order())
+  async function* input(): AsyncGenerator<string> {
+    yield '{"id":1}\n'
+    await register(http, 'pipe-value', order({ name: 'n', type: 'int', default: 0 }))
+    yield '{"id":2,"n":3}\n'
+  }
+  const words = ['produce', 'pipe', '--schema', 'latest', ...brokers()]
+  expect(await runCli(words, { input: input(), services })).toMatchObject({ code: 0 })
+  expect(await csv('SELECT n FROM pipe WHERE id = 2')).toEqual(['3'])
+})
+
 test('a topic has the columns of its schema while empty, and plain JSON fills them', async () => {
   await create('readings', { ...VALIDATED, ...TIERED, 'schema.plain.json': 'true' })
   await register(http, 'readings-value', order({ name: 'value', type: 'double' }))

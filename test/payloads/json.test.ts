@@ -123,3 +123,22 @@ test('a read keeps what it cannot decode, and pages through what expands', () =>
     }
     expect(text).toBe(`"${symbol}"\n`.repeat(100))
   }))
+
+test('a confirmed version is the latest at once, on every broker and gateway', () =>
+  Stage.run(
+    async (stage) => {
+      const gateways = [stage.builtIn(1), stage.builtIn(2), stage.standalone()]
+      await send(stage.builtIn(1), '/config', { compatibility: 'NONE' }, { method: 'PUT' })
+      let offset = 0
+      for (const maximum of [9, 8, 7]) {
+        const id = await register(stage.builtIn(3), 'orders-value', { maximum }, 'JSON')
+        for (const http of gateways) {
+          expect(await send(http, RECORDS, { value: maximum + 1 })).toMatchObject({ status: 422 })
+          await send(http, `${RECORDS}&schema=latest`, { value: 1 })
+          const stored = await (await http(`${READ}?offset=${offset++}&format=raw`)).arrayBuffer()
+          expect(new Uint8Array(stored)[4]).toBe(id)
+        }
+      }
+    },
+    { ...VALIDATED, 'schema.plain.json': 'true' },
+  ))

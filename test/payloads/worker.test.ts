@@ -14,7 +14,7 @@ import { batchOf, framed } from './support.ts'
 const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
 const PLAN = { isChecked: true, json: null }
 const TASK: Task = {
-  ...{ kind: 'admit', era: 0, plans: { key: PLAN, value: PLAN }, decompressedMax: 1000 },
+  ...{ kind: 'admit', era: 0, scope: '', plans: { key: PLAN, value: PLAN }, decompressedMax: 1000 },
   schemas: new Map([[1, { id: 1, guid: '', type: 'AVRO', text: '"int"', references: [] }]]),
 }
 const BATCH = batchOf([framed(1, 2)])

@@ -39,8 +39,9 @@ export function RecordsView(props: {
   const info = useApi<TopicInfo>(url`/v1/topics/${topic}`, { everyMs: TOPIC_MS })
   // Without a broker or the right to see schemas, records are shown as they are stored.
   const registry = useSession()?.hasBrokers === false ? null : '/subjects'
-  const subjects = useApi<string[]>(registry, { query: { subjectPrefix: `${topic}-` } }).data ?? []
-  const hasSchema = subjects.includes(`${topic}-value`) || subjects.includes(`${topic}-key`)
+  const subjects =
+    useApi<string[]>(registry, { query: { subjectPrefix: `:*:${topic}-` } }).data ?? []
+  const hasSchema = subjects.some((name) => name.replace(/^:\.[^:]+:|-(key|value)$/g, '') === topic)
   const decode = query['decode'] === undefined ? hasSchema : query['decode'] === 'true'
   const jump = (): void => setJumps((count) => count + 1)
   const view = ({ partitions }: TopicInfo): JSX.Element => {

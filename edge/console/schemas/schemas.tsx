@@ -37,7 +37,7 @@ function Subjects(): JSX.Element {
   })
   // This response has whole schemas, so it is not polled, and the list does not depend on it.
   const latest = useApi<Version[]>(deletedOnly ? null : '/schemas', {
-    query: { ...query, latestOnly: true, limit: PAGE_SIZE },
+    query: { ...query, subjectPrefix: ':*:', latestOnly: true, limit: PAGE_SIZE },
     keep: true,
   })
   const settings = useSettings('').data

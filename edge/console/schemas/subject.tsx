@@ -1,6 +1,7 @@
 // One subject: a version with its references, the difference between two, a new one, and deletions.
 // Soft-deleted versions stay visible, because consumers can still get them by their ids.
 import type { JSX } from 'preact'
+import { contextOf, qualified } from '../../../src/schema/registry/contexts.ts'
 import { useMemo, useState } from 'preact/hooks'
 import { api } from '../app/api.ts'
 import { POLL_MS, reloadAll, useApi, useLoad, type Resource } from '../app/hooks.ts'
@@ -137,7 +138,10 @@ function OneVersion(versions: Versions): JSX.Element {
               ...PLACE_COLUMNS,
               { id: 'name', label: 'As', cell: (to: Reference) => <code>{cut(to.name, 60)}</code> },
             ]}
-            rows={references}
+            rows={references.map((to) => ({
+              ...to,
+              subject: qualified(contextOf(subject), to.subject),
+            }))}
             rowKey={({ name }) => name}
             rowHref={linkTo}
             empty={<p class="quiet">It uses no other schema.</p>}
@@ -176,7 +180,7 @@ function Referrers({ subject, version }: Place): JSX.Element {
     const read = (id: number): Promise<Place[] | object> =>
       api(`/schemas/ids/${id}/versions`, {
         signal,
-        query: { limit: REFERRERS_MAX },
+        query: { limit: REFERRERS_MAX, subject: contextOf(subject) },
         allow: [403, 404],
       })
     const lists = await Promise.all(ids.slice(0, REFERRERS_MAX).map(read))

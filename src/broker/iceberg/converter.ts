@@ -8,6 +8,7 @@ import type { Converted } from '../../iceberg/rows/convert.ts'
 import { VERSIONS, lastVersions, lengthOf, type Version } from '../../iceberg/rows/versions.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import type { SchemaKey } from '../../schema/codec/framing.ts'
+import { CONTEXT_SETTING, qualified, topicPrefix } from '../../schema/registry/contexts.ts'
 import type { IcebergDeps } from './context.ts'
 import type { Read } from './records.ts'
 
@@ -17,7 +18,9 @@ const CACHE_LENGTH_MAX = 8_000_000
 /** Converts the records of one topic. */
 export class Converter {
   readonly #deps: IcebergDeps
-  readonly #subject: string
+  readonly #topic: string
+  /** The prefix of the context that the topic's settings name, or ''. */
+  #prefix = ''
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   #length = 0
   /** Undefined until the topic has had JSON without a schema id. */
@@ -27,14 +30,18 @@ export class Converter {
 
   constructor(deps: IcebergDeps, topicName: string) {
     this.#deps = deps
-    this.#subject = `${topicName}-value`
+    this.#topic = topicName
   }
 
   /** Converts all reads, or those before the result's `stop`. */
   async convert(reads: readonly Read[], columns: Columns): Promise<Converted> {
     const { schemas, ports, member } = this.#deps
     const registryId = member.image().topicByName(SCHEMAS_TOPIC)?.id
-    if (registryId !== this.#registryId) this.#forget()
+    const prefix = topicPrefix(
+      member.image().topicByName(this.#topic)?.configs.get(CONTEXT_SETTING),
+    )
+    if (registryId !== this.#registryId || prefix !== this.#prefix) this.#forget()
+    this.#prefix = prefix
     this.#registryId = registryId
     const isUndecided = columns.lastId === FIRST_COLUMNS.lastId && this.#registry === 'own'
     const hasSubject = isUndecided && (await schemas.bySubject(this.#subject)) !== null
@@ -61,6 +68,10 @@ export class Converter {
     return isRegistryTopic(topic) ? 'own' : 'foreign'
   }
 
+  get #subject(): string {
+    return qualified(this.#prefix, `${this.#topic}-value`)
+  }
+
   #forget(): void {
     this.#schemas.clear()
     this.#length = 0
@@ -77,7 +88,9 @@ export class Converter {
       if (key === VERSIONS) return this.#fetchVersions()
       if (this.#length > CACHE_LENGTH_MAX) return
       const { schemas } = this.#deps
-      const find = () => (typeof key === 'number' ? schemas.byId(key) : schemas.byGuid(key))
+      const scope = this.#prefix || this.#topic
+      const find = () =>
+        typeof key === 'number' ? schemas.byId(key, scope) : schemas.byGuid(key, scope)
       const source = this.#registry === 'foreign' ? null : await find()
       this.#schemas.set(key, source)
       this.#length += source === null ? 0 : lengthOf(source)

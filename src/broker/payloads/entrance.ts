@@ -13,6 +13,7 @@ import type { Upstream } from '../../ports/upstream.ts'
 import { buildBatch } from '../../record/builder.ts'
 import { readBatch } from '../../record/reader.ts'
 import type { Partition } from '../../replication/partition.ts'
+import { CONTEXT_SETTING, topicPrefix } from '../../schema/registry/contexts.ts'
 import type { AppendCheck } from '../append/admission.ts'
 import type { Core } from '../services/core.ts'
 import type { Service } from '../services/services.ts'
@@ -53,7 +54,10 @@ export function payloads(deps: PayloadsDeps): Service & BrokerPayloads {
     const run = ports.payloadTasks?.run ?? (() => null)
     const background = (work: Promise<void>): void => supervisor.watch('schema tasks', work)
     const registryId = (): string | undefined => member.image().topicByName(SCHEMAS_TOPIC)?.id
-    const service = new PayloadService({ ...deps, clock: ports.clock, run, background, registryId })
+    const prefixOf = (topic: string): string =>
+      topicPrefix(member.image().topicByName(topic)?.configs.get(CONTEXT_SETTING))
+    const { clock } = ports
+    const service = new PayloadService({ ...deps, clock, run, background, registryId, prefixOf })
     return (parts ??= { service, verdicts: new Verdicts(ports) })
   }
   const ruled = (topic: TopicImage | undefined): loaded.Ruled | null => {

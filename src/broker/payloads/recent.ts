@@ -5,11 +5,14 @@ import type { Clock } from '../../ports/clock.ts'
 
 /** How long a caller with an old reply waits for a new one. */
 const PATIENCE_MS = 200
+/** The same for a caller that needs the current reply. Only an outage should take this long. */
+const OUTAGE_MS = 1_000
 const ENTRIES_MAX = 10_000
 
 interface Entry<Reply> {
   known: { readonly reply: Reply } | null
   freshUntilMs: number
+  isDown?: boolean
   loading: Promise<Reply> | null
 }
 
@@ -32,15 +35,34 @@ export class Recent<Key, Reply> {
     if (!entry?.known) return entry?.loading ?? this.refresh(key)
     if (this.#clock.monotonicMs() < entry.freshUntilMs) return entry.known.reply
     entry.freshUntilMs = this.#clock.monotonicMs() + this.#freshMs
-    await new Promise<void>((resolve) => {
-      const cancel = this.#clock.after(PATIENCE_MS, resolve)
-      const done = (): void => {
-        cancel()
-        resolve()
-      }
-      void (entry.loading ?? this.refresh(key)).then(done, done)
-    })
+    await this.#succeeds(entry.loading ?? this.refresh(key), PATIENCE_MS)
     return entry.known.reply
+  }
+
+  /** Returns the reply to a question that was asked after this call. Callers share questions. */
+  async current(key: Key): Promise<Reply> {
+    await this.#entries.get(key)?.loading?.catch(() => undefined)
+    return this.#entries.get(key)?.loading ?? this.refresh(key)
+  }
+
+  /** Like `current`, but like `get` from a failure of the registry until its next reply. */
+  async currentOrLast(key: Key): Promise<Reply> {
+    const entry = this.#entries.get(key)
+    if (!entry?.known) return this.current(key)
+    if (entry.isDown === true) return this.get(key)
+    entry.isDown = !(await this.#succeeds(this.current(key), OUTAGE_MS))
+    return entry.known.reply
+  }
+
+  #succeeds(work: Promise<unknown>, withinMs: number): Promise<boolean> {
+    return new Promise((resolve) => {
+      const cancel = this.#clock.after(withinMs, () => resolve(false))
+      const done = (isSuccess: boolean) => (): void => {
+        cancel()
+        resolve(isSuccess)
+      }
+      void work.then(done(true), done(false))
+    })
   }
 
   /** Asks the registry now. A refusal must not rest on an old reply. */
@@ -54,6 +76,7 @@ export class Recent<Key, Reply> {
     }
     const loading = this.#ask(key).then((reply) => {
       entry.known = { reply }
+      entry.isDown = false
       entry.freshUntilMs = this.#clock.monotonicMs() + this.#freshMs
       return reply
     })

@@ -11,6 +11,7 @@ import type { Batches, ReadRequest } from '../../ports/upstream.ts'
 import { nextOffset } from '../../record/header.ts'
 import type { Refusal } from '../../replication/partition.ts'
 import type { Part, SchemaKey } from '../../schema/codec/framing.ts'
+import { DEFAULT_PREFIX, contextOf, qualified } from '../../schema/registry/contexts.ts'
 import { Known, type KnownDeps } from './known.ts'
 import { Lanes } from './lanes.ts'
 import {
@@ -32,6 +33,8 @@ const STRATEGIES: readonly SubjectStrategy[] = ['topic', 'record', 'topic-record
 /** Dependencies of PayloadService. */
 export interface PayloadDeps extends KnownDeps {
   readonly run: RunTasks
+  /** Returns the prefix of the context that a topic's settings name, or ''. */
+  readonly prefixOf: (topic: string) => string
   /** Whether subjects have ACLs. A reader may then decode only with its topic's schemas. */
   readonly isGuarded: boolean
   readonly background: (work: Promise<void>) => void
@@ -73,25 +76,14 @@ export class PayloadService {
 
   /** Validates a batch of any form. With `encoding`, it encodes the batch's JSON first. */
   async admit(topic: Ruled, batch: Uint8Array, encoding: Encoding | null): Promise<Admitted> {
-    const plansOf = async (isFresh: boolean): Promise<Record<Part, Plan>> => ({
-      key: await this.#plan(topic, 'key', encoding, isFresh),
-      value: await this.#plan(topic, 'value', encoding, isFresh),
-    })
-    const plans = await plansOf(false)
-    const first = await this.#admit(topic, batch, plans)
-    if (first.refusal === null) return first
-    // The records may follow a version that was registered a moment ago.
-    const fresh = await plansOf(true).catch(() => plans)
-    const isSame = JSON.stringify(fresh) === JSON.stringify(plans)
-    return isSame ? first : this.#admit(topic, batch, fresh)
+    const [key, value] = await Promise.all([
+      this.#plan(topic, 'key', encoding),
+      this.#plan(topic, 'value', encoding),
+    ])
+    return this.#admit(topic, batch, { key, value })
   }
 
-  async #plan(
-    { name, rules }: Ruled,
-    part: Part,
-    encoding: Encoding | null,
-    isFresh: boolean,
-  ): Promise<Plan> {
+  async #plan({ name, rules }: Ruled, part: Part, encoding: Encoding | null): Promise<Plan> {
     const { isChecked, strategy } = rules[part]
     const choice = encoding?.[part] ?? null
     const { schema = 'latest', message = null } = choice ?? {}
@@ -99,9 +91,14 @@ export class PayloadService {
     if (schema !== 'latest') return { isChecked, json: { id: schema, message, isEncoded } }
     const isImplied = isChecked && strategy === 'topic' && (isEncoded || rules.allowsPlainJson)
     if (choice === null && !isImplied) return { isChecked, json: null }
-    const subject = subjectOf(strategy, name, part, message ?? '')
+    const subject = qualified(
+      this.#deps.prefixOf(name),
+      subjectOf(strategy, name, part, message ?? ''),
+    )
     const { latest } = this.#current()
-    const id = (isFresh ? null : await latest.get(subject)) ?? (await latest.refresh(subject))
+    // A record keeps the id that encodes it, so that id must never be an old one.
+    const id =
+      (isEncoded ? null : await latest.currentOrLast(subject)) ?? (await latest.current(subject))
     if (id !== null) return { isChecked, json: { id, message, isEncoded } }
     if (choice === null) return { isChecked, json: null }
     const text = `The subject '${subject}' has no schema: register one first.`
@@ -114,12 +111,21 @@ export class PayloadService {
     plans: Record<Part, Plan>,
   ): Promise<Admitted> {
     const { era } = this.#current()
-    const task = { kind: 'admit', era, plans, decompressedMax: DECOMPRESSED_BYTES_MAX } as const
+    const scope = this.#deps.prefixOf(name) || DEFAULT_PREFIX
+    const task = {
+      kind: 'admit',
+      era,
+      scope,
+      plans,
+      decompressedMax: DECOMPRESSED_BYTES_MAX,
+    } as const
     const { uses, refusal, batches } = await this.#run(name, { ...task, schemas: new Map() }, batch)
     // These come first, because the other refusals reveal the fields of a foreign schema.
     for (const { key, part, record, name: type } of uses) {
-      const subject = subjectOf(rules[part].strategy, name, part, type)
-      if (await this.#current().hasOwner(key, (at) => at.subject === subject && !at.isDeleted))
+      const subject = qualified(scope, subjectOf(rules[part].strategy, name, part, type))
+      if (
+        await this.#current().hasOwner(key, scope, (at) => at.subject === subject && !at.isDeleted)
+      )
         continue
       const wanted =
         rules[part].strategy === 'topic' ? `the subject ${subject}` : "its type's subject"
@@ -136,8 +142,10 @@ export class PayloadService {
     stored.release()
     const schemas = new Map<SchemaKey, RegisteredSchema | null>()
     const { from, bytesMax } = request
+    const scope = this.#deps.prefixOf(topic) || topic
     const task = {
       kind: 'decode',
+      scope,
       era: this.#current().era,
       from,
       bytesMax,
@@ -150,7 +158,7 @@ export class PayloadService {
       parts = batches
       isDue = false
       for (const use of this.#deps.isGuarded ? uses : []) {
-        if (await this.#mayDecode(topic, use)) continue
+        if (await this.#mayDecode(topic, scope, use)) continue
         schemas.set(use.key, null)
         isDue = true
       }
@@ -166,9 +174,11 @@ export class PayloadService {
   }
 
   /** Old records need the schemas of soft-deleted versions. */
-  #mayDecode(topic: string, { key, part, name }: Use): Promise<boolean> {
+  #mayDecode(topic: string, scope: string, { key, part, name }: Use): Promise<boolean> {
     const own = STRATEGIES.map((strategy) => subjectOf(strategy, topic, part, name))
-    return this.#current().hasOwner(key, ({ subject }) => own.includes(subject))
+    return this.#current().hasOwner(key, scope, ({ subject }) =>
+      own.includes(subject.slice(contextOf(subject).length)),
+    )
   }
 
   /** Repeats a task until it has its schemas. Each round adds one at least. */
@@ -179,7 +189,7 @@ export class PayloadService {
       if (outcome.missing.length === 0) return outcome
       let length = 0
       for (const key of outcome.missing) {
-        const source = await this.#current().source(key)
+        const source = await this.#current().source(key, task.scope)
         schemas.set(key, source)
         if (source !== null && (length += lengthOf(source)) > TASK_SCHEMAS_LENGTH_MAX) break
         // An unknown schema ends a validation.

@@ -22,6 +22,8 @@ export interface Plan {
 export type Task = {
   /** Changes when ids may have changed their schemas. A worker then compiles them again. */
   readonly era: number
+  /** Selects the context of the ids. See `Schemas`. */
+  readonly scope: string
   readonly decompressedMax: number
   /** The schemas that the worker has asked for. Null is one that is unknown or forbidden. */
   readonly schemas: ReadonlyMap<SchemaKey, RegisteredSchema | null>

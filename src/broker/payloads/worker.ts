@@ -99,7 +99,7 @@ class Run {
 /** Runs tasks, and keeps their compiled schemas. */
 export class PayloadWorker {
   readonly #tools: RecordTools
-  readonly #cache = new Map<SchemaKey, Compiled>()
+  readonly #cache = new Map<string, Compiled>()
   #cachedLength = 0
   #era = 0
 
@@ -130,12 +130,13 @@ export class PayloadWorker {
     return { missing: [...run.missing], uses: run.uses, refusal, batches }
   }
 
-  #compiled({ schemas, era }: Task, key: SchemaKey): Compiled | null | undefined {
+  #compiled({ schemas, era, scope }: Task, key: SchemaKey): Compiled | null | undefined {
     if (era !== this.#era) this.#forget()
     this.#era = era
     const source = schemas.get(key)
-    if (source === null || source === undefined || this.#cache.has(key)) {
-      return source === null ? null : this.#cache.get(key)
+    const name = `${scope} ${key}`
+    if (source === null || source === undefined || this.#cache.has(name)) {
+      return source === null ? null : this.#cache.get(name)
     }
     let codecs: Compiled['codecs']
     let length = lengthOf(source)
@@ -149,7 +150,7 @@ export class PayloadWorker {
     if (this.#cache.size >= CACHED_MAX || this.#cachedLength + length > CACHED_LENGTH_MAX) {
       this.#forget()
     }
-    this.#cache.set(key, { codecs, length })
+    this.#cache.set(name, { codecs, length })
     this.#cachedLength += length
     return { codecs, length }
   }

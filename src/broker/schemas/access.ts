@@ -2,10 +2,11 @@
 // checks the subjects that the request names, filters lists, cuts out pages and audits changes.
 import { MiB } from '../../base/units.ts'
 import type { RegistryClient, RegistryRequest, SubjectNeed } from '../../ports/gateway/schemas.ts'
+import { contextOf, prefixOf } from '../../schema/registry/contexts.ts'
 import { RegistryError, refuse } from '../../schema/registry/errors.ts'
 import { contentOf, isPositive } from '../../schema/registry/records.ts'
 import type { Reply } from '../../schema/registry/registry.ts'
-import { bodyOf, subjectOf } from '../../schema/registry/request.ts'
+import { bodyOf, scopeOf, subjectOf } from '../../schema/registry/request.ts'
 
 /** Escapes can double the length of a schema. */
 const BODY_LENGTH_MAX = 2 * MiB
@@ -14,7 +15,9 @@ const SCHEMAS_MAX = 1000
 const PAGE_LENGTH_MAX = 32 * MiB
 
 const REGISTER = 'POST /subjects/{subject}/versions'
-const LISTS = /^GET .*\/(subjects|versions|schemas|referencedby)$/
+const LISTS = /^GET .*\/(subjects|versions|schemas|referencedby|contexts)$/
+/** These select by what this registry does not store. To ignore them would give a wrong reply. */
+const UNSUPPORTED = ['findTags', 'resourceType', 'associationType', 'lifecycle']
 
 type Call = (request: RegistryRequest) => Promise<Reply>
 
@@ -24,20 +27,47 @@ function needOf(route: string): SubjectNeed {
   return /^(PUT|DELETE)/.test(route) ? 'alterSubject' : 'readSubject'
 }
 
+/** Moves the context of the path into the subject and the parameters, and checks the subject. */
+function placed({ context: name, ...request }: RegistryRequest): RegistryRequest {
+  const { route, query } = request
+  const prefix = name === undefined ? '' : prefixOf(name)
+  if (prefix.slice(1, -1).includes(':')) refuse('BAD_REQUEST', 'A context cannot contain a colon.')
+  const unsupported = UNSUPPORTED.find((parameter) => query[parameter]?.some(Boolean))
+  if (unsupported) refuse('NOT_PERMITTED', `The parameter ${unsupported} is not supported.`)
+  if (/^\w+ \/(config|mode)/.test(route)) {
+    return { ...request, subject: scopeOf(request.subject, prefix) }
+  }
+  if (route.includes('{subject}'))
+    return { ...request, subject: subjectOf(request.subject, prefix) }
+  if (prefix === '') return request
+  const parameter = route.includes('{') ? 'subject' : 'subjectPrefix'
+  const values = (query[parameter] ?? ['']).map((at) => (/^:[.*]/.test(at) ? at : prefix + at))
+  return { ...request, query: { ...query, [parameter]: values } }
+}
+
+function referencesOf(request: RegistryRequest): Set<string> {
+  const content = request.route.startsWith('POST') ? contentOf(bodyOf(request)) : ''
+  const references = typeof content === 'string' ? [] : content.references
+  return new Set(references.map(({ subject }) => subjectOf(subject, contextOf(request.subject))))
+}
+
+/** Whether a checked request concerns a context other than the default one. */
+export function namesContext(request: RegistryRequest): boolean {
+  const { subject = [], subjectPrefix = [] } = request.query
+  const names = [request.subject, ...subject, ...subjectPrefix, ...referencesOf(request)]
+  return names.some((name) => /^:\.[^:]/.test(name))
+}
+
 function checkRights(request: RegistryRequest, client: RegistryClient): void {
   const { route, subject, body } = request
   const need = needOf(route)
-  if (subject !== '' || need !== 'readSubject') client.check(need, subject)
+  const context = contextOf(subject)
+  if (subject !== context || need !== 'readSubject') client.check(need, subject)
   if (body.length > BODY_LENGTH_MAX)
     refuse('TOO_LARGE', `The request is too large: the limit is ${BODY_LENGTH_MAX} characters.`)
-  if (!route.startsWith('POST')) return
-  const json = bodyOf(request)
-  // Ids are global, so choosing one concerns every subject.
-  if (route === REGISTER && isPositive(json['id'])) client.check('alterSubject', '')
-  const content = contentOf(json)
-  const references = typeof content === 'string' ? [] : content.references
-  for (const name of new Set(references.map((at) => at.subject)))
-    client.check('readSubject', subjectOf(name))
+  // The subjects of a context share its ids, so choosing one concerns them all.
+  if (route === REGISTER && isPositive(bodyOf(request)['id'])) client.check('alterSubject', context)
+  for (const name of referencesOf(request)) client.check('readSubject', name)
 }
 
 /** Returns the page of a list that the client may see. */
@@ -53,6 +83,7 @@ async function pageOf(
   ).filter(
     (item) =>
       typeof item === 'number' ||
+      route === 'GET /contexts' ||
       client.may('readSubject', typeof item === 'string' ? item : item.subject),
   )
   const [offset = 0, limit = 0] = ['offset', 'limit'].map((name) =>
@@ -92,10 +123,7 @@ export async function serveClient(
 ): Promise<Pick<Reply, 'code' | 'text'>> {
   try {
     const { route } = given
-    const request = {
-      ...given,
-      subject: route.includes('{subject}') ? subjectOf(given.subject) : '',
-    }
+    const request = placed(given)
     checkRights(request, client)
     const reply = await call(request)
     const { code, text, owners } = reply

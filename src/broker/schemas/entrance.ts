@@ -55,13 +55,13 @@ export function schemaRegistry(deps: loaded.SchemaServiceDeps): BrokerSchemas {
       running?.close()
     },
     serve: async (...request) => (await service()).serve(...request),
-    byId: async (id) => (await service()).find('SOURCE {id}', { item: String(id) }),
-    byGuid: async (guid) => (await service()).find('SOURCE {guid}', { item: guid }),
+    byId: async (id, scope) => (await service()).find('SOURCE {id}', { item: String(id) }, scope),
+    byGuid: async (guid, scope) => (await service()).find('SOURCE {guid}', { item: guid }, scope),
     bySubject: async (subject, version) =>
       (await service()).find('SOURCE {subject}', { subject, item: String(version ?? 'latest') }),
-    async ownersOf(key) {
+    async ownersOf(key, scope) {
       const route = `SOURCE {${typeof key === 'number' ? 'id' : 'guid'}}/owners`
-      return (await (await service()).find<Owner[]>(route, { item: String(key) })) ?? []
+      return (await (await service()).find<Owner[]>(route, { item: String(key) }, scope)) ?? []
     },
   }
 }

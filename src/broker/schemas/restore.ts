@@ -10,6 +10,7 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import { isControl } from '../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'
+import { contextName, contextOf } from '../../schema/registry/contexts.ts'
 import { decodeRecord } from '../../schema/registry/records.ts'
 import { ArchiveCopy } from '../../tier/compacted/archive-copy.ts'
 import { headKey } from '../../tier/keys.ts'
@@ -75,20 +76,22 @@ async function deletedAfter(
   manifest: Manifest,
   atMs: number,
 ): Promise<string[]> {
-  const deleted = new Map<unknown, string>()
-  let retired: number | null = null
+  const deleted = new Map<string, string>()
+  let retired: string | null = null
   for await (const { key, value, timestampMs } of recordsOf(ports, manifest)) {
     const record = key && decodeRecord({ key, value })
     if (record === null) continue
     const { keytype, subject, version } = record.key
     // The tombstone of a schema's last version directly follows the record that retires its id.
     if (retired !== null && keytype === 'SCHEMA' && value === null) {
-      deleted.set(retired, `id ${retired} (version ${version} of ${subject})`)
+      deleted.set(retired, `${retired} (version ${version} of ${subject})`)
     }
-    const isRetirement = keytype === 'NOOP' && subject.startsWith('id:') && timestampMs > atMs
-    retired = isRetirement ? Number(record.value?.['id']) : null
-    if (retired !== null) deleted.set(retired, `id ${retired}`)
-    else if (keytype === 'SCHEMA') deleted.delete(record.value?.['id'])
+    const context = contextOf(subject)
+    const name = `id ${Number(record.value?.['id'])}${context && ` in ${contextName(context)}`}`
+    const isRetirement = keytype === 'NOOP' && subject.startsWith(`${context}id:`)
+    retired = isRetirement && timestampMs > atMs ? name : null
+    if (retired !== null) deleted.set(name, name)
+    else if (keytype === 'SCHEMA') deleted.delete(name)
   }
   return [...deleted.values()]
 }

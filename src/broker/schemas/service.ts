@@ -6,17 +6,19 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
+import { CONSISTENCY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import { REGISTRY_SETTING, RESTORES_PROPERTY, SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
 import { isRegistryTopic } from '../../cluster/topic-name.ts'
 import { COORDINATOR_LIMITS, type StateMachine } from '../../coordinator/options.ts'
 import { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import type { Writer } from '../../coordinator/writer.ts'
 import type { RegistryClient, RegistryRequest } from '../../ports/gateway/schemas.ts'
+import { CONTEXT_SETTING, topicPrefix } from '../../schema/registry/contexts.ts'
 import { Code } from '../../schema/registry/errors.ts'
 import { Registry, type RegistryPorts, type Reply } from '../../schema/registry/registry.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import type { Core } from '../services/core.ts'
-import { serveClient } from './access.ts'
+import { namesContext, serveClient } from './access.ts'
 import { CALL_REGISTRY } from './methods.ts'
 
 /** Dependencies of SchemaService. */
@@ -37,6 +39,17 @@ const FOREIGN: Reply = {
   owners: [],
   isChange: false,
 }
+
+/** An older leader would take an id of any context for one of the default context. */
+const NO_CONTEXTS: Reply = {
+  ...FOREIGN,
+  text: `Contexts need stratalog.version ${CONSISTENCY_LEVEL}: upgrade all brokers first.`,
+}
+
+/** The parameter that finds the ids of a topic's records. */
+const subjectsOf = (scope: string): RegistryRequest['query'] => ({
+  subject: [`${scope}-value`, `${scope}-key`],
+})
 
 /** Ends a change of the empty registry before it is applied. */
 const NO_TOPIC = new OperatingError('absent', `There is no topic ${SCHEMAS_TOPIC}`)
@@ -78,18 +91,35 @@ export class SchemaService {
     this.#runtime.close()
   }
 
-  /** See the SchemaRegistry port. */
-  serve(request: RegistryRequest, client: RegistryClient): Promise<Pick<Reply, 'code' | 'text'>> {
+  /** See the SchemaRegistry port. The parameter `topic` selects the context of that topic. */
+  async serve(
+    given: RegistryRequest,
+    client: RegistryClient,
+  ): Promise<Pick<Reply, 'code' | 'text'>> {
+    const { member, log } = this.#deps
+    const [topic] = given.query['topic'] ?? []
+    let request = given
+    if (topic !== undefined) {
+      await log.fresh.catchUp()
+      const prefix = topicPrefix(member.image().topicByName(topic)?.configs.get(CONTEXT_SETTING))
+      const query = { ...subjectsOf(topic), ...given.query }
+      request = { ...given, query, context: given.context ?? (prefix || undefined) }
+    }
     return serveClient(request, client, (checked) => this.#call(checked))
   }
 
   /** Runs a read for the Schemas port. Returns null if there is no usable schema. */
-  async find<T>(route: string, names: { subject?: string; item: string }): Promise<T | null> {
-    const request = { route, subject: '', query: {}, body: '', ...names }
+  async find<T>(
+    route: string,
+    names: { subject?: string; item: string },
+    scope?: string,
+  ): Promise<T | null> {
+    const query = scope === undefined ? {} : subjectsOf(scope)
+    const request = { route, subject: '', query, body: '', ...names }
     const reply = await this.#call(request).catch((error: unknown) => {
       throw error instanceof KafkaError ? new OperatingError('retry', error.message, error) : error
     })
-    if (reply === FOREIGN) throw new OperatingError('retry', reply.text)
+    if (reply === FOREIGN || reply === NO_CONTEXTS) throw new OperatingError('retry', reply.text)
     return reply.code === 0 ? (JSON.parse(reply.text) as T) : null
   }
 
@@ -133,7 +163,12 @@ export class SchemaService {
   async #call(request: RegistryRequest): Promise<Reply> {
     const { member, log } = this.#deps
     const topic = () => member.image().topicByName(SCHEMAS_TOPIC)
-    if (!isRegistryTopic(topic())) await log.fresh.catchUp()
+    const lacksContexts = (): boolean =>
+      !member.image().isAlone &&
+      !hasLevel(member.image(), CONSISTENCY_LEVEL) &&
+      namesContext(request)
+    if (!isRegistryTopic(topic()) || lacksContexts()) await log.fresh.catchUp()
+    if (lacksContexts()) return NO_CONTEXTS
     if (topic() === undefined) {
       try {
         return await this.#empty.run(request)
@@ -163,9 +198,13 @@ export class SchemaService {
     if (typeof leading === 'number') throw unavailable(leading)
     const { registry, writer } = leading
     const reply = await registry.run(request)
-    // An id never changes its schema, so even a replaced leader may serve it.
+    // An id never changes its schema, so even a replaced leader may serve it. But such a leader
+    // may not know that the subject has the id in another context.
+    const subjects = request.query['subject']?.filter((name) => !/^(:\.|$)/.test(name)) ?? []
+    const isOwn = (owner: string): boolean => subjects.length === 0 || subjects.includes(owner)
     const isSettled =
-      reply.isChange || (reply.code === 0 && reply.owners.length > 0 && request.route.endsWith('}'))
+      reply.isChange ||
+      (reply.code === 0 && reply.owners.some(isOwn) && request.route.endsWith('}'))
     const code = await (isSettled ? writer.durable() : writer.confirmed())
     if (code === ErrorCode.NONE) return reply
     if (!reply.isChange) throw unavailable(code)

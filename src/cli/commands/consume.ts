@@ -100,6 +100,7 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
             const output = {
               printer,
               registry,
+              topic,
               progress,
               reached,
               onFetched,
@@ -198,6 +199,7 @@ async function print(
   output: {
     readonly printer: RecordPrinter
     readonly registry: RegistryClient | undefined
+    readonly topic: string
     readonly progress: ReturnType<typeof startProgress>
     readonly reached: Map<number, number>
     readonly onFetched: (part: Fetched) => void
@@ -209,7 +211,7 @@ async function print(
   for await (const part of parts) {
     onFetched(part)
     for (const record of part.records) {
-      const decoded = registry?.decode(record) ?? record
+      const decoded = registry?.decode(record, output.topic) ?? record
       const wait = printer.print(
         decoded instanceof Promise ? await decoded : decoded,
         part.partition,

@@ -46,7 +46,11 @@ interface Flags extends ListingFlags {
 }
 
 /** Encodes the key or the value of the record with this number. Throws FormatError. */
-type Encode = (part: Part, json: Uint8Array, number: number) => Uint8Array
+interface Encode {
+  (part: Part, json: Uint8Array, number: number): Uint8Array
+  /** Looks up the latest schemas for each chunk, because a pipe can outlive a version. */
+  following(input: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>
+}
 
 /** The `produce` command. */
 export function produceCommand(io: Io, recordTools: NonNullable<Services['recordTools']>): Command {
@@ -133,15 +137,16 @@ async function encoderOf(io: Io, topic: string, flags: Flags): Promise<Encode | 
   if (schema === undefined && keySchema === undefined) return null
   const { RegistryClient } = await import('../client/schemas.ts')
   const registry = new RegistryClient(flags, io)
-  const encoders = {
+  const load = async () => ({
     key:
       keySchema === undefined
         ? null
         : await registry.encoder(topic, 'key', keySchema, keyMessage ?? null),
     value:
       schema === undefined ? null : await registry.encoder(topic, 'value', schema, message ?? null),
-  }
-  return (part, json, number) => {
+  })
+  let encoders = await load()
+  const encode = (...[part, json, number]: Parameters<Encode>): Uint8Array => {
     try {
       return encoders[part]?.encode(json) ?? json
     } catch (error) {
@@ -150,6 +155,13 @@ async function encoderOf(io: Io, topic: string, flags: Flags): Promise<Encode | 
       throw new FormatError(`Cannot encode record ${number}: ${fault}; the earlier ones are sent`)
     }
   }
+  async function* following(input: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+    for await (const chunk of input) {
+      encoders = await load()
+      yield chunk
+    }
+  }
+  return Object.assign(encode, { following })
 }
 
 /** Reads the file or standard input and appends its records to the producer. */
@@ -185,7 +197,10 @@ async function appendInput(
       return
     }
     const idle = { ms: LINGER_MS, onIdle: () => producer.seal() }
-    const lines = lineInput(io.input, oneOf(LINE_KINDS, flags.lines, '--lines'))
+    const lines = lineInput(
+      encode?.following(io.input) ?? io.input,
+      oneOf(LINE_KINDS, flags.lines, '--lines'),
+    )
     await forEachLine(lines.input, idle, io.stopped, (raw) => {
       const line = lines.record(raw)
       if (separator === null) return append(line, key)

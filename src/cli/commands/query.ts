@@ -100,7 +100,7 @@ async function withOrigin(
     const connect = async (): Promise<Origin['registry']> =>
       new (await import('../client/schemas.ts')).RegistryClient(flags, io)
     const registry: Origin['registry'] = {
-      source: async (key) => (await connect()).source(key),
+      source: async (key, topic) => (await connect()).source(key, topic),
       version: async (subject, version) => (await connect()).version(subject, version),
     }
     await withClient(target, io, (client) =>

@@ -128,7 +128,7 @@ class Gatherer implements TopicFiles {
 
   async #fetch(key: SchemaKey): Promise<void> {
     const { registry } = this.#sources
-    if (key !== VERSIONS) this.#schemas.set(key, await registry.source(key))
+    if (key !== VERSIONS) this.#schemas.set(key, await registry.source(key, this.#name))
     else this.#versions = await lastVersions((at) => registry.version(`${this.#name}-value`, at))
   }
 

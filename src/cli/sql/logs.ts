@@ -1,5 +1,6 @@
 // The source of a query's records, and its form for the archive alone. The other form is in
 // broker-logs.ts. Both hide open and aborted transactions.
+import { OperatingError } from '../../base/errors.ts'
 import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
 import { MiB } from '../../base/units.ts'
 import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
@@ -8,7 +9,7 @@ import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import { batchLength, isControl } from '../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import type { SchemaKey } from '../../schema/codec/framing.ts'
-import type { State } from '../../schema/registry/state.ts'
+import type { State, Stored } from '../../schema/registry/state.ts'
 import type { OpenTools } from '../commands/tier/archives.ts'
 
 /** A topic that a query names. */
@@ -42,7 +43,7 @@ export interface Logs {
 
 /** A source of schemas. It returns null for an unknown one. */
 export interface Registry {
-  source(key: SchemaKey): Promise<SchemaSource | null>
+  source(key: SchemaKey, topic: string): Promise<SchemaSource | null>
   /** The default is the latest. */
   version(subject: string, version?: number): Promise<Version | null>
 }
@@ -104,16 +105,34 @@ export function archivedSchemas(logs: Logs, { crypto }: OpenTools): Registry {
     return state
   }
   let loading: Promise<State> | undefined
+  /** Only brokers know the topic's setting that chooses among contexts. */
+  const only = (state: State, found: readonly Stored[]): SchemaSource | null => {
+    if (state.areAlike(found))
+      return found[0] ? state.sourceOf(found[0].content, found[0].context) : null
+    const text = "Several contexts of the registry could hold the topic's schema: pass --bootstrap"
+    throw new OperatingError('refused', text)
+  }
   return {
-    async source(key) {
+    async source(key, topic) {
       const state = await (loading ??= replay())
-      const stored = typeof key === 'number' ? state.ids.get(key) : state.named(key)
-      return stored === undefined ? null : state.sourceOf(stored.content)
+      if (typeof key !== 'number') return only(state, state.byGuid('', key))
+      const held = state.heldBy([`${topic}-value`, `${topic}-key`], key)
+      const all = [...state.contexts.keys()].flatMap((context) => state.byId(context, key) ?? [])
+      return only(state, held.length > 0 ? held : all)
     },
     async version(subject, version) {
       const state = await (loading ??= replay())
-      const found = state.versions(subject).findLast((at) => at.version === (version ?? at.version))
-      return found ? { ...state.sourceOf(found.stored.content), version: found.version } : null
+      const found = [...state.contexts.keys()].flatMap(
+        (context) =>
+          state
+            .versions(context + subject)
+            .findLast((at) => at.version === (version ?? at.version)) ?? [],
+      )
+      const source = only(
+        state,
+        found.map(({ stored }) => stored),
+      )
+      return source && { ...source, version: found[0]?.version ?? 0 }
     },
   }
 }

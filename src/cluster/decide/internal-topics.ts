@@ -75,9 +75,11 @@ function validationRecords(
   if ((TOPIC_ROLES.has(name) || name === SCHEMAS_TOPIC) && validates((key) => configs.get(key))) {
     return errorOutcome(ErrorCode.INVALID_CONFIG, `The topic ${name} cannot validate its records.`)
   }
-  if (hasLevel(image, TABLE_FEATURE.level)) return []
-  const fault = firstUseFault(image, TABLE_FEATURE, policy.cluster().finalizesFeatures)
-  if (fault === null) return [TABLE_FEATURE]
+  // An older broker would decode with the same id of the default context.
+  const feature = configs.has('confluent.schema.validation.context.name') ? FEATURE : TABLE_FEATURE
+  if (hasLevel(image, feature.level)) return []
+  const fault = firstUseFault(image, feature, policy.cluster().finalizesFeatures)
+  if (fault === null) return [feature]
   return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, `Cannot validate ${name}: ${fault}.`)
 }
 

@@ -42,15 +42,20 @@ export interface Owner {
   readonly isDeleted: boolean
 }
 
-/** Looks up schemas on any broker. Each call asks the registry's leader, so callers cache. */
+/**
+ * Looks up schemas on any broker. Each call asks the registry's leader, so callers cache.
+ *
+ * Each context has its own ids. `scope` is the prefix of a context, such as `:.staging:`. It can
+ * also be a topic: the id is then that of the context in which the topic's subjects have it.
+ */
 export interface Schemas {
   /** Returns null for an unknown id. A soft-deleted schema is still found. */
-  byId(id: number): Promise<RegisteredSchema | null>
-  byGuid(guid: string): Promise<RegisteredSchema | null>
+  byId(id: number, scope?: string): Promise<RegisteredSchema | null>
+  byGuid(guid: string, scope?: string): Promise<RegisteredSchema | null>
   /** Returns a version that is not deleted, by default the latest, or null. */
   bySubject(subject: string, version?: number): Promise<SubjectVersion | null>
   /** Returns the versions that have the schema with this id or GUID. */
-  ownersOf(key: number | string): Promise<readonly Owner[]>
+  ownersOf(key: number | string, scope?: string): Promise<readonly Owner[]>
 }
 
 /** A request of Confluent's REST API. */
@@ -59,6 +64,8 @@ export interface RegistryRequest {
   readonly route: string
   /** The subject in the path, or ''. */
   readonly subject: string
+  /** The context in the path, if it starts with `/contexts/{context}`. */
+  readonly context?: string | undefined
   /** The version, id or GUID in the path, or ''. */
   readonly item: string
   readonly query: Readonly<Record<string, readonly string[]>>

@@ -5,7 +5,7 @@
 import { byText } from '../json-text.ts'
 import { SOURCE_LENGTH_MAX, SchemaError } from '../limits.ts'
 import { outwards, resolveName } from './link.ts'
-import { entryName, joined, quoteText } from './literals.ts'
+import { entryName, integerOf, joined, quoteText } from './literals.ts'
 import { FIELD_NUMBER_MAX, SCALARS } from './text.ts'
 import type { OptionValue, ProtoEnum, ProtoField, ProtoMessage, ProtoOption } from './types.ts'
 import type { ProtoSchema, Range, Reserving, Scope } from './types.ts'
@@ -30,12 +30,40 @@ function valueText(value: OptionValue): string {
   return `{ ${texts.join(', ')} }`
 }
 
+/** Returns one spelling of a number, and any other literal as it is. */
+function numberText(text: string, type = ''): string {
+  const isFloat = type === 'float' || type === 'double'
+  const integer = integerOf(text)
+  if (integer !== null && !isFloat) return String(integer)
+  if (!/^-?[\d.]/.test(text)) return text.replace(/^-nan$/, 'nan')
+  const value = text === '-0' ? -0 : Number(integer ?? text.replace(/f$/i, ''))
+  if (Number.isNaN(value)) return text
+  if (Object.is(value, -0)) return '-0'
+  return String(type === 'float' ? Math.fround(value) : value).replace('Infinity', 'inf')
+}
+
+/** Spells `a = { b: 1.0 }` as `a.b = 1`. The members of a list stay apart. */
+function flattened(options: readonly ProtoOption[]): ProtoOption[] {
+  return [...Map.groupBy(options, ({ name }) => name).values()].flatMap((all) =>
+    all.flatMap(({ name, value }): ProtoOption[] => {
+      if (typeof value === 'string') return [{ name, value: numberText(value) }]
+      if (all.length > 1 || value.length === 0) return [{ name, value: flattened(value) }]
+      return flattened(value).map((inner) => ({
+        name: `${name}.${inner.name.replace(/\[(.*?)\]/g, '($1)')}`,
+        value: inner.value,
+      }))
+    }),
+  )
+}
+
 const bracketed = (texts: readonly string[]): string =>
   texts.length === 0 ? '' : ` [${texts.join(', ')}]`
 
 class Printer {
   readonly #schema: ProtoSchema
   readonly #isNormal: boolean
+  /** Whether options and defaults get one spelling. A descriptor does not keep theirs. */
+  readonly #isUniform: boolean
   /** All packages and types. */
   readonly #names: Set<string>
   /** The messages that the declaration of a map or a group implies. */
@@ -47,7 +75,8 @@ class Printer {
   /** The package or the message that is being printed. */
   #here: string
 
-  constructor(schema: ProtoSchema, isNormal: boolean) {
+  constructor(schema: ProtoSchema, isNormal: boolean, isUniform = false) {
+    this.#isUniform = isUniform
     this.#schema = schema
     this.#isNormal = isNormal
     this.#here = schema.file.package
@@ -112,7 +141,9 @@ class Printer {
       name: name.replace(/\((.*?)\)/g, full),
       value,
     }))
-    return sorted(named).map(({ name, value }) => `${name} = ${valueText(value)}`)
+    return sorted(this.#isUniform ? flattened(named) : named).map(
+      ({ name, value }) => `${name} = ${valueText(value)}`,
+    )
   }
 
   #options(options: readonly ProtoOption[]): void {
@@ -207,7 +238,8 @@ class Printer {
     const options = this.#optionTexts(field.options)
     if (jsonName !== null) options.unshift(`json_name = ${quoteText(jsonName)}`)
     if (defaultValue !== null) {
-      const bare = type === 'bytes' ? `"${defaultValue}"` : defaultValue
+      const literal = this.#isUniform ? numberText(defaultValue, type) : defaultValue
+      const bare = type === 'bytes' ? `"${defaultValue}"` : literal
       options.unshift(`default = ${type === 'string' ? quoteText(defaultValue) : bare}`)
     }
     const tail = `= ${number}${bracketed(options)}`
@@ -256,3 +288,7 @@ class Printer {
 /** Returns the text of a schema. Throws SchemaError if it is too long. */
 export const printProtobuf = (schema: ProtoSchema, isNormal = false): string =>
   new Printer(schema, isNormal).file()
+
+/** Returns a text that is equal for a file and its descriptor, however the file spells values. */
+export const identifyProtobuf = (schema: ProtoSchema, isNormal: boolean): string =>
+  new Printer(schema, isNormal, true).file()

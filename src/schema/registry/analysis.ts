@@ -3,11 +3,15 @@
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import { SchemaError } from '../limits.ts'
 import { parseProtobuf, toDescriptor } from '../protobuf/parse.ts'
+import { identifyProtobuf } from '../protobuf/print.ts'
 import { compareSchemas, parseSchema, printSchema } from './formats.ts'
 
-/** A job. `compare` yields the reasons against `source`, and the others yield one text. */
+/**
+ * A job. `compare` yields the reasons against `source`, and the others yield one text. That of
+ * `identify` is the same for all spellings of a schema.
+ */
 export type Analysis = { readonly source: SchemaSource } & (
-  | { readonly kind: 'print'; readonly isNormal: boolean }
+  | { readonly kind: 'print' | 'identify'; readonly isNormal: boolean }
   | { readonly kind: 'descriptor' }
   | {
       readonly kind: 'compare'
@@ -24,7 +28,10 @@ export type Analysed = { readonly texts: string[] } | { readonly error: string }
 function textsOf(job: Analysis): string[] {
   if (job.kind === 'descriptor') return [toDescriptor(parseProtobuf(job.source))]
   const own = parseSchema(job.source)
-  if (job.kind === 'print') return [printSchema(own, job.isNormal)]
+  if (job.kind === 'identify' && own.type === 'PROTOBUF') {
+    return [identifyProtobuf(own.schema, job.isNormal)]
+  }
+  if (job.kind !== 'compare') return [printSchema(own, job.isNormal)]
   const { level, isStrict } = job
   const old = parseSchema(job.old)
   const backward = { reader: 'the new schema', writer: `version ${job.version}` }

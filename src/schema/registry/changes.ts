@@ -3,10 +3,11 @@
 import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
 import { shown } from '../json-text.ts'
 import type { Analysis } from './analysis.ts'
+import { contextName, contextOf } from './contexts.ts'
 import { refuse } from './errors.ts'
 import type { Config, Key } from './records.ts'
 import { bodyOf, configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'
-import type { State, Version } from './state.ts'
+import type { State, Stored, Version } from './state.ts'
 
 /** The approximate memory at which the registry refuses to grow. */
 export const STATE_BYTES_MAX = 256 * 1024 * 1024
@@ -44,33 +45,41 @@ export function checkRoom(state: State): void {
 }
 
 /** Writes a version. */
-export function writeVersion(editor: Editor, at: Version, deleted: boolean): void {
+export function writeVersion(
+  editor: Editor,
+  at: Pick<Version, 'subject' | 'version'> & { stored: Pick<Stored, 'id' | 'guid' | 'content'> },
+  deleted: boolean,
+): void {
   const { subject, version, stored } = at
   const value = { subject, version, id: stored.id, guid: stored.guid, ...stored.content, deleted }
   editor.write({ keytype: 'SCHEMA', subject, version }, value)
 }
 
 /** Records that an id is never to be issued again. */
-export function retire(editor: Editor, id: number, digest: string): void {
-  editor.write({ keytype: 'NOOP', subject: `id:${id}` }, { id, digest })
+export function retire(
+  editor: Editor,
+  { context, id, digest }: Pick<Stored, 'context' | 'id' | 'digest'>,
+): void {
+  editor.write({ keytype: 'NOOP', subject: `${context}id:${id}` }, { id, digest })
 }
 
 /** A soft-deleted schema is still served by its id, so its references must stay. */
 function checkUnreferenced(state: State, versions: readonly Version[], isPermanent: boolean): void {
   const leaving = new Set(versions)
   for (const at of versions) {
-    for (const { id, versions: users } of state.referrers(at)) {
+    for (const { context, id, versions: users } of state.referrers(at)) {
       if ([...users].every((user) => leaving.has(user) || (user.isDeleted && !isPermanent)))
         continue
       const target = `version ${at.version} of '${at.subject}'`
-      refuse('REFERENCED', `One or more references exist to ${target}: delete schema ${id} first.`)
+      const user = `schema ${id}${context && ` of the context ${contextName(context)}`}`
+      refuse('REFERENCED', `One or more references exist to ${target}: delete ${user} first.`)
     }
   }
 }
 
 function purge(editor: Editor, versions: readonly Version[]): void {
   for (const { subject, version, stored } of versions.toReversed()) {
-    if (stored.versions.size === 1) retire(editor, stored.id, stored.digest)
+    if (stored.versions.size === 1) retire(editor, stored)
     editor.write({ keytype: 'SCHEMA', subject, version }, null)
   }
 }
@@ -183,8 +192,7 @@ const setMode: Change = (editor, request) => {
   const { subject } = request
   const mode = oneOf(bodyOf(request)['mode'], MODES, 'INVALID_MODE', 'mode')
   const isStarting = mode === 'IMPORT' && modeOf(state, subject) !== mode && !flag(request, 'force')
-  const covered = subject === '' ? [...state.subjects.keys()] : [subject]
-  if (isStarting && covered.some((name) => state.versions(name).length > 0)) {
+  if (isStarting && state.covered(subject).some((name) => state.versions(name).length > 0)) {
     refuse(
       'NOT_PERMITTED',
       'Cannot import since found existing subjects. Set force=true to import beside them.',
@@ -195,9 +203,15 @@ const setMode: Change = (editor, request) => {
   return { mode }
 }
 
-const deleteMode: Change = (editor, { subject }) => {
+const deleteMode: Change = (editor, request) => {
+  const { subject } = request
   const { modes } = editor.state
-  if (subject === '' && !modes.has('')) return { mode: 'READWRITE' }
+  const isContext = subject === contextOf(subject)
+  for (const name of isContext && flag(request, 'recursive') ? [...modes.keys()] : []) {
+    if (name !== subject && contextOf(name) === subject)
+      editor.write({ keytype: 'MODE', subject: name }, null)
+  }
+  if (isContext && !modes.has(subject)) return { mode: modeOf(editor.state, subject) }
   const mode = modes.get(subject) ?? refuse('NO_SUBJECT', `Subject '${subject}' not found.`)
   editor.write({ keytype: 'MODE', subject }, null)
   return { mode }

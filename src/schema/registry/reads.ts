@@ -1,10 +1,12 @@
 // The GET routes of the registry. Lists are complete here. The broker that the client asked removes
 // what the client may not see, and then cuts out the page.
 import { SCHEMA_TYPES, type RegistryRequest } from '../../ports/gateway/schemas.ts'
-import { byText, shown } from '../json-text.ts'
+import { byText, isObject, shown } from '../json-text.ts'
 import { isDescriptor } from '../protobuf/types.ts'
 import type { Editor } from './changes.ts'
+import { GLOBAL_CONTEXT, contextName, contextOf, prefixOf, qualified } from './contexts.ts'
 import { refuse } from './errors.ts'
+import { VERSION_PROPERTY } from './records.ts'
 import { configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'
 import type { State, Stored, Version } from './state.ts'
 
@@ -15,19 +17,30 @@ export type Read = (state: State, request: RegistryRequest, analyst: Analyst) =>
 
 async function textOf(
   state: State,
-  { content }: Stored,
+  { content, context }: Stored,
   { query }: RegistryRequest,
   analyst: Analyst,
 ): Promise<string> {
-  const isWanted = query['format']?.[0] === 'serialized' && content.schemaType === 'PROTOBUF'
+  const format = query['format']?.[0]
+  const isChanged =
+    content.schemaType === 'AVRO'
+      ? format === 'resolved' && content.references.length > 0
+      : format === 'ignore_extensions' && /^\s*(extend|extensions) /m.test(content.schema)
+  if (isChanged) refuse('NOT_PERMITTED', `The format ${format} is not supported for this schema.`)
+  const isWanted = format === 'serialized' && content.schemaType === 'PROTOBUF'
   if (!isWanted || isDescriptor(content.schema)) return content.schema
-  return (await analyst.analyse({ kind: 'descriptor', source: state.sourceOf(content) })).join()
+  const source = state.sourceOf(content, context)
+  return (await analyst.analyse({ kind: 'descriptor', source })).join()
 }
 
 /** Returns a schema as the API shows it. */
 async function schemaJson(...call: Parameters<typeof textOf>): Promise<object> {
-  const [, stored] = call
-  const { references, ...content } = stored.content
+  const [, stored, { query }] = call
+  const { references: given, ...content } = stored.content
+  const references =
+    query['referenceFormat']?.[0] === 'qualified'
+      ? given.map((to) => ({ ...to, subject: qualified(stored.context, to.subject) }))
+      : given
   const schema = await textOf(...call)
   return { guid: stored.guid, ...content, ...(references.length > 0 && { references }), schema }
 }
@@ -43,11 +56,35 @@ export async function versionJson(
   return { subject, version, id: stored.id, ...schema, ...(isDeleted && { deleted: true }) }
 }
 
-/** Returns the schemas that the request names. After an import, a GUID can have several ids. */
-function storedAt(state: State, { route, item }: RegistryRequest): Stored[] {
-  if (route.includes('{guid}')) return [...state.allNamed(item.toLowerCase())]
-  const stored = state.ids.get(Number(item))
+/**
+ * Returns the schemas that the request names. A GUID can have several ids. The parameter `subject`
+ * gives the context of an id: the one that it names, or else the one in which it has that id.
+ */
+function storedAt(state: State, { route, item, query }: RegistryRequest): Stored[] {
+  const subjects = query['subject'] ?? []
+  const named = /^:\.[^:]*/.exec(subjects[0] ?? '')?.[0]
+  const context = named === undefined ? '' : contextOf(prefixOf(named))
+  if (route.includes('{guid}')) return state.byGuid(context, item.toLowerCase())
+  const id = /^\d+$/.test(item) ? Number(item) : 0
+  const held = named === undefined ? state.heldBy(subjects, id) : []
+  if (held[0]?.context !== '' && !state.areAlike(held)) {
+    refuse('NO_SCHEMA', `Schema ${id} differs among the contexts of the subject: name one.`)
+  }
+  const stored = held[0] ?? state.byId(context, id)
   return stored === undefined ? [] : [stored]
+}
+
+/** Returns a schema with its subject, by whose context clients resolve its references. */
+const placedJson: Read = async (state, request, analyst) => {
+  const stored = storedOf(state, request)
+  const { context, versions } = stored
+  const wanted = qualified(context, request.query['subject']?.[0] ?? '')
+  const at = [...versions].findLast(({ subject }) => subject === wanted)
+  return {
+    ...(at ? place(at) : context !== '' && { subject: context }),
+    ...(await schemaJson(state, stored, request, analyst)),
+    ...(flag(request, 'fetchMaxId') && { maxId: state.lastId(context) }),
+  }
 }
 
 /** Returns the versions of the schemas that the request names by id or GUID. */
@@ -66,12 +103,23 @@ function selected(versions: Iterable<Version>, request: RegistryRequest): Versio
     .sort((a, b) => byText(a.subject, b.subject) || a.version - b.version)
 }
 
-function subjects(state: State, { query }: RegistryRequest): string[] {
-  const prefix = (query['subjectPrefix']?.[0] ?? '').replace(/^:[.*]:/, '')
+/** Applies `subjectPrefix`, in which `:*:` stands for all contexts, and `subjectContains`. */
+function subjects(state: State, { query }: RegistryRequest, fallback: string): string[] {
+  const given = query['subjectPrefix']?.[0] ?? fallback
+  const prefix = qualified('', given.replace(/^:\.[^:]*$/, '$&:'))
+  const fits = (subject: string): boolean =>
+    prefix.startsWith(':*:')
+      ? subject.startsWith(prefix.slice(3), contextOf(subject).length)
+      : subject.startsWith(prefix) && contextOf(subject) === contextOf(prefix)
   const part = query['subjectContains']?.[0]?.toLowerCase() ?? ''
   return [...state.subjects.keys()]
-    .filter((subject) => subject.startsWith(prefix) && subject.toLowerCase().includes(part))
+    .filter((subject) => fits(subject) && subject.toLowerCase().includes(part))
     .sort()
+}
+
+function hasRule({ stored }: Version, type: string | undefined): boolean {
+  const rules: unknown[] = Object.values(stored.content.ruleSet ?? {}).flat()
+  return !type || rules.some((rule) => isObject(rule) && rule['type'] === type)
 }
 
 const place = ({ subject, version }: Version): object => ({ subject, version })
@@ -80,7 +128,8 @@ const setting =
   (kind: 'configs' | 'modes'): Read =>
   (state, request) => {
     const { subject } = request
-    if (subject !== '' && !state[kind].has(subject) && !flag(request, 'defaultToGlobal')) {
+    const isTop = subject === '' || subject === GLOBAL_CONTEXT
+    if (!isTop && !state[kind].has(subject) && !flag(request, 'defaultToGlobal')) {
       const [code, what] =
         kind === 'modes'
           ? (['NO_MODE', 'mode'] as const)
@@ -90,12 +139,15 @@ const setting =
     return kind === 'modes' ? { mode: modeOf(state, subject) } : configOf(state, subject)
   }
 
-const versionAt = (state: State, request: RegistryRequest): Version =>
-  versionOf(state, request, flag(request, 'deleted'))
+/** The latest version is a deleted one only if the subject has no other. */
+function versionAt(state: State, request: RegistryRequest): Version {
+  const isLive = !/^\d/.test(request.item) && state.versions(request.subject).length > 0
+  return versionOf(state, request, flag(request, 'deleted') && !isLive)
+}
 
 /** Returns what the Schemas port needs. */
-function resolved(state: State, { id, guid, content }: Stored): object {
-  return { id, guid, ...state.sourceOf(content) }
+function resolved(state: State, { context, id, guid, content }: Stored): object {
+  return { id, guid, ...state.sourceOf(content, context) }
 }
 
 const ownersOf: Read = (state, request) =>
@@ -104,13 +156,15 @@ const ownersOf: Read = (state, request) =>
 /** The reads by route. Those that start with SOURCE serve the Schemas port. */
 export const READS: Readonly<Record<string, Read>> = {
   'GET /subjects': (state, request) =>
-    subjects(state, request).filter((subject) => {
+    subjects(state, request, ':*:').filter((subject) => {
       const isLive = state.versions(subject).length > 0
       return flag(request, 'deletedOnly') ? !isLive : isLive || flag(request, 'deleted')
     }),
   'GET /subjects/{subject}/versions': (state, request) => {
-    const includesDeleted = flag(request, 'deleted') || flag(request, 'deletedOnly')
+    const isSigned = flag(request, 'deletedAsNegative')
+    const includesDeleted = isSigned || flag(request, 'deleted') || flag(request, 'deletedOnly')
     const versions = versionsOf(state, request.subject, includesDeleted)
+    if (isSigned) return versions.map(({ version, isDeleted }) => (isDeleted ? -version : version))
     return selected(versions, request).map(({ version }) => version)
   },
   'GET /subjects/{subject}/versions/{version}': (state, request, analyst) =>
@@ -119,27 +173,31 @@ export const READS: Readonly<Record<string, Read>> = {
     textOf(state, versionAt(state, request).stored, request, analyst),
   'GET /subjects/{subject}/versions/{version}/referencedby': (state, request) =>
     [...state.referrers(versionOf(state, request, true))]
+      // An id of another context would name another schema here.
+      .filter(({ context }) => context === contextOf(request.subject))
       .filter(({ versions }) => selected(versions, request).length > 0)
       .map(({ id }) => id)
       .sort((a, b) => a - b),
   'GET /subjects/{subject}/metadata': (state, request, analyst) => {
     const { key: keys = [], value: values = [] } = request.query
-    const found = versionsOf(state, request.subject, flag(request, 'deleted')).findLast(
-      ({ stored }) =>
-        keys.every((key, at) => stored.content.metadata?.properties?.[key] === (values[at] ?? '')),
+    const all = versionsOf(state, request.subject, flag(request, 'deleted')).filter(({ stored }) =>
+      keys.every((key, at) => stored.content.metadata?.properties?.[key] === (values[at] ?? '')),
     )
+    // In earlier releases a version inherited this property from the one before it.
+    const pinned = values[keys.indexOf(VERSION_PROPERTY)]
+    const found = all.find(({ version }) => String(version) === pinned) ?? all.at(-1)
     return versionJson(state, found ?? refuse('NO_SCHEMA', 'Schema not found'), request, analyst)
   },
   'GET /schemas': (state, request) =>
-    subjects(state, request).flatMap((subject) => {
+    subjects(state, request, '').flatMap((subject) => {
       const versions = selected(state.versions(subject, true), request)
-      return versions.slice(flag(request, 'latestOnly') ? -1 : 0).map(place)
+      return versions
+        .slice(flag(request, 'latestOnly') ? -1 : 0)
+        .filter((at) => hasRule(at, request.query['ruleType']?.[0]))
+        .map(place)
     }),
   'GET /schemas/types': () => SCHEMA_TYPES,
-  'GET /schemas/ids/{id}': async (state, request, analyst) => ({
-    ...(await schemaJson(state, storedOf(state, request), request, analyst)),
-    ...(flag(request, 'fetchMaxId') && { maxId: state.lastId }),
-  }),
+  'GET /schemas/ids/{id}': placedJson,
   'GET /schemas/ids/{id}/schema': (state, request, analyst) =>
     textOf(state, storedOf(state, request), request, analyst),
   'GET /schemas/ids/{id}/subjects': (state, request) => [
@@ -147,14 +205,18 @@ export const READS: Readonly<Record<string, Read>> = {
   ],
   'GET /schemas/ids/{id}/versions': (state, request) =>
     selected(storedOf(state, request).versions, request).map(place),
-  'GET /schemas/guids/{guid}': (state, request, analyst) =>
-    schemaJson(state, storedOf(state, request), request, analyst),
+  'GET /schemas/guids/{guid}': placedJson,
   'GET /schemas/guids/{guid}/ids': (state, request) =>
-    [storedOf(state, request), ...storedAt(state, request).slice(1)].map(({ id }) => ({
-      context: '.',
+    [storedOf(state, request), ...storedAt(state, request).slice(1)].map(({ context, id }) => ({
+      context: contextName(context),
       id,
     })),
-  'GET /contexts': () => ['.'],
+  'GET /contexts': (state, { query }) =>
+    [...state.contexts]
+      .filter(([context, { schemas }]) => context === '' || schemas.size > 0)
+      .map(([context]) => contextName(context))
+      .filter((name) => name.startsWith(query['contextPrefix']?.[0] ?? ''))
+      .sort(),
   'GET /config': setting('configs'),
   'GET /config/{subject}': setting('configs'),
   'GET /mode': setting('modes'),

@@ -6,6 +6,9 @@
 //   CLEAR_SUBJECT   subject            Removes soft-deleted versions. Only Confluent writes it.
 //   CONFIG, MODE    subject or null    Settings.
 //   NOOP            id:N, or ids       Retired or skipped ids. Other registries ignore it.
+//
+// Outside the default context a subject has its context's prefix, also that of a NOOP. Releases
+// without contexts skip such records.
 import { SCHEMA_TYPES, type SchemaType } from '../../ports/gateway/schemas.ts'
 import { isObject } from '../json-text.ts'
 
@@ -30,6 +33,9 @@ export interface Content {
   readonly ruleSet?: object
   readonly schema: string
 }
+
+/** The metadata property that follows the number of its version. */
+export const VERSION_PROPERTY = 'confluent:version'
 
 /** The value of a CONFIG record. */
 export interface Config {

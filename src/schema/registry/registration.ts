@@ -1,13 +1,15 @@
 // The routes that take a schema: register, import, look up and test. They may parse every version
 // of a subject, which another thread does for them.
+import { must } from '../../base/assert.ts'
 import type { RegistryRequest, SchemaSource } from '../../ports/gateway/schemas.ts'
 import { byText, keyOf, shown } from '../json-text.ts'
 import { REFERENCES_MAX, SCHEMA_LENGTH_MAX, SchemaError } from '../limits.ts'
 import { isDescriptor } from '../protobuf/types.ts'
 import { checkRoom, checkWritable, writeVersion, type Change, type Editor } from './changes.ts'
+import { contextOf, qualified } from './contexts.ts'
 import { refuse } from './errors.ts'
 import { versionJson } from './reads.ts'
-import { contentOf, isPositive, type Content } from './records.ts'
+import { VERSION_PROPERTY, contentOf, isPositive, type Content } from './records.ts'
 import { bodyOf, configOf, flag, modeOf, subjectOf, versionOf, versionsOf } from './request.ts'
 import type { State, Stored, Version } from './state.ts'
 
@@ -19,6 +21,7 @@ const GUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/
 
 /** The schema of a request, in the form that the registry would store. */
 interface Candidate {
+  readonly context: string
   readonly content: Content
   readonly source: SchemaSource
   readonly isNormal: boolean
@@ -28,26 +31,62 @@ interface Candidate {
 /** The digests of stored schemas without their metadata: as printed, and normalized. */
 const DIGESTS = [new WeakMap<Stored, string>(), new WeakMap<Stored, string>()] as const
 
-async function printed(editor: Editor, content: Content, isNormal: boolean): Promise<Content> {
+type Placed = Pick<Stored, 'context' | 'content'>
+
+async function printed(
+  editor: Editor,
+  { context, content }: Placed,
+  isNormal: boolean,
+  kind: 'print' | 'identify' = 'print',
+): Promise<Content> {
   const { references } = content
   const order = isNormal ? references.toSorted((a, b) => byText(a.name, b.name)) : references
-  const source = editor.state.sourceOf(content)
-  const [schema = ''] = await editor.analyse({ kind: 'print', source, isNormal })
+  const source = editor.state.sourceOf(content, context)
+  const [schema = ''] = await editor.analyse({ kind, source, isNormal })
   return { ...content, references: order, schema }
 }
 
-async function bareDigest(editor: Editor, content: Content, isNormal: boolean): Promise<string> {
-  const { schemaType, references, schema } = await printed(editor, content, isNormal)
+async function bareDigest(editor: Editor, from: Placed, isNormal: boolean): Promise<string> {
+  const {
+    schemaType,
+    references: given,
+    schema,
+  } = await printed(editor, from, isNormal, 'identify')
+  const references = given.map((to) => ({ ...to, subject: qualified(from.context, to.subject) }))
   return editor.state.digestOf({ schemaType, references, schema })
+}
+
+const pinOf = ({ metadata }: Content): unknown => metadata?.properties?.[VERSION_PROPERTY]
+
+/** Returns the metadata without the property that follows the version, and without empty parts. */
+function unpinned({ metadata }: Content): unknown[] {
+  const properties = Object.entries(metadata?.properties ?? {})
+  const kept = Object.fromEntries(properties.filter(([name]) => name !== VERSION_PROPERTY))
+  return Object.entries({ ...metadata, properties: kept })
+    .filter(([, part]) => !/^(null|\{\}|\[\])$/.test(JSON.stringify(part)))
+    .sort(([a], [b]) => byText(a, b))
 }
 
 const tooLarge = (): never =>
   refuse('TOO_LARGE', `The schema is too large: the limit is ${SCHEMA_LENGTH_MAX} characters.`)
 
-async function candidateOf(editor: Editor, request: RegistryRequest): Promise<Candidate> {
+async function candidateOf(
+  editor: Editor,
+  request: RegistryRequest,
+  latest?: Content,
+): Promise<Candidate> {
   const { state } = editor
   const body = bodyOf(request)
-  const given = contentOf(body)
+  const context = contextOf(request.subject)
+  // A registration without a schema gives the latest one other metadata or rules.
+  const text = body['schema'] ?? ''
+  const isBlank = typeof text === 'string' && text.trim() === ''
+  const { metadata, ruleSet } = body
+  const given = contentOf(
+    isBlank && latest
+      ? { ...latest, metadata: metadata ?? latest.metadata, ruleSet: ruleSet ?? latest.ruleSet }
+      : body,
+  )
   if (typeof given === 'string')
     throw new SchemaError(`the member "${given}" is missing or invalid`)
   if (given.schema.length > SCHEMA_LENGTH_MAX) tooLarge()
@@ -57,37 +96,41 @@ async function candidateOf(editor: Editor, request: RegistryRequest): Promise<Ca
   }
   const isImport = modeOf(state, request.subject) === 'IMPORT'
   const references = given.references.map(({ name, ...wanted }) => {
-    const subject = subjectOf(wanted.subject)
+    const subject = subjectOf(wanted.subject, context)
     const found =
       wanted.version === -1
         ? state.versions(subject).at(-1)
         : state.subjects.get(subject)?.get(wanted.version)
     if (found !== undefined && (isImport || !found.isDeleted))
-      return { name, subject, version: found.version }
+      return { name, subject: context === '' ? subject : wanted.subject, version: found.version }
     throw new SchemaError(
       `it refers to version ${wanted.version} of ${shown(subject)}, which does not exist`,
     )
   })
   const verbatim = { ...given, references }
-  const source = state.sourceOf(verbatim)
+  const source = state.sourceOf(verbatim, context)
   const isNormal =
     !isImport && (flag(request, 'normalize') || configOf(state, request.subject).normalize === true)
   // An import keeps its text. Printing could change what the other registry's clients compare.
   const isVerbatim = isImport && !(source.type === 'PROTOBUF' && isDescriptor(given.schema))
-  const form = await printed(editor, verbatim, isNormal)
-  return { content: isVerbatim ? verbatim : form, source, isNormal, body }
+  const form = await printed(editor, { context, content: verbatim }, isNormal)
+  return { context, content: isVerbatim ? verbatim : form, source, isNormal, body }
 }
 
 /** Returns the newest of `versions` that has the candidate's schema, in whatever spelling. */
 async function find(
   editor: Editor,
   versions: readonly Version[],
-  { content, isNormal }: Candidate,
+  candidate: Candidate,
 ): Promise<Version | undefined> {
+  const { content, isNormal } = candidate
   // A request without metadata or rules matches a version with any.
   const given = (['metadata', 'ruleSet'] as const).filter((name) => name in content)
   const extras = (from: Content): string =>
-    keyOf([from.schemaType, given.map((name) => from[name])])
+    keyOf([
+      from.schemaType,
+      given.map((name) => (name === 'metadata' ? unpinned(from) : from[name])),
+    ])
   const wantedExtras = extras(content)
   const digest = editor.state.digestOf(content)
   const exact = versions.findLast(({ stored }) => stored.digest === digest)
@@ -98,9 +141,10 @@ async function find(
     const { stored } = at
     if (given.length > 0) await editor.pause()
     if (extras(stored.content) !== wantedExtras) continue
-    wanted ??= await bareDigest(editor, content, isNormal)
-    const own =
-      digests.get(stored) ?? (await bareDigest(editor, stored.content, isNormal).catch(reasonOf))
+    const pin = pinOf(content)
+    if (pin !== undefined && pin !== (pinOf(stored.content) ?? String(at.version))) continue
+    wanted ??= await bareDigest(editor, candidate, isNormal)
+    const own = digests.get(stored) ?? (await bareDigest(editor, stored, isNormal).catch(reasonOf))
     digests.set(stored, own)
     if (own === wanted) return at
   }
@@ -132,7 +176,7 @@ async function conflicts(
   const peers = versions.filter(({ stored }) => groupOf(stored.content) === groupOf(content))
   for (const { version, stored } of peers.slice(level.endsWith('TRANSITIVE') ? 0 : -1).reverse()) {
     try {
-      const old = state.sourceOf(stored.content)
+      const old = state.sourceOf(stored.content, stored.context)
       const isStrict = compatibilityPolicy === 'STRICT'
       const job = { kind: 'compare', source, old, version, level, isStrict } as const
       const reasons = await editor.analyse(job)
@@ -160,18 +204,13 @@ function add(
   if (new TextEncoder().encode(JSON.stringify(content)).length > CONTENT_BYTES_MAX) tooLarge()
   if (!isPositive(id) || !isPositive(version))
     refuse('NOT_PERMITTED', 'No ids or versions are left.')
-  const digest = state.digestOf(content)
-  const stored = state.ids.get(id) ?? {
-    id,
-    guid: guid ?? digest,
-    digest,
-    content,
-    bytes: 0,
-    versions: new Set(),
-  }
-  const added = { subject, version, stored, isDeleted: false }
-  writeVersion(editor, added, false)
-  return added
+  const context = contextOf(subject)
+  // Equal references can name other schemas in another context, so the GUIDs must differ.
+  const salt = content.references.length > 0 ? context : ''
+  const own = guid ?? state.digestOf({ ...content, schema: salt + content.schema })
+  const stored = state.byId(context, id) ?? { id, guid: own, content }
+  writeVersion(editor, { subject, version, stored }, false)
+  return must(state.subjects.get(subject)?.get(version), 'A written version exists')
 }
 
 const nextVersion = (state: State, subject: string): number =>
@@ -181,7 +220,7 @@ const nextVersion = (state: State, subject: string): number =>
 async function importVersion(
   editor: Editor,
   { subject, id }: { subject: string; id: number },
-  { content, body }: Candidate,
+  { context, content, body }: Candidate,
 ): Promise<Version> {
   const { state } = editor
   const { guid } = body
@@ -189,8 +228,8 @@ async function importVersion(
   const version = isPositive(body['version'])
     ? body['version']
     : (same?.version ?? nextVersion(state, subject))
-  const holder = state.ids.get(id)?.digest ?? state.retired.get(id)
-  const spellings = [content, await printed(editor, content, false)]
+  const holder = state.byId(context, id)?.digest ?? state.contexts.get(context)?.retired.get(id)
+  const spellings = [content, await printed(editor, { context, content }, false)]
   const own =
     holder === undefined ? content : spellings.find((form) => state.digestOf(form) === holder)
   if (own === undefined)
@@ -207,7 +246,7 @@ async function importVersion(
   }
   if (before?.isDeleted === false) return before
   const isGuid = typeof guid === 'string' && GUID.test(guid)
-  if (isGuid && (state.named(guid)?.content.schema ?? own.schema) !== own.schema) {
+  if (isGuid && (state.byGuid(context, guid)[0]?.content.schema ?? own.schema) !== own.schema) {
     refuse('NOT_PERMITTED', `The GUID ${guid} belongs to another schema.`)
   }
   return add(editor, { subject, version, id, ...(isGuid && { guid }) }, own)
@@ -216,13 +255,17 @@ async function importVersion(
 async function register(editor: Editor, request: RegistryRequest): Promise<Version> {
   const { state } = editor
   const { subject } = request
-  const given = await candidateOf(editor, request)
+  const versions = state.versions(subject)
+  const latest = versions.at(-1)?.stored.content
+  const given = await candidateOf(editor, request, latest)
   const { id, version: wanted } = given.body
   const isImport = modeOf(state, subject) === 'IMPORT'
   if (isImport && isPositive(id)) return importVersion(editor, { subject, id }, given)
-  const versions = state.versions(subject)
   const version = nextVersion(state, subject)
-  const eligible = versions.filter((at) => !isPositive(wanted) || at.version === wanted)
+  // The version -1 asks for a schema that is the latest afterwards.
+  const eligible = versions
+    .slice(wanted === -1 ? -1 : 0)
+    .filter((at) => !isPositive(wanted) || at.version === wanted)
   const existing = await find(editor, eligible, given)
   if (existing !== undefined && (!isPositive(id) || id === existing.stored.id)) return existing
   checkWritable(state, subject)
@@ -232,18 +275,20 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
   if (isPositive(wanted) && wanted !== version)
     throw new SchemaError(`its version must be ${version}`)
   // A new version inherits the metadata and the rules that the request omits.
-  const content = { ...versions.at(-1)?.stored.content, ...given.content }
+  const merged = { ...latest, ...given.content }
+  const isPinned = isPositive(wanted) || wanted === -1 || pinOf(merged) !== undefined
+  const properties = { ...merged.metadata?.properties, [VERSION_PROPERTY]: String(version) }
+  const content = isPinned ? { ...merged, metadata: { ...merged.metadata, properties } } : merged
   const reasons = await conflicts(editor, subject, versions, { ...given, content })
   if (reasons.length > 0) {
     const level = configOf(state, subject).compatibilityLevel
     const head = 'Schema being registered is incompatible with an earlier schema for subject'
     refuse('INCOMPATIBLE', `${head} "${subject}" at level ${level}: ${reasons.join('; ')}.`)
   }
-  const digest = state.digestOf(content)
-  const equal = state.named(digest)
+  const equal = state.byDigest(given.context, state.digestOf(content))
   return add(
     editor,
-    { subject, version, id: equal?.digest === digest ? equal.id : state.lastId + 1 },
+    { subject, version, id: equal?.id ?? state.lastId(given.context) + 1 },
     content,
   )
 }

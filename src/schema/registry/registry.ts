@@ -11,15 +11,13 @@ import { Code, RegistryError, refuse } from './errors.ts'
 import { READS, versionsAt } from './reads.ts'
 import { encodeRecord, keyText, type Encoded, type Key } from './records.ts'
 import { REGISTRATIONS } from './registration.ts'
-import { State } from './state.ts'
+import { GAP_IDS, State } from './state.ts'
 
 /** Maximum size of the waiting requests. Each also counts `REQUEST_BYTES`. */
 const QUEUED_BYTES_MAX = 32 * 1024 * 1024
 const REQUEST_BYTES = 4096
 /** A restore or an accepted loss skips at least this many offsets. */
 const GAP_OFFSETS = 1_000_000_000
-/** The ids skipped for each such gap. The state cannot hold as many schemas. */
-const GAP_IDS = 1_000_000
 
 /** The result of a request. */
 export interface Reply {
@@ -59,11 +57,16 @@ export class Registry implements Editor {
   /** Call this after the replay. An offset gap or a restore may have lost ids, so it skips some. */
   open(endOffset: number, restores = 0): void {
     const { state } = this
-    for (const id of [...state.unrecorded]) retire(this, id, state.retired.get(id) ?? '')
+    for (const [context, { unrecorded, retired }] of state.contexts) {
+      for (const id of [...unrecorded]) retire(this, { context, id, digest: retired.get(id) ?? '' })
+    }
     const gaps = Math.floor(endOffset / GAP_OFFSETS) + restores
     if (gaps <= state.gaps) return
-    const id = Math.min(state.lastId + (gaps - state.gaps) * GAP_IDS, 2 ** 31 - 1)
-    this.write({ keytype: 'NOOP', subject: 'ids' }, { id, gaps })
+    // The record of the default context completes the skip, so it comes last.
+    for (const context of [...state.contexts.keys()].reverse()) {
+      const id = Math.min(state.lastId(context) + (gaps - state.gaps) * GAP_IDS, 2 ** 31 - 1)
+      this.write({ keytype: 'NOOP', subject: `${context}ids` }, { id, gaps })
+    }
   }
 
   write(key: Key, value: object | null): void {
@@ -114,10 +117,10 @@ export class Registry implements Editor {
   }
 
   async #reply(request: RegistryRequest, work: () => unknown): Promise<Reply> {
-    const versions = /\{(id|guid)\}/.test(request.route) ? versionsAt(this.state, request) : []
-    const owners = [...new Set(versions.map(({ subject }) => subject))]
-    const rest = { owners, isChange: false }
+    const rest = { owners: [] as string[], isChange: false }
     try {
+      const versions = /\{(id|guid)\}/.test(request.route) ? versionsAt(this.state, request) : []
+      rest.owners = [...new Set(versions.map(({ subject }) => subject))]
       return { code: 0, text: JSON.stringify(await work()), ...rest }
     } catch (error) {
       if (error instanceof RegistryError) return { code: error.code, text: error.message, ...rest }

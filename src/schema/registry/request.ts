@@ -2,6 +2,7 @@
 import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
 import { isObject, parseJson, shown } from '../json-text.ts'
 import { SchemaError } from '../limits.ts'
+import { GLOBAL_CONTEXT, contextOf, qualified } from './contexts.ts'
 import { refuse } from './errors.ts'
 import { isPositive, type Config } from './records.ts'
 import type { State, Version } from './state.ts'
@@ -12,15 +13,25 @@ const SUBJECT_LENGTH_MAX = 255
 export const flag = ({ query }: RegistryRequest, name: string): boolean =>
   query[name]?.[0]?.toLowerCase() === 'true'
 
-/** Returns a subject without the prefix of the default context. Throws if it is invalid. */
-export function subjectOf(name: string): string {
-  const subject = name.replace(/^:\.:/, '')
-  if (subject.startsWith(':.')) refuse('INVALID_SUBJECT', 'Only the default context is supported.')
-  if (subject === '' || subject.length > SUBJECT_LENGTH_MAX || /[\p{Cc}\p{Cs}]/u.test(subject)) {
+/** Returns a subject as the registry stores it. Throws if it is invalid. */
+export function subjectOf(name: string, context = ''): string {
+  const subject = qualified(context, name)
+  const own = contextOf(subject)
+  if (own === GLOBAL_CONTEXT || subject.startsWith(':.', own.length) || subject.startsWith(':*:')) {
+    refuse('INVALID_SUBJECT', `The subject ${shown(subject)} has no valid context.`)
+  }
+  if (subject === own || subject.length > SUBJECT_LENGTH_MAX || /[\p{Cc}\p{Cs}]/u.test(subject)) {
     const rule = `1 to ${SUBJECT_LENGTH_MAX} characters, and no control characters`
     refuse('INVALID_SUBJECT', `The subject ${shown(subject)} is not valid: it must have ${rule}.`)
   }
   return subject
+}
+
+/** Like `subjectOf`, but it also takes a context, because that has settings too. */
+export function scopeOf(name: string, context = ''): string {
+  const scope = qualified(context, name.replace(/^:\.[^:]*$/, '$&:'))
+  if (scope !== contextOf(scope)) return subjectOf(scope)
+  return scope === GLOBAL_CONTEXT ? scope : contextOf(subjectOf(`${scope}-`))
 }
 
 /** Parses the body. */
@@ -62,18 +73,20 @@ export function versionOf(
   return found ?? refuse('NO_VERSION', `Version ${item} not found.`)
 }
 
-/** Returns the settings of a subject, with the global ones for those that it lacks. */
+/** Returns the settings of a subject, with those of its context for the ones that it lacks. */
 export const configOf = (
   { configs }: State,
   subject: string,
 ): Config & { compatibilityLevel: string } => ({
   compatibilityLevel: 'BACKWARD',
-  ...configs.get(''),
+  ...configs.get(GLOBAL_CONTEXT),
+  ...configs.get(contextOf(subject)),
   ...configs.get(subject),
 })
 
 /** Returns the mode that applies to a subject. */
 export function modeOf({ modes }: State, subject: string): string {
-  const global = modes.get('') ?? 'READWRITE'
-  return global === 'READONLY_OVERRIDE' ? global : (modes.get(subject) ?? global)
+  const outer = [contextOf(subject), GLOBAL_CONTEXT]
+  if (['', ...outer].some((at) => modes.get(at) === 'READONLY_OVERRIDE')) return 'READONLY_OVERRIDE'
+  return [subject, ...outer].map((at) => modes.get(at)).find(Boolean) ?? 'READWRITE'
 }

@@ -258,7 +258,9 @@ it('the table lists every route', async () => {
     createHttpApp({} as HttpDeps),
   ]
   const routes = apps.flatMap((app) => app.routes.map(({ method, path }) => `${method} ${path}`))
-  expect(new Set(routes)).toEqual(
+  // An alias of the registry shares the guard and the handler of its route.
+  const alias = /(?<= )\/contexts\/:context|(?<=\/(subjects|schemas|contexts|config|mode).*)\/$/g
+  expect(new Set(routes.map((route) => route.replace(alias, '')))).toEqual(
     new Set([...Object.keys({ ...BROKER, ...STANDALONE }), ...WITHOUT_DATA]),
   )
 })

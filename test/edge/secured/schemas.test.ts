@@ -25,6 +25,29 @@ describe.each<[string, string, () => Door]>([
   ['a broker', 'near', () => stage.builtIn],
   ['a gateway', 'far', () => stage.gateway()],
 ])('%s', { timeout: 60_000 }, (_, user, open) => {
+  test("applies a topic's ACLs in every context, and a context's own ones", async () => {
+    const principal = `User:${user}`
+    const closed = `:.closed:${user}.c-value`
+    await stage.add(
+      { principal, resourceName: `${user}.c`, operation: WRITE },
+      {
+        principal,
+        resourceName: `/subjects/${closed}`,
+        operation: ALL,
+        permission: Permission.DENY,
+      },
+    )
+    await statusOf(stage.builtIn(ADMIN, `POST /subjects/${closed}/versions`, avro()))
+    const door = open()
+    const status = (request: string, body?: unknown) => statusOf(door(basic(user), request, body))
+    expect(await status(`POST /contexts/.open/subjects/${user}.c-value/versions`, avro())).toBe(200)
+    expect(await status('POST /contexts/.open/subjects/other-value/versions', avro())).toBe(403)
+    expect(await status(`GET /contexts/.closed/subjects/${user}.c-value/versions/`)).toBe(403)
+    expect(await status('GET /schemas/ids/1?subject=:.closed:')).toBe(403)
+    expect(await status('PUT /contexts/.open/config', { compatibility: 'NONE' })).toBe(403)
+    await statusOf(stage.builtIn(ADMIN, `DELETE /subjects/:.open:${user}.c-value`))
+  })
+
   test('applies the ACLs of subjects and of their topics, and audits changes', async () => {
     const [own, shared, denied] = [`${user}-value`, `${user}%2Fshared.proto`, `${user}-key`]
     const ids = []

@@ -112,13 +112,17 @@ test('A restore of an earlier moment names the schemas that were deleted since',
     async (c) => {
       await c.client.produce(await orders(c), ['order'])
       for (const name of 'abc') await at(c)(`POST /subjects/${name}/versions`, avro([], name))
+      await at(c)('POST /subjects/:.eu:b/versions', avro())
       await purge(at(c), 'a')
       await c.sleep(1000)
       const atMs = c.clock.wallMs()
       await c.sleep(1000)
+      await purge(at(c), ':.eu:b')
       await purge(at(c), 'b')
       await c.sleep(5000)
       const warnings = await restoreMachine(c, undefined, undefined, { atMs })
-      expect(warnings).toMatch(/deleted permanently .*: id 2 \(version 1 of b\)$/m)
+      expect(warnings).toMatch(
+        /deleted permanently .*: id 1 in \.eu \(version 1 of :\.eu:b\), id 2 \(version 1 of b\)$/m,
+      )
     },
   ))

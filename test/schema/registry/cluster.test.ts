@@ -171,3 +171,28 @@ test.each(['archive', 'snapshot', 'none'])('a restore skips the lost ids; saved:
     },
   ),
 )
+
+test('contexts wait for the feature level, because an older leader would mix up their ids', () =>
+  SimCluster.run({ seed: 1, settings: { 'auto.feature.upgrade.enable': 'false' } }, async (c) => {
+    const finalize = async (level: number): Promise<void> => {
+      await c
+        .machine(1)
+        .broker.member.controller.updateFeatures([{ name: 'stratalog.version', level }], false)
+    }
+    await finalize(3)
+    const api = at(c, 2)
+    expect(await api('POST /subjects/s/versions', avro())).toMatchObject({ id: 1 })
+    const references = [{ name: 'n', subject: ':.eu:s', version: 1 }]
+    for (const reply of [
+      await api('POST /subjects/:.eu:s/versions', avro()),
+      await api('GET /schemas/ids/1?subject=:.eu:s'),
+      await api('POST /subjects/t/versions', { ...avro(), references }),
+    ]) {
+      expect(reply.message).toContain('stratalog.version 4')
+    }
+    const configs = { 'confluent.schema.validation.context.name': '.eu' }
+    await expect(c.client.createTopic('orders', { configs })).rejects.toThrow()
+    await finalize(4)
+    expect(await api('POST /subjects/:.eu:s/versions', avro())).toMatchObject({ id: 1 })
+    await c.client.createTopic('orders', { configs })
+  }))

@@ -132,7 +132,7 @@ test('a huge schema, a cycle of references and a bad subject are refused', async
   }
   const metadata = { properties: { a: ' '.repeat(64_000) } }
   expect(await api(REGISTER, { ...avro(), metadata })).toMatchObject({ code: 42209 })
-  expect(await api('POST /subjects/:.other:s/versions', avro())).toMatchObject({ code: 42208 })
+  expect(await api('POST /subjects/:.__GLOBAL:s/versions', avro())).toMatchObject({ code: 42208 })
 })
 
 test('metadata is inherited, and starts a new compatibility group', async () => {

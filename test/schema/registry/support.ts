@@ -25,7 +25,8 @@ export type Api = (request: string, body?: object) => Promise<Json>
 export const apiOf =
   (registry: SchemaRegistry): Api =>
   async (request, body) => {
-    const [path = '', search = ''] = request.split('?')
+    const context = /\/contexts\/([^/]+)/.exec(request)?.[1]
+    const [path = '', search = ''] = request.replace(`/contexts/${context}`, '').split('?')
     const names = { subject: '', item: '' }
     const route = path.replace(
       /\/(subjects|config|mode|versions|ids|guids)\/([^/]+)/g,
@@ -37,7 +38,7 @@ export const apiOf =
     )
     const query = Object.fromEntries([...new URLSearchParams(search)].map(([k, v]) => [k, [v]]))
     const { code, text } = await registry.serve(
-      { route, ...names, query, body: body ? JSON.stringify(body) : '' },
+      { route, context, ...names, query, body: body ? JSON.stringify(body) : '' },
       ANYONE,
     )
     return (code === 0 ? JSON.parse(text) : { code, message: text }) as Json

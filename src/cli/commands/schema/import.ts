@@ -5,6 +5,7 @@ import { StratalogError } from '../../../../edge/client/error.ts'
 import { Transport } from '../../../../edge/client/transport.ts'
 import { isConfidential } from '../../../../edge/upstream/discovery.ts'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
+import { GLOBAL_CONTEXT, contextOf, qualified } from '../../../schema/registry/contexts.ts'
 import type { Io } from '../../io.ts'
 import { printFields } from '../../output.ts'
 import { readSecret } from '../../text-files.ts'
@@ -14,7 +15,7 @@ import type { Call, VersionJson } from './connection.ts'
 
 const SETTINGS = ['compatibilityLevel', 'compatibilityPolicy', 'compatibilityGroup', 'normalize']
 /** Holds an id for a moment, so that the registry retires it. */
-const PLACEHOLDER = '/subjects/stratalog-import'
+const PLACEHOLDER = 'stratalog-import'
 
 type Flags = TableFlags &
   Partial<Record<'fromUser' | 'fromPasswordFile' | 'fromTokenFile', string>> & { keepMode?: true }
@@ -24,26 +25,34 @@ interface Copy {
   readonly versions: readonly (VersionJson & { readonly isDeleted: boolean })[]
   /** The settings by path. */
   readonly configs: ReadonlyMap<string, Readonly<Record<string, unknown>>>
-  /** The highest id, if its schema was deleted permanently. Records may still carry it. */
-  readonly retiredId: number | null
+  /** Each context with its highest id if that was deleted permanently. Records may carry it. */
+  readonly contexts: ReadonlyMap<string, number | null>
   readonly omitted: readonly string[]
 }
+
+const idRequest = (context: string, id: number): string =>
+  `GET /schemas/ids/${id}?subject=${encodeURIComponent(context)}`
 
 async function read(from: Call): Promise<Copy> {
   const found = new Map<string, Copy['versions'][number]>()
   const configs = new Map([['/config', await from<Record<string, unknown>>('GET /config')]])
   const omitted: string[] = []
-  for (const subject of await from<string[]>('GET /subjects?deleted=true')) {
-    if (subject.startsWith(':.')) {
-      omitted.push(`the subject ${subject} of another context`)
-      continue
-    }
+  // Registries differ in whether the plain list has the subjects of all contexts.
+  const subjects = new Set([
+    ...(await from<string[]>('GET /subjects?deleted=true')),
+    ...(await from<string[]>('GET /subjects?deleted=true&subjectPrefix=:*:')),
+  ])
+  const contexts = new Map(['', ...subjects].map((at) => [contextOf(at), null as number | null]))
+  for (const subject of subjects) {
     const path = `${pathOf('subjects', subject)}/versions`
     const live = new Set(await from<number[]>(`GET ${path}`).catch(orNull))
     for (const version of await from<number[]>(`GET ${path}?deleted=true`)) {
       const json = await from<VersionJson>(`GET ${path}/${version}?deleted=true`)
-      found.set(`${version} ${subject}`, { ...json, isDeleted: !live.has(version) })
+      found.set(`${version} ${subject}`, { ...json, subject, isDeleted: !live.has(version) })
     }
+  }
+  const outer = contexts.size > 1 ? [GLOBAL_CONTEXT, ...contexts.keys()].filter(Boolean) : []
+  for (const subject of [...outer, ...subjects]) {
     const config = await from<Record<string, unknown>>(`GET ${pathOf('config', subject)}`).catch(
       orNull,
     )
@@ -54,23 +63,28 @@ async function read(from: Call): Promise<Copy> {
     const json = found.get(key)
     if (json === undefined) return
     found.delete(key)
-    for (const { subject, version } of json.references ?? []) add(`${version} ${subject}`)
+    for (const { subject, version } of json.references ?? []) {
+      add(`${version} ${qualified(contextOf(json.subject), subject)}`)
+    }
     versions.push(json)
   }
   for (const key of found.keys()) add(key)
-  const byId = (id = 1) =>
-    from<{ maxId?: number }>(`GET /schemas/ids/${id}?fetchMaxId=true`).catch(orNull)
-  const { maxId = null } = (await byId(versions[0]?.id)) ?? {}
-  const retiredId = maxId !== null && (await byId(maxId)) === null ? maxId : null
+  for (const context of contexts.keys()) {
+    const byId = (id = 1) =>
+      from<{ maxId?: number }>(`${idRequest(context, id)}&fetchMaxId=true`).catch(orNull)
+    const first = versions.find(({ subject }) => contextOf(subject) === context)
+    const { maxId } = (await byId(first?.id)) ?? {}
+    if (maxId !== undefined && (await byId(maxId)) === null) contexts.set(context, maxId)
+  }
   for (const [path, config] of configs) {
     const entries = Object.entries(config).filter(([, value]) => value !== null)
     configs.set(path, Object.fromEntries(entries.filter(([name]) => SETTINGS.includes(name))))
     for (const [name] of entries) if (!SETTINGS.includes(name)) omitted.push(`${name} of ${path}`)
   }
-  return { versions, configs, retiredId, omitted }
+  return { versions, configs, contexts, omitted }
 }
 
-async function write(to: Call, { versions, configs, retiredId }: Copy): Promise<void> {
+async function write(to: Call, { versions, configs, contexts }: Copy): Promise<void> {
   for (const json of versions) {
     await to(`POST ${pathOf('subjects', json.subject)}/versions`, json).catch((error: unknown) => {
       if (!(error instanceof StratalogError) || error.status !== 422) throw error
@@ -81,10 +95,12 @@ async function write(to: Call, { versions, configs, retiredId }: Copy): Promise<
   for (const { subject, version, isDeleted } of versions.toReversed()) {
     if (isDeleted) await to(`DELETE ${pathOf('subjects', subject)}/versions/${version}`)
   }
-  if (retiredId !== null && (await to(`GET /schemas/ids/${retiredId}`).catch(orNull)) === null) {
-    await to(`POST ${PLACEHOLDER}/versions`, { id: retiredId, schema: '"null"' })
-      .then(() => to(`DELETE ${PLACEHOLDER}`))
-      .then(() => to(`DELETE ${PLACEHOLDER}?permanent=true`))
+  for (const [context, id] of contexts) {
+    if (id === null || (await to(idRequest(context, id)).catch(orNull)) !== null) continue
+    const path = pathOf('subjects', context + PLACEHOLDER)
+    await to(`POST ${path}/versions`, { id, schema: '"null"' })
+      .then(() => to(`DELETE ${path}`))
+      .then(() => to(`DELETE ${path}?permanent=true`))
       .catch((error: unknown) => {
         // The id is already retired.
         if (!(error instanceof StratalogError) || error.status !== 422) throw error
@@ -131,23 +147,31 @@ export function importCommand(io: Io): Command {
         throw new OperatingError('refused', `Cannot read the registry ${url}: ${reason}`, error)
       })
       await withRegistry(flags, io, async (to) => {
-        const before = await to<object>('GET /mode')
+        const before = new Map<string, object>()
         const isInUse = (await to<string[]>('GET /subjects?limit=1')).length > 0
-        await to('PUT /mode?force=true', { mode: 'IMPORT' })
-        await write(to, copy).catch(async (error: unknown) => {
+        const start = async (): Promise<void> => {
+          for (const context of copy.contexts.keys()) {
+            const path = pathOf('mode', context || undefined)
+            before.set(path, await to<object>(`GET ${path}?defaultToGlobal=true`))
+            await to(`PUT ${path}?force=true`, { mode: 'IMPORT' })
+          }
+          await write(to, copy)
+        }
+        await start().catch(async (error: unknown) => {
           // A new registry stays in import mode, so that no client takes a missing id.
-          if (isInUse) await to('PUT /mode?force=true', before)
+          for (const [path, mode] of isInUse ? before : []) await to(`PUT ${path}?force=true`, mode)
           throw error
         })
-        if (flags.keepMode !== true) await to('PUT /mode', { mode: 'READWRITE' })
+        for (const path of flags.keepMode === true ? [] : before.keys()) {
+          await to(`PUT ${path}`, { mode: 'READWRITE' })
+        }
       })
       for (const what of copy.omitted) await io.err.write(`note: did not import ${what}\n`)
-      const count = (key: 'subject' | 'id'): number =>
-        new Set(copy.versions.map((at) => at[key])).size
+      const { versions } = copy
       const totals = {
-        subjects: count('subject'),
-        versions: copy.versions.length,
-        schemas: count('id'),
+        subjects: new Set(versions.map(({ subject }) => subject)).size,
+        versions: versions.length,
+        schemas: new Set(versions.map(({ subject, id }) => `${contextOf(subject)}${id}`)).size,
       }
       await printFields(io, totals, flags.json === true)
     })

@@ -72,8 +72,13 @@ function getCommand(io: Io): Command {
     .argument('[subject]')
     .argument('[version]', 'a number', 'latest')
     .option('--id <id>', 'the id that a record carries, instead of a subject')
+    .option('--context <name>', 'the context of the id')
     .action(
-      async (subject: string | undefined, version: string, flags: TableFlags & { id?: string }) => {
+      async (
+        subject: string | undefined,
+        version: string,
+        flags: TableFlags & { id?: string; context?: string },
+      ) => {
         const { id, json } = flags
         if ((subject === undefined) === (id === undefined))
           throw new UsageError('Pass a subject or --id')
@@ -81,7 +86,10 @@ function getCommand(io: Io): Command {
           id === undefined
             ? pathOf('subjects', subject) + pathOf('versions', version)
             : pathOf('schemas/ids', id)
-        const found = await withRegistry(flags, io, (call) => call<VersionJson>(`GET ${path}`))
+        const root = flags.context === undefined ? '' : pathOf('contexts', flags.context)
+        const found = await withRegistry(flags, io, (call) =>
+          call<VersionJson>(`GET ${root}${path}`),
+        )
         await io.out.write(
           `${json === true ? JSON.stringify(found, null, 2) : found.schema.trimEnd()}\n`,
         )
