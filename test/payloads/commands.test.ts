@@ -138,23 +138,28 @@ test('commands and tables use the ids of their own context', async () => {
     const table = async () => (await http(`/iceberg/v1/namespaces/topics/tables/${topic}`)).text()
     await expect.poll(table, PATIENT).toContain(`"${column}"`)
   }
+  // Without a table, a query of the archive must find the schemas itself.
+  await register(http, ':.us:rides-value', fields('miles'))
+  await register(http, ':.eu:rides-value', fields('seconds'))
+  await create('rides', { ...TIERED, 'confluent.schema.validation.context.name': '.us' })
+  await cli(['produce', 'rides', '--schema', 'latest'], '{"miles":7}')
   const archived = (sql: string) =>
     runCli(['query', sql, '--format', 'csv', '--store', store], { services })
   await expect
     .poll(async () => (await archived('SELECT seconds FROM visits')).out, PATIENT)
     .toBe('seconds\n7\n')
   await expect
-    .poll(async () => (await archived('FROM trips')).err, PATIENT)
+    .poll(async () => (await archived('FROM rides')).err, PATIENT)
     .toContain('Several contexts')
 })
 
 test('produce follows the latest schema while its input lasts', async () => {
   await create('pipe', {})
   await register(http, 'pipe-value', order())
-  async function* input(): AsyncGenerator<string> {
-    yield '{"id":1}\n'
+  async function* input(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from('{"id":1}\n')
     await register(http, 'pipe-value', order({ name: 'n', type: 'int', default: 0 }))
-    yield '{"id":2,"n":3}\n'
+    yield Buffer.from('{"id":2,"n":3}\n')
   }
   const words = ['produce', 'pipe', '--schema', 'latest', ...brokers()]
   expect(await runCli(words, { input: input(), services })).toMatchObject({ code: 0 })

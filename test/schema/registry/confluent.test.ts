@@ -133,7 +133,7 @@ test.each([
 const closed = (more: object) => ({ properties: more, unevaluatedProperties: false })
 const tuple = (...prefixItems: object[]) => ({ prefixItems, unevaluatedItems: { type: 'null' } })
 
-test.each([
+test.each<object[]>([
   [{ not: { enum: [1, 2] } }, { not: { const: 1 } }],
   [{ dependentRequired: { a: ['b', 'c'] } }, { dependentRequired: { a: ['b'] } }],
   [{ dependentSchemas: { a: { required: ['b'] } } }, { dependentSchemas: {} }],
