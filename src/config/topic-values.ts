@@ -2,7 +2,7 @@
 // already be validated. Defaults and limits are in topic-settings.ts.
 import type { TableSpec } from '../ports/gateway/tables.ts'
 import { indexesOf } from '../table/indexes.ts'
-import { schemaRulesOf, type SchemaRules } from './resources/schema-rules.ts'
+import { schemaContextOf, schemaRulesOf, type SchemaRules } from './resources/schema-rules.ts'
 import { booleanOf, listItems, numberOf } from './setting.ts'
 import type {
   ACK_AFTER,
@@ -50,6 +50,8 @@ export interface TopicSettings {
   readonly retryOffset: number
   /** Absent if they are the defaults. */
   readonly schemaRules?: SchemaRules
+  /** The registry's context for the topic. Absent if the settings name none. */
+  readonly schemaContext?: string
   readonly allowsUncleanElection: boolean
   readonly minInsyncReplicas: number
   readonly replicationMode: (typeof REPLICATION_MODES)[number]
@@ -109,6 +111,7 @@ export const topicValues = (
     stores: listItems(text('tier.stores')),
     ackStores: number('tier.ack.stores'),
     ...schemaRulesOf(text),
+    ...schemaContextOf(text),
     deleteRetentionMs: number('delete.retention.ms'),
     minCompactionLagMs,
     maxCompactionLagMs: Math.max(minCompactionLagMs, number('max.compaction.lag.ms')),

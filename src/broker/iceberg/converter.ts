@@ -8,7 +8,7 @@ import type { Converted } from '../../iceberg/rows/convert.ts'
 import { VERSIONS, lastVersions, lengthOf, type Version } from '../../iceberg/rows/versions.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import type { SchemaKey } from '../../schema/codec/framing.ts'
-import { CONTEXT_SETTING, qualified, topicPrefix } from '../../schema/registry/contexts.ts'
+import { qualified, topicPrefix } from '../../schema/registry/contexts.ts'
 import type { IcebergDeps } from './context.ts'
 import type { Read } from './records.ts'
 
@@ -37,9 +37,8 @@ export class Converter {
   async convert(reads: readonly Read[], columns: Columns): Promise<Converted> {
     const { schemas, ports, member } = this.#deps
     const registryId = member.image().topicByName(SCHEMAS_TOPIC)?.id
-    const prefix = topicPrefix(
-      member.image().topicByName(this.#topic)?.configs.get(CONTEXT_SETTING),
-    )
+    const configs = member.image().topicByName(this.#topic)?.configs
+    const prefix = topicPrefix(configs && this.#deps.settings.topic(configs).schemaContext)
     if (registryId !== this.#registryId || prefix !== this.#prefix) this.#forget()
     this.#prefix = prefix
     this.#registryId = registryId

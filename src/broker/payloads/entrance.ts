@@ -13,7 +13,7 @@ import type { Upstream } from '../../ports/upstream.ts'
 import { buildBatch } from '../../record/builder.ts'
 import { readBatch } from '../../record/reader.ts'
 import type { Partition } from '../../replication/partition.ts'
-import { CONTEXT_SETTING, topicPrefix } from '../../schema/registry/contexts.ts'
+import { topicPrefix } from '../../schema/registry/contexts.ts'
 import type { AppendCheck } from '../append/admission.ts'
 import type { Core } from '../services/core.ts'
 import type { Service } from '../services/services.ts'
@@ -54,8 +54,10 @@ export function payloads(deps: PayloadsDeps): Service & BrokerPayloads {
     const run = ports.payloadTasks?.run ?? (() => null)
     const background = (work: Promise<void>): void => supervisor.watch('schema tasks', work)
     const registryId = (): string | undefined => member.image().topicByName(SCHEMAS_TOPIC)?.id
-    const prefixOf = (topic: string): string =>
-      topicPrefix(member.image().topicByName(topic)?.configs.get(CONTEXT_SETTING))
+    const prefixOf = (name: string): string => {
+      const topic = member.image().topicByName(name)
+      return topicPrefix(topic && settings.topic(topic.configs).schemaContext)
+    }
     const { clock } = ports
     const service = new PayloadService({ ...deps, clock, run, background, registryId, prefixOf })
     return (parts ??= { service, verdicts: new Verdicts(ports) })

@@ -13,7 +13,7 @@ import { COORDINATOR_LIMITS, type StateMachine } from '../../coordinator/options
 import { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import type { Writer } from '../../coordinator/writer.ts'
 import type { RegistryClient, RegistryRequest } from '../../ports/gateway/schemas.ts'
-import { CONTEXT_SETTING, topicPrefix } from '../../schema/registry/contexts.ts'
+import { topicPrefix } from '../../schema/registry/contexts.ts'
 import { Code } from '../../schema/registry/errors.ts'
 import { Registry, type RegistryPorts, type Reply } from '../../schema/registry/registry.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
@@ -101,7 +101,8 @@ export class SchemaService {
     let request = given
     if (topic !== undefined) {
       await log.fresh.catchUp()
-      const prefix = topicPrefix(member.image().topicByName(topic)?.configs.get(CONTEXT_SETTING))
+      const configs = member.image().topicByName(topic)?.configs
+      const prefix = topicPrefix(configs && this.#deps.settings.topic(configs).schemaContext)
       const query = { ...subjectsOf(topic), ...given.query }
       request = { ...given, query, context: given.context ?? (prefix || undefined) }
     }

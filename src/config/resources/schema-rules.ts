@@ -46,3 +46,9 @@ export function schemaRulesOf(text: (name: string) => string): { schemaRules?: S
   if ([key, value].every((rule) => !rule.isChecked && rule.strategy === 'topic')) return {}
   return { schemaRules: { key, value, allowsPlainJson: booleanOf(text('schema.plain.json')) } }
 }
+
+/** Returns no member unless the settings name a context. */
+export function schemaContextOf(text: (name: string) => string): { schemaContext?: string } {
+  const schemaContext = text('confluent.schema.validation.context.name').trim()
+  return schemaContext === 'default' ? {} : { schemaContext }
+}

@@ -2,8 +2,6 @@
 // default context is qualified, as in `:.staging:orders-value`. In this code a context is the
 // prefix of its subjects: `:.staging:`, or '' for the default one.
 
-/** The topic setting that names the context of a topic's schemas. */
-export const CONTEXT_SETTING = 'confluent.schema.validation.context.name'
 /** Holds the settings that apply to all contexts, and no subjects. */
 export const GLOBAL_CONTEXT = ':.__GLOBAL:'
 /** Names the default context where a name without a prefix would leave the context open. */
@@ -22,6 +20,6 @@ export const contextName = (context: string): string => context.slice(1, -1) || 
 export const qualified = (context: string, subject: string): string =>
   (subject.startsWith(':.') ? subject : context + subject).replace(/^:\.:/, '')
 
-/** Returns the prefix that a value of `CONTEXT_SETTING` gives, or '' if it leaves that open. */
-export const topicPrefix = (setting = 'default'): string =>
-  setting.trim() === 'default' ? '' : prefixOf(setting.trim())
+/** Returns the prefix of the context that a topic's settings name, or '' if they name none. */
+export const topicPrefix = (name: string | undefined): string =>
+  name === undefined ? '' : prefixOf(name)

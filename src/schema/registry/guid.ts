@@ -38,8 +38,9 @@ function md5(bytes: Uint8Array): Uint8Array {
 
 /** Joins the texts of a value. Sets and maps count in sorted order. */
 function textOf(value: unknown, depth = 0): string {
-  if (typeof value !== 'object') return value === undefined ? '' : String(value as string)
-  if (value === null || depth > 1) return ''
+  if (typeof value === 'string') return value
+  if (value === undefined || value === null || depth > 1) return ''
+  if (typeof value !== 'object') return JSON.stringify(value)
   if (!isObject(value))
     return [...new Set((value as unknown[]).map((at) => textOf(at, 2)))].sort().join('')
   const keys = Object.keys(value).sort()
