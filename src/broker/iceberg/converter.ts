@@ -8,7 +8,7 @@ import type { Converted } from '../../iceberg/rows/convert.ts'
 import { VERSIONS, lastVersions, lengthOf, type Version } from '../../iceberg/rows/versions.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import type { SchemaKey } from '../../schema/codec/framing.ts'
-import { qualified, topicPrefix } from '../../schema/registry/contexts.ts'
+import { qualified, topicPrefix } from '../../ports/gateway/contexts.ts'
 import type { IcebergDeps } from './context.ts'
 import type { Read } from './records.ts'
 

@@ -11,7 +11,7 @@ import type { Batches, ReadRequest } from '../../ports/upstream.ts'
 import { nextOffset } from '../../record/header.ts'
 import type { Refusal } from '../../replication/partition.ts'
 import type { Part, SchemaKey } from '../../schema/codec/framing.ts'
-import { DEFAULT_PREFIX, contextOf, qualified } from '../../schema/registry/contexts.ts'
+import { DEFAULT_PREFIX, contextOf, qualified } from '../../ports/gateway/contexts.ts'
 import { Known, type KnownDeps } from './known.ts'
 import { Lanes } from './lanes.ts'
 import {

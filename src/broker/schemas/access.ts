@@ -2,7 +2,7 @@
 // checks the subjects that the request names, filters lists, cuts out pages and audits changes.
 import { MiB } from '../../base/units.ts'
 import type { RegistryClient, RegistryRequest, SubjectNeed } from '../../ports/gateway/schemas.ts'
-import { contextOf, prefixOf } from '../../schema/registry/contexts.ts'
+import { contextOf, prefixOf } from '../../ports/gateway/contexts.ts'
 import { RegistryError, refuse } from '../../schema/registry/errors.ts'
 import { contentOf, isPositive } from '../../schema/registry/records.ts'
 import type { Reply } from '../../schema/registry/registry.ts'

@@ -13,7 +13,7 @@ import { COORDINATOR_LIMITS, type StateMachine } from '../../coordinator/options
 import { CoordinatorRuntime } from '../../coordinator/runtime.ts'
 import type { Writer } from '../../coordinator/writer.ts'
 import type { RegistryClient, RegistryRequest } from '../../ports/gateway/schemas.ts'
-import { topicPrefix } from '../../schema/registry/contexts.ts'
+import { topicPrefix } from '../../ports/gateway/contexts.ts'
 import { Code } from '../../schema/registry/errors.ts'
 import { Registry, type RegistryPorts, type Reply } from '../../schema/registry/registry.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'

@@ -3,7 +3,7 @@
 import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
 import { shown } from '../json-text.ts'
 import type { Analysis } from './analysis.ts'
-import { contextName, contextOf } from './contexts.ts'
+import { contextName, contextOf } from '../../ports/gateway/contexts.ts'
 import { refuse } from './errors.ts'
 import type { Config, Key } from './records.ts'
 import { bodyOf, configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'

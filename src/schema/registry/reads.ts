@@ -4,7 +4,13 @@ import { SCHEMA_TYPES, type RegistryRequest } from '../../ports/gateway/schemas.
 import { byText, isObject, shown } from '../json-text.ts'
 import { isDescriptor } from '../protobuf/types.ts'
 import type { Editor } from './changes.ts'
-import { GLOBAL_CONTEXT, contextName, contextOf, prefixOf, qualified } from './contexts.ts'
+import {
+  GLOBAL_CONTEXT,
+  contextName,
+  contextOf,
+  prefixOf,
+  qualified,
+} from '../../ports/gateway/contexts.ts'
 import { refuse } from './errors.ts'
 import { VERSION_PROPERTY } from './records.ts'
 import { configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'

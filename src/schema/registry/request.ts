@@ -2,7 +2,7 @@
 import type { RegistryRequest } from '../../ports/gateway/schemas.ts'
 import { isObject, parseJson, shown } from '../json-text.ts'
 import { SchemaError } from '../limits.ts'
-import { GLOBAL_CONTEXT, contextOf, qualified } from './contexts.ts'
+import { GLOBAL_CONTEXT, contextOf, qualified } from '../../ports/gateway/contexts.ts'
 import { refuse } from './errors.ts'
 import { isPositive, type Config } from './records.ts'
 import type { State, Version } from './state.ts'
