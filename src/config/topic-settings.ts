@@ -392,6 +392,12 @@ const validation: readonly Setting[] = [
       { check: (value) => (strategyOf(value) === undefined ? STRATEGY_FAULT : null) },
     ),
   ]),
+  string(
+    'confluent.schema.validation.context.name',
+    'default',
+    "The context of the registry that holds the topic's schemas, such as .staging.",
+    { check: (value) => (/^[\w.-]{1,200}$/.test(value.trim()) ? null : 'it must name a context') },
+  ),
   boolean(
     'schema.plain.json',
     'false',
@@ -432,6 +438,10 @@ const iceberg: readonly Setting[] = [
   long('iceberg.commit.interval.ms', 60_000, 'Time between two commits to the Iceberg table.', {
     min: 1_000,
     max: 24 * HOUR_MS,
+  }),
+  long('iceberg.rebuild.id', 0, 'Raising it rebuilds the Iceberg table from the log.', {
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
   }),
   long(
     'iceberg.snapshot.retention.ms',

@@ -28,7 +28,9 @@ const cli = (words: string[], input = '') =>
 
 async function csv(sql: string, flags = brokers()): Promise<string[]> {
   const { code, out, err } = await runCli(['query', sql, '--format', 'csv', ...flags], { services })
-  expect([code, err]).toEqual([0, ''])
+  // Only these topics have odd records.
+  const isOdd = /FROM ("web.clicks"|odd)|JOIN "web.clicks"/.test(sql)
+  expect([code, isOdd ? err.replaceAll(/^warning: .*\n/gm, '') : err]).toEqual([0, ''])
   return out.trimEnd().split('\n').slice(1)
 }
 
@@ -117,6 +119,51 @@ test('the fields of JSON values are columns, and every record is a row', async (
     err: expect.stringContaining('nothing') as string,
   })
   expect(await cli(['query', 'SELEC 1'])).toMatchObject({ code: 2 })
+})
+
+test('commands and tables use the ids of their own context', async () => {
+  const fields = (name: string) => ({ type: 'record', name: 'R', fields: [{ name, type: 'long' }] })
+  const id = await register(http, ':.eu:visits-value', fields('seconds'))
+  await register(http, ':.us:trips-value', fields('miles'))
+  await register(http, ':.eu:trips-value', fields('seconds'))
+  await register(http, 'cents-value', fields('cents'))
+  const tabled = { ...TIERED, 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+  await create('visits', tabled)
+  await create('trips', { ...tabled, 'confluent.schema.validation.context.name': '.us' })
+  for (const [topic, column] of Object.entries({ visits: 'seconds', trips: 'miles' })) {
+    const sent = await cli(['produce', topic, '--schema', String(id)], `{"${column}":7}`)
+    expect(sent).toMatchObject({ code: 0 })
+    expect((await cli(['consume', topic, '--decode', '--until-end'])).out).toBe(`{"${column}":7}\n`)
+    expect(await csv(`SELECT ${column} FROM ${topic}`)).toEqual(['7'])
+    const table = async () => (await http(`/iceberg/v1/namespaces/topics/tables/${topic}`)).text()
+    await expect.poll(table, PATIENT).toContain(`"${column}"`)
+  }
+  // Without a table, a query of the archive must find the schemas itself.
+  await register(http, ':.us:rides-value', fields('miles'))
+  await register(http, ':.eu:rides-value', fields('seconds'))
+  await create('rides', { ...TIERED, 'confluent.schema.validation.context.name': '.us' })
+  await cli(['produce', 'rides', '--schema', 'latest'], '{"miles":7}')
+  const archived = (sql: string) =>
+    runCli(['query', sql, '--format', 'csv', '--store', store], { services })
+  await expect
+    .poll(async () => (await archived('SELECT seconds FROM visits')).out, PATIENT)
+    .toBe('seconds\n7\n')
+  await expect
+    .poll(async () => (await archived('FROM rides')).err, PATIENT)
+    .toContain('Several contexts')
+})
+
+test('produce follows the latest schema while its input lasts', async () => {
+  await create('pipe', {})
+  await register(http, 'pipe-value', order())
+  async function* input(): AsyncGenerator<Uint8Array> {
+    yield Buffer.from('{"id":1}\n')
+    await register(http, 'pipe-value', order({ name: 'n', type: 'int', default: 0 }))
+    yield Buffer.from('{"id":2,"n":3}\n')
+  }
+  const words = ['produce', 'pipe', '--schema', 'latest', ...brokers()]
+  expect(await runCli(words, { input: input(), services })).toMatchObject({ code: 0 })
+  expect(await csv('SELECT n FROM pipe WHERE id = 2')).toEqual(['3'])
 })
 
 test('a topic has the columns of its schema while empty, and plain JSON fills them', async () => {

@@ -10,7 +10,7 @@ import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { BatchVerdict, validateBatch } from '../../record/validate.ts'
 import type { Refusal } from '../../replication/partition.ts'
-import { stepsSpent } from '../../schema/codec/budget.ts'
+import { WIDE_STEPS_PER_BYTE, stepsSpent } from '../../schema/codec/budget.ts'
 import { PayloadError, type Codec, type Codecs } from '../../schema/codec/codec.ts'
 import { compileCodecs } from '../../schema/codec/compile.ts'
 import { unframe, type Part, type SchemaKey } from '../../schema/codec/framing.ts'
@@ -28,7 +28,8 @@ const CACHED_LENGTH_MAX = 8_000_000
 /** A state of a pattern counts as this many characters. */
 const STATE_LENGTH = 8
 /** Small records could each spend their minimum budget, so a batch has a budget too. */
-const batchStepsMax = (bytes: number): number => Math.min(2_000_000 + 64 * bytes, 256_000_000)
+const batchStepsMax = (bytes: number): number =>
+  Math.min(2_000_000 + WIDE_STEPS_PER_BYTE * bytes, 256_000_000)
 /** The leader applies the topic's own rules later. */
 const ANY_BATCH = {
   maxBytes: Infinity,
@@ -44,9 +45,6 @@ interface Compiled {
   readonly codecs: Codecs | SchemaError
   readonly length: number
 }
-
-const nameOf = (codec: Codec): string =>
-  codec.title ?? ('name' in codec.shape ? codec.shape.name : '')
 
 /** The state of one task. */
 class Run {
@@ -88,7 +86,7 @@ class Run {
   use(key: SchemaKey, codec: Codec, part: Part, record: number): void {
     if (this.#used[part].has(codec)) return
     this.#used[part].add(codec)
-    this.uses.push({ key, name: nameOf(codec), part, record })
+    this.uses.push({ key, name: codec.name, part, record })
   }
 
   /** Counts a record's bytes, and returns whether the task's budget has room for it. */
@@ -101,7 +99,7 @@ class Run {
 /** Runs tasks, and keeps their compiled schemas. */
 export class PayloadWorker {
   readonly #tools: RecordTools
-  readonly #cache = new Map<SchemaKey, Compiled>()
+  readonly #cache = new Map<string, Compiled>()
   #cachedLength = 0
   #era = 0
 
@@ -132,12 +130,13 @@ export class PayloadWorker {
     return { missing: [...run.missing], uses: run.uses, refusal, batches }
   }
 
-  #compiled({ schemas, era }: Task, key: SchemaKey): Compiled | null | undefined {
+  #compiled({ schemas, era, scope }: Task, key: SchemaKey): Compiled | null | undefined {
     if (era !== this.#era) this.#forget()
     this.#era = era
     const source = schemas.get(key)
-    if (source === null || source === undefined || this.#cache.has(key)) {
-      return source === null ? null : this.#cache.get(key)
+    const name = `${scope} ${key}`
+    if (source === null || source === undefined || this.#cache.has(name)) {
+      return source === null ? null : this.#cache.get(name)
     }
     let codecs: Compiled['codecs']
     let length = lengthOf(source)
@@ -151,7 +150,7 @@ export class PayloadWorker {
     if (this.#cache.size >= CACHED_MAX || this.#cachedLength + length > CACHED_LENGTH_MAX) {
       this.#forget()
     }
-    this.#cache.set(key, { codecs, length })
+    this.#cache.set(name, { codecs, length })
     this.#cachedLength += length
     return { codecs, length }
   }
