@@ -165,6 +165,7 @@ test.each<[string, SchemaSource, SchemaSource, unknown, string, unknown?]>([
   ['int64 to uint64', m('int64 x = 1;'), m('uint64 x = 1;'), 5, '5'],
   ['bool to int32', m('bool x = 1;'), m('int32 x = 1;'), true, '1', 1],
   ['repeated', m('N x = 1;'), m('repeated N x = 1;'), { n: 1 }, "[{'n': 1}]", [{ n: 1 }]],
+  ['a list of text', m('bytes x = 1;'), m('repeated string x = 1;'), 'YWJj', '[abc]', ['abc']],
   ['keys', m('map<int32, bool> x = 1;'), m('map<int64, bool> x = 1;'), { 1: true }, '{1=true}'],
 ])(
   'The plain name has all values or none after a change: %s',

@@ -132,7 +132,10 @@ export function stateText({ aliases, fields, isFenced }: Columns): string {
 
 /** Decodes `stateText`. */
 export function stateOf(text: string): Pick<Columns, 'aliases' | 'fields' | 'isFenced'> {
-  type Stored = { fields?: Columns['fields']; [NEWEST]?: number | { id?: number } }
+  interface Stored {
+    readonly fields?: Columns['fields']
+    readonly [NEWEST]?: number | { id?: number }
+  }
   const { fields = {}, [NEWEST]: newest, ...rest } = JSON.parse(text) as Stored
   const id = typeof newest === 'object' ? newest.id : newest
   const aliases = { ...rest, ...(id !== undefined && { [NEWEST]: id }) }

@@ -110,6 +110,9 @@ export function commonForm(a: Form, b: Form): Form | null {
     const key = a.key && b.key && commonForm(a.key, b.key)
     return of && (key ? { key, of } : (a.key ?? b.key) ? null : { of })
   }
+  const [nested, item] = typeof a === 'object' ? [a, b] : [b, a]
+  if (typeof nested === 'object' && nested.key === undefined)
+    return commonForm(nested, { of: item })
   const [first, second] = [a, b].map(labelOf).sort() as [string, string]
   if (first.startsWith('map_') && second === 'struct') return 'json'
   if ([a, b].every((form) => holding('double', form) !== null)) return 'double'
