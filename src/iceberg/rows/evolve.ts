@@ -187,7 +187,8 @@ class Evolution {
   ): { type: ColumnType; feed: Feed } {
     if (form === 'struct' || form === 'union') {
       const isBranch = source.form !== form && source.form !== 'null'
-      const members = isBranch ? [asBranch(source)] : (source.members ?? [])
+      const known = (this.fields[id] ?? []).map(({ name }) => name)
+      const members = isBranch ? [asBranch(source, known)] : (source.members ?? [])
       const { columns, feed } = this.struct((old as Nested<'struct'>)?.fields ?? [], members, id)
       return { type: { type: 'struct', fields: columns }, feed }
     }

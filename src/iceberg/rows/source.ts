@@ -106,9 +106,21 @@ function branchName(shape: Shape): string {
   return shape.kind in names ? names[shape.kind as keyof typeof names] : shape.kind
 }
 
-/** Returns a value that is no union as the only branch of one. */
-export function asBranch(source: Source): Member {
-  const [name, aliases] = [shortened(branchName(source.shape)), namesOf(source.shape)]
+/** The names that JSON Schema can give the branch of a shape. */
+const JSON_BRANCHES: Readonly<Partial<Record<Shape['kind'], readonly string[]>>> = {
+  long: ['integer', 'number'],
+  double: ['number'],
+  record: ['object'],
+  map: ['object'],
+  enum: ['string'],
+}
+
+/** Returns a value that is no union as the only branch of one, which has the `known` branches. */
+export function asBranch(source: Source, known: readonly string[] = []): Member {
+  const { shape } = source
+  const names = [shortened(branchName(shape)), ...(JSON_BRANCHES[shape.kind] ?? [])]
+  const name = names.find((each) => known.includes(each)) ?? names.find(Boolean) ?? ''
+  const aliases = namesOf(shape)
   return { name, aliases, owners: [], pick: (value) => value, source }
 }
 

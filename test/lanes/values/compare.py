@@ -65,6 +65,11 @@ class Reader:
         if self.is_pyiceberg:
             filled = {key: item for key, item in own.items() if item != []}
             own = filled if filled or value is None else dict(list(own.items())[:1])
+        # A query keeps the column of a type beside the joined one if joining changes its digits.
+        kept = [key for key in own if key != name and not key.endswith('__exact')]
+        if self.is_joined and name in own and len(kept) == 1 and isinstance(value, (int, float)):
+            expect(value != value or math.isclose(number_of(own[name]), value, rel_tol=1e-7, abs_tol=1e-45), path, value, own)
+            own = {name: own[kept[0]]}
         columns = {key.removesuffix('__exact') for key in own}
         expect(len(columns) == (value is not None), path, value, own)
         if value is None:
