@@ -124,6 +124,12 @@ export function asBranch(source: Source, known: readonly string[] = []): Member 
   return { name, aliases, owners: [], pick: (value) => value, source }
 }
 
+/** A JSON property of several scalar types is JSON text, which shows the type of each value. */
+const isMixedJson = (branches: readonly Field[], [root]: readonly Shape[]): boolean =>
+  root?.kind === 'record' &&
+  root.name === '' &&
+  branches.every(({ shape }) => ITEMS[shape.kind] !== undefined)
+
 function sourceOf(top: Shape, depthMax: number): Source {
   let count = idsOf(FIRST_COLUMNS.schema).length
   const fieldsOf = (shape: RecordShape, outer: readonly Shape[]): Member[] => {
@@ -156,7 +162,7 @@ function sourceOf(top: Shape, depthMax: number): Source {
     if (outer.length >= depthMax || outer.includes(shape)) return { shape, form: 'json' }
     const path = [...outer, shape]
     if (shape.kind === 'record') return { shape, form: 'struct', members: fieldsOf(shape, path) }
-    if (shape.kind === 'union') {
+    if (shape.kind === 'union' && !isMixedJson(shape.branches, outer)) {
       return { shape, form: 'union', members: branchesOf(shape.branches, path) }
     }
     if (shape.kind !== 'list' && shape.kind !== 'map') return { shape, form: 'json' }
