@@ -63,6 +63,10 @@ function valueOf(table: Columns, sql: string, type: ColumnType, id: number, mode
   return isSame && members.size === type.fields.length ? { ...struct, sql } : struct
 }
 
+/** A time of day is a count of microseconds, which must not be joined with other numbers. */
+const hasOneUnit = ({ columns }: Identity): boolean =>
+  columns.length === 1 || columns.every(({ meaning }) => meaning !== 'time')
+
 function fieldsOf(
   table: Columns,
   struct: string,
@@ -73,9 +77,9 @@ function fieldsOf(
   const known = (table.fields[id] ?? []).filter((field) => !isText(field))
   const stems = namesOf(known)
   const owners = new Map<number | undefined, Identity>(
-    known.flatMap((field) =>
-      field.columns.flatMap((c) => [c.id, c.exactId].map((at) => [at, field])),
-    ),
+    known
+      .filter(hasOneUnit)
+      .flatMap((field) => field.columns.flatMap((c) => [c.id, c.exactId].map((at) => [at, field]))),
   )
   const taken = new Set(
     [...(id === 0 ? RECORD_COLUMNS : []), ...columns].map(({ name }) => name.toLowerCase()),

@@ -135,6 +135,8 @@ function commonType(a: Type, b: Type, isFound: boolean, isWide: boolean): Type {
 function scalarCast(sql: string, from: string, to: string, isFound = false): Typed {
   const cast = (value: string, type: string): string => `TRY_CAST(${value}::VARCHAR AS ${type})`
   if (to === 'VARCHAR') return { sql: `${sql}::VARCHAR`, type: to }
+  // A table widens a float in the same way.
+  if (from === 'FLOAT' && to === 'DOUBLE') return { sql: `${sql}::DOUBLE`, type: to }
   if (to === 'BLOB' && !isFound) return { sql: `encode(${sql}::VARCHAR)`, type: to }
   // JSON has bytes in base64.
   const result = to === 'BLOB' ? `try(from_base64(${sql}::VARCHAR))` : cast(sql, to)

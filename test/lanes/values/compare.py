@@ -68,7 +68,7 @@ class Reader:
         # A query keeps the column of a type beside the joined one if joining changes its digits.
         kept = [key for key in own if key != name and not key.endswith('__exact')]
         if self.is_joined and name in own and len(kept) == 1 and isinstance(value, (int, float)):
-            expect(value != value or math.isclose(number_of(own[name]), value, rel_tol=1e-7, abs_tol=1e-45), path, value, own)
+            expect(value != value or math.isclose(number_of(own[name]), value, rel_tol=1e-15, abs_tol=1e-18), path, value, own)
             own = {name: own[kept[0]]}
         columns = {key.removesuffix('__exact') for key in own}
         expect(len(columns) == (value is not None), path, value, own)

@@ -125,7 +125,7 @@ def check_cells(topic, records, rows):
             if field['id'] in topic.loose or isinstance(own, (list, dict)) or row[name].startswith('['):
                 continue
             # A spreadsheet shows a leading apostrophe as nothing.
-            cells = {key: row[key].removeprefix("'") for key in (name, f'{name}__exact') if row.get(key)}
+            cells = {key: cell.removeprefix("'") for key, cell in row.items() if cell and key.split('__')[0] == name}
             reader.field(field, None if own in ('', b'') else own, name, cells, f'csv: {name}')
 
 
