@@ -106,11 +106,29 @@ function branchName(shape: Shape): string {
   return shape.kind in names ? names[shape.kind as keyof typeof names] : shape.kind
 }
 
-/** Returns a value that is no union as the only branch of one. */
-export function asBranch(source: Source): Member {
-  const [name, aliases] = [shortened(branchName(source.shape)), namesOf(source.shape)]
+/** The names that JSON Schema can give the branch of a shape. */
+const JSON_BRANCHES: Readonly<Partial<Record<Shape['kind'], readonly string[]>>> = {
+  long: ['integer', 'number'],
+  double: ['number'],
+  record: ['object'],
+  map: ['object'],
+  enum: ['string'],
+}
+
+/** Returns a value that is no union as the only branch of one, which has the `known` branches. */
+export function asBranch(source: Source, known: readonly string[] = []): Member {
+  const { shape } = source
+  const names = [shortened(branchName(shape)), ...(JSON_BRANCHES[shape.kind] ?? [])]
+  const name = names.find((each) => known.includes(each)) ?? names.find(Boolean) ?? ''
+  const aliases = namesOf(shape)
   return { name, aliases, owners: [], pick: (value) => value, source }
 }
+
+/** A JSON property of several scalar types is JSON text, which shows the type of each value. */
+const isMixedJson = (branches: readonly Field[], [root]: readonly Shape[]): boolean =>
+  root?.kind === 'record' &&
+  root.name === '' &&
+  branches.every(({ shape }) => ITEMS[shape.kind] !== undefined)
 
 function sourceOf(top: Shape, depthMax: number): Source {
   let count = idsOf(FIRST_COLUMNS.schema).length
@@ -144,7 +162,7 @@ function sourceOf(top: Shape, depthMax: number): Source {
     if (outer.length >= depthMax || outer.includes(shape)) return { shape, form: 'json' }
     const path = [...outer, shape]
     if (shape.kind === 'record') return { shape, form: 'struct', members: fieldsOf(shape, path) }
-    if (shape.kind === 'union') {
+    if (shape.kind === 'union' && !isMixedJson(shape.branches, outer)) {
       return { shape, form: 'union', members: branchesOf(shape.branches, path) }
     }
     if (shape.kind !== 'list' && shape.kind !== 'map') return { shape, form: 'json' }
