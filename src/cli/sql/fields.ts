@@ -190,7 +190,10 @@ async function addForms(engine: Engine, rows: string, name: string, tally: Tally
     `SELECT ${form}, count(*) FROM (SELECT ${json} AS json FROM (${rows}))
     WHERE json IS NOT NULL GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT ${FORMS_MAX}`,
   )
-  if (forms.length === FORMS_MAX) return tally.add('JSON', FORMS_MAX)
+  if (forms.length === FORMS_MAX) {
+    tally.add('JSON', FORMS_MAX)
+    return
+  }
   for (const [text, count] of forms) tally.add(JSON.parse(String(text)) as Structure, Number(count))
 }
 
