@@ -31,7 +31,7 @@ export interface Lake {
   readonly location: string
 }
 
-/** What engines need to read a store, by the scheme of its URL. */
+/** The packages and options with which engines read a store, by the scheme of its URL. */
 const STORES: Readonly<Record<string, { bundle: string; extra: string; secret: string }>> = {
   s3: { bundle: 'aws', extra: '', secret: 's3, PROVIDER credential_chain' },
   gs: { bundle: 'gcp', extra: '', secret: "gcs, KEY_ID 'HMAC_KEY', SECRET 'HMAC_SECRET'" },

@@ -136,7 +136,7 @@ export interface SettingList {
   readonly settings: readonly TopicSetting[]
   /** Why the answering broker cannot archive the topic at present, or null. */
   readonly archivingError: string | null
-  /** What the answering broker knows of a rebuild of the Iceberg table, or of the need for one. */
+  /** The Iceberg table's rebuild or its need for one, if the answering broker knows of it. */
   readonly icebergStatus?: string | null
 }
 
