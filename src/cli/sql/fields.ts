@@ -21,7 +21,7 @@ export interface Found {
   readonly fields: ReadonlyMap<string, Typed>
   /** The count of texts that are no JSON objects. */
   readonly strays: number
-  /** What the fields lack. Each note is a clause. */
+  /** The gaps in the fields. Each note is a clause. */
   readonly notes: readonly string[]
 }
 

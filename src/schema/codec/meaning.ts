@@ -19,7 +19,7 @@ export class Odd {
   }
 }
 
-/** What a plain shape stands for. */
+/** The meaning of a plain shape. */
 export interface Meaning {
   /** The parts of this shape may have meanings of their own. */
   readonly shape: Shape
