@@ -64,6 +64,7 @@ class Printer {
   readonly #isNormal: boolean
   /** Whether options and defaults get one spelling. A descriptor does not keep theirs. */
   readonly #isUniform: boolean
+  readonly #hasMapsLast: boolean
   /** All packages and types. */
   readonly #names: Set<string>
   /** The messages that the declaration of a map or a group implies. */
@@ -75,7 +76,8 @@ class Printer {
   /** The package or the message that is being printed. */
   #here: string
 
-  constructor(schema: ProtoSchema, isNormal: boolean, isUniform = false) {
+  constructor(schema: ProtoSchema, isNormal: boolean, isUniform = false, hasMapsLast = false) {
+    this.#hasMapsLast = hasMapsLast
     this.#isUniform = isUniform
     this.#schema = schema
     this.#isNormal = isNormal
@@ -199,7 +201,7 @@ class Printer {
       const entry = this.#schema.types.get(field.typeName)
       if (entry?.kind !== 'message' || !entry.isMapEntry || field.label !== 'repeated') continue
       if (field.typeName !== joined(fullName, entryName(field.name))) continue
-      if (messages[--last] !== entry) return
+      if (messages[--last] !== entry && !this.#hasMapsLast) return
       this.#implied.add(entry)
     }
   }
@@ -288,6 +290,10 @@ class Printer {
 /** Returns the text of a schema. Throws SchemaError if it is too long. */
 export const printProtobuf = (schema: ProtoSchema, isNormal = false): string =>
   new Printer(schema, isNormal).file()
+
+/** Returns the normal text with all entries as maps, which can change the indexes of messages. */
+export const printWithMapsLast = (schema: ProtoSchema): string =>
+  new Printer(schema, true, false, true).file()
 
 /** Returns a text that is equal for a file and its descriptor, however the file spells values. */
 export const identifyProtobuf = (schema: ProtoSchema, isNormal: boolean): string =>

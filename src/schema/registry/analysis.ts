@@ -3,7 +3,7 @@
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import { SchemaError } from '../limits.ts'
 import { parseProtobuf, toDescriptor } from '../protobuf/parse.ts'
-import { identifyProtobuf } from '../protobuf/print.ts'
+import { identifyProtobuf, printWithMapsLast } from '../protobuf/print.ts'
 import { compareSchemas, parseSchema, printSchema } from './formats.ts'
 
 /**
@@ -12,6 +12,8 @@ import { compareSchemas, parseSchema, printSchema } from './formats.ts'
  */
 export type Analysis = { readonly source: SchemaSource } & (
   | { readonly kind: 'print' | 'identify'; readonly isNormal: boolean }
+  /** The normal text, for a client that does not count the entries of Protobuf's maps. */
+  | { readonly kind: 'mapsLast' }
   | { readonly kind: 'descriptor' }
   | {
       readonly kind: 'compare'
@@ -27,6 +29,7 @@ export type Analysed = { readonly texts: string[] } | { readonly error: string }
 
 function textsOf(job: Analysis): string[] {
   if (job.kind === 'descriptor') return [toDescriptor(parseProtobuf(job.source))]
+  if (job.kind === 'mapsLast') return [printWithMapsLast(parseProtobuf(job.source))]
   const own = parseSchema(job.source)
   if (job.kind === 'identify' && own.type === 'PROTOBUF') {
     return [identifyProtobuf(own.schema, job.isNormal)]

@@ -37,7 +37,7 @@ async function printed(
   editor: Editor,
   { context, content }: Placed,
   isNormal: boolean,
-  kind: 'print' | 'identify' = 'print',
+  kind: 'print' | 'identify' | 'mapsLast' = 'print',
 ): Promise<Content> {
   const { references } = content
   const order = isNormal ? references.toSorted((a, b) => byText(a.name, b.name)) : references
@@ -111,9 +111,13 @@ async function candidateOf(
   const source = state.sourceOf(verbatim, context)
   const isNormal =
     !isImport && (flag(request, 'normalize') || configOf(state, request.subject).normalize === true)
+  const isProto = source.type === 'PROTOBUF'
   // An import keeps its text. Printing could change what the other registry's clients compare.
-  const isVerbatim = isImport && !(source.type === 'PROTOBUF' && isDescriptor(given.schema))
-  const form = await printed(editor, { context, content: verbatim }, isNormal)
+  const isVerbatim = isImport && !(isProto && isDescriptor(given.schema))
+  // Java's serializer sends text, and skips the entries of maps in its indexes if it normalizes.
+  const skipsEntries = isProto && !isDescriptor(given.schema) && flag(request, 'normalize')
+  const kind = isNormal && skipsEntries ? 'mapsLast' : 'print'
+  const form = await printed(editor, { context, content: verbatim }, isNormal, kind)
   return { context, content: isVerbatim ? verbatim : form, source, isNormal, body }
 }
 

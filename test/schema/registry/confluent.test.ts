@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { uuidText } from '../../../src/base/bytes.ts'
+import { compileCodecs } from '../../../src/schema/codec/compile.ts'
 import { encodeRecord } from '../../../src/schema/registry/records.ts'
 import { avro, openRegistry } from './support.ts'
 
@@ -164,4 +165,23 @@ test('Protobuf: a renamed oneof keeps its members', async () => {
   await api(REGISTER, body('x { bool a = 1; bool b = 2; }'))
   expect(await api(REGISTER, body('y { bool a = 1; }'))).toMatchObject({ code: 409 })
   expect(await api(REGISTER, body('y { bool a = 1; bool b = 2; }'))).toMatchObject({ id: 2 })
+})
+
+test('Protobuf: a client that normalizes does not count the entries of maps', async () => {
+  const api = openRegistry()
+  const entry = 'message MEntry { option map_entry = true; string key = 1; int32 value = 2; }'
+  const nested = 'message A { int32 a = 1; } message B { int32 b = 1; }'
+  const schema = `syntax = "proto3"; message M { repeated MEntry m = 1; ${entry} ${nested} }`
+  const body = { schemaType: 'PROTOBUF', schema }
+  const nameAt1 = async (route: string): Promise<string> => {
+    const text = String((await api(route, body)).schema)
+    return compileCodecs({ type: 'PROTOBUF', text, references: [] }).codec([0, 1]).name
+  }
+  expect(await nameAt1(REGISTER)).toBe('M.A')
+  expect(await api('POST /subjects/s?normalize=true', body)).toMatchObject({ code: 40403 })
+  expect(await nameAt1(`${REGISTER}?normalize=true`)).toBe('M.B')
+  expect(await nameAt1('POST /subjects/s?normalize=true')).toBe('M.B')
+  expect(await nameAt1('POST /subjects/s')).toBe('M.A')
+  await api('PUT /config/t', { normalize: true })
+  expect(await nameAt1('POST /subjects/t/versions')).toBe('M.A')
 })
