@@ -26,6 +26,8 @@ export interface Field {
   /** Avro's former names of the field. */
   readonly aliases?: readonly string[]
   readonly doc?: string
+  /** Set if it has the values that the named field lacks. '' stands for undeclared members. */
+  readonly spillOf?: string
   /** Returns the value of a field that a JSON text omits. */
   readonly fallback?: () => Value
 }

@@ -3,6 +3,7 @@
 import { RECORD_COLUMNS, holdsText } from '../../iceberg/format/columns.ts'
 import type { Column, ColumnType, Columns, Identity } from '../../iceberg/format/columns.ts'
 import { isText, namesOf } from '../../iceberg/rows/identity.ts'
+import { literal } from './engine.ts'
 import { anyOf, eachOf, memberOf, structOf, typeOf, united, type Typed } from './types.ts'
 
 /** How columns are joined. */
@@ -13,6 +14,12 @@ export interface Mode {
   readonly hasParts: boolean
 }
 
+/** The column of another field, and the condition that it has a value of this one. */
+export interface Spill {
+  readonly name: string
+  readonly isUsed: string
+}
+
 /** A field of a record. */
 export interface Declared {
   readonly name: string
@@ -20,6 +27,7 @@ export interface Declared {
   readonly spellings: readonly string[]
   /** The names of its other columns in the table. */
   readonly parts: readonly string[]
+  readonly spills: readonly Spill[]
   /** Returns the value of each of its columns. */
   values(mode: Mode): Typed[]
 }
@@ -48,9 +56,8 @@ function valueOf(table: Columns, sql: string, type: ColumnType, id: number, mode
     return eachOf(sql, value, typeOf(type.key) as string)
   }
   const members = new Map<string, Typed>()
-  for (const { name, parts, values } of fieldsOf(table, sql, type.fields, id)) {
-    const value = united(values(mode), mode.isWide)
-    members.set(name, value)
+  for (const { name, parts, spills, values } of fieldsOf(table, sql, type.fields, id)) {
+    members.set(name, withSpills(united(values(mode), mode.isWide), spills))
     const stays = (part: string): boolean => mode.hasParts || part.endsWith('__exact')
     for (const part of type.fields.filter(
       (each) => stays(each.name) && parts.includes(each.name),
@@ -61,6 +68,33 @@ function valueOf(table: Columns, sql: string, type: ColumnType, id: number, mode
   const struct = structOf(sql, members)
   const isSame = type.fields.every(({ name }) => members.get(name)?.sql === memberOf(sql, name))
   return isSame && members.size === type.fields.length ? { ...struct, sql } : struct
+}
+
+/** Counts the rows as changed in which another column has the value. */
+export const withSpills = (value: Typed, spills: readonly Spill[]): Typed => ({
+  ...value,
+  changed: anyOf([value.changed, ...spills.map(({ isUsed }) => isUsed)]),
+})
+
+/** Returns the spills of the field with one of `names`, among the `columns` of the struct `id`. */
+export function spillsOf(
+  table: Columns,
+  names: readonly string[],
+  { struct = '', columns = table.schema.fields, id = 0 } = {},
+): Spill[] {
+  return (table.fields[id] ?? []).flatMap(({ spillOf, columns: own }) => {
+    if (spillOf !== '' && !names.includes(spillOf as string)) return []
+    return columns.flatMap(({ id: at, name, type }) => {
+      if (!own.some((each) => each.id === at)) return []
+      const sql = memberOf(struct, name)
+      if (spillOf !== '') return { name, isUsed: `${sql} IS NOT NULL` }
+      if (typeof type === 'string' || type.type !== 'map') return []
+      return {
+        name,
+        isUsed: names.map((key) => `${sql}[${literal(key)}] IS NOT NULL`).join(' OR '),
+      }
+    })
+  })
 }
 
 /** A time of day is a count of microseconds, which must not be joined with other numbers. */
@@ -102,6 +136,7 @@ function fieldsOf(
         name,
         spellings: [field.name, ...former].map((each) => each.toLowerCase()),
         parts: own.map((column) => column.name).filter((part) => part !== name),
+        spills: spillsOf(table, [field.name, ...former], { struct, columns, id }),
         values,
       }
     },

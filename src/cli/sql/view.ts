@@ -1,14 +1,15 @@
 // Defines a topic as a view of its Parquet files. Older files are matched to the current columns by
 // their ids. Each field is one column, whatever types and encodings it has had. Values without a
 // schema are text, and the fields of those that are JSON objects join the others.
-import type { Column, ColumnType, Schema } from '../../iceberg/format/columns.ts'
+import type { Column, ColumnType, Columns, Schema } from '../../iceberg/format/columns.ts'
 import { RECORD_COLUMNS } from '../../iceberg/format/columns.ts'
 import { SCHEMA_KEY } from '../../iceberg/parquet/file.ts'
 import { SCHEMA_HEADERS } from '../../schema/codec/framing.ts'
 import { identifier, literal, type Engine } from './engine.ts'
 import { findFields, records } from './fields.ts'
 import type { LocalFile, TopicFiles } from './files.ts'
-import { declaredFields, textColumn, type Declared, type Mode } from './declared.ts'
+import { declaredFields, spillsOf, textColumn, withSpills } from './declared.ts'
+import type { Declared, Mode } from './declared.ts'
 import type { Times } from './statement.ts'
 import { typeOf, typeText, united, type Typed } from './types.ts'
 
@@ -123,7 +124,7 @@ async function bestOf(engine: Engine, rows: string, form: (mode: Mode) => Typed)
 }
 
 /** Returns each field of the schemas and of JSON, with the values that JSON has for it. */
-function joined(declared: readonly Declared[], found: ReadonlyMap<string, Typed>) {
+function joined(table: Columns, declared: readonly Declared[], found: ReadonlyMap<string, Typed>) {
   const fields = declared.map((field) => ({ ...field, found: [] as Typed[] }))
   for (const [name, value] of found) {
     const lower = name.toLowerCase()
@@ -131,7 +132,10 @@ function joined(declared: readonly Declared[], found: ReadonlyMap<string, Typed>
       fields.find((field) => field.name.toLowerCase() === lower) ??
       fields.find(({ spellings }) => spellings.includes(lower))
     if (twin !== undefined) twin.found.push(value)
-    else fields.push({ name, spellings: [lower], parts: [], values: () => [], found: [value] })
+    else {
+      const own = { name, spellings: [lower], parts: [], spills: spillsOf(table, [name]) }
+      fields.push({ ...own, values: () => [], found: [value] })
+    }
   }
   return fields
 }
@@ -153,7 +157,7 @@ export async function createView(
     hasText && names?.length !== 0
       ? await findFields(engine, stored, names && [...names, ...spellings])
       : { rows: stored, fields: new Map<string, Typed>(), strays: 0, notes: [] }
-  const fields = joined(declared, found.fields)
+  const fields = joined(topic.columns, declared, found.fields)
   if (found.strays > 0 && fields.some((field) => isWanted(field.name))) {
     notes.push(`${records(found.strays)} could not be decoded. The value is no JSON object`)
   }
@@ -161,7 +165,8 @@ export async function createView(
   const hasValue = fields.some((field) => field.name.toLowerCase() === 'value')
   if (hasText) columns.push(hasValue ? 'kafka_value' : 'kafka_value AS value')
   for (const field of fields) {
-    const form = (mode: Mode): Typed => united([...field.values(mode), ...field.found], mode.isWide)
+    const form = (mode: Mode): Typed =>
+      withSpills(united([...field.values(mode), ...field.found], mode.isWide), field.spills)
     const { sql, type, misses } = isWanted(field.name)
       ? await bestOf(engine, found.rows, form)
       : { ...form(PLAIN), misses: 0 }
@@ -169,8 +174,9 @@ export async function createView(
     const parts = field.parts.filter((part) => misses > 0 || wanted?.has(part.toLowerCase()))
     columns.push(...parts.map(identifier))
     if (misses === 0) continue
-    const where = `${records(misses)} whose value fits no ${typeText(type).slice(0, 100)}`
-    const others = parts.length > 0 ? `; see ${parts.join(', ')}` : ''
+    const where = `${records(misses)} whose value is undeclared or fits no ${typeText(type).slice(0, 100)}`
+    const see = [...parts, ...field.spills.map((spill) => spill.name)]
+    const others = see.length > 0 ? `; see ${see.join(', ')}` : ''
     notes.push(`${field.name} is rounded or null in ${where}${others}`)
   }
   if (hasErrors) columns.push('kafka_bytes', 'kafka_error')

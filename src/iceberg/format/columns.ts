@@ -79,6 +79,8 @@ export interface Identity {
   readonly lastId: number
   /** There are several if no column could take a new type. */
   readonly columns: readonly FieldColumn[]
+  /** Set if it has the values that the named field lacks. '' stands for undeclared members. */
+  readonly spillOf?: string
   /** Set if the first rules have made it. */
   readonly isAdopted?: true
   /** Set if it has values of a field whose rename became known too late. */

@@ -4,7 +4,7 @@
 // an alias changes. A JSON property is its name, and so is a field that moves to another format.
 // Schemas arrive in any order. Their registry ids show which is newer, and 0 is an unknown id.
 import type { Identity } from '../format/columns.ts'
-import { TEXT_OWNER, simpleName, type Member } from './source.ts'
+import { TEXT_OWNER, shortened, simpleName, type Member } from './source.ts'
 
 /** The most former names and owners that one field keeps. */
 const NAMES_MAX = 64
@@ -134,6 +134,7 @@ export function updated(known: Identity | undefined, member: Member, id: number)
     owners: [...owners].slice(0, NAMES_MAX),
     firstId: field.firstId === 0 || id === 0 ? field.firstId || id : Math.min(field.firstId, id),
     lastId: Math.max(field.lastId, id),
+    ...(member.spillOf !== undefined && { spillOf: shortened(member.spillOf) }),
   }
 }
 

@@ -26,6 +26,8 @@ export interface Member {
   readonly aliases: readonly string[]
   /** `avro:Record` for each name of its record, or `protobuf:package.Message.number`. */
   readonly owners: readonly string[]
+  /** See `Field`. */
+  readonly spillOf?: string | undefined
   /** Takes the member's value from that of its parent. */
   readonly pick: (parent: Value) => Value
   readonly source: Source
@@ -133,10 +135,11 @@ const isMixedJson = (branches: readonly Field[], [root]: readonly Shape[]): bool
 function sourceOf(top: Shape, depthMax: number): Source {
   let count = idsOf(FIRST_COLUMNS.schema).length
   const fieldsOf = (shape: RecordShape, outer: readonly Shape[]): Member[] => {
-    const members = shape.fields.flatMap(({ name, number, aliases = [], shape: inner }, at) => {
+    const members = shape.fields.flatMap((field, at) => {
+      const { name, number, aliases = [], shape: inner, spillOf } = field
       if (inner.kind === 'null') return []
       const pick = (parent: Value): Value => (parent as Value[])[at] as Value
-      const names = { name: shortened(name), aliases: aliases.map(shortened) }
+      const names = { name: shortened(name), aliases: aliases.map(shortened), spillOf }
       return { ...names, owners: ownersOf(shape, number), pick, source: visit(inner, outer) }
     })
     return members.length > 0 ? members : [emptyMember(shape)]

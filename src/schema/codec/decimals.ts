@@ -2,7 +2,7 @@
 import { hex } from '../../base/bytes.ts'
 import type { Shape, Value } from '../shape.ts'
 import { spend } from './budget.ts'
-import { Odd, type Meaning } from './meaning.ts'
+import { Odd, TOO_NARROW, type Meaning } from './meaning.ts'
 import { exactOf, isNumeral } from './numbers.ts'
 
 /** The conversion of a long decimal to text is quadratic. */
@@ -57,6 +57,7 @@ function fitted(precision: number, scale: number, read: (plain: never) => Scaled
       value = shift > 0 ? value * factor : (value + (value < 0n ? -factor : factor) / 2n) / factor
     }
     const fits = value < limit && value > -limit
+    if (!fits && precision < USUAL_PRECISION) return TOO_NARROW
     return fits && isExact ? value : new Odd(fits ? value : null, decimalText(...number))
   }
   if (precision >= USUAL_PRECISION) return { shape, convert }

@@ -19,13 +19,16 @@ export class Odd {
   }
 }
 
+/** Asks for the `wider` meaning. */
+export const TOO_NARROW: Odd = new Odd()
+
 /** The meaning of a plain shape. */
 export interface Meaning {
   /** The parts of this shape may have meanings of their own. */
   readonly shape: Shape
   /** Converts a plain value that is not null. */
   readonly convert: (plain: never) => Value | Odd
-  /** Takes over once a value is odd. */
+  /** Takes over once a value is TOO_NARROW. */
   readonly wider?: Meaning
 }
 
@@ -95,7 +98,7 @@ class Plan {
     const isRecord = (shape.kind === 'optional' ? shape.of : shape).kind === 'record'
     const fields: Field[] = [
       { name: 'value', shape: isRecord ? { kind: 'null' } : optional(shape) },
-      { name: 'value_raw', shape: RAW },
+      { name: 'value_raw', shape: RAW, spillOf: 'value' },
     ]
     return { shape: (this.#oddRoot ??= { kind: 'record', name: '', fields }), value: [value, raw] }
   }
@@ -139,8 +142,8 @@ class Plan {
     const convert = (plain: Value): Value => {
       const value = meant.convert(plain as never)
       if (!(value instanceof Odd)) return inner.convert === null ? value : inner.convert(value)
-      if (meant.wider === undefined) this.#odd = { plain, text: value.text }
-      else this.lacking.add(meant)
+      if (value === TOO_NARROW) this.lacking.add(meant)
+      else this.#odd = { plain, text: value.text }
       return value.nearest
     }
     return { shape: this.#roomy.size > 0 ? optional(inner.shape) : inner.shape, convert }
@@ -167,7 +170,10 @@ class Plan {
         const { convert } = this.#part(field.shape)
         if (convert === null) continue
         const rawAt = this.#roomy.has(field) ? fields.length : -1
-        if (rawAt >= 0) fields.push({ name: unusedName(`${field.name}_raw`, fields), shape: RAW })
+        if (rawAt >= 0) {
+          const name = unusedName(`${field.name}_raw`, fields)
+          fields.push({ name, shape: RAW, spillOf: field.name })
+        }
         steps.push({ at, field, convert, rawAt })
       }
     })

@@ -4,7 +4,7 @@ import { fromBase64 } from '../../base/base64.ts'
 import { CONNECT_DECIMAL, VARIABLE_DECIMAL, countMeaning, textMeaning } from '../codec/connect.ts'
 import { decimalMeaning, fromBytes, fromText, type Scaled } from '../codec/decimals.ts'
 import { Digits, isObject } from '../codec/exact-json.ts'
-import { Odd, type Meaning } from '../codec/meaning.ts'
+import { Odd, TOO_NARROW, type Meaning } from '../codec/meaning.ts'
 import { compareExact, exactOf, floatText, holds } from '../codec/numbers.ts'
 import type { Value } from '../shape.ts'
 import type { JsonObject } from './types.ts'
@@ -47,7 +47,7 @@ const INT: Meaning = {
   shape: { kind: 'int' },
   convert(json: unknown) {
     const value = typeof json === 'number' ? json : Number(numeral(json) ?? NaN)
-    return value === (value | 0) && !(longOf(json) instanceof Odd) ? value | 0 : new Odd()
+    return value === (value | 0) && !(longOf(json) instanceof Odd) ? value | 0 : TOO_NARROW
   },
   wider: LONG,
 }

@@ -5,7 +5,7 @@
 // a type, the others do, and a valid value of another type is odd. Several types make a union.
 import { spend } from '../codec/budget.ts'
 import { Digits, isObject, stringify } from '../codec/exact-json.ts'
-import { Odd, meaning, unusedName, type Meaning } from '../codec/meaning.ts'
+import { Odd, TOO_NARROW, meaning, unusedName, type Meaning } from '../codec/meaning.ts'
 import { optional, type Field, type Shape, type Value } from '../shape.ts'
 import { scalarMeaning } from './scalars.ts'
 import type { JsonObject, JsonSchema } from './types.ts'
@@ -211,19 +211,37 @@ class Shapes {
       const doc = [...nodes.keys()][0]?.['description']
       return { name, shape, ...(typeof doc === 'string' && { doc }) }
     })
-    const names = [...properties.keys()]
     const hasRest = [...others.keys()].some((node) => Object.keys(node).length > 0)
-    if (hasRest) fields.push({ name: unusedName('additional_properties', fields), shape: rest })
-    const convert = (json: unknown): Value | Odd => {
-      if (!isObject(json)) return new Odd()
-      spend(names.length)
-      const values = names.map((name) => (Object.hasOwn(json, name) ? (json[name] as Value) : null))
-      if (!hasRest) return values
-      const entries = entriesOf(Object.entries(json).filter(([name]) => !properties.has(name)))
-      return entries === null ? new Odd() : [...values, entries]
-    }
-    return { shape: { kind: 'record', name: '', fields }, convert }
+    return recordMeaning(fields, rest, hasRest)
   }
+}
+
+/** Further members go to the map `rest`. Without `hasRest`, only values with some have it. */
+function recordMeaning(fields: readonly Field[], rest: Shape, hasRest: boolean): Meaning {
+  const places = new Map(fields.map(({ name }, at) => [name, at]))
+  const withRest = (isWide: boolean) => (json: unknown) => {
+    if (!isObject(json)) return new Odd()
+    spend(fields.length)
+    const values = fields.map((): Value => null)
+    const others: [string, unknown][] = []
+    for (const name of Object.keys(json)) {
+      const at = places.get(name)
+      if (at !== undefined) values[at] = json[name] as Value
+      else if (isWide) others.push([name, json[name]])
+      else return TOO_NARROW
+    }
+    if (!isWide) return values
+    const entries = entriesOf(others)
+    return entries === null ? new Odd() : [...values, hasRest || entries.size > 0 ? entries : null]
+  }
+  const name = unusedName('additional_properties', fields)
+  const all = [...fields, { name, shape: hasRest ? rest : optional(rest), spillOf: '' }]
+  const wider: Meaning = {
+    shape: { kind: 'record', name: '', fields: all },
+    convert: withRest(true),
+  }
+  if (hasRest) return wider
+  return { shape: { kind: 'record', name: '', fields }, convert: withRest(false), wider }
 }
 
 const isShaping = (keyword: string): boolean =>

@@ -9,7 +9,7 @@ import { literal } from '../../../src/cli/sql/engine.ts'
 import { services as wired } from '../../../src/cli/wiring.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import type { Http } from '../../edge/cluster/stage.ts'
-import { send } from '../../payloads/support.ts'
+import { register, send } from '../../payloads/support.ts'
 import { runCli } from '../harness.ts'
 
 const services = wired as Required<typeof wired>
@@ -210,6 +210,41 @@ describe('a field that changes', () => {
       out: '{"a":5}\n',
       err: expect.stringContaining('a is rounded or null in 1 record') as string,
     })
+  })
+})
+
+describe('a value of a JSON Schema that is not in its column', () => {
+  const integers = (...names: string[]) => {
+    const properties = Object.fromEntries(names.map((name) => [name, { type: 'integer' }]))
+    return { type: 'object', properties }
+  }
+  const nested = (item: object) => ({ properties: { in: { type: 'array', items: item } } })
+  async function topicWith(...values: [object | null, string][]): Promise<string> {
+    const topic = await topicOf([])
+    for (const [schema, json] of values) {
+      const id = schema && (await register(http, `${topic}-value`, schema, 'JSON'))
+      const path = `/v1/topics/${topic}/records${id === null ? '' : `?schema=${id}`}`
+      expect(await send(http, path, `[{"value":${json}}]`)).toMatchObject({ status: 200 })
+    }
+    return topic
+  }
+
+  test('is kept if the schema does not declare it', async () => {
+    const topic = await topicWith([integers('a'), '{"a":1}'], [integers('a'), '{"a":2,"b":[7]}'])
+    expect(await lines(ordered("a, additional_properties['b'] AS b", topic))).toEqual([
+      '{"a":1,"b":null}',
+      '{"a":2,"b":"[7]"}',
+    ])
+  })
+
+  test.each<[string, RegExp, ...[object | null, string][]]>([
+    ['b', /1 record .*see b_raw/, [integers('b'), '{"b":1}'], [integers('b'), '{"b":1e30}']],
+    ['b', /1 record .*see addi/, [integers('a'), '{"b":2}'], [integers('a', 'b'), '{"b":1}']],
+    ['b', /1 record .*see addi/, [null, '{"b":1}'], [integers('a'), '{"b":2}']],
+    ['"in"[1].b', /in is .* 1 record/, [nested(integers('b')), '{"in":[{"b":1},{"b":1e30}]}']],
+  ])('is reported: %s, %s', async (field, warning, ...values) => {
+    const { out, err } = await query(`SELECT sum(${field}) AS x FROM ${await topicWith(...values)}`)
+    expect([out, err]).toEqual(['{"x":1}\n', expect.stringMatching(warning)])
   })
 })
 

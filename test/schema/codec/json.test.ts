@@ -92,11 +92,12 @@ describe('the JSON Schema codec', () => {
     const json =
       '{"id":9007199254740993,"user":{"name":"a"},"tags":{"x":1},' +
       '"rest":[12345678901234567890],"more":1}'
-    expect(codec.decode(bytesOf(json))).toEqual([
+    expect(codec.read(bytesOf(json)).value).toEqual([
       9007199254740993n,
       ['a'],
       new Map([['x', 1]]),
       '[12345678901234567890]',
+      new Map([['more', '1']]),
     ])
     expect(codec.toJson(codec.fromJson(json))).toBe(json)
   })
