@@ -62,7 +62,9 @@ export class HealthMonitor {
   /** Returns whether an unresponsive broker has recovered. Probes once per backoff period. */
   async hasRecovered(): Promise<boolean> {
     const nowMs = this.#clock.monotonicMs()
-    if (nowMs < this.#backoffUntilMs) return false
+    // After an idle time the misses say nothing, so all requests wait for a probe.
+    const isRecent = nowMs < this.#lastMissMs + 2 * BACKOFF_MS
+    if (isRecent && nowMs < this.#backoffUntilMs) return false
     this.#backoffUntilMs = nowMs + BACKOFF_MS
     const result = await this.#runCheck(new AbortController().signal)
     // A refused connection fails fast, so it needs no backoff.

@@ -7,6 +7,8 @@ import { jsonOf } from '../support.ts'
 import { BATCH, JSONS, LINES, type Cases } from './gateway-client.ts'
 
 const MiB = 1 << 20
+/** The broker shares this thread. If it stood still in a case, the gateways would give it up. */
+const BOMB = Uint8Array.from(gzipSync(new Uint8Array(64 * MiB)))
 
 /** A chunked body of the given size, without a Content-Length. */
 const flood = (bytes: number): ReadableStream<Uint8Array> => {
@@ -53,8 +55,7 @@ export const REFUSALS: Cases = {
     expect((await jsonOf(large, 413)).type).toBe('urn:stratalog:problem:too-large')
     expect((await open.post(records, flood(17 * MiB))).status).toBe(413)
     await jsonOf(await open.post(records, new Uint8Array(2 * MiB)), 413)
-    const bomb = Uint8Array.from(gzipSync(new Uint8Array(64 * MiB)))
-    await jsonOf(await open.post(records, bomb, { 'content-encoding': 'gzip' }), 400)
+    await jsonOf(await open.post(records, BOMB, { 'content-encoding': 'gzip' }), 400)
     await jsonOf(await open.post(records, 'x', { 'content-encoding': 'br' }), 415)
     expect(await open.values(topic)).toEqual([])
   },
