@@ -131,7 +131,7 @@ async function createViews(
   refusals: Map<string, KafkaError>,
 ): Promise<string[]> {
   const { gatherFiles } = await import('../sql/files.ts')
-  const { gatherJoined, tangledFields } = await import('../sql/joined.ts')
+  const { doubtsOf, gatherJoined } = await import('../sql/joined.ts')
   const { createView } = await import('../sql/view.ts')
   const progress = startProgress(io, 'read')
   const notes: string[] = []
@@ -156,7 +156,7 @@ async function createViews(
     )
     const files = await gathering.finally(() => progress.clear())
     const lacks = await withProgress(io, engine, createView(engine, name, files, { fields, times }))
-    lacks.push(...tangledFields(files.columns, fields))
+    lacks.push(...doubtsOf(files.columns, fields))
     notes.push(...lacks.map((note) => `${name}: ${note}`))
   }
   return notes

@@ -2,7 +2,7 @@
 // changes the records are converted again, from the columns that a rebuild starts with.
 import type { Columns } from '../../iceberg/format/columns.ts'
 import { readTables } from '../../iceberg/reader.ts'
-import { columnsForRebuild, splitFields } from '../../iceberg/rows/review.ts'
+import { columnsForRebuild, olderRows, splitFields } from '../../iceberg/rows/review.ts'
 import type { Sources, TopicFiles } from './files.ts'
 import type { Topic } from './logs.ts'
 
@@ -10,8 +10,14 @@ import type { Topic } from './logs.ts'
 const ROUNDS_MAX = 3
 
 /** Says which of `fields` only another conversion can join. Each entry is a clause. */
-export const tangledFields = (columns: Columns, fields: readonly string[] | null): string[] =>
+const tangledFields = (columns: Columns, fields: readonly string[] | null): string[] =>
   splitFields(columns, fields, true)
+
+/** Says why the values of `fields` may be wrong in the files that were gathered. */
+export function doubtsOf(columns: Columns, fields: readonly string[] | null): string[] {
+  const older = fields?.length === 0 ? [] : olderRows(columns)
+  return [...older.map((text) => `${text}; rebuild the table`), ...tangledFields(columns, fields)]
+}
 
 /** Whether the log reaches as far as the table. An archive may not. */
 async function hasTableRecords({ logs, store }: Sources, topic: Topic): Promise<boolean> {

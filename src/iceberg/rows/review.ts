@@ -85,12 +85,18 @@ export const splitFields = (columns: Columns, names: Names = null, onlyNested = 
     }),
   )
 
-/** Says why a rebuild would correct or improve a table. Each reason is a clause for an operator. */
-export function rebuildReasons(columns: Columns): string[] {
+/** Returns a clause if the first rules have written values. */
+export function olderRows(columns: Columns): string[] {
   const isText = holdsText(columns) && columns.schema.fields.length === RECORD_COLUMNS.length + 1
   const old = 'an older release has written rows, which may have wrong values or be dead letters'
-  return [...(columns.rules >= RULES || isText ? [] : [old]), ...splitFields(columns)]
+  return columns.rules >= RULES || isText ? [] : [old]
 }
+
+/** Says why a rebuild would correct or improve a table. Each reason is a clause for an operator. */
+export const rebuildReasons = (columns: Columns): string[] => [
+  ...olderRows(columns),
+  ...splitFields(columns),
+]
 
 /** Says what a reader of the columns must know, even after a rebuild. Each note is a clause. */
 export const columnNotes = (columns: Columns, names: Names = null): string[] =>

@@ -6,7 +6,9 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { defused } from '../../../edge/archive/rows.ts'
 import { literal } from '../../../src/cli/sql/engine.ts'
+import { doubtsOf } from '../../../src/cli/sql/joined.ts'
 import { services as wired } from '../../../src/cli/wiring.ts'
+import { FIRST_COLUMNS } from '../../../src/iceberg/format/columns.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import type { Http } from '../../edge/cluster/stage.ts'
 import { register, send } from '../../payloads/support.ts'
@@ -268,6 +270,12 @@ test('all sources agree about stray records and a move between encodings', async
       await expect.poll(answer, { timeout: 15_000, interval: 300 }).toEqual(['5,7.5,C,test', 2])
     }
   }
+})
+
+test('a query of fields is warned of rows that an older release has written', () => {
+  const old = { ...FIRST_COLUMNS, rules: 1 }
+  expect(doubtsOf(old, ['a'])).toEqual([expect.stringMatching(/older release.*rebuild/)])
+  expect([doubtsOf(old, []), doubtsOf(FIRST_COLUMNS, ['a'])]).toEqual([[], []])
 })
 
 describe('a format', () => {
