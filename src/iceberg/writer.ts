@@ -316,8 +316,10 @@ export class TableWriter {
         const [oldest] = table?.metadata.snapshots ?? []
         if (table === undefined || oldest === undefined) continue
         paths.push(await table.pathsOf(oldest))
-        const [held = oldest] = readableOf(table.metadata)
-        if (held !== oldest) paths.push((await table.pathsOf(held).catch(unlessCorrupt)) ?? [])
+        for (const [at, held] of readableOf(table.metadata).entries()) {
+          if (held === oldest || (at > 0 && held.isFirst !== true)) continue
+          paths.push((await table.pathsOf(held).catch(unlessCorrupt)) ?? [])
+        }
       }
       paths.push(heads.flatMap((files) => files?.[name].key ?? []))
     }

@@ -10,10 +10,10 @@ import { decodeManifest } from '../../src/iceberg/format/manifest.ts'
 import { emptyMetadata, readableOf, withSnapshot } from '../../src/iceberg/format/metadata.ts'
 import { withoutExpired, type Metadata } from '../../src/iceberg/format/metadata.ts'
 import { icebergHeadKey } from '../../src/iceberg/head.ts'
-import { readTable } from '../../src/iceberg/reader.ts'
+import { keyOfPath, readTable } from '../../src/iceberg/reader.ts'
 import { convert } from '../../src/iceberg/rows/convert.ts'
 import { planUpkeep, type KnownFile } from '../../src/iceberg/upkeep.ts'
-import { TableWriter, engineUrl, type WriterDeps } from '../../src/iceberg/writer.ts'
+import { TableWriter, engineUrl, type Side, type WriterDeps } from '../../src/iceberg/writer.ts'
 import { listAll } from '../../src/tier/bucket/bulk-operations.ts'
 import { JOB_TOOLS } from '../sim/iceberg-jobs.ts'
 import { TOOLS, encodeBatch } from '../simulator/records.ts'
@@ -28,12 +28,13 @@ function depsOf(): WriterDeps {
   return { ...TOOLS, store: openMemoryStore(), topicId, clock, confirm: () => Promise.resolve() }
 }
 
-function append(writer: TableWriter, from: number, value: string): Promise<void> {
+function append(writer: TableWriter, from: number, value: string, side?: Side): Promise<void> {
   const batch = encodeBatch([{ key: '', value }], 0, { baseOffset: from })
   const job = { slices: [{ partition: 0, from }], schemas: new Map(), hasSubject: false }
   const converted = convert({ kind: 'convert', columns: FIRST_COLUMNS, ...job }, [batch], JOB_TOOLS)
   const { files: added, columns } = converted
-  return writer.commit({ topics: { operation: 'append', added, columns, nextOffsets: [from + 1] } })
+  const topics = { operation: 'append', added, columns, nextOffsets: [from + 1] } as const
+  return writer.commit({ topics }, side)
 }
 
 async function keysOf({ store }: WriterDeps, end: string): Promise<string[]> {
@@ -52,6 +53,22 @@ test('Of two writers at one version, one commits and the other leaves orphans', 
   await first.sweep()
   expect(await keysOf(deps, '.parquet')).toHaveLength(1)
   expect(await rowsOfTable(deps.store, topicId)).toMatchObject([{ value: 'first' }])
+})
+
+test.each([0, 40])('A second rebuild spares the files of the first: %i commits', async (count) => {
+  const deps = depsOf()
+  const writer = await TableWriter.open(deps)
+  await writer.stage(1)
+  await append(writer, 0, 'staged', 'staged')
+  for (let at = 0; at <= count; at++) await append(writer, at, 'old')
+  await writer.promote()
+  const inUse = writer.tables.topics.files.map(({ path }) => keyOfPath(topicId, path))
+  for (let at = 1; at <= count; at++) await append(writer, at, 'rebuilt')
+  await writer.stage(2)
+  await append(writer, 0, 'again', 'staged')
+  await writer.promote()
+  await writer.sweep()
+  expect(await keysOf(deps, '.parquet')).toContain(inUse[0])
 })
 
 test('TableWriter.sweep() spares the files of a commit in flight', async () => {

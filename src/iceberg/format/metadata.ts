@@ -18,7 +18,10 @@ export interface Snapshot {
 }
 
 /** What a sweep needs to know of a snapshot. */
-export type Held = Pick<Snapshot, 'sequence-number' | 'timestamp-ms' | 'manifest-list'>
+export interface Held extends Pick<Snapshot, 'sequence-number' | 'timestamp-ms' | 'manifest-list'> {
+  /** Set if it began a table. After a rebuild it has files that no earlier snapshot protects. */
+  readonly isFirst?: true
+}
 
 /** The fields of a metadata file that are read again. */
 export interface Metadata {
@@ -107,15 +110,19 @@ export const readableOf = (metadata: Metadata): Held[] => [
  * Replaces the held snapshots. The oldest protects all later objects, so beyond HELD_MAX it drops
  * those that leave the smallest gaps in time.
  */
-export function holding(metadata: Metadata, snapshots: readonly Held[]): Metadata {
+export function holding(metadata: Metadata, snapshots: readonly (Held | Snapshot)[]): Metadata {
   const held = snapshots.map((each): Held => ({
     'sequence-number': each['sequence-number'],
     'timestamp-ms': each['timestamp-ms'],
     'manifest-list': each['manifest-list'],
+    ...(('snapshot-id' in each ? !each['parent-snapshot-id'] : each.isFirst) && { isFirst: true }),
   }))
   while (held.length > HELD_MAX) {
     const times = held.map((each) => each['timestamp-ms'])
-    const gaps = times.slice(2).map((time, at) => time - (times[at] as number))
+    const gaps = times
+      .slice(2)
+      .map((time, at) => (held[at + 1]?.isFirst ? Infinity : time - (times[at] as number)))
+    if (Math.min(...gaps) === Infinity) break
     held.splice(gaps.indexOf(Math.min(...gaps)) + 1, 1)
   }
   return { ...metadata, properties: { ...metadata.properties, [HELD]: JSON.stringify(held) } }
