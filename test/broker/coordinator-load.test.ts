@@ -5,14 +5,18 @@ import { Lab, until, type Client } from './harness.ts'
 import { Api } from './requests.ts'
 
 const groupId = 'billing'
+/** The broker waits no longer for a load, which a busy machine can exceed. */
+const WAIT_MS = 4_900
 
 /** Finds the coordinator, and returns the error code of the first request to it. */
 async function firstErrorCode(client: Client, version: number): Promise<number | undefined> {
   const keys = version >= 4 ? { coordinatorKeys: [groupId] } : { key: groupId }
-  await until(
-    () => client.call(Api.findCoordinator, version, { keyType: 0, ...keys }),
-    (response) => (response.coordinators[0] ?? response).errorCode === 0,
-  )
+  const isFound = async (): Promise<boolean> => {
+    const startMs = Date.now()
+    const response = await client.call(Api.findCoordinator, version, { keyType: 0, ...keys })
+    return (response.coordinators[0] ?? response).errorCode === 0 && Date.now() - startMs < WAIT_MS
+  }
+  await until(isFound, Boolean)
   const { groups } = await client.call(Api.offsetFetch, 8, { groups: [{ groupId, topics: null }] })
   return groups[0]?.errorCode
 }
