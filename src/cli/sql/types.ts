@@ -134,7 +134,10 @@ function commonType(a: Type, b: Type, isFound: boolean, isWide: boolean): Type {
 /** Numbers pass through their text, so that the double 0.1 is the decimal 0.1. */
 function scalarCast(sql: string, from: string, to: string, isFound = false): Typed {
   const cast = (value: string, type: string): string => `TRY_CAST(${value}::VARCHAR AS ${type})`
-  if (to === 'VARCHAR') return { sql: `${sql}::VARCHAR`, type: to }
+  // Text sorts and compares in its own way, so a declared type is lost in it.
+  if (to === 'VARCHAR') {
+    return { sql: `${sql}::VARCHAR`, type: to, changed: isFound ? undefined : `${sql} IS NOT NULL` }
+  }
   // A table widens a float in the same way.
   if (from === 'FLOAT' && to === 'DOUBLE') return { sql: `${sql}::DOUBLE`, type: to }
   if (to === 'BLOB' && !isFound) return { sql: `encode(${sql}::VARCHAR)`, type: to }
@@ -177,7 +180,7 @@ function castTo(sql: string, from: Type, to: Type, isFound: boolean): Typed {
   if (typeof to === 'object' && 'key' in to && typeof from === 'object' && from.members) {
     const entries = [...from.members].map(([name, type]) => {
       const value = castTo(memberOf(sql, name), type, to.of, isFound)
-      const key = scalarCast(literal(name), 'VARCHAR', to.key ?? '')
+      const key = scalarCast(literal(name), 'VARCHAR', to.key ?? '', to.key === 'VARCHAR')
       return {
         sql: `{key: ${key.sql}, value: ${value.sql}}`,
         changed: [key.changed, value.changed],

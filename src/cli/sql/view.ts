@@ -174,10 +174,14 @@ export async function createView(
     const parts = field.parts.filter((part) => misses > 0 || wanted?.has(part.toLowerCase()))
     columns.push(...parts.map(identifier))
     if (misses === 0) continue
-    const where = `${records(misses)} whose value is undeclared or fits no ${typeText(type).slice(0, 100)}`
     const see = [...parts, ...field.spills.map((spill) => spill.name)]
     const others = see.length > 0 ? `; see ${see.join(', ')}` : ''
-    notes.push(`${field.name} is rounded or null in ${where}${others}`)
+    const own = `is undeclared or fits no ${typeText(type).slice(0, 100)}`
+    const what =
+      type === 'VARCHAR' && parts.length > 1
+        ? `the text of another type in ${records(misses)}`
+        : `rounded or null in ${records(misses)} whose value ${own}`
+    notes.push(`${field.name} is ${what}${others}`)
   }
   if (hasErrors) columns.push('kafka_bytes', 'kafka_error')
   const select = `SELECT ${columns.join(', ')} FROM (${found.rows})`

@@ -174,7 +174,6 @@ describe('a field that changes', () => {
       ['9007199254740993.000000000000000000', '0.100000000000000000'],
     ],
     ['a scale', [avro(decimal(1), '"1.5"'), avro(decimal(3), '"0.125"')], ['1.5', '0.125']],
-    ['int to string', [avro('int', '5'), avro('string', '"x"')], ['"5"', '"x"']],
     ['string to bytes', [avro('string', '"a"'), avro('bytes', '"/w=="')], ['"a"', '"\\\\xFF"']],
     [
       'in a list',
@@ -201,6 +200,15 @@ describe('a field that changes', () => {
     const topic = await topicOf(values)
     expect(await lines(ordered('a', topic))).toEqual(expected.map((a) => `{"a":${a}}`))
     expect(await lines(ordered(own, topic), 'csv')).toContain('a')
+  })
+
+  test.each<[Sent, Sent, RegExp]>([
+    [avro('int', '5'), avro('string', '"x"'), /text .* 1 record; see a__int, a__string/],
+    [avro('int', '5'), avro(date, '"2024-01-02"'), /text .* 2 records; see a__int, a__date/],
+  ])('is reported where only text holds its values: %j, %j', async (first, second, warning) => {
+    const { out, err } = await query(ordered('a', await topicOf([first, second])))
+    expect(out).toMatch(/^\{"a":"5"\}\n\{"a":"(x|2024-01-02)"\}\n$/)
+    expect(err).toMatch(warning)
   })
 
   test('is reported where no type holds all its values', async () => {
