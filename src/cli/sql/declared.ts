@@ -125,6 +125,9 @@ function fieldsOf(
       const name = taken.has(stem.toLowerCase()) ? (own[0] as Column).name : stem
       taken.add(name.toLowerCase())
       const former = identity?.former.map(([old]) => old) ?? []
+      // Protobuf's JSON is in camel case.
+      const isProto = identity?.owners.some((owner) => owner.startsWith('protobuf:')) === true
+      const camel = isProto ? [field.name, ...former].map((each) => each.replaceAll('_', '')) : []
       const values = (mode: Mode): Typed[] =>
         (identity?.columns ?? [{ id: (own[0] as Column).id, exactId: undefined }]).map((each) => {
           const [column, exact] = [byId.get(each.id) as Column, byId.get(each.exactId ?? 0)]
@@ -134,7 +137,7 @@ function fieldsOf(
         })
       return {
         name,
-        spellings: [field.name, ...former].map((each) => each.toLowerCase()),
+        spellings: [field.name, ...former, ...camel].map((each) => each.toLowerCase()),
         parts: own.map((column) => column.name).filter((part) => part !== name),
         spills: spillsOf(table, [field.name, ...former], { struct, columns, id }),
         values,

@@ -64,6 +64,8 @@ const overlaps = ({ day }: FileFacts, times: Times | null): boolean =>
 
 class Gatherer implements TopicFiles {
   columns = FIRST_COLUMNS
+  /** Without a table, no schema changes the answers about plain JSON. */
+  takesText = true
   readonly files: LocalFile[] = []
   readonly deadLetters: LocalFile[] = []
   readonly #sources: Sources
@@ -156,6 +158,7 @@ class Gatherer implements TopicFiles {
         columns: this.columns,
         schemas: this.#schemas,
         hasSubject: false,
+        takesText: this.takesText,
         versions: this.#versions,
       } as const
       const views = slices.map(({ batch }) => batch)
@@ -192,6 +195,7 @@ export async function gatherFiles(
   if (store !== null && tables !== null) {
     const { topics: table, dead_letters: refused } = tables
     gatherer.columns = table.columns
+    gatherer.takesText = table.files.length === 0
     const files = table.files.filter((file) => overlaps(file, times))
     const [smallest] = table.files.toSorted((a, b) => a.bytes - b.bytes)
     await gatherer.take(store, files.length === 0 && smallest ? [smallest] : files, gatherer.files)

@@ -73,6 +73,8 @@ export interface ConvertJob {
   readonly schemas: ReadonlyMap<SchemaKey, SchemaSource | null>
   /** Whether the registry has a schema for the topic's values. */
   readonly hasSubject: boolean
+  /** Whether values without a schema are text, whichever record comes first. */
+  readonly takesText?: boolean
   /** The result of `lastVersions`, once a conversion has wanted it. */
   readonly versions?: readonly SchemaSource[] | undefined
 }
@@ -234,6 +236,7 @@ class Conversion {
   /** In a topic with schemas, a value without one is a mistake, unless the table began as text. */
   get #takesText(): boolean {
     const { aliases, lastId } = this.rows.columns
+    if (this.#job.takesText === true) return true
     return HAS_TEXT in aliases || (lastId === FIRST_COLUMNS.lastId && !this.#job.hasSubject)
   }
 

@@ -258,6 +258,25 @@ describe('a value of a JSON Schema that is not in its column', () => {
   })
 })
 
+test('plain JSON gives the same answer before and after records with a schema', async () => {
+  const schema = 'syntax = "proto3"; message M { int32 order_id = 1; int32 qty = 2; }'
+  for (const order of [
+    [0, 1],
+    [1, 0],
+  ]) {
+    const topic = await topicOf([])
+    const id = await register(http, `${topic}-value`, schema, 'PROTOBUF')
+    const sent = [
+      ['', { orderId: 1 }],
+      [`?schema=${id}`, { order_id: 2, qty: 6 }],
+    ] as const
+    for (const [path, value] of order.map((at) => sent[at as 0 | 1])) {
+      await send(http, `/v1/topics/${topic}/records${path}`, [{ value }])
+    }
+    expect(await lines(`SELECT sum(order_id), avg(qty) FROM ${topic}`, 'csv')).toContain('3,6.0')
+  }
+})
+
 test('all sources agree about stray records and a move between encodings', async () => {
   const reading = (value: number): Sent => [{ value: 'double' }, `{"value":${value}}`]
   const rest = ['{"value":4,"unit":"C"}', reading(2.5), { base64: '/w==' }]
