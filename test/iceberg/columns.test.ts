@@ -4,7 +4,7 @@ import { RECORD_COLUMNS, column, stateText } from '../../src/iceberg/format/colu
 import type { Column, Columns } from '../../src/iceberg/format/columns.ts'
 import { FIRST_COLUMNS } from '../../src/iceberg/format/columns.ts'
 import { columnsOf, emptyMetadata, type Snapshot } from '../../src/iceberg/format/metadata.ts'
-import { columnNotes, rebuildReasons } from '../../src/iceberg/rows/review.ts'
+import { columnNotes, columnsForRebuild, rebuildReasons } from '../../src/iceberg/rows/review.ts'
 import type { SchemaSource } from '../../src/ports/gateway/schemas.ts'
 import { Filled, object, proto, type Sent } from './columns.ts'
 import { avro } from './support.ts'
@@ -378,4 +378,30 @@ test('A released writer stops at a table whose columns it would misuse, and only
   ]
   expect(compare(new Filled([x('int'), x('long')], sent))).not.toThrow()
   expect(compare(new Filled([x('int'), x('double')], sent))).toThrow(TypeError)
+})
+
+test('One rebuild parts two Avro fields that a released table has mixed', async () => {
+  const fields = [column(9, 'billing', 'string'), column(10, 'address', 'string')]
+  const schemas = [
+    avro(['address', 'string']),
+    avro(['billing', 'string', { aliases: ['address'] }], ['address', 'string']),
+    avro(['billing', 'string'], ['address', 'string']),
+  ]
+  const both = { billing: 'b', address: 'a' }
+  const old = released(fields, 10, { newest: 3, '0/address': 9 })
+  const { columns } = new Filled(schemas, [[3, both]], old)
+  const log = schemas.map((_, at): Sent => [at + 1, at === 0 ? { address: 'b' } : both])
+  const rebuilt = new Filled(schemas, log, columnsForRebuild(columns))
+  expect(await rebuilt.rows()).toEqual([{ billing: 'b' }, both, both])
+})
+
+test('A name that engines reserve gets a number, in a released table with the rebuild', async () => {
+  const schemas = [avro(['_file', 'int'], ['__filename', 'int'])]
+  const sent: Sent[] = [[1, { _file: 1, __filename: 2 }]]
+  const old = released([column(9, '_file', 'int'), column(10, '__filename', 'int')], 10, {})
+  const table = new Filled(schemas, sent, old)
+  expect(await table.rows()).toEqual([{ _file: '1', __filename: '2' }])
+  for (const each of [table.rebuilt(), new Filled(schemas, sent)]) {
+    expect(await each.rows()).toEqual([{ _file__2: '1', __filename__2: '2' }])
+  }
 })

@@ -44,6 +44,12 @@ export class Inexact extends Error {
 const FIELDS_LENGTH_MAX = 2_000_000
 /** Java refuses to load a table that has a column with the name of its partition field. */
 const RESERVED = [...RECORD_COLUMNS.map(({ name }) => name), PARTITION_FIELD.name]
+/** The metadata columns of Iceberg and Arrow. Engines cannot read a column with such a name. */
+const METADATA_NAMES = [
+  ...['_file', '_pos', '_deleted', '_spec_id', '_partition', '_row_id'],
+  ...['_last_updated_sequence_number', '_change_type', '_change_ordinal', '_commit_snapshot_id'],
+  ...['__filename', '__fragment_index', '__batch_index', '__last_in_fragment'],
+]
 const NULLS: Source = { shape: { kind: 'null' }, form: 'null' }
 
 type Nested<Name> = Extract<ColumnType, { type: Name }> | undefined
@@ -67,7 +73,10 @@ export function named(
       if (exactId !== undefined) wishes.set(exactId, { name: `${name}__exact`, rank: 2 })
     }
   }
-  const taken = new Set(isTop ? RESERVED : [])
+  // A column of the first rules keeps its name until a rebuild.
+  const old = fields.flatMap(({ name, isAdopted }) => (isAdopted ? name.toLowerCase() : []))
+  const reserved = [...RESERVED, ...METADATA_NAMES.filter((name) => !old.includes(name))]
+  const taken = new Set(isTop ? reserved : [])
   const names = new Map<number, string>()
   for (const [id, wish] of [...wishes].sort((a, b) => a[1].rank - b[1].rank || a[0] - b[0])) {
     let { name } = wish

@@ -162,15 +162,16 @@ export function columnsForRebuild(table: Columns): Columns {
         return type === null ? [] : { id, ...(meaning && { meaning }) }
       })
     }
-    fields[parentId] = (table.fields[parentId] ?? []).flatMap(
-      ({ isAdopted, isMixed: _, ...field }) => {
-        // The first rules may have put several fields into one column.
-        if (field.isStranded || (isAdopted && field.owners.length > 1)) return []
-        const own = field.columns.filter(({ isOld }) => isOld !== true)
-        const kept = own.length === 0 ? [] : joined({ ...field, columns: own })
-        return kept.length === 0 ? [] : { ...field, columns: kept }
-      },
-    )
+    const known = table.fields[parentId] ?? []
+    const renamed = new Set(known.flatMap(({ former }) => former.map(([name]) => name)))
+    fields[parentId] = known.flatMap(({ isAdopted, isMixed: _, ...field }) => {
+      // The first rules may have put several fields into one column.
+      const isShared = field.owners.length > 1 || field.former.length > 0 || renamed.has(field.name)
+      if (field.isStranded || (isAdopted && isShared)) return []
+      const own = field.columns.filter(({ isOld }) => isOld !== true)
+      const kept = own.length === 0 ? [] : joined({ ...field, columns: own })
+      return kept.length === 0 ? [] : { ...field, columns: kept }
+    })
     return named(fields[parentId], types, parentId === 0)
   }
   const columns = [...RECORD_COLUMNS, ...keptColumns(0, table.schema.fields)]
