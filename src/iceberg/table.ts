@@ -7,7 +7,13 @@ import { decodeManifest, decodeManifestList, encodeManifest } from './format/man
 import { Status, encodeManifestList, manifestRow, specOf, sumOf } from './format/manifest.ts'
 import type { DataFile, FileFacts, Listing, ManifestRow } from './format/manifest.ts'
 import { EPOCHS, NEXT_OFFSETS, columnsOf, epochsOf, nextOffsetsOf } from './format/metadata.ts'
-import { withSnapshot, type Held, type Metadata, type Snapshot } from './format/metadata.ts'
+import {
+  epochsText,
+  withSnapshot,
+  type Held,
+  type Metadata,
+  type Snapshot,
+} from './format/metadata.ts'
 import { REQUESTS_MAX, keyOfPath, readObject } from './reader.ts'
 import type { KnownFile } from './upkeep.ts'
 
@@ -188,7 +194,7 @@ export class Table {
         'total-position-deletes': '0',
         'total-equality-deletes': '0',
         [NEXT_OFFSETS]: JSON.stringify(change.nextOffsets ?? nextOffsetsOf(metadata)),
-        [EPOCHS]: JSON.stringify(change.epochs ?? epochsOf(metadata)),
+        [EPOCHS]: epochsText(change.epochs ?? epochsOf(metadata), columns),
       },
     }
     const rows = manifests.map(({ row }) => row)

@@ -51,6 +51,7 @@ export const SPECS: readonly (readonly object[])[] = [[PARTITION_FIELD], []]
 export const NEXT_OFFSETS = 'stratalog.next-offsets'
 /** The summary's key for the leader epoch of each partition's last batch, in the same form. */
 export const EPOCHS = 'stratalog.leader-epochs'
+const FENCE = 'upgrade me '
 const ALIASES = 'stratalog.aliases'
 /** A writer with the first rules drops this property, which shows that it has been at work. */
 const RULES_VERSION = 'stratalog.rules'
@@ -94,7 +95,14 @@ export const nextOffsetsOf = (metadata: Metadata): number[] =>
 
 /** Returns, by partition, a leader epoch that none of the table's records exceeds. */
 export const epochsOf = (metadata: Metadata): number[] =>
-  JSON.parse(metadata.snapshots.at(-1)?.summary[EPOCHS] ?? '[]') as number[]
+  JSON.parse(metadata.snapshots.at(-1)?.summary[EPOCHS]?.replace(FENCE, '') ?? '[]') as number[]
+
+/**
+ * Encodes the value of EPOCHS. A writer with the first rules cannot parse that of a fenced table.
+ * It then fails before `stateText` would end the thread that all its tables share.
+ */
+export const epochsText = (epochs: readonly number[], { isFenced }: Columns): string =>
+  (isFenced ? FENCE : '') + JSON.stringify(epochs)
 
 /** Returns the offsets of REPEATS, by partition. */
 export const repeatsOf = (metadata: Metadata): number[] =>
