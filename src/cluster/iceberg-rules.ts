@@ -50,7 +50,7 @@ export function icebergRecords(
     const text = `The internal topic ${name} cannot have an Iceberg table.`
     return errorOutcome(ErrorCode.INVALID_CONFIG, text)
   }
-  const rebuilds = next.has(REBUILD_ID)
+  const rebuilds = next.has(REBUILD_ID) || next.has('iceberg.rebuild.lossy.id')
   const feature = rebuilds ? { ...TABLE_FEATURE, level: CONSISTENCY_LEVEL } : TABLE_FEATURE
   if (hasLevel(image, feature.level)) return []
   const fault = firstUseFault(image, feature, policy.cluster().finalizesFeatures)

@@ -443,6 +443,10 @@ const iceberg: readonly Setting[] = [
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
   }),
+  long('iceberg.rebuild.lossy.id', 0, 'The rebuild that may turn rows into dead letters.', {
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
+  }),
   long(
     'iceberg.snapshot.retention.ms',
     HOUR_MS,

@@ -68,6 +68,7 @@ export interface IcebergSettings {
   readonly commitMs: number
   readonly snapshotRetentionMs: number
   readonly rebuildId: number
+  readonly lossyRebuildId: number
 }
 
 /**
@@ -140,6 +141,7 @@ export const topicValues = (
     ...(booleanOf(text('iceberg.enable')) && {
       iceberg: {
         commitMs: number('iceberg.commit.interval.ms'),
+        lossyRebuildId: number('iceberg.rebuild.lossy.id'),
         rebuildId: number('iceberg.rebuild.id'),
         snapshotRetentionMs: number('iceberg.snapshot.retention.ms'),
       },

@@ -6,13 +6,15 @@ import { decodeManifest, decodeManifestList } from '../../src/iceberg/format/man
 import type { Metadata } from '../../src/iceberg/format/metadata.ts'
 import { TABLES, readCommitted, type TableName } from '../../src/iceberg/head.ts'
 import { keyOfPath, readTable, type TableContents } from '../../src/iceberg/reader.ts'
+import type { SchemaSource } from '../../src/ports/gateway/schemas.ts'
+import { buildBatch } from '../../src/record/builder.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { icebergPrefix } from '../../src/tier/keys.ts'
 import { Api, type TopicRef } from '../broker/requests.ts'
 import type { SimBucket } from '../sim/object-store.ts'
 import { succeeded, type TopicOptions } from '../simulator/client.ts'
 import type { SimCluster } from '../simulator/cluster.ts'
-import { decodeBatches } from '../simulator/records.ts'
+import { TOOLS, decodeBatches } from '../simulator/records.ts'
 import { checkHistory } from './history.ts'
 import { rowsOfTable, type Row } from './support.ts'
 
@@ -82,6 +84,36 @@ export class Lake {
       body,
     )
     return responses[0]?.errorMessage ?? null
+  }
+
+  async #serve(route: string, more: object): Promise<string> {
+    const request = { route, subject: 'clicks-value', item: '', query: {}, body: '', ...more }
+    const anyone = { may: () => true, check: () => undefined, changed: () => Promise.resolve() }
+    const { schemas } = this.cluster.machine(1).broker
+    const { code, text } = await this.cluster.client.retry(() => schemas.serve(request, anyone))
+    expect(code, text).toBe(0)
+    return text
+  }
+
+  /** Returns the id of the schema. */
+  async register({ text: schema }: SchemaSource, subject = 'clicks-value'): Promise<number> {
+    const body = JSON.stringify({ schema })
+    const text = await this.#serve('POST /subjects/{subject}/versions', { subject, body })
+    return (JSON.parse(text) as { id: number }).id
+  }
+
+  async deleteVersion(version: number, isPermanent = false): Promise<void> {
+    const [route, item] = ['DELETE /subjects/{subject}/versions/{version}', String(version)]
+    await this.#serve(route, { item })
+    if (isPermanent) await this.#serve(route, { item, query: { permanent: ['true'] } })
+  }
+
+  /** Produces one batch, and waits until the table has it. */
+  async add(...values: Uint8Array[]): Promise<void> {
+    const timestampMs = this.cluster.clock.wallMs()
+    const records = values.map((value) => ({ timestampMs, key: null, value }))
+    await this.cluster.client.produce(this.topic, buildBatch(records, {}, TOOLS))
+    await this.caughtUp()
   }
 
   /** Requests a rebuild, and returns a function that waits for its end. */

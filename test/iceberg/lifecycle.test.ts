@@ -7,7 +7,6 @@ import { Settings } from '../../src/config/settings.ts'
 import { ANY_DAY } from '../../src/iceberg/format/manifest.ts'
 import { DAY_MS } from '../../src/iceberg/rows/day-files.ts'
 import { engineUrl } from '../../src/iceberg/writer.ts'
-import type { SchemaSource } from '../../src/ports/gateway/schemas.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { scanKeyUsage } from '../../src/tier/encryption/key-usage.ts'
 import { Api } from '../broker/requests.ts'
@@ -244,21 +243,12 @@ test('A table follows the first of tier.stores, and is not mirrored', () => {
   })
 })
 
-async function register({ cluster }: Lake, { text: schema }: SchemaSource): Promise<number> {
-  const [route, body] = ['POST /subjects/{subject}/versions', JSON.stringify({ schema })]
-  const request = { route, subject: 'clicks-value', item: '', query: {}, body }
-  const anyone = { may: () => true, check: () => undefined, changed: () => Promise.resolve() }
-  const { schemas } = cluster.machine(1).broker
-  const { text } = await cluster.client.retry(() => schemas.serve(request, anyone))
-  return (JSON.parse(text) as { id: number }).id
-}
-
 test('A registry that starts anew gives its ids another meaning', () =>
   SimCluster.run(ALONE, async (cluster) => {
     const lake = await Lake.create(cluster)
     for (const name of ['page', 'user']) {
       const schema = avro([name, 'string'])
-      expect(await register(lake, schema)).toBe(1)
+      expect(await lake.register(schema)).toBe(1)
       const value = serializer(1, schema)({ [name]: name })
       const record = { timestampMs: cluster.clock.wallMs(), key: null, value }
       await cluster.client.produce(lake.topic, buildBatch([record], {}, TOOLS))
@@ -277,7 +267,7 @@ test('Schemas come from the registry, and its outage makes no dead letters', () 
     await cluster.client.createTopic('_schemas', { replicas: [[2]], configs })
     const lake = await Lake.create(cluster, { replicas: [[1]] })
     const schema = avro(['page', 'string'])
-    const id = await register(lake, schema)
+    const id = await lake.register(schema)
     await cluster.machine(2).stop()
     const framed = [id, 99].map((n) => serializer(n, schema)({ page: '/' }))
     const common = { timestampMs: cluster.clock.wallMs(), key: null }
@@ -297,10 +287,10 @@ test('Schemas come from the registry, and its outage makes no dead letters', () 
 test('Plain JSON gets the columns of the newest version that it fits', () =>
   SimCluster.run(ALONE, async (cluster) => {
     const lake = await Lake.create(cluster)
-    await register(lake, avro(['page', 'string'], ['ms', 'long']))
+    await lake.register(avro(['page', 'string'], ['ms', 'long']))
     await cluster.client.produce(lake.topic, ['{"page":"/a","ms":9007199254740993}'])
     await lake.caughtUp()
-    await register(lake, avro(['page', 'string']))
+    await lake.register(avro(['page', 'string']))
     await cluster.client.produce(lake.topic, [
       ' {"page":"/b"}',
       '{"page":"/c","ms":3}',

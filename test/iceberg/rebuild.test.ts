@@ -2,12 +2,14 @@
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { crc32c } from '../../src/base/crc32c.ts'
+import { EPOCHS, type Metadata } from '../../src/iceberg/format/metadata.ts'
 import { encodeHead, icebergHeadKey, readCommitted } from '../../src/iceberg/head.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { Api } from '../broker/requests.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 import { TOOLS } from '../simulator/records.ts'
 import { EAGER, Lake, peeking } from './lake.ts'
+import { avro, serializer } from './support.ts'
 
 async function statusOf({ client }: SimCluster): Promise<string | null> {
   const resource = {
@@ -100,4 +102,45 @@ test('A rebuild needs feature level 4', () =>
     await cluster.machine(1).broker.member.controller.updateFeatures([level], false)
     const lake = await Lake.create(cluster, { configs: EAGER })
     expect(await lake.alter({ 'iceberg.rebuild.id': '1' })).toContain('stratalog.version 4')
+  }))
+
+test('A rebuild stops before it turns a row into a dead letter, until the loss is accepted', () =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    const [first, second] = [avro(['a', 'int']), avro(['a', 'long'])]
+    const row = serializer(await lake.register(first), first)({ a: 1 })
+    // The second schema comes late, so the number of dead letters stays the same.
+    const early = serializer(2, second)({ a: 2 })
+    await lake.add(Buffer.from('bad'), row, early, Buffer.from('bad'))
+    await lake.register(second)
+    await lake.deleteVersion(1, true)
+    await cluster.machine(1).stop()
+    await cluster.machine(1).start()
+    const ended = await lake.rebuild()
+    await cluster.sleep(5000)
+    await lake.add(early)
+    const status = (await statusOf(cluster)) ?? ''
+    expect(status).toMatch(/^rebuilding: stopped.*offset 1 of partition 0.*names the schema 1/)
+    expect((await lake.rows()).map(({ a }) => Number(a)).sort()).toEqual([1, 2])
+    const id = cluster.machine(1).broker.member.image().topicByName('clicks')?.configs
+    await lake.alter({ 'iceberg.rebuild.lossy.id': id?.get('iceberg.rebuild.id') ?? '' })
+    await ended()
+    expect((await lake.rows()).map(({ a }) => a)).toEqual([2n, 2n])
+    expect([await statusOf(cluster), (await lake.rows('dead_letters')).length]).toEqual([null, 3])
+  }))
+
+test('A released writer fails at a fenced table before it starts a conversion', () =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    const epochsAfter = async (type: string): Promise<() => unknown> => {
+      const schema = avro(['x', type])
+      await lake.add(serializer(await lake.register(schema), schema)({ x: 1 }))
+      const found = await readCommitted(peeking(lake.bucket), lake.topic.topicId, ['topics'])
+      const { snapshots } = JSON.parse(found?.texts[0] ?? '') as Metadata
+      return () => JSON.parse(snapshots.at(-1)?.summary[EPOCHS] ?? '') as unknown
+    }
+    expect(await epochsAfter('int')).not.toThrow()
+    expect(await epochsAfter('float')).toThrow('upgrade')
+    await epochsAfter('double')
+    expect(await lake.rows()).toHaveLength(3)
   }))

@@ -34,7 +34,11 @@ export class Converter {
   }
 
   /** Converts all reads, or those before the result's `stop`. */
-  async convert(reads: readonly Read[], columns: Columns): Promise<Converted> {
+  async convert(
+    reads: readonly Read[],
+    columns: Columns,
+    listsRefusals: boolean,
+  ): Promise<Converted> {
     const { schemas, ports, member } = this.#deps
     const registryId = member.image().topicByName(SCHEMAS_TOPIC)?.id
     const configs = member.image().topicByName(this.#topic)?.configs
@@ -47,7 +51,8 @@ export class Converter {
     const slices = reads.map(({ partition, from }) => ({ partition, from }))
     const job = { kind: 'convert', slices, columns, schemas: this.#schemas, hasSubject } as const
     const views = reads.map(({ batches }) => batches)
-    const run = () => ports.icebergJobs.run({ ...job, versions: this.#versions }, views)
+    const run = () =>
+      ports.icebergJobs.run({ ...job, listsRefusals, versions: this.#versions }, views)
     try {
       if (this.#versions !== undefined) await this.#fetchVersions()
       const first = await run()

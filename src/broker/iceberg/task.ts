@@ -15,6 +15,7 @@ import { sumOf } from '../../iceberg/format/manifest.ts'
 import { columnsOf, epochsOf, nextOffsetsOf, repeatsOf } from '../../iceberg/format/metadata.ts'
 import { TABLES, type TableName } from '../../iceberg/head.ts'
 import { rollBack, type Rollback, type RollbackDeps } from '../../iceberg/rollback.ts'
+import type { Refusal } from '../../iceberg/rows/convert.ts'
 import { columnNotes, rebuildReasons } from '../../iceberg/rows/review.ts'
 import type { Change, Place } from '../../iceberg/table.ts'
 import type { KnownFile } from '../../iceberg/upkeep.ts'
@@ -22,6 +23,7 @@ import { TableWriter, engineUrl, unlessCorrupt, type Side } from '../../iceberg/
 import type { Counter } from '../../ports/telemetry.ts'
 import type { IcebergDeps } from './context.ts'
 import { Converter } from './converter.ts'
+import { lostRow } from './loss.ts'
 import { Placement } from './placement.ts'
 import { PASS_BYTES, TopicRecords } from './records.ts'
 import { Upkeep } from './upkeep.ts'
@@ -30,6 +32,8 @@ import { Upkeep } from './upkeep.ts'
 const BACKOFF = { firstMs: 500, waitMsMax: 30_000 }
 /** The pause before a partition that could not be read is tried again. */
 const RETRY_MS = 5_000
+/** The pause before a stopped rebuild checks whether the cause is gone. */
+const STOPPED_MS = 60_000
 /** The shortest interval of a busy topic. */
 const EARLY_MS_MIN = 1_000
 /** Shorter failures are normal while brokers start and leaders change, and are not logged. */
@@ -74,6 +78,8 @@ export class TableTask {
   #readBytes = 0
   /** The time in which half a pass fills up, at the last known rate. */
   #fillMs = 0
+  /** The rebuild that has stopped at a row which it would lose, and the time of its next try. */
+  #stopped: { readonly id: number; readonly untilMs: number } | null = null
 
   constructor(deps: TaskDeps, { id, name }: TopicImage) {
     const { signal } = this.#stop
@@ -183,9 +189,9 @@ export class TableTask {
     if (writer.isBroken && !rebuilds) throw new OperatingError('retry', 'Its rebuild was cancelled')
     await this.#rollBack(writer, writerDeps, rebuilds)
     if (isDue && !writer.isBroken) await this.#append(writer, startMs)
-    if (rebuilds) await this.#rebuild(writer, writerDeps, topic, id)
+    if (rebuilds) await this.#rebuild(writer, writerDeps, topic, values)
     else await writer.unstage()
-    if (writer.staged === null) this.progress = null
+    if (writer.staged === null) this.progress = this.#stopped = null
     let hasMore = false
     if (!writer.isBroken) {
       await writer.hint()
@@ -194,18 +200,42 @@ export class TableTask {
       const starts = startsOf(this.#records)
       hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts })
     }
-    const stagedMs = this.#stagedRecords.failure === null ? 0 : RETRY_MS
+    const stagedMs = (this.#stagedRecords.failure ?? this.#stopped) === null ? 0 : RETRY_MS
     const dueMs = writer.isBroken ? Infinity : this.#dueMs(values) - this.#nowMs
     const waitMs = Math.min(hasMore ? 0 : dueMs, writer.staged === null ? Infinity : stagedMs)
     return Math.max(waitMs, rewriteMs, 1)
   }
 
   /** Does one step of a rebuild. It ends once the staged tables have all that the others have. */
-  async #rebuild(writer: TableWriter, place: Place, topic: TopicImage, id: number): Promise<void> {
+  async #rebuild(
+    writer: TableWriter,
+    place: Place,
+    topic: TopicImage,
+    { rebuildId: id, lossyRebuildId }: IcebergSettings,
+  ): Promise<void> {
     const records = this.#stagedRecords
+    const mayLose = lossyRebuildId === id || writer.isBroken
+    if (!mayLose && this.#stopped?.id === id && this.#nowMs < this.#stopped.untilMs) return
+    const hadStopped = this.#stopped?.id === id
+    this.#stopped = null
+    const keepsRows = async (refusals: readonly Refusal[]): Promise<boolean> => {
+      const { icebergJobs, telemetry } = this.#deps.ports
+      const lost = await lostRow(refusals, writer.tables, place, icebergJobs)
+      if (lost === undefined) return true
+      const row = `offset ${lost.offset} of partition ${lost.partition}`
+      const why = lost.reason.slice(0, 500).replaceAll(/\p{Cc}/gu, '?')
+      const reason = `the row at ${row} would become a dead letter: the ${why}`
+      const command = `stratalog topic rebuild-iceberg ${this.name} --accept-loss`
+      this.#stopped = { id, untilMs: this.#nowMs + STOPPED_MS }
+      this.progress = `stopped, because ${reason}; correct that, or run: ${command}`
+      const fields = { ...this.#fields, reason }
+      if (!hadStopped) telemetry.log('warn', 'the rebuild of an Iceberg table has stopped', fields)
+      return false
+    }
     await writer.stage(id)
     await records.survey(topic)
-    const isComplete = await this.#pass(writer, 'staged', records)
+    const isComplete = await this.#pass(writer, 'staged', records, mayLose ? undefined : keepsRows)
+    if ((this.#stopped as object | null) !== null) return
     const staged = nextOffsetsOf(must(writer.staged, 'A rebuild has begun').topics.metadata)
     const surveyed = records.failure === null ? records : this.#records
     const all = surveyed.countFrom([])
@@ -271,7 +301,12 @@ export class TableTask {
   }
 
   /** Commits one pass over the surveyed records, and returns whether it has reached their end. */
-  async #pass(writer: TableWriter, side: Side, records: TopicRecords): Promise<boolean> {
+  async #pass(
+    writer: TableWriter,
+    side: Side,
+    records: TopicRecords,
+    accepts?: (refusals: readonly Refusal[]) => Promise<boolean>,
+  ): Promise<boolean> {
     const { jobs, rows } = this.#deps
     const { metadata } = must(writer[side], 'A rebuild has begun').topics
     const stored = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata) }
@@ -284,7 +319,8 @@ export class TableTask {
       const limits = repeats ? repeatsOf(metadata) : undefined
       const { reads, isComplete } = await records.read(positions, limits)
       if (reads.length === 0 && !movesBack) return isComplete
-      const converted = await this.#converter.convert(reads, columnsOf(metadata))
+      const converted = await this.#converter.convert(reads, columnsOf(metadata), !!accepts)
+      if ((await accepts?.(converted.refusals)) === false) return false
       const { files, deadLetters, columns, stop } = converted
       for (const [at, { partition, to, epoch }] of reads.entries()) {
         epochs[partition] = epoch

@@ -8,6 +8,8 @@ import { layoutOf } from './layout.ts'
 import { Leaf } from './leaf.ts'
 import { readPages } from './pages.ts'
 
+type RowGroup = ReturnType<typeof parquetMetadata>['row_groups'][number]
+
 /** A rewrite of one or more files. */
 export interface RewriteJob {
   readonly kind: 'rewrite'
@@ -40,6 +42,47 @@ function copyRows(from: Leaf, to: Leaf, isKept: Uint8Array): void {
   to.raw(values.subarray(runAt, at))
 }
 
+function schemaOf(footer: ReturnType<typeof parquetMetadata> | undefined): Schema {
+  const stored = footer?.key_value_metadata?.find(({ key }) => key === SCHEMA_KEY)
+  return JSON.parse(stored?.value ?? '') as Schema
+}
+
+/** Fills the first leaves with those of a row group. */
+function readLeaves(file: Uint8Array, group: RowGroup, leaves: Leaf[], tools: RecordTools): void {
+  leaves.forEach((leaf, at) => {
+    const chunk = group.columns[at]?.meta_data
+    const [from, size] = [Number(chunk?.data_page_offset), Number(chunk?.total_compressed_size)]
+    leaf.clear()
+    readPages(file.subarray(from, from + size), leaf, tools.compression)
+  })
+}
+
+/** A search for records among the rows of one file. */
+export interface SearchJob {
+  readonly kind: 'search'
+  readonly checksum: number
+  /** Each is a partition and an offset, joined by a space. */
+  readonly places: ReadonlySet<string>
+}
+
+/** Returns the places that have a row in the file, or null if it is damaged. */
+export function search(job: SearchJob, file: Uint8Array, tools: RecordTools): string[] | null {
+  if (tools.crypto.crc32c(file) !== job.checksum) return null
+  const footer = parquetMetadata(file)
+  const leaves = layoutOf(schemaOf(footer)).leaves.map((type) => new Leaf(type))
+  const [partitions, offsets] = leaves as [Leaf, Leaf]
+  const found: string[] = []
+  for (const group of footer.row_groups) {
+    readLeaves(file, group, [partitions, offsets], tools)
+    for (let row = 0; row < partitions.count; row++) {
+      const offset = offsets.view.getBigInt64(8 * row, true)
+      const place = `${partitions.view.getInt32(4 * row, true)} ${offset}`
+      if (job.places.has(place)) found.push(place)
+    }
+  }
+  return found
+}
+
 /** Runs a rewrite. */
 export function rewrite(
   { day, checksums, starts, ends }: RewriteJob,
@@ -49,20 +92,14 @@ export function rewrite(
   const damagedAt = files.findIndex((file, at) => tools.crypto.crc32c(file) !== checksums[at])
   if (damagedAt >= 0) return { damagedAt }
   const footers = files.map((file) => parquetMetadata(file))
-  const stored = footers[0]?.key_value_metadata?.find(({ key }) => key === SCHEMA_KEY)
-  const schema = JSON.parse(stored?.value ?? '') as Schema
+  const schema = schemaOf(footers[0])
   const layout = layoutOf(schema)
   const builder = new FileBuilder(schema, layout, tools)
   const leaves = layout.leaves.map((type) => new Leaf(type))
   const [partitions, offsets] = leaves as [Leaf, Leaf]
   for (const [index, file] of files.entries()) {
-    for (const { columns } of footers[index]?.row_groups ?? []) {
-      leaves.forEach((leaf, at) => {
-        const chunk = columns[at]?.meta_data
-        const [from, size] = [Number(chunk?.data_page_offset), Number(chunk?.total_compressed_size)]
-        leaf.clear()
-        readPages(file.subarray(from, from + size), leaf, tools.compression)
-      })
+    for (const group of footers[index]?.row_groups ?? []) {
+      readLeaves(file, group, leaves, tools)
       const isKept = new Uint8Array(partitions.count)
       for (let row = 0; row < isKept.length; row++) {
         const partition = partitions.view.getInt32(4 * row, true)

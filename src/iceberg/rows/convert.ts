@@ -75,6 +75,14 @@ export interface ConvertJob {
   readonly hasSubject: boolean
   /** The result of `lastVersions`, once a conversion has wanted it. */
   readonly versions?: readonly SchemaSource[] | undefined
+  readonly listsRefusals?: boolean
+}
+
+/** A record that has become a dead letter. */
+export interface Refusal {
+  readonly partition: number
+  readonly offset: number
+  readonly reason: string
 }
 
 /** The result of a conversion. */
@@ -82,6 +90,8 @@ export interface Converted {
   readonly columns: Columns
   readonly files: readonly BuiltFile[]
   readonly deadLetters: readonly BuiltFile[]
+  /** Empty unless the job lists them. */
+  readonly refusals: readonly Refusal[]
   /** The slice and the offset of the first record that was not converted, or null. */
   readonly stop: { readonly slice: number; readonly offset: number } | null
   /** The schemas that the remaining records need and the job lacks. */
@@ -153,6 +163,7 @@ function orRefusal<T>(attempt: () => T): T | PayloadError {
 class Conversion {
   readonly rows: Rows
   readonly deadLetters: Rows
+  readonly refusals: Refusal[] = []
   readonly wanted = new Set<SchemaKey>()
   readonly #job: ConvertJob
   readonly #tools: ConvertTools
@@ -185,6 +196,7 @@ class Conversion {
 
   refuse(partition: number, record: BatchRecord, reason: string): void {
     if (this.wanted.size > 0) return
+    if (this.#job.listsRefusals) this.refusals.push({ partition, offset: record.offset, reason })
     this.deadLetters.add(partition, record, DEAD_LETTER, [record.value, `The ${reason}`])
   }
 
@@ -255,7 +267,7 @@ export function convert(
   tools: ConvertTools,
 ): Converted {
   const conversion = new Conversion(job, tools)
-  const { rows, deadLetters, wanted } = conversion
+  const { rows, deadLetters, refusals, wanted } = conversion
   const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_MAX }
   let stop: Converted['stop'] = null
   slices: for (const [slice, { partition, from }] of job.slices.entries()) {
@@ -281,5 +293,5 @@ export function convert(
     }
   }
   const files = { files: rows.files.finish(), deadLetters: deadLetters.files.finish() }
-  return { columns: rows.columns, ...files, stop, wanted: [...wanted] }
+  return { columns: rows.columns, ...files, refusals, stop, wanted: [...wanted] }
 }
