@@ -28,6 +28,8 @@ export interface Field {
   readonly doc?: string
   /** Set if it has the values that the named field lacks. '' stands for undeclared members. */
   readonly spillOf?: string
+  /** Protobuf's declared default. A row has it in place of null, but JSON shows the absence. */
+  readonly preset?: Value
   /** Returns the value of a field that a JSON text omits. */
   readonly fallback?: () => Value
 }
@@ -52,7 +54,7 @@ export type Shape =
   | { readonly kind: 'int' | 'float' | 'double' }
   /** `bigint`: a signed 64-bit integer. Protobuf's uint64 is a decimal of 20 digits. */
   | { readonly kind: 'long' }
-  /** `string`. A `uuid` has 36 characters, and `json` is the text of any JSON value. */
+  /** `string`. A valid `uuid` has 36 characters, and `json` is the text of any JSON value. */
   | { readonly kind: 'string' | 'uuid' | 'json' }
   /** `string`. Protobuf allows a number without a symbol, which becomes its digits. */
   | { readonly kind: 'enum'; readonly name: string; readonly symbols: readonly string[] }
@@ -66,7 +68,13 @@ export type Shape =
   /** `bigint`: units since midnight. Databases also send 24:00:00, and MySQL more or less. */
   | { readonly kind: 'time'; readonly unit: TimeUnit }
   /** `bigint`: units since 1970. Protobuf's nanoseconds exceed 64 bits outside 1678 to 2262. */
-  | { readonly kind: 'timestamp'; readonly unit: TimeUnit; readonly isUtc: boolean }
+  | {
+      readonly kind: 'timestamp'
+      readonly unit: TimeUnit
+      readonly isUtc: boolean
+      /** Set if the schema does not name the unit, as in Protobuf. */
+      readonly hidesUnit?: true
+    }
   /** `null`, or a value of `of`, which is not optional itself. */
   | { readonly kind: 'optional'; readonly of: Shape }
   /** An array of values. */

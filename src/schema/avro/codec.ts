@@ -1,5 +1,5 @@
 // Avro's binary encoding (specification 1.12), compiled to closures.
-// Decoding is strict: text is UTF-8, numbers fit their types, and a block's count is paid from the
+// Text must be UTF-8, numbers must fit their types, and a block's count is paid from the
 // budget before its items are read. An invalid logical type counts as its base type, as in Java.
 import { uuidBytes, uuidText } from '../../base/bytes.ts'
 import { Writer } from '../../base/writer.ts'
@@ -115,13 +115,23 @@ function checkedUuid(text: string): string {
   return text
 }
 
+/** Libraries write and read other spellings of a UUID, so a stored text stays as it is. */
+const UUID_TEXT: Wire = {
+  shape: { kind: 'uuid' },
+  read(cursor) {
+    const text = PRIMITIVES.string.read(cursor)
+    return cursor.isStrict ? checkedUuid(text) : text
+  },
+  write: (out, text: string) => PRIMITIVES.string.write(out, checkedUuid(text)),
+}
+
 function logicalWire(base: Wire, logical: Logical): Wire {
   const { shape } = base
   const name = `${shape.kind} ${logical.logicalType ?? ''}`
   if (name === 'bytes decimal' || name === 'fixed decimal') return decimalWire(base, logical)
   if (name === 'int date') return { ...base, shape: { kind: 'date' } }
   if (name === 'long time-micros') return { ...base, shape: { kind: 'time', unit: 'us' } }
-  if (name === 'string uuid') return converted(base, { kind: 'uuid' }, checkedUuid, checkedUuid)
+  if (name === 'string uuid') return UUID_TEXT
   if (name === 'fixed uuid' && shape.kind === 'fixed' && shape.size === 16) {
     const to = (text: string): Uint8Array => uuidBytes(text.toLowerCase())
     return converted(base, { kind: 'uuid' }, (bytes) => uuidText(bytes, 0), to)
@@ -387,15 +397,13 @@ class Compiler {
   }
 }
 
-/** Returns the codec of a parsed schema. */
-export function avroCodec(type: AvroType): Codec {
-  // Confluent's serializers write a top-level `bytes` without its length.
-  if (type.kind !== 'bytes' || type.logicalType !== undefined) {
-    return binaryCodec(new Compiler().wire(type))
-  }
-  return binaryCodec({
-    shape: { kind: 'bytes' },
-    read: (cursor) => cursor.view(cursor.end),
-    write: (out, bytes: Uint8Array) => out.raw(bytes),
-  })
+/** Confluent's serializers write a top-level `bytes` of any logical type without its length. */
+const BARE_BYTES: Wire = {
+  shape: { kind: 'bytes' },
+  read: (cursor) => cursor.view(cursor.end),
+  write: (out, bytes: Uint8Array) => out.raw(bytes),
 }
+
+/** Returns the codec of a parsed schema. */
+export const avroCodec = (type: AvroType): Codec =>
+  binaryCodec(type.kind === 'bytes' ? scalarWire(BARE_BYTES, type) : new Compiler().wire(type))

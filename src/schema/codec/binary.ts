@@ -19,10 +19,12 @@ export interface Wire {
 
 /** Returns the codec whose payloads are one value of `wire`. */
 export function binaryCodec({ shape, read, write }: Wire): Codec {
-  const parse = (payload: Uint8Array): Value => {
-    const cursor = new Cursor(payload)
+  const parse = (payload: Uint8Array, isStrict = false): Value => {
+    const cursor = new Cursor(payload, isStrict)
     const value = read(cursor)
     if (cursor.at === payload.length) return value
+    // Some serializers send the unused rest of their buffer.
+    if (!isStrict && payload.subarray(cursor.at).every((byte) => byte === 0)) return value
     throw new PayloadError(`has ${payload.length - cursor.at} bytes after its end`)
   }
   const fromJson = budgeted((text: string) => {
@@ -35,7 +37,7 @@ export function binaryCodec({ shape, read, write }: Wire): Codec {
   const base = {
     name: 'name' in shape ? shape.name : '',
     isText: kind === 'string' || kind === 'uuid' || kind === 'enum',
-    check: budgeted(parse),
+    check: budgeted((payload: Uint8Array) => parse(payload, true)),
     toJson: budgeted((payload: Uint8Array) => textOf(shape, parse(payload)), WIDE_STEPS_PER_BYTE),
     fromJson,
   }

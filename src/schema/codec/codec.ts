@@ -46,7 +46,7 @@ export interface Codec {
   readonly isText: boolean
   /** The states of a JSON Schema's patterns. They can take far more memory than its text. */
   readonly patternStates?: number
-  /** Throws PayloadError unless the payload is valid. */
+  /** Throws PayloadError unless the payload is valid. Reads also take some that are not. */
   check(payload: Uint8Array): void
   /**
    * Returns the value of a valid payload, which may hold views of it. Its shape is `shape`, or one

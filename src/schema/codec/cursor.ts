@@ -24,6 +24,8 @@ export function utf8Of(bytes: Uint8Array): string {
 /** A position in a payload. Its methods throw PayloadError. */
 export class Cursor {
   readonly bytes: Uint8Array
+  /** Whether to refuse what breaks the schema although consumers read it. Validation does. */
+  readonly isStrict: boolean
   at = 0
   /** The end of the payload, or of the Protobuf message that is being read. */
   end: number
@@ -33,7 +35,8 @@ export class Cursor {
   /** The declared fields of the Protobuf messages so far. */
   fields = 0
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, isStrict = true) {
+    this.isStrict = isStrict
     this.bytes = bytes
     this.end = bytes.length
   }

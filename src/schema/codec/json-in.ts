@@ -15,6 +15,8 @@ import { timeText, timeValue, type TimeShape } from './times.ts'
 export const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i
 const NUMBER = /^(-?\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,3}))?$/
 const DIGITS_MAX = 1000
+/** Smaller numbers could be today's time in seconds, milliseconds or microseconds. */
+const NANOS_MIN = 10n ** 17n
 /** An error's stack trace costs as much as many values. */
 const ATTEMPT_STEPS = 400
 const TIME_FORMS = { date: '2030-01-31', time: '23:59:59.999', timestamp: '2030-01-31T23:59:59' }
@@ -110,6 +112,10 @@ function timeOf(shape: TimeShape, json: unknown): Value {
   const value =
     (typeof json === 'string' ? timeValue(shape, json) : scaled(json, 0)) ??
     fail(`a ${shape.kind} like ${TIME_FORMS[shape.kind]}${zone}, in whole ${unit}`)
+  const isVague = 'hidesUnit' in shape && value !== 0n && value < NANOS_MIN && value > -NANOS_MIN
+  if (isVague && typeof json !== 'string') {
+    fail(`a timestamp like ${TIME_FORMS.timestamp}${zone}, because a number has no unit`)
+  }
   return shape.kind === 'date' ? Number(integerOf(String(value), 32)) : value
 }
 
@@ -153,6 +159,17 @@ function unwrap(json: unknown): readonly [string, unknown] | readonly [] {
   return name === undefined || names.length > 1 ? [] : [name, Reflect.get(json as object, name)]
 }
 
+/** Returns the branches that have another JSON type, but also accept a value of `type`. */
+function otherBranches(branches: readonly Field[], type: string): number[] {
+  const where = (test: (shape: Shape) => boolean): number[] =>
+    branches.flatMap(({ shape }, index) => (test(shape) ? [index] : []))
+  const numbers = where((shape) => jsonTypeOf(shape) === 'number')
+  if (type === 'string') return numbers
+  const times = where(({ kind }) => Object.hasOwn(TIME_FORMS, kind))
+  // The size of a number must not choose its meaning.
+  return type === 'number' && numbers.length === 0 && times.length === 1 ? times : []
+}
+
 function unionOf(branches: readonly Field[], json: unknown): Value {
   spend(branches.length)
   const [name, wrapped] = unwrap(json)
@@ -162,13 +179,16 @@ function unionOf(branches: readonly Field[], json: unknown): Value {
   })
   const named = branches.findIndex((branch) => branch.name === name)
   if (named >= 0) attempts.unshift({ index: named, json: wrapped })
+  const usual = attempts.length
+  for (const index of otherBranches(branches, type)) attempts.push({ index, json })
   let first: unknown = null
   let best: { value: Value; lost: number } | null = null
-  for (const { index, json: candidate } of attempts) {
+  for (const [at, { index, json: candidate }] of attempts.entries()) {
+    if (at === usual && best !== null && best.lost < CHANGED) break
     try {
       const [value, lost] = attempt((branches[index] as Field).shape, candidate)
       const isNamed = candidate !== json
-      if (type === 'number' && lost >= CHANGED)
+      if ((type === 'number' || at >= usual) && lost >= CHANGED)
         fail('a number that a branch holds without rounding')
       if (best === null || lost < best.lost) best = { value: [index, value], lost }
       if (isNamed || lost === 0) break
@@ -182,15 +202,39 @@ function unionOf(branches: readonly Field[], json: unknown): Value {
     if (loss !== null) loss += best.lost
     return best.value
   }
-  if (first instanceof PayloadError && (named >= 0 || attempts.length === 1)) throw first
+  if (first instanceof PayloadError && (named >= 0 || usual === 1)) throw first
   return fail(`one of ${some(branches.map((branch) => branch.name))}`)
+}
+
+/** An object whose only member is `map` can be a wrapper, or a map with that key. */
+function unwrappedMap(shape: Shape, json: unknown, wrapped: object): Value {
+  if (Object.keys(wrapped).length === 0) return new Map()
+  const [inner, outer] = [wrapped, json].map((candidate) => {
+    try {
+      return valueFromJson(shape, candidate)
+    } catch (error) {
+      if (!(error instanceof PayloadError)) throw error
+      spend(ATTEMPT_STEPS)
+      return error
+    }
+  }) as [Value | PayloadError, Value | PayloadError]
+  if (!(inner instanceof PayloadError)) {
+    if (outer instanceof PayloadError) return inner
+    throw new PayloadError('is ambiguous, because "map" could be a key or a wrapper')
+  }
+  if (outer instanceof PayloadError) throw outer
+  return outer
 }
 
 /** Removes the wrapper that Avro's JSON encoding puts around an optional value. */
 function optionalOf(of: Shape, json: unknown): Value {
   if (json === null) return null
-  if (of.kind === 'union' || of.kind === 'json' || of.kind === 'map') return valueFromJson(of, json)
+  if (of.kind === 'union' || of.kind === 'json') return valueFromJson(of, json)
   const [name, wrapped] = unwrap(json)
+  if (of.kind === 'map') {
+    const mayBeWrapped = name === 'map' && isObject(wrapped)
+    return mayBeWrapped ? unwrappedMap(of, json, wrapped) : valueFromJson(of, json)
+  }
   const isWrapped =
     of.kind === 'record'
       ? name === of.name && name !== '' && of.fields.every((field) => field.name !== name)

@@ -39,8 +39,11 @@ function unionJson(
 export function valueToJson(shape: Shape, value: Value, spend: Spend = () => undefined): string {
   if (value === null) return 'null'
   switch (shape.kind) {
-    case 'optional':
-      return valueToJson(shape.of, value, spend)
+    case 'optional': {
+      const text = valueToJson(shape.of, value, spend)
+      // This map would pass for an empty one in Avro's wrapper.
+      return shape.of.kind === 'map' && text === '{"map":{}}' ? `{"map":${text}}` : text
+    }
     case 'record': {
       let text = ''
       // Names and symbols take no bytes in a payload, so they could make its JSON huge.

@@ -163,6 +163,8 @@ class Plan {
   #record(plain: RecordShape): Part {
     const fields: Field[] = []
     const steps: { at: number; field: Field; convert: Convert; rawAt: number }[] = []
+    const presets = [...plain.fields.entries()].filter(([, { preset }]) => preset !== undefined)
+    this.#hasMeanings ||= presets.length > 0
     this.#pending.push(() => {
       for (const field of plain.fields)
         fields.push({ ...field, shape: this.#part(field.shape).shape })
@@ -178,11 +180,17 @@ class Plan {
       }
     })
     const convert = (value: Value): Value => {
-      if (steps.length === 0) return value
+      if (steps.length + presets.length === 0) return value
       spend(fields.length >> 1)
       const outer = this.#odd
       const values = (value as Value[]).slice()
       while (values.length < fields.length) values.push(null)
+      for (const [at, { preset = null }] of presets) {
+        if (values[at] !== null) continue
+        // A default takes no bytes in the payload.
+        spend(typeof preset === 'string' || preset instanceof Uint8Array ? preset.length >> 2 : 0)
+        values[at] = preset
+      }
       this.#odd = null
       for (const step of steps) {
         const member = values[step.at] as Value

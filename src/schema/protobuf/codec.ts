@@ -1,18 +1,20 @@
 // Protobuf's binary encoding, compiled to closures.
 //
 // A field with presence is optional, and so is each member of a oneof. A Timestamp is a timestamp,
-// and a wrapper such as StringValue is its value. Unknown fields and extensions are skipped, but a
-// declared field with another wire type is an error: it shows that the payload has another schema.
+// and a wrapper such as StringValue is its value. An extension that the schema declares is a field.
+// Unknown fields are skipped, but a declared field with another wire type is an error: it shows
+// that the payload has another schema.
 import { must } from '../../base/assert.ts'
 import { Writer } from '../../base/writer.ts'
 import { binaryCodec } from '../codec/binary.ts'
 import { VALUE_STEPS, spend, tooCostly } from '../codec/budget.ts'
 import { PayloadError, within, type Codec, type Codecs } from '../codec/codec.ts'
-import type { Cursor } from '../codec/cursor.ts'
+import { Cursor } from '../codec/cursor.ts'
 import { meaning } from '../codec/meaning.ts'
 import { optional, type Field, type RecordShape, type Shape, type Value } from '../shape.ts'
 import { meaningOf } from './meanings.ts'
-import { SCALARS, WireType, enumWire, lengthOf, writeBytes, type ProtoWire } from './scalars.ts'
+import { SCALARS, WireType, defaultOf, enumWire, lengthOf, writeBytes } from './scalars.ts'
+import type { ProtoWire } from './scalars.ts'
 import type { Declared, ProtoField, ProtoFile, ProtoMessage, ProtoSchema, Scope } from './types.ts'
 
 const NONE: readonly Value[] = []
@@ -22,6 +24,7 @@ const COPIED_MAX = 64
 /** The fields of all messages in a payload, with absent ones. Each is an entry of a table. */
 const FIELDS_MAX = 1 << 24
 const SECOND = 1_000_000_000n
+const EMPTY_MESSAGE = Uint8Array.of(0)
 const WRAPPER = /^google\.protobuf\.(Double|Float|U?Int(32|64)|Bool|String|Bytes)Value$/
 
 /** A field of a message. */
@@ -147,14 +150,17 @@ function readField(cursor: Cursor, slot: Slot, tag: number, values: Value[]): vo
   }
   if (form === 'single') {
     const earlier = values[index] as Value[] | null
-    if (message === null) values[index] = wire.read(cursor)
-    else if (wire.wireType === WireType.group)
+    if (message === null) {
+      const merge = earlier === null ? undefined : wire.merge
+      values[index] = merge ? merge(cursor, earlier as never) : wire.read(cursor)
+    } else if (wire.wireType === WireType.group)
       values[index] = message.read(cursor, earlier, tag + 1)
     else values[index] = message.readDelimited(cursor, earlier)
   } else if (form === 'map') {
     if (values[index] === NO_ENTRIES) values[index] = new Map()
     const [key = null, value = null] = wire.read(cursor) as Value[]
-    ;(values[index] as Map<Value, Value>).set(key, value)
+    const item = value ?? (message as Message).slots[1]?.wire.read(new Cursor(EMPTY_MESSAGE))
+    ;(values[index] as Map<Value, Value>).set(key, item as Value)
   } else {
     if (values[index] === NONE) values[index] = []
     readItems(cursor, wire, isPacked, values[index] as Value[])
@@ -206,31 +212,43 @@ function optionOf({ options }: Pick<Declared, 'options'>, name: string): string 
 const featureOf = (name: string, of: Declared, file: ProtoFile): string | undefined =>
   optionOf(of, `features.${name}`) ?? optionOf(file, `features.${name}`)
 
+function secondsAndNanos(value: bigint): [bigint, number] {
+  const nanos = ((value % SECOND) + SECOND) % SECOND
+  return [(value - nanos) / SECOND, Number(nanos)]
+}
+
 /** The wire form of a message's value, which for some well-known types is not a record. */
 function messageWire(message: Message, declared: ProtoMessage): ProtoWire {
   const base = { wireType: WireType.length, zero: null }
   const { fullName, fields } = declared
   const types = fields.map(({ type, label }) => (label === 'repeated' ? '' : type)).join()
   if (fullName === 'google.protobuf.Timestamp' && types === 'int64,int32') {
+    const read = (cursor: Cursor, earlier?: bigint): Value => {
+      const parts = earlier === undefined ? null : secondsAndNanos(earlier)
+      const [seconds, nanos] = message.readDelimited(cursor, parts) as [bigint?, number?]
+      return (seconds ?? 0n) * SECOND + BigInt(nanos ?? 0)
+    }
     return {
       ...base,
-      shape: { kind: 'timestamp', unit: 'ns', isUtc: true },
-      read(cursor) {
-        const [seconds, nanos] = message.readDelimited(cursor, null) as [bigint?, number?]
-        return (seconds ?? 0n) * SECOND + BigInt(nanos ?? 0)
-      },
+      shape: { kind: 'timestamp', unit: 'ns', isUtc: true, hidesUnit: true },
+      read,
+      merge: read,
       write(out, value: bigint) {
-        const nanos = ((value % SECOND) + SECOND) % SECOND
-        const seconds = (value - nanos) / SECOND
+        const [seconds, nanos] = secondsAndNanos(value)
         if (BigInt.asIntN(64, seconds) !== seconds) throw new PayloadError('is out of range')
-        message.writeDelimited(out, [seconds, Number(nanos)])
+        message.writeDelimited(out, [seconds, nanos])
       },
     }
   }
   if (WRAPPER.test(fullName) && Object.hasOwn(SCALARS, types)) {
     const { shape, zero } = SCALARS[types as keyof typeof SCALARS]
-    const read = (cursor: Cursor): Value => message.readDelimited(cursor, null)[0] ?? zero
-    return { ...base, shape, read, write: (out, value) => message.writeDelimited(out, [value]) }
+    return {
+      ...base,
+      shape,
+      read: (cursor) => message.readDelimited(cursor, null)[0] ?? zero,
+      merge: (cursor, earlier) => message.readDelimited(cursor, [earlier])[0] ?? zero,
+      write: (out, value) => message.writeDelimited(out, [value]),
+    }
   }
   return {
     ...base,
@@ -257,9 +275,12 @@ class Compiler {
   readonly #enums = new Map<string, ProtoWire>()
   /** The messages whose fields are missing. A long chain of messages must not recurse. */
   readonly #pending: ProtoMessage[] = []
+  readonly #extensions: ReadonlyMap<string, readonly (readonly [string, ProtoField])[]>
 
   constructor(schema: ProtoSchema) {
     this.#schema = schema
+    const sorted = [...schema.extensions].sort(([, a], [, b]) => a.number - b.number)
+    this.#extensions = Map.groupBy(sorted, ([, { extendee }]) => extendee)
   }
 
   codec(declared: ProtoMessage): Codec {
@@ -299,11 +320,25 @@ class Compiler {
     return wire
   }
 
+  /** Returns a message's fields and then its extensions, each with the file that declares it. */
+  #members({ fullName, fields, isMapEntry }: ProtoMessage): (readonly [ProtoField, ProtoFile])[] {
+    const { files, extenders } = this.#schema
+    const members = fields.map((field) => [field, files.get(fullName) as ProtoFile] as const)
+    const taken = new Set(fields.flatMap(({ name, number }) => [name, number]))
+    for (const [extension, field] of isMapEntry ? [] : (this.#extensions.get(fullName) ?? [])) {
+      if (taken.has(field.number)) continue
+      const jsonName = `[${extension}]`
+      const name = taken.has(field.name) ? jsonName : field.name
+      taken.add(name).add(field.number)
+      members.push([{ ...field, name, jsonName }, extenders.get(field) as ProtoFile])
+    }
+    return members
+  }
+
   #fill(declared: ProtoMessage): void {
     const message = this.#message(declared)
-    const file = this.#schema.files.get(declared.fullName) as ProtoFile
     const oneofs = declared.oneofs.map((): number[] => [])
-    for (const [index, field] of declared.fields.entries()) {
+    for (const [index, [field, file]] of this.#members(declared).entries()) {
       const { name, number, label } = field
       const target = this.#schema.types.get(field.typeName)
       const entry =
@@ -317,7 +352,10 @@ class Compiler {
       const isImplicit = declared.isMapEntry || presence === 'IMPLICIT' || file.syntax === 'proto3'
       const rivals = oneofs[field.oneof ?? -1] ?? null
       rivals?.push(index)
-      const zero = isImplicit && rivals === null && !field.isProto3Optional ? wire.zero : null
+      const hasPresence = rivals !== null || field.isProto3Optional || field.extendee !== ''
+      const zero = isImplicit && !hasPresence ? wire.zero : null
+      // A member of a oneof stays null, or a row would not show which one is set.
+      const preset = form === 'single' && rivals === null ? defaultOf(field, wire) : null
       const absent = { single: zero, list: NONE, map: NO_ENTRIES }[form]
       let shape: Shape = absent === null && !isRequired ? optional(wire.shape) : wire.shape
       if (form === 'list') shape = { kind: 'list', of: wire.shape }
@@ -343,6 +381,7 @@ class Compiler {
         number,
         shape,
         ...(field.jsonName !== null && { jsonName: field.jsonName }),
+        ...(preset !== null && { preset }),
         ...(!isRequired && { fallback: () => absent }),
       })
     }
@@ -350,11 +389,7 @@ class Compiler {
 
   #mapShape({ fields }: ProtoMessage): Shape {
     const [key, value] = fields.map((field) => this.#wire(field, false)) as [ProtoWire, ProtoWire]
-    return {
-      kind: 'map',
-      key: key.shape,
-      of: value.zero === null ? optional(value.shape) : value.shape,
-    }
+    return { kind: 'map', key: key.shape, of: value.shape }
   }
 }
 

@@ -74,6 +74,7 @@ export class Linker {
   readonly types = new Map<string, ProtoMessage | ProtoEnum>()
   readonly files = new Map<string, ProtoFile>()
   readonly extensions = new Map<string, ProtoField>()
+  readonly extenders = new Map<ProtoField, ProtoFile>()
   readonly #packages = new Set<string>()
 
   /** Completes the names in `file`. Throws SchemaError. */
@@ -90,7 +91,8 @@ export class Linker {
         method.output = this.#find(method.output, file.package, method.name).fullName
       }
     }
-    return { file, types: this.types, files: this.files, extensions: this.extensions }
+    const { types, files, extensions, extenders } = this
+    return { file, types, files, extensions, extenders }
   }
 
   #checkName(fullName: string, words: readonly string[]): void {
@@ -110,7 +112,10 @@ export class Linker {
       this.files.set(type.fullName, file)
       if (type.kind === 'message') this.#declare(type, type.fullName, file)
     }
-    for (const field of scope.extensions) this.extensions.set(joined(prefix, field.name), field)
+    for (const field of scope.extensions) {
+      this.extensions.set(joined(prefix, field.name), field)
+      this.extenders.set(field, file)
+    }
   }
 
   #find(name: string, scope: string, user: string): ProtoMessage | ProtoEnum {

@@ -7,7 +7,8 @@ import { SCRATCH, utf8Bytes, writeScratch, writeVarint, writeZigzag } from '../c
 import type { Cursor } from '../codec/cursor.ts'
 import { notOneOf } from '../codec/json-in.ts'
 import type { Shape, Value } from '../shape.ts'
-import type { FieldType, ProtoEnum } from './types.ts'
+import { integerOf, unquote } from './literals.ts'
+import type { FieldType, ProtoEnum, ProtoField } from './types.ts'
 
 /** The low three bits of a tag. */
 export const WireType = { varint: 0, i64: 1, length: 2, group: 3, groupEnd: 4, i32: 5 } as const
@@ -17,6 +18,8 @@ export interface ProtoWire extends Wire {
   readonly wireType: number
   /** The value of an absent field without presence. */
   readonly zero: Value
+  /** Reads a further occurrence of a field, if that merges with the earlier one. */
+  readonly merge?: (cursor: Cursor, earlier: never) => Value
 }
 
 /** Reads the length of a string, a message or a packed list. */
@@ -150,19 +153,37 @@ export const SCALARS: Readonly<
   },
 }
 
-/** Returns the wire form of an enum. A closed enum, as in proto2, allows only its own numbers. */
+/** Returns the declared default of a field, or null unless it has one that is of its type. */
+export function defaultOf({ type, defaultValue: text }: ProtoField, { shape }: ProtoWire): Value {
+  if (text === null || type === 'string') return text
+  if (type === 'bytes') return unquote(`"${text}"`)
+  if (type === 'bool') return text === 'true' ? true : text === 'false' ? false : null
+  if (shape.kind === 'enum') return shape.symbols.includes(text) ? text : null
+  const integer = integerOf(text)
+  if (type === 'float' || type === 'double') {
+    const value = Number(text === '-0' ? text : (integer ?? text.replace('inf', 'Infinity')))
+    if (Number.isNaN(value) && !text.endsWith('nan')) return null
+    return type === 'float' ? Math.fround(value) : value
+  }
+  const bits = Number(/32|64/.exec(type)?.[0] ?? 0)
+  if (bits === 0 || integer === null) return null
+  if (BigInt[/^(u|fixed)/.test(type) ? 'asUintN' : 'asIntN'](bits, integer) !== integer) return null
+  return shape === INT ? Number(integer) : integer
+}
+
+/** Returns the wire form of an enum. In a closed one, as in proto2, other numbers are invalid. */
 export function enumWire({ fullName, values }: ProtoEnum, isClosed: boolean): ProtoWire {
   const symbols = values.map(({ name }) => name)
   // The first of several aliases names a number.
   const names = new Map(values.toReversed().map(({ name, number }) => [number, name]))
   const numbers = new Map(values.map(({ name, number }) => [name, number]))
-  const nameOf = (number: number): string =>
-    names.get(number) ?? (isClosed ? notOneOf(symbols) : String(number))
+  const nameOf = (number: number, isStrict = true): string =>
+    names.get(number) ?? (isClosed && isStrict ? notOneOf(symbols) : String(number))
   return {
     shape: { kind: 'enum', name: fullName, symbols },
     wireType: WireType.varint,
     zero: symbols[0] ?? '0',
-    read: (cursor) => nameOf(cursor.varint() | 0),
+    read: (cursor) => nameOf(cursor.varint() | 0, cursor.isStrict),
     write(out, name: string) {
       const number = numbers.get(name) ?? Number(name) | 0
       if (!numbers.has(name) && String(number) !== name) notOneOf(symbols)

@@ -111,6 +111,8 @@ export interface ProtoSchema {
   readonly files: ReadonlyMap<string, ProtoFile>
   /** The extensions of all these files, by full name. */
   readonly extensions: ReadonlyMap<string, ProtoField>
+  /** The file that declares each of `extensions`. */
+  readonly extenders: ReadonlyMap<ProtoField, ProtoFile>
 }
 
 /** Whether a schema's text is a descriptor in base64. A .proto file has spaces or punctuation. */

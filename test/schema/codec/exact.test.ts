@@ -79,3 +79,51 @@ test.each([
   expect([rows.length, rows[999]?.[0], Number(rows[999]?.[1])]).toEqual([1000, null, 5])
   expect(JSON.parse(codec.toJson(payload))).toMatchObject({ points })
 })
+
+const map = (values: unknown): object => ({ type: 'map', values })
+const DEFAULTED = { type: 'record', name: 'D', fields: [{ name: 'n', type: 'int', default: 7 }] }
+
+test.each([
+  [map('string'), '{"map":{"k":"v"}}', '{"k":"v"}'],
+  [map('string'), '{"map":"v"}', '{"map":"v"}'],
+  [map('string'), '{"map":{}}', '{}'],
+  [map(map('int')), '{"map":{}}', '{}'],
+  [map(map('int')), '{"map":{"k":1}}', '{"map":{"k":1}}'],
+  [map(map('int')), '{"map":{"map":{}}}', '{"map":{"map":{}}}'],
+  [map(DEFAULTED), '{"map":{}}', '{}'],
+  [map(DEFAULTED), '{"map":{"k":{}}}', '{"k":{"n":7}}'],
+  [map(DEFAULTED), '{"map":{"n":1}}', '{"map":{"n":1}}'],
+])('an optional %j stores %s as %s', (schema, json, stored) => {
+  const codec = codecOf('AVRO', ['null', schema])
+  expect(codec.toJson(codec.fromJson(json))).toBe(stored)
+  expect(codec.fromJson(stored)).toEqual(codec.fromJson(json))
+})
+
+test('a map that fits with and without its wrapper is refused', () => {
+  const codec = codecOf('AVRO', ['null', map(['string', map('string')])])
+  expect(faultOf(() => codec.fromJson('{"map":{"k":"v"}}'))).toContain('is ambiguous')
+  expect(codec.toJson(codec.fromJson('{"k":"v"}'))).toBe('{"k":"v"}')
+})
+
+const MILLIS = { type: 'long', logicalType: 'timestamp-millis' }
+
+test.each([
+  [['null', MILLIS, 'string'], '1700000000000', '{"long":"2023-11-14T22:13:20.000Z"}'],
+  [['null', 'long', 'boolean'], '"9007199254740993"', '9007199254740993'],
+  [['null', 'double', 'boolean'], '"NaN"', '{"double":"NaN"}'],
+  [[MILLIS, 'double'], '"-Infinity"', '{"double":"-Infinity"}'],
+  [[{ type: 'enum', name: 'E', symbols: ['A'] }, 'int'], '"7"', '7'],
+  [['double', 'string'], '"NaN"', '"NaN"'],
+  [['long', 'bytes'], '"1234"', '"1234"'],
+])('%j takes the other form %s as %s', (schema, json, stored) => {
+  const codec = codecOf('AVRO', schema)
+  expect(codec.toJson(codec.fromJson(json))).toBe(stored)
+})
+
+test.each([
+  [['double', 'boolean'], '"9007199254740993"'],
+  [['int', MILLIS], '1700000000000'],
+  [[{ type: 'int', logicalType: 'date' }, MILLIS], '19000'],
+])('%j does not guess a branch for %s', (schema, json) => {
+  expect(faultOf(() => codecOf('AVRO', schema).fromJson(json))).toContain('must be')
+})

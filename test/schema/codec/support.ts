@@ -2,6 +2,7 @@
 import type { NamedText, SchemaType } from '../../../src/ports/gateway/schemas.ts'
 import { PayloadError, type Codec } from '../../../src/schema/codec/codec.ts'
 import { compileCodecs } from '../../../src/schema/codec/compile.ts'
+import { valueToJson } from '../../../src/schema/codec/json-out.ts'
 
 /** Compiles a schema, given as text or as JSON. */
 export const codecOf = (type: SchemaType, schema: unknown, references: NamedText[] = []): Codec =>
@@ -24,3 +25,9 @@ export function faultOf(work: () => unknown): string {
 
 /** The end of the message for an exhausted budget. */
 export const TOO_COSTLY = 'has too many items for its size, or takes too long to check'
+
+/** Returns the JSON of the value that a table and a query get. */
+export function rowOf(codec: Codec, payload: Uint8Array): string {
+  const { shape, value } = codec.read(payload)
+  return valueToJson(shape, value)
+}
