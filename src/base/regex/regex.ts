@@ -10,6 +10,8 @@ import { FormatError } from '../errors.ts'
 const SOURCE_LENGTH_MAX = 1024
 /** A match costs at most this many steps per character. */
 const STATES_MAX = 4096
+/** The caller of a search bounds its steps, so only memory limits the states. */
+const SEARCH_STATES_MAX = 200_000
 const COSTLY_STATES = 32
 
 const CLASS = /\[\^?(?:\\.|[^\\\][])+\]/
@@ -19,7 +21,8 @@ const GROUP = /^\((?:\?([is]*):|\?P?<\w+>|(?!\?))/
 const REPETITION = /^(?:([*+?])|\{(\d+)(,?)(\d*)\})\??/
 
 const ECMA_CHARACTER = new RegExp(
-  /^(?:\[(?:\\.|[^\\\]])*\]|\\(?:u[\da-fA-F]{4}|u\{[\da-fA-F]+\}|c[a-zA-Z]|[0bBv]))/.source +
+  /^\\(?:[pP]\{\w+=\w+\}|u[dD][89abAB]\w\w\\u[dD][c-fC-F]\w\w)|/.source +
+    /^(?:\[(?:\\.|[^\\\]])*\]|\\(?:u[\da-fA-F]{4}|u\{[\da-fA-F]+\}|c[a-zA-Z]|[0bBv]))/.source +
     `|${CHARACTER.source}`,
   'su',
 )
@@ -51,7 +54,7 @@ class Compiler {
   constructor(source: string, isEcma: boolean) {
     this.#rest = source
     this.#isEcma = isEcma
-    this.#flags = this.#take(/^\(\?i\)/) === null ? 'u' : 'iu'
+    this.#flags = `${this.#take(isEcma ? /^\(\?(is?|si?)\)/ : /^\(\?(i)\)/)?.[1] ?? ''}u`
   }
 
   compile(end: State): State {
@@ -67,7 +70,8 @@ class Compiler {
   }
 
   #state(next: State[], condition: State['condition'] = null): State {
-    if (++this.#stateCount > STATES_MAX) throw new FormatError('it repeats too much')
+    const statesMax = this.#isEcma ? SEARCH_STATES_MAX : STATES_MAX
+    if (++this.#stateCount > statesMax) throw new FormatError('it repeats too much')
     return { condition, next }
   }
 

@@ -1,8 +1,45 @@
 // Searches a text for an ECMAScript pattern, as JSON Schema's `pattern` does, without backtracking.
 // The time is linear in the text, except that a lookaround starts a search of its own at each
 // position. The caller is told the work done, and can end a search by throwing.
-// Backreferences are refused.
+// Java's anchors and named classes also work. Backreferences are refused.
 import { automatonOf, type State } from './regex.ts'
+
+const JAVA_ANCHORS = new Map([
+  ['\\A', '^'],
+  ['\\z', '$'],
+  ['\\Z', '(?=\\n?$)'],
+])
+/** The members of the classes that ECMAScript lacks. */
+const JAVA_CLASSES = new Map([
+  ['h', '\\t\\p{Zs}'],
+  ['Alnum', 'a-zA-Z0-9'],
+  ['Blank', ' \\t'],
+  ['Cntrl', '\\x00-\\x1f\\x7f'],
+  ['Digit', '0-9'],
+  ['Graph', '!-~'],
+  ['Print', ' -~'],
+  ['Punct', '!-\\/:-@\\[-`{-~'],
+  ['Space', ' \\t-\\r'],
+  ['XDigit', 'a-fA-F0-9'],
+])
+
+/** Returns a pattern with Java's escapes in ECMAScript's spelling. */
+function fromJava(source: string): string {
+  let isInClass = false
+  return source.replaceAll(/\\([pP])\{(\w+)\}|\\.|[[\]]/gs, (text, ...groups) => {
+    const [kind, name = ''] = groups as (string | undefined)[]
+    if (text.length === 1) isInClass = text === '['
+    if (name.startsWith('Is')) {
+      const rest = name.slice(2)
+      const isScript = rest.length > 2 && !/^(Alphabetic|Letter|(Low|Upp)ercase)$/.test(rest)
+      return `\\${kind ?? ''}{${isScript ? 'sc=' : ''}${rest}}`
+    }
+    const members = JAVA_CLASSES.get(kind === undefined ? text.slice(1) : name)
+    if (isInClass) return kind === 'P' ? text : (members ?? text)
+    if (members === undefined) return JAVA_ANCHORS.get(text) ?? text
+    return `[${kind === 'P' ? '^' : ''}${members}]`
+  })
+}
 
 interface Node {
   readonly condition: State['condition']
@@ -64,7 +101,7 @@ export function compileSearch(
   spend: (steps: number) => void,
   keep: (states: number) => void = () => undefined,
 ): (text: string) => boolean {
-  const first = nodesOf(automatonOf(source, { condition: null, next: [] }, true), keep)
+  const first = nodesOf(automatonOf(fromJava(source), { condition: null, next: [] }, true), keep)
   const isAnchored = first.next.every(({ condition }) => condition === '^')
   let steps = 0
   const passes = ({ condition, inner }: Node, text: string, at: number): boolean => {

@@ -142,7 +142,7 @@ export class PayloadWorker {
     let length = lengthOf(source)
     try {
       codecs = compileCodecs(source)
-      if (source.type === 'JSON') length += STATE_LENGTH * (codecs.codec().patternStates ?? 0)
+      if (source.type === 'JSON') length += STATE_LENGTH * (codecs.codec().patternStates?.() ?? 0)
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error
       codecs = error

@@ -7,7 +7,7 @@ import { withMeanings } from '../codec/meaning.ts'
 import type { Shape, Value } from '../shape.ts'
 import { shapeOf } from './shapes.ts'
 import type { JsonSchema } from './types.ts'
-import { compileValidator } from './validator.ts'
+import { compileValidator, type Validator } from './validator.ts'
 
 function textOf(_plain: Shape, json: Value): string {
   const text = stringify(json)
@@ -15,23 +15,27 @@ function textOf(_plain: Shape, json: Value): string {
   return text
 }
 
-/** Returns the codec of a parsed schema. Throws SchemaError. */
+/** Returns the codec of a parsed schema. Validation and reads each compile it on first use. */
 export function jsonCodec(schema: JsonSchema): Codec {
-  const { parse, patternStates } = compileValidator(schema)
+  const validators: (Validator | undefined)[] = []
+  const validator = (isStrict: boolean): Validator =>
+    (validators[Number(isStrict)] ??= compileValidator(schema, isStrict))
   const { plain, isText } = shapeOf(schema)
-  const checked = budgeted((text: string) => {
-    parse(text)
-    return text
-  }, WIDE_STEPS_PER_BYTE)
-  const toJson = (payload: Uint8Array): string => checked(utf8Of(payload))
+  const checker = (isStrict: boolean) =>
+    budgeted((text: string) => {
+      validator(isStrict).parse(text)
+      return text
+    }, WIDE_STEPS_PER_BYTE)
+  const [checked, readable] = [checker(true), checker(false)]
   const title = isObject(schema.root) && schema.root['title']
   const base = {
     name: typeof title === 'string' ? title : '',
     isText,
-    toJson,
-    check: toJson,
+    toJson: (payload: Uint8Array) => readable(utf8Of(payload)),
+    check: (payload: Uint8Array) => checked(utf8Of(payload)),
     fromJson: (text: string) => utf8Bytes(checked(text)),
-    patternStates,
+    patternStates: () => validator(true).patternStates,
   }
-  return withMeanings(base, plain, (payload) => parse(utf8Of(payload)) as Value, textOf)
+  const parse = (payload: Uint8Array): Value => validator(false).parse(utf8Of(payload)) as Value
+  return withMeanings(base, plain, parse, textOf)
 }

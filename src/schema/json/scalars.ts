@@ -62,6 +62,24 @@ const FLOAT: Meaning = {
   },
 }
 
+/** Connect's converter writes the floats that JSON lacks as strings. */
+const orNamed = ({ shape, convert }: Meaning): Meaning => ({
+  shape,
+  convert: (json: unknown) =>
+    json === 'NaN' || json === 'Infinity' || json === '-Infinity'
+      ? Number(json)
+      : convert(json as never),
+})
+const CONNECT_FLOATS = new Map<unknown, Meaning>([
+  ['float32', orNamed(FLOAT)],
+  ['float64', orNamed(DOUBLE)],
+])
+
+/** Whether Connect's converter can write a string although `node` declares a number. */
+export const mayBeText = (node: JsonObject): boolean =>
+  node['type'] === 'number' &&
+  (node['title'] === CONNECT_DECIMAL || CONNECT_FLOATS.has(node['connect.type']))
+
 /** Applies `second`, if there is one, to the results of `first`. */
 const chained = (first: Meaning, second: Meaning | undefined): Meaning | undefined =>
   second && {
@@ -96,7 +114,7 @@ export function scalarMeaning(type: string, node: JsonObject): Meaning | undefin
       return chained(LONG, countMeaning(title)) ?? (isShort ? INT : LONG)
     }
     case 'number':
-      return connectType === 'float32' ? FLOAT : DOUBLE
+      return CONNECT_FLOATS.get(connectType) ?? DOUBLE
     case 'string':
       return chained(STRING, textMeaning(title)) ?? (connectType === 'bytes' ? BYTES : STRING)
     default:

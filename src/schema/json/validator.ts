@@ -4,6 +4,9 @@
 // keywords and local references, and in which every subschema pays for its work. Patterns and
 // comparisons use linear algorithms in place of Ajv's. `format` is an annotation.
 // Ajv sees doubles, so the keywords that compare numbers look up their digits.
+//
+// The translation for reads is lenient. It has no pattern, and no keyword under which a subschema
+// that accepts more could make the whole accept less.
 import { Ajv2020, _, type ErrorObject, type KeywordDefinition } from 'ajv/dist/2020.js'
 import { FormatError } from '../../base/errors.ts'
 import { compileSearch } from '../../base/regex/search.ts'
@@ -13,6 +16,7 @@ import { Digits, hasLongNumber, isObject, parseExact, rounded } from '../codec/e
 import { stringify, type Twins } from '../codec/exact-json.ts'
 import { compareExact, exactOf, isMultiple, type Exact } from '../codec/numbers.ts'
 import { SchemaError } from '../limits.ts'
+import { mayBeText } from './scalars.ts'
 import type { JsonNode, JsonObject, JsonSchema } from './types.ts'
 
 const words = (text: string): ReadonlySet<string> => new Set(text.split(' '))
@@ -27,6 +31,10 @@ const SUBSCHEMAS = words(
 const NAMED_SUBSCHEMAS = words('properties patternProperties dependencies dependentSchemas')
 /** The keywords that look at every character, item or member. */
 const SCANNING = /(Length|Properties|[iI]tems|^propertyNames|^contains)$/
+/** The keywords that reads ignore. */
+const STRICT = words(
+  'pattern patternProperties not if then else maxContains unevaluatedProperties unevaluatedItems',
+)
 const NUMERIC = {
   minimum: 'atLeast',
   maximum: 'atMost',
@@ -168,8 +176,10 @@ class Translator {
   readonly #schema: JsonSchema
   /** The targets of references, with their numbers. */
   readonly #targets = new Map<JsonNode, number>()
+  readonly #isStrict: boolean
 
-  constructor(schema: JsonSchema) {
+  constructor(schema: JsonSchema, isStrict: boolean) {
+    this.#isStrict = isStrict
     this.#schema = schema
   }
 
@@ -192,7 +202,9 @@ class Translator {
     if (!isObject(node)) return node
     const target =
       node['$recursiveRef'] === '#' ? this.#schema.root : this.#schema.targets.get(node)
-    if ('$dynamicRef' in node) throw new SchemaError('$dynamicRef is not supported')
+    if (this.#isStrict && '$dynamicRef' in node) {
+      throw new SchemaError('$dynamicRef is not supported')
+    }
     // Before 2019, a reference hides its siblings.
     const out = target !== undefined && this.#schema.draft < 2019 ? {} : this.#keywords(node)
     if (target !== undefined) out['$ref'] = this.#reference(target)
@@ -210,6 +222,7 @@ class Translator {
   #keywords(node: JsonObject): Record<string, unknown> {
     const out: Record<string, unknown> = {}
     for (const [keyword, value] of Object.entries(node)) {
+      if (!this.#isStrict && STRICT.has(keyword)) continue
       if (COPIED.has(keyword)) out[keyword] = value
       else if (SUBSCHEMAS.has(keyword)) out[keyword] = this.#node(value)
       else if (NAMED_SUBSCHEMAS.has(keyword) && isObject(value)) {
@@ -233,8 +246,18 @@ class Translator {
       const from = node[keyword] === true ? keyword.replace('exclusiveM', 'm') : keyword
       if (typeof node[from] === 'number') out[own] = stringify(exact[from])
     }
-    return out
+    return this.#isStrict ? out : loosened(out, node)
   }
+}
+
+/** Completes the lenient translation of `node`. */
+function loosened({ oneOf, ...out }: JsonObject, node: JsonObject): Record<string, unknown> {
+  if ('patternProperties' in node) delete out['additionalProperties']
+  if (mayBeText(node)) out['type'] = ['number', 'string']
+  if (oneOf === undefined) return out
+  if (!('anyOf' in out)) return { ...out, anyOf: oneOf }
+  const both = { anyOf: oneOf, work: { steps: (oneOf as unknown[]).length, scans: 0 } }
+  return { ...out, allOf: [...((out['allOf'] ?? []) as unknown[]), both] }
 }
 
 /** Returns the error with the longest path. Among the branches of a union, it came closest. */
@@ -266,8 +289,8 @@ export interface Validator {
   readonly patternStates: number
 }
 
-/** Throws SchemaError. */
-export function compileValidator(schema: JsonSchema): Validator {
+/** If the schema has an unsupported part, the validator refuses every text with that reason. */
+export function compileValidator(schema: JsonSchema, isStrict: boolean): Validator {
   const patterns = new Patterns()
   const search = (source: string): Pattern => patterns.compile(source)
   const ajv = new Ajv2020({
@@ -284,7 +307,7 @@ export function compileValidator(schema: JsonSchema): Validator {
     code: { optimize: false, regExp: Object.assign(search, { code: 'search' }) },
   })
   try {
-    const isValid = ajv.compile(new Translator(schema).translate())
+    const isValid = ajv.compile(new Translator(schema, isStrict).translate())
     const parse = (text: string): unknown => {
       const root = parseExact(text)
       current = hasLongNumber(text) ? { root, twins: new Map() } : null
@@ -297,7 +320,11 @@ export function compileValidator(schema: JsonSchema): Validator {
     }
     return { parse, patternStates: patterns.states }
   } catch (cause) {
-    if (cause instanceof SchemaError || cause instanceof RangeError) throw cause
-    throw new SchemaError((cause as Error).message.slice(0, 200), { cause })
+    const reason =
+      cause instanceof RangeError ? 'it is too deep or too wide' : (cause as Error).message
+    const parse = (): never => {
+      throw new PayloadError(`has a schema that cannot be used: ${reason.slice(0, 300)}`)
+    }
+    return { parse, patternStates: 0 }
   }
 }

@@ -154,3 +154,65 @@ describe('Protobuf', () => {
     expect(codec.fromJson('{"n":5,"[tip]":7,"[O.n]":["B"]}')).toEqual(payload)
   })
 })
+
+describe('JSON Schema', () => {
+  const of = (v: object) => codecOf('JSON', { type: 'object', properties: { v } })
+  const text = { type: 'string' }
+
+  test.each([
+    ['^.{1,2048}$', 'a'.repeat(2048), 'a'.repeat(2049)],
+    ['^[\\s\\S]{0,65535}$', 'a\n', 'a'.repeat(65_536)],
+    ['^\\p{Script=Greek}+$', 'α', 'a'],
+    ['^\\p{IsLatin}\\P{IsLatin}$', 'éα', 'éa'],
+    ['\\A\\d+\\z', '12', '12\n'],
+    ['\\A\\\\A\\Z', '\\A\n', 'A'],
+    ['^\\p{Alnum}[\\p{Punct}\\h]\\P{XDigit}$', 'a\tg', 'a-f'],
+    ['(?s)^a.b$', 'a\nb', 'ab'],
+    ['^\\uD83D\\uDE00$', '😀', 'a'],
+  ])('the pattern %s works', (pattern, valid, invalid) => {
+    const codec = codecOf('JSON', { pattern })
+    const check = (json: string) => faultOf(() => codec.check(bytesOf(JSON.stringify(json))))
+    expect(check(valid)).toBe('')
+    expect(check(invalid)).toContain('must match pattern')
+  })
+
+  test.each([
+    [{ ...text, pattern: '(a)\\1' }, 'the pattern (a)\\1 is not supported'],
+    [{ ...text, pattern: 'a{200001}' }, 'repeats too much'],
+    [{ ...text, $dynamicRef: '#a' }, '$dynamicRef is not supported'],
+    [{ ...text, pattern: 'b' }, 'must match pattern'],
+    [{ ...text, oneOf: [{ pattern: 'a' }, { pattern: 'b' }] }, ''],
+    [{ ...text, not: { pattern: 'b' } }, ''],
+    [{ ...text, if: { pattern: 'b' }, then: false }, ''],
+  ])('a read needs no pattern: %j', (schema, verdict) => {
+    const [codec, json] = [of(schema), '{"v":"aa"}']
+    expect([rowOf(codec, bytesOf(json)), codec.toJson(bytesOf(json))]).toEqual([json, json])
+    const fault = faultOf(() => codec.check(bytesOf(json)))
+    expect(verdict === '' ? fault === '' : fault.includes(verdict), fault).toBe(true)
+    expect(faultOf(() => codec.read(bytesOf('{"v":1}')))).toBe('field v must be string')
+  })
+
+  test('a read keeps the members that only a pattern allows', () => {
+    const patternProperties = { '^(a)\\1': { type: 'integer' } }
+    const codec = of({ type: 'object', patternProperties, additionalProperties: false })
+    expect(rowOf(codec, bytesOf('{"v":{"aa":1}}'))).toBe('{"v":{"aa":1}}')
+  })
+
+  const DECIMAL = {
+    title: 'org.apache.kafka.connect.data.Decimal',
+    'connect.type': 'bytes',
+    'connect.parameters': { scale: '2' },
+  }
+
+  test.each([
+    [{ 'connect.type': 'float64' }, '"NaN"', '"NaN"'],
+    [{ 'connect.type': 'float32' }, '"-Infinity"', '"-Infinity"'],
+    [{ 'connect.type': 'float64' }, '"many"', 'null,"v_raw":"\\"many\\""'],
+    [DECIMAL, '"BNI="', '12.34'],
+  ])("Connect's number %j can be the string %s", (connect, json, row) => {
+    const codec = of({ oneOf: [{ type: 'null' }, { type: 'number', ...connect }] })
+    const payload = bytesOf(`{"v":${json}}`)
+    expect(rowOf(codec, payload)).toBe(`{"v":${row}}`)
+    expect(faultOf(() => codec.check(payload))).toBe('field v must be number')
+  })
+})

@@ -107,7 +107,7 @@ describe('the JSON Schema codec', () => {
       expect(fault({ pattern }, `${'a'.repeat(1000)}!`)).toContain('must match pattern')
     }
     expect(fault({ pattern: '(?=.*(?=.*(?=.*b)))' }, 'a'.repeat(5000))).toBe(TOO_COSTLY)
-    expect(() => codecOf('JSON', { pattern: '(a)\\1' })).toThrow('is not supported')
+    expect(fault({ pattern: '(a)\\1' }, 'aa')).toContain('is not supported')
   })
 
   test('limits the memory of all patterns together', () => {
@@ -115,8 +115,8 @@ describe('the JSON Schema codec', () => {
       allOf: Array.from({ length: 60 }, (_, n) => ({ pattern: pattern(n) })),
     })
     const [distinct, equal] = [schemaOf((n) => `a{4000}${n}`), schemaOf(() => 'a{4000}')]
-    expect(() => codecOf('JSON', distinct)).toThrow('its patterns repeat too much')
-    expect(codecOf('JSON', equal).patternStates).toBeLessThan(5000)
+    expect(fault(distinct, '')).toContain('its patterns repeat too much')
+    expect(codecOf('JSON', equal).patternStates?.()).toBeLessThan(5000)
   })
 
   test('ends references that double 40 times or never end', () => {
