@@ -36,15 +36,6 @@ function strings(value: unknown, what: string, path: string): string[] {
   return fail(path, `${what} must be an array of strings`)
 }
 
-function checkNames(names: readonly string[], what: string, path: string): void {
-  const seen = new Set<string>()
-  for (const name of names) {
-    if (!NAME.test(name)) fail(path, `${shown(name)} is not a valid name of a ${what}`)
-    if (seen.has(name)) fail(path, `the ${what} ${shown(name)} occurs twice`)
-    seen.add(name)
-  }
-}
-
 function connectOf(json: Readonly<Record<string, unknown>>): Logical {
   const { 'connect.name': name, 'connect.parameters': parameters } = json
   if (typeof name !== 'string') return {}
@@ -104,8 +95,10 @@ class Parser {
   readonly #own = new Set<string>()
   readonly #defaults: { type: AvroType; default?: unknown }[] = []
   #steps = 0
+  #isNew = false
 
-  parse(text: string): AvroType {
+  parse(text: string, isNew = false): AvroType {
+    this.#isNew = isNew
     this.#own.clear()
     const type = this.#type(parseJson(text), '', '')
     const spend = (steps: number): void => {
@@ -163,13 +156,23 @@ class Parser {
     const name = qualified(json.name, namespace)
     if (name.length > FULL_NAME_LENGTH_MAX) fail(path, `the name ${shown(name)} is too long`)
     // Java has long accepted any namespace, and connectors derive them from host names.
-    checkNames([name.slice(name.lastIndexOf('.') + 1)], 'type', path)
+    this.#checkNames([name.slice(name.lastIndexOf('.') + 1)], 'type', path)
     if (this.#own.has(name) || AVRO_PRIMITIVES.some((primitive) => primitive === name)) {
       fail(path, `the type ${name} is defined twice`)
     }
     this.#own.add(name)
     const aliases = strings(json.aliases ?? [], 'aliases', path)
     return { name, aliases: aliases.map((alias) => qualified(alias, namespaceOf(name))) }
+  }
+
+  #checkNames(names: readonly string[], what: string, path: string): void {
+    const seen = new Set<string>()
+    for (const name of names) {
+      const isValid = this.#isNew ? NAME.test(name) : name !== '' && name.isWellFormed()
+      if (!isValid) fail(path, `${shown(name)} is not a valid name of a ${what}`)
+      if (seen.has(name)) fail(path, `the ${what} ${shown(name)} occurs twice`)
+      seen.add(name)
+    }
   }
 
   #define(type: AvroType & Named): AvroType {
@@ -190,7 +193,7 @@ class Parser {
 
   #enum(json: Json, named: Named, path: string): AvroType {
     const symbols = strings(json.symbols, 'symbols', path)
-    checkNames(symbols, 'symbol', path)
+    this.#checkNames(symbols, 'symbol', path)
     const fallback = symbols.find((symbol) => symbol === json.default)
     if (fallback === undefined && typeof json.default === 'string') {
       fail(path, `the default ${shown(json.default)} is not a symbol of ${named.name}`)
@@ -218,14 +221,20 @@ class Parser {
       fields.push(field)
     }
     const names = fields.map(({ name }) => name)
-    checkNames(names, 'field', path)
+    this.#checkNames(names, 'field', path)
     return record
   }
 }
 
-/** Parses a schema, which may use the named types of its references. Throws SchemaError. */
-export function parseAvro({ text, references }: Omit<SchemaSource, 'type'>): AvroType {
+/**
+ * Parses a schema, which may use the named types of its references. Throws SchemaError. Only a new
+ * schema needs valid names, because other registries hold old ones such as `my-col`.
+ */
+export function parseAvro(
+  { text, references }: Omit<SchemaSource, 'type'>,
+  isNew = false,
+): AvroType {
   const parser = new Parser()
   for (const reference of references) parser.parse(reference.text)
-  return parser.parse(text)
+  return parser.parse(text, isNew)
 }

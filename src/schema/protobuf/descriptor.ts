@@ -4,7 +4,8 @@ import { NESTING_MAX } from '../limits.ts'
 import { camelCase, joined, quoteBytes, unquote } from './literals.ts'
 import type { Options } from './options.ts'
 import { FIELD_TYPES, type Declared, type ProtoEnum, type ProtoField } from './types.ts'
-import type { ProtoFile, ProtoMessage, ProtoOption, Range } from './types.ts'
+import { VISIBILITIES } from './types.ts'
+import type { ProtoFile, ProtoMessage, ProtoOption, Range, Visible } from './types.ts'
 import { Fields, encodeMessage, malformed } from './wire.ts'
 
 const LABELS = ['optional', 'required', 'repeated'] as const
@@ -94,6 +95,7 @@ export class DescriptorReader {
       extensionRanges: rangesOf(from.messages(5), 1),
       reservedRanges: rangesOf(from.messages(9), 1),
       reservedNames: from.texts(10),
+      visibility: VISIBILITIES[from.int(11) - 1],
       isMapEntry: from.messages(7).some((options) => options.int(7) !== 0),
     }
   }
@@ -134,6 +136,7 @@ export class DescriptorReader {
         .map((value) => ({ ...this.#declared(value, 'EnumValue'), number: value.int(2) })),
       reservedRanges: rangesOf(from.messages(4), 0),
       reservedNames: from.texts(5),
+      visibility: VISIBILITIES[from.int(6) - 1],
     }
   }
 }
@@ -144,6 +147,9 @@ const rangesOf = (ranges: readonly Fields[], beyond: number): Range[] =>
 
 const encodeRanges = (ranges: readonly Range[], beyond: number): Uint8Array[] =>
   ranges.map(({ start, end }) => encodeMessage({ 1: start, 2: end + beyond }))
+
+const visibilityOf = ({ visibility }: Visible): number | null =>
+  visibility ? VISIBILITIES.indexOf(visibility) + 1 : null
 
 const absolute = (name: string): string | null => (name === '' ? null : `.${name}`)
 
@@ -174,6 +180,7 @@ export function encodeDescriptor(file: ProtoFile, converter: () => Options): Uin
       ),
       4: encodeRanges(from.reservedRanges, 0),
       5: from.reservedNames,
+      6: visibilityOf(from),
     })
   const message = (from: ProtoMessage): Uint8Array => {
     const { fullName: scope } = from
@@ -196,6 +203,7 @@ export function encodeDescriptor(file: ProtoFile, converter: () => Options): Uin
       8: oneofs.map((oneof) => encodeMessage(head(oneof, 'Oneof', scope))),
       9: encodeRanges(from.reservedRanges, 1),
       10: from.reservedNames,
+      11: visibilityOf(from),
     })
   }
   const imports = (wanted: string): number[] =>

@@ -111,6 +111,16 @@ export class Tokens {
     return this.token === token && this.next() === token
   }
 
+  /** Returns the token after the current one. */
+  peek(): string {
+    const [token, end] = [this.token, this.#end]
+    this.next()
+    const following = this.token
+    this.token = token
+    this.#end = end
+    return following
+  }
+
   expect(token: string): void {
     if (!this.skip(token)) this.expected(`"${token}"`)
   }

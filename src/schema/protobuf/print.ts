@@ -8,7 +8,7 @@ import { outwards, resolveName } from './link.ts'
 import { entryName, integerOf, joined, quoteText } from './literals.ts'
 import { FIELD_NUMBER_MAX, SCALARS } from './text.ts'
 import type { OptionValue, ProtoEnum, ProtoField, ProtoMessage, ProtoOption } from './types.ts'
-import type { ProtoSchema, Range, Reserving, Scope } from './types.ts'
+import type { ProtoSchema, Range, Reserving, Scope, Visible } from './types.ts'
 
 /** A type name that starts with one of these words would be read as something else. */
 const KEYWORDS = new Set([
@@ -58,6 +58,8 @@ function flattened(options: readonly ProtoOption[]): ProtoOption[] {
 
 const bracketed = (texts: readonly string[]): string =>
   texts.length === 0 ? '' : ` [${texts.join(', ')}]`
+
+const modifier = ({ visibility }: Visible): string => (visibility ? `${visibility} ` : '')
 
 class Printer {
   readonly #schema: ProtoSchema
@@ -186,7 +188,8 @@ class Printer {
       )
     }
     for (const message of messages) {
-      if (!this.#implied.has(message)) this.#message(`message ${message.name}`, message)
+      if (this.#implied.has(message)) continue
+      this.#message(`${modifier(message)}message ${message.name}`, message)
     }
     for (const type of enums) this.#enum(type)
   }
@@ -262,7 +265,7 @@ class Printer {
   #enum(type: ProtoEnum): void {
     // The first value is the default, so it stays first.
     const rest = this.#order(type.values.slice(1), (a, b) => a.number - b.number)
-    this.#block(`enum ${type.name}`, type.options, () => {
+    this.#block(`${modifier(type)}enum ${type.name}`, type.options, () => {
       this.#reserved(type, 2 ** 31 - 1)
       for (const { name, number, options } of [...type.values.slice(0, 1), ...rest]) {
         this.#line(`${name} = ${number}${bracketed(this.#optionTexts(options))};`)

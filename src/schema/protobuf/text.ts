@@ -5,6 +5,7 @@ import { Tokens, camelCase, entryName, integerOf, isQuoted } from './literals.ts
 import { quoteBytes, unquote, unquoteText } from './literals.ts'
 import { FIELD_TYPES, type OptionValue, type ProtoEnum, type ProtoField } from './types.ts'
 import type { ProtoFile, ProtoMessage, ProtoMethod, ProtoOption } from './types.ts'
+import { VISIBILITIES } from './types.ts'
 import type { Range, Reserving, Scope } from './types.ts'
 
 /** The highest number of a field. */
@@ -117,8 +118,12 @@ class Parser {
 
   #declaration(scope: Scope): boolean {
     const tokens = this.#in
-    if (tokens.skip('message')) scope.messages.push(this.#message(tokens.word()))
-    else if (tokens.skip('enum')) scope.enums.push(this.#enum(tokens.word()))
+    const word =
+      this.#syntax === '2024' ? VISIBILITIES.find((at) => at === tokens.token) : undefined
+    const visible = word && /^(message|enum)$/.test(tokens.peek()) && { visibility: word }
+    if (visible) tokens.next()
+    if (tokens.skip('message')) scope.messages.push({ ...this.#message(tokens.word()), ...visible })
+    else if (tokens.skip('enum')) scope.enums.push({ ...this.#enum(tokens.word()), ...visible })
     else if (tokens.skip('extend')) {
       const extendee = tokens.name()
       this.#block([], () => scope.extensions.push({ ...this.#field(scope, null), extendee }))
@@ -152,6 +157,8 @@ class Parser {
   /** `entries` receives the entry message of a map. It is null where no map is allowed. */
   #field(scope: Scope, entries: ProtoMessage[] | null, oneof: number | null = null): ProtoField {
     const tokens = this.#in
+    // .NET's serializer has written this label into the oneof that an optional field implies.
+    if (oneof !== null) tokens.skip('optional')
     const label = LABELS.find((word) => tokens.skip(word))
     const typeName = tokens.name()
     const pair = typeName === 'map' && tokens.skip('<') ? this.#pair() : null

@@ -65,8 +65,16 @@ export interface Scope {
   extensions: ProtoField[]
 }
 
+/** The modifiers of edition 2024. The number of one in a descriptor is its index plus one. */
+export const VISIBILITIES = ['local', 'export'] as const
+
+/** A message or an enum. */
+export interface Visible {
+  visibility?: (typeof VISIBILITIES)[number] | undefined
+}
+
 /** A message. */
-export interface ProtoMessage extends Declared, Reserving, Scope {
+export interface ProtoMessage extends Declared, Reserving, Scope, Visible {
   kind: 'message'
   /** With the package, and without a leading dot. */
   fullName: string
@@ -78,7 +86,7 @@ export interface ProtoMessage extends Declared, Reserving, Scope {
 }
 
 /** An enum. */
-export interface ProtoEnum extends Declared, Reserving {
+export interface ProtoEnum extends Declared, Reserving, Visible {
   kind: 'enum'
   fullName: string
   values: (Declared & { number: number })[]

@@ -57,9 +57,38 @@ const METAS = {
   enum_value: 'EnumValue',
 }
 
+/** Declares the features of a language's code generator. */
+const features = (language: string, number: number, fields: string, types: string): string =>
+  `${uses('descriptor')} ${message(`${language}Features`, fields).slice(0, -1)} ${types} }
+  extend google.protobuf.FeatureSet { ${language}Features ${language.toLowerCase()} = ${number}; }`
+
 const FILES: Readonly<Record<string, string>> = {
   'google/protobuf/any': message('Any', 'string type_url, bytes value'),
   'google/protobuf/api': uses('type') + fromJson(api),
+  'google/protobuf/cpp_features': features(
+    'Cpp',
+    1000,
+    'bool legacy_closed_enum, StringType string_type, bool enum_name_uses_string_view',
+    symbols('StringType', 'STRING_TYPE_UNKNOWN VIEW CORD STRING'),
+  ),
+  'google/protobuf/java_features': features(
+    'Java',
+    1001,
+    'bool legacy_closed_enum, Utf8Validation utf8_validation, bool large_enum, ' +
+      'bool use_old_outer_classname_default, NestInFileClass nest_in_file_class',
+    symbols('Utf8Validation', 'UTF8_VALIDATION_UNKNOWN DEFAULT VERIFY') +
+      symbols('NestInFileClass', 'NEST_IN_FILE_CLASS_UNKNOWN NO YES'),
+  ),
+  'google/protobuf/go_features': features(
+    'Go',
+    1002,
+    'bool legacy_unmarshal_json_enum, APILevel api_level, StripEnumPrefix strip_enum_prefix',
+    symbols('APILevel', 'API_LEVEL_UNSPECIFIED API_OPEN API_HYBRID API_OPAQUE') +
+      symbols(
+        'StripEnumPrefix',
+        'UNSPECIFIED KEEP GENERATE_BOTH STRIP'.replace(/\w+/g, 'STRIP_ENUM_PREFIX_$&'),
+      ),
+  ),
   'google/protobuf/duration': message('Duration', 'int64 seconds, int32 nanos'),
   'google/protobuf/empty': 'message Empty {}',
   'google/protobuf/field_mask': message('FieldMask', 'repeated string paths'),
@@ -98,6 +127,7 @@ const FILES: Readonly<Record<string, string>> = {
     uses('timestamp') +
     message('Interval', 'google.protobuf.Timestamp start_time, google.protobuf.Timestamp end_time'),
   'google/type/latlng': message('LatLng', 'double latitude, double longitude'),
+  'google/type/localized_text': message('LocalizedText', strings('text, language_code')),
   'google/type/money': message('Money', 'string currency_code, int64 units, int32 nanos'),
   'google/type/month': symbols(
     'Month',
@@ -116,6 +146,7 @@ const FILES: Readonly<Record<string, string>> = {
   'google/type/quaternion': message('Quaternion', 'double x, double y, double z, double w'),
   'google/type/timeofday': message('TimeOfDay', int32s('hours, minutes, seconds, nanos')),
   'confluent/type/decimal': message('Decimal', 'bytes value, uint32 precision, int32 scale'),
+  'confluent/type/variant': message('Variant', 'bytes metadata, bytes value'),
   'confluent/meta':
     uses('descriptor') +
     message('Meta', 'string doc, map<string,string> params, repeated string tags') +
@@ -131,6 +162,6 @@ export function wellKnown(path: string): string | null {
   // Confluent's Python and Go clients have the decimal in the folder `types`.
   const name = path.replace('confluent/types/', 'confluent/type/').replace(/\.proto$/, '')
   if (!path.endsWith('.proto') || !Object.hasOwn(FILES, name)) return null
-  const folder = name.slice(0, name.lastIndexOf('/'))
+  const folder = name.endsWith('_features') ? 'pb' : name.slice(0, name.lastIndexOf('/'))
   return `syntax = "proto3"; package ${folder.replace('/', '.')}; ${FILES[name] ?? ''}`
 }

@@ -1,6 +1,7 @@
 // The registry's work on the texts of schemas. It can take a second, so a broker runs it on a
 // thread. Jobs and results are plain data, and the main thread imports only their types.
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
+import { parseAvro } from '../avro/parse.ts'
 import { SchemaError } from '../limits.ts'
 import { parseProtobuf, toDescriptor } from '../protobuf/parse.ts'
 import { identifyProtobuf, printWithMapsLast } from '../protobuf/print.ts'
@@ -15,6 +16,8 @@ export type Analysis = { readonly source: SchemaSource } & (
   /** The normal text, for a client that does not count the entries of Protobuf's maps. */
   | { readonly kind: 'mapsLast' }
   | { readonly kind: 'descriptor' }
+  /** Checks the names in a new Avro schema, and yields nothing. */
+  | { readonly kind: 'names' }
   | {
       readonly kind: 'compare'
       readonly old: SchemaSource
@@ -30,6 +33,10 @@ export type Analysed = { readonly texts: string[] } | { readonly error: string }
 function textsOf(job: Analysis): string[] {
   if (job.kind === 'descriptor') return [toDescriptor(parseProtobuf(job.source))]
   if (job.kind === 'mapsLast') return [printWithMapsLast(parseProtobuf(job.source))]
+  if (job.kind === 'names') {
+    parseAvro(job.source, true)
+    return []
+  }
   const own = parseSchema(job.source)
   if (job.kind === 'identify' && own.type === 'PROTOBUF') {
     return [identifyProtobuf(own.schema, job.isNormal)]

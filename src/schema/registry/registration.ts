@@ -161,7 +161,10 @@ function reasonOf(error: unknown): string {
   throw error
 }
 
-/** Returns the reasons against the newest of `versions` that the level rejects. */
+/**
+ * Returns the reasons against the newest of `versions` that the level rejects.
+ * Throws SchemaError if the candidate cannot be a new version of any subject.
+ */
 async function conflicts(
   editor: Editor,
   subject: string,
@@ -174,6 +177,7 @@ async function conflicts(
     compatibilityPolicy,
     compatibilityGroup,
   } = configOf(state, subject)
+  if (source.type === 'AVRO') await editor.analyse({ kind: 'names', source })
   if (level === 'NONE') return []
   const groupOf = ({ metadata }: Content): unknown =>
     compatibilityGroup === undefined ? null : metadata?.properties?.[compatibilityGroup]

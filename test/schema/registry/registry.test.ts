@@ -145,3 +145,54 @@ test('metadata is inherited, and starts a new compatibility group', async () => 
   expect(await api(REGISTER, avro(field('long')))).toMatchObject(major('2'))
   expect(await api('GET /subjects/s/metadata?key=major&value=1')).toMatchObject({ version: 1 })
 })
+
+test('an import keeps Avro names that a new schema may not have', async () => {
+  const api = openRegistry()
+  const old = avro([{ name: 'my-col', type: 'int' }], 'My-Row')
+  expect(await api(REGISTER, old)).toMatchObject({ code: 42201 })
+  await api('PUT /mode/s', { mode: 'IMPORT' })
+  expect(await api(REGISTER, { ...old, id: 9, version: 1 })).toMatchObject({ id: 9 })
+  await api('PUT /mode/s', { mode: 'READWRITE' })
+  expect(await api('POST /subjects/s', old)).toMatchObject({ id: 9 })
+  expect(await api(REGISTER, old)).toMatchObject({ id: 9 })
+  const next = avro([{ name: 'my-col', type: 'long' }], 'My-Row')
+  for (const route of [REGISTER, 'POST /compatibility/subjects/s/versions']) {
+    expect(await api(route, next)).toMatchObject({ code: 42201 })
+  }
+})
+
+test.each([
+  ['confluent/type/variant', 'confluent.type.Variant a = 1;'],
+  ['google/type/localized_text', 'google.type.LocalizedText a = 1;'],
+  ['google/protobuf/cpp_features', 'string a = 1 [features.(pb.cpp).string_type = CORD];'],
+  ['google/protobuf/java_features', 'string a = 1 [features.(pb.java).utf8_validation = VERIFY];'],
+  ['google/protobuf/go_features', 'option features.(pb.go).api_level = API_OPAQUE;'],
+])('%s needs no reference, as text or in a descriptor', async (path, body) => {
+  const api = openRegistry()
+  const schema = `edition = "2023"; import "${path}.proto"; message M { ${body} }`
+  expect(await api(REGISTER, { schemaType: 'PROTOBUF', schema })).toMatchObject({ id: 1 })
+  const stored = await api('GET /subjects/s/versions/1?format=serialized')
+  const again = await api(REGISTER, { schemaType: 'PROTOBUF', schema: stored.schema })
+  expect(again).toMatchObject({ id: 1 })
+})
+
+test("a member of a oneof may be optional, as .NET's serializer has written it", async () => {
+  const api = openRegistry()
+  const proto = (label: string) => ({
+    schemaType: 'PROTOBUF',
+    schema: `syntax = "proto3"; message A { oneof _t { ${label} int32 t = 6; } }`,
+  })
+  expect(await api(REGISTER, proto('optional'))).toMatchObject({ id: 1 })
+  expect(await api(REGISTER, proto(''))).toMatchObject({ id: 1 })
+  expect(await api(REGISTER, proto('repeated'))).toMatchObject({ code: 42201 })
+})
+
+test("edition 2024's export and local stay in the text and in the descriptor", async () => {
+  const api = openRegistry()
+  const schema = 'edition = "2024"; export message A { local enum local { Z = 0; } local a = 1; }'
+  expect(await api(REGISTER, { schemaType: 'PROTOBUF', schema })).toMatchObject({ id: 1 })
+  const stored = await api('GET /subjects/s/versions/1?format=serialized')
+  await api('POST /subjects/t/versions', { schemaType: 'PROTOBUF', schema: stored.schema })
+  const { schema: text } = await api('GET /subjects/t/versions/1')
+  expect(text).toMatch(/export message A [^]* local enum local /)
+})
