@@ -15,6 +15,9 @@ function textOf(_plain: Shape, json: Value): string {
   return text
 }
 
+/** Returns the text without a byte order mark. */
+const unmarked = (payload: Uint8Array): string => utf8Of(payload).replace(/^\ufeff/, '')
+
 /** Returns the codec of a parsed schema. Validation and reads each compile it on first use. */
 export function jsonCodec(schema: JsonSchema): Codec {
   const validators: (Validator | undefined)[] = []
@@ -31,11 +34,11 @@ export function jsonCodec(schema: JsonSchema): Codec {
   const base = {
     name: typeof title === 'string' ? title : '',
     isText,
-    toJson: (payload: Uint8Array) => readable(utf8Of(payload)),
+    toJson: (payload: Uint8Array) => readable(unmarked(payload)),
     check: (payload: Uint8Array) => checked(utf8Of(payload)),
     fromJson: (text: string) => utf8Bytes(checked(text)),
     patternStates: () => validator(true).patternStates,
   }
-  const parse = (payload: Uint8Array): Value => validator(false).parse(utf8Of(payload)) as Value
+  const parse = (payload: Uint8Array): Value => validator(false).parse(unmarked(payload)) as Value
   return withMeanings(base, plain, parse, textOf)
 }

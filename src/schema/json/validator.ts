@@ -172,6 +172,8 @@ class Patterns {
   }
 }
 
+type Keywords = Record<string, unknown>
+
 class Translator {
   readonly #schema: JsonSchema
   /** The targets of references, with their numbers. */
@@ -219,8 +221,8 @@ class Translator {
     return { ...out, work: { steps, scans: scans ? size(out['patternProperties']) : 0 } }
   }
 
-  #keywords(node: JsonObject): Record<string, unknown> {
-    const out: Record<string, unknown> = {}
+  #keywords(node: JsonObject): Keywords {
+    const out: Keywords = {}
     for (const [keyword, value] of Object.entries(node)) {
       if (!this.#isStrict && STRICT.has(keyword)) continue
       if (COPIED.has(keyword)) out[keyword] = value
@@ -251,7 +253,7 @@ class Translator {
 }
 
 /** Completes the lenient translation of `node`. */
-function loosened({ oneOf, ...out }: JsonObject, node: JsonObject): Record<string, unknown> {
+function loosened({ oneOf, ...out }: Keywords, node: JsonObject): Keywords {
   if ('patternProperties' in node) delete out['additionalProperties']
   if (mayBeText(node)) out['type'] = ['number', 'string']
   if (oneOf === undefined) return out

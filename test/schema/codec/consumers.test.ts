@@ -198,6 +198,11 @@ describe('JSON Schema', () => {
     expect(rowOf(codec, bytesOf('{"v":{"aa":1}}'))).toBe('{"v":{"aa":1}}')
   })
 
+  test('a read skips a byte order mark', () => {
+    const [codec, payload] = [of(text), bytesOf('\ufeff{"v":"a"}')]
+    expect([rowOf(codec, payload), codec.toJson(payload)]).toEqual(['{"v":"a"}', '{"v":"a"}'])
+  })
+
   const DECIMAL = {
     title: 'org.apache.kafka.connect.data.Decimal',
     'connect.type': 'bytes',
