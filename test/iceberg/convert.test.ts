@@ -326,3 +326,11 @@ test('rewrite() keeps exactly the rows from the log start on, across pages', asy
   must(contents[1], 'There are two').fill(7, 100, 101)
   expect(rewrite(job, contents, JOB_TOOLS)).toEqual({ damagedAt: 1 })
 })
+
+test('plain JSON needs no pattern of its schema', async () => {
+  const text = JSON.stringify({ properties: { a: { type: 'string', pattern: '(a)\\1' } } })
+  const versions = [{ type: 'JSON', text, references: [] }] as const
+  const converted = run([bytes('{"a":"aa"}')], [], { hasSubject: true, versions })
+  expect(converted.deadLetters).toEqual([])
+  expect(await select(converted.files)).toEqual([['aa']])
+})

@@ -12,6 +12,7 @@ import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { stepsSpent } from '../../schema/codec/budget.ts'
 import { PayloadError, type Codecs } from '../../schema/codec/codec.ts'
+import { utf8Bytes } from '../../schema/codec/cursor.ts'
 import { SCHEMA_HEADERS, schemaKeyOf, unframe, type SchemaKey } from '../../schema/codec/framing.ts'
 import { SchemaError } from '../../schema/limits.ts'
 import type { Shape, Value } from '../../schema/shape.ts'
@@ -235,7 +236,7 @@ class Conversion {
     for (const source of versions) {
       const fit = orRefusal(() => {
         const codec = this.#codecsOf(source).codec()
-        return codec.read(codec.fromJson(text))
+        return codec.read(source.type === 'JSON' ? utf8Bytes(text) : codec.fromJson(text))
       })
       if (fit instanceof PayloadError) refusal ??= fit
       else return this.rows.add(partition, record, fit.shape, fit.value, idOf(source))

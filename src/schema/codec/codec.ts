@@ -44,7 +44,7 @@ export interface Codec {
   readonly name: string
   /** Whether the JSON of every payload is a string or null. */
   readonly isText: boolean
-  /** Counts the states of a JSON Schema's patterns, which can take far more memory than its text. */
+  /** Counts the states of a JSON Schema's patterns, which can take more memory than its text. */
   readonly patternStates?: () => number
   /** Throws PayloadError unless the payload is valid. Reads also take some that are not. */
   check(payload: Uint8Array): void
