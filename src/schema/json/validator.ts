@@ -232,6 +232,9 @@ class Translator {
         out[keyword] = Object.fromEntries(entries)
       }
     }
+    // Without a `then`, Ajv forgets the members that `if` has evaluated.
+    const tests = isObject(out['if']) ? Object.keys(out['if']) : []
+    if (tests.some((keyword) => /[pP]roperties$/.test(keyword))) out['then'] ??= this.#node({})
     if (this.#schema.draft < 2020) delete out['prefixItems']
     if (Array.isArray(out['items'])) {
       out['prefixItems'] = out['items']

@@ -72,6 +72,11 @@ describe('the JSON Schema codec', () => {
       [1, 2],
       'must not have more than 1 items',
     ],
+    [
+      { $schema: DRAFT_2020, if: { properties: { a: true } }, unevaluatedProperties: false },
+      { a: 1 },
+      '',
+    ],
     [{ enum: [{ a: 1, b: 2 }] }, { b: 2, a: 1 }, ''],
     [{ multipleOf: 0.01, 'connect.index': 0, format: 'none' }, 0.07, ''],
     [{ $ref: '#/definitions/a', type: 'null', definitions: { a: true } }, 1, ''],
