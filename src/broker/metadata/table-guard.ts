@@ -46,14 +46,19 @@ const PROBE: PeerMethod<Probe, Holding> = peerMethod(
 )
 const NOTHING: Holding = { isKnown: false, partial: [] }
 
-/** Returns the controller with the checks, and serves the probes of other brokers. */
-export function guardedController(core: Core): ControllerApi {
+/** Returns the controller with the checks and `check`, and serves the probes of other brokers. */
+export function guardedController(
+  core: Core,
+  check: (change: ConfigChange) => Promise<Outcome | null>,
+): ControllerApi {
   const { controller, peers } = core.member
   peers.handle(PROBE, (probe) => holdingHere(core, probe))
   return Object.assign(Object.create(controller) as ControllerApi, {
     async alterConfigs(changes, validateOnly) {
       const refusals = await Promise.all(
-        changes.map((change) => conversionRefusal(core, change, validateOnly)),
+        changes.map(
+          async (change) => (await check(change)) ?? conversionRefusal(core, change, validateOnly),
+        ),
       )
       const allowed = changes.filter((_, at) => refusals[at] === null)
       const decided = (await controller.alterConfigs(allowed, validateOnly)).values()

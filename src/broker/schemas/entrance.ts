@@ -57,8 +57,12 @@ export function schemaRegistry(deps: loaded.SchemaServiceDeps): BrokerSchemas {
     serve: async (...request) => (await service()).serve(...request),
     byId: async (id, scope) => (await service()).find('SOURCE {id}', { item: String(id) }, scope),
     byGuid: async (guid, scope) => (await service()).find('SOURCE {guid}', { item: guid }, scope),
-    bySubject: async (subject, version) =>
-      (await service()).find('SOURCE {subject}', { subject, item: String(version ?? 'latest') }),
+    bySubject: async (subject, version, deleted = false) =>
+      (await service()).find('SOURCE {subject}', {
+        subject,
+        item: String(version ?? 'latest'),
+        query: { deleted: [String(deleted)] },
+      }),
     async ownersOf(key, scope) {
       const route = `SOURCE {${typeof key === 'number' ? 'id' : 'guid'}}/owners`
       return (await (await service()).find<Owner[]>(route, { item: String(key) }, scope)) ?? []

@@ -112,7 +112,7 @@ export class SchemaService {
   /** Runs a read for the Schemas port. Returns null if there is no usable schema. */
   async find<T>(
     route: string,
-    names: { subject?: string; item: string },
+    names: Pick<RegistryRequest, 'item'> & Partial<RegistryRequest>,
     scope?: string,
   ): Promise<T | null> {
     const query = scope === undefined ? {} : subjectsOf(scope)

@@ -36,6 +36,7 @@ import { guardedController } from '../metadata/table-guard.ts'
 import { OFFSETS_TOPIC, TopicCreator } from '../metadata/topic-creator.ts'
 import { leaderLookup } from '../partitions/leader-lookup.ts'
 import { Maintenance } from '../partitions/maintenance.ts'
+import { contextRefusal } from '../payloads/context-guard.ts'
 import { payloads as payloadEntrance } from '../payloads/entrance.ts'
 import { schemaRegistry, type BrokerSchemas } from '../schemas/entrance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
@@ -81,7 +82,9 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const { member, partitions, tiering, audit, fileChecks } = core
   const { clock, crypto, compression, telemetry } = ports
   const { peers } = member
-  const controller = guardedController(core)
+  const controller = guardedController(core, (change) =>
+    contextRefusal({ ...core, log, schemas }, change),
+  )
   const image = (): ClusterImage => member.image()
   const background = (name: string, work: Promise<unknown>): void => supervisor.watch(name, work)
 

@@ -52,8 +52,8 @@ export interface Schemas {
   /** Returns null for an unknown id. A soft-deleted schema is still found. */
   byId(id: number, scope?: string): Promise<RegisteredSchema | null>
   byGuid(guid: string, scope?: string): Promise<RegisteredSchema | null>
-  /** Returns a version that is not deleted, by default the latest, or null. */
-  bySubject(subject: string, version?: number): Promise<SubjectVersion | null>
+  /** Returns a version, by default the latest, or null. `deleted` also finds soft-deleted ones. */
+  bySubject(subject: string, version?: number, deleted?: boolean): Promise<SubjectVersion | null>
   /** Returns the versions that have the schema with this id or GUID. */
   ownersOf(key: number | string, scope?: string): Promise<readonly Owner[]>
 }

@@ -232,7 +232,7 @@ export const READS: Readonly<Record<string, Read>> = {
   'SOURCE {id}/owners': ownersOf,
   'SOURCE {guid}/owners': ownersOf,
   'SOURCE {subject}': (state, request) => {
-    const { subject, version, stored } = versionOf(state, request, false)
+    const { subject, version, stored } = versionAt(state, request)
     return { subject, version, ...resolved(state, stored) }
   },
 }
