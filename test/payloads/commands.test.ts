@@ -153,6 +153,33 @@ test('commands and tables use the ids of their own context', async () => {
     .toContain('Several contexts')
 })
 
+test('a query orders schemas by their versions, and keeps the values of plain JSON', async () => {
+  const record = (...fields: object[]) => ({ type: 'record', name: 'Bill', fields })
+  const second = record(
+    { name: 'total', type: 'double', aliases: ['sum'] },
+    { name: 'sum', type: 'long', default: 0 },
+  )
+  await register(http, 'drafts-value', second)
+  await create('bills', {})
+  for (const [schema, json] of [
+    [record({ name: 'sum', type: 'long' }), '{"sum":1}'],
+    [second, '{"total":2,"sum":30}'],
+  ] as const) {
+    await register(http, 'bills-value', schema)
+    await cli(['produce', 'bills', '--schema', 'latest', '--partition', '0'], json)
+  }
+  expect(await csv('SELECT sum(total)::INT, sum(sum)::INT FROM bills')).toEqual(['3,30'])
+  await create('codes', {})
+  await register(http, 'codes-value', record({ name: 'code', type: 'string' }))
+  await cli(['produce', 'codes', '--schema', 'latest', '--partition', '0'], '{"code":"a"}')
+  await cli(['produce', 'codes', '--partition', '0'], '{"code":"AB12"}')
+  await register(http, 'codes-value', record({ name: 'code', type: 'bytes' }))
+  await http('/subjects/codes-value/versions/1', { method: 'DELETE' })
+  const { out, err } = await cli(['query', "SELECT max(code) AS m FROM codes WHERE code < 'a'"])
+  expect(out).toContain('AB12')
+  expect(err).toContain('different values of code')
+})
+
 test('produce follows the latest schema while its input lasts', async () => {
   await create('pipe', {})
   await register(http, 'pipe-value', order())

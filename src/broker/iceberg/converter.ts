@@ -5,7 +5,13 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import { FIRST_COLUMNS, type Columns } from '../../iceberg/format/columns.ts'
 import { REQUESTS_MAX } from '../../iceberg/reader.ts'
 import type { Converted } from '../../iceberg/rows/convert.ts'
-import { VERSIONS, lastVersions, lengthOf, type Version } from '../../iceberg/rows/versions.ts'
+import {
+  VERSIONS,
+  lastVersions,
+  lengthOf,
+  ranksOf,
+  type Version,
+} from '../../iceberg/rows/versions.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import type { SchemaKey } from '../../schema/codec/framing.ts'
 import { qualified, topicPrefix } from '../../ports/gateway/contexts.ts'
@@ -23,8 +29,9 @@ export class Converter {
   #prefix = ''
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   #length = 0
-  /** Undefined until the topic has had JSON without a schema id. */
-  #versions: readonly Version[] | undefined
+  #versions: readonly Version[] = []
+  /** Whether the topic has had JSON without a schema id. Only then do jobs carry the versions. */
+  #hasPlainJson = false
   /** The id of the registry's topic. A new one issues the same ids for other schemas. */
   #registryId: string | undefined
 
@@ -43,7 +50,10 @@ export class Converter {
     const registryId = member.image().topicByName(SCHEMAS_TOPIC)?.id
     const configs = member.image().topicByName(this.#topic)?.configs
     const prefix = topicPrefix(configs && this.#deps.settings.topic(configs).schemaContext)
-    if (registryId !== this.#registryId || prefix !== this.#prefix) this.#forget()
+    if (registryId !== this.#registryId || prefix !== this.#prefix) {
+      this.#forget()
+      this.#versions = []
+    }
     this.#prefix = prefix
     this.#registryId = registryId
     const isUndecided = columns.lastId === FIRST_COLUMNS.lastId && this.#registry === 'own'
@@ -51,12 +61,16 @@ export class Converter {
     const slices = reads.map(({ partition, from }) => ({ partition, from }))
     const job = { kind: 'convert', slices, columns, schemas: this.#schemas, hasSubject } as const
     const views = reads.map(({ batches }) => batches)
-    const run = () =>
-      ports.icebergJobs.run({ ...job, listsRefusals, versions: this.#versions }, views)
+    const run = () => {
+      const versions = this.#hasPlainJson ? this.#versions : undefined
+      const ranks = ranksOf(this.#versions)
+      return ports.icebergJobs.run({ ...job, listsRefusals, versions, ranks }, views)
+    }
     try {
-      if (this.#versions !== undefined) await this.#fetchVersions()
+      if (this.#hasPlainJson) await this.#fetchVersions()
       const first = await run()
       if (first.wanted.length === 0) return first
+      await this.#fetchVersions()
       await this.#fetch(first.wanted)
       return await run()
     } finally {
@@ -82,15 +96,15 @@ export class Converter {
   }
 
   async #fetchVersions(): Promise<void> {
-    const find = (version?: number) => this.#deps.schemas.bySubject(this.#subject, version)
-    this.#versions = this.#registry === 'own' ? await lastVersions(find) : []
+    const find = (version?: number) => this.#deps.schemas.bySubject(this.#subject, version, true)
+    this.#versions = this.#registry === 'own' ? await lastVersions(find, this.#versions) : []
   }
 
   async #fetch(keys: readonly SchemaKey[]): Promise<void> {
     if (this.#length > CACHE_LENGTH_MAX) this.#forget()
+    this.#hasPlainJson ||= keys.includes(VERSIONS)
     await forEachConcurrent(keys, REQUESTS_MAX, async (key) => {
-      if (key === VERSIONS) return this.#fetchVersions()
-      if (this.#length > CACHE_LENGTH_MAX) return
+      if (key === VERSIONS || this.#length > CACHE_LENGTH_MAX) return
       const { schemas } = this.#deps
       const scope = this.#prefix || this.#topic
       const find = () =>

@@ -64,12 +64,12 @@ export class RegistryClient {
           references.push({ name, text: json.schema })
         }
       }
-      const json = await get(`${path}?topic=${encodeURIComponent(topic)}`).catch(
-        (error: unknown) => {
-          if (error instanceof StratalogError && error.status === 404) return null
-          throw error
-        },
-      )
+      const json = await get(
+        `${path}${path.includes('?') ? '&' : '?'}topic=${encodeURIComponent(topic)}`,
+      ).catch((error: unknown) => {
+        if (error instanceof StratalogError && error.status === 404) return null
+        throw error
+      })
       if (json !== null) await visit(json)
       return json && { ...json, type: json.schemaType ?? 'AVRO', text: json.schema, references }
     })
@@ -82,9 +82,9 @@ export class RegistryClient {
   }
 
   /** Returns a version of the subject `TOPIC-value`, by default the latest, or null. */
-  async version(subject: string, version?: number): Promise<Version | null> {
+  async version(subject: string, version?: number, deleted = false): Promise<Version | null> {
     const found = await this.#fetch(
-      `/subjects/${subject}/versions/${version ?? 'latest'}`,
+      `/subjects/${subject}/versions/${version ?? 'latest'}?deleted=${deleted}`,
       subject.replace(/-value$/, ''),
     )
     return found && { ...found, version: found.version ?? 0 }

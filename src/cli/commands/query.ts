@@ -101,7 +101,7 @@ async function withOrigin(
       new (await import('../client/schemas.ts')).RegistryClient(flags, io)
     const registry: Origin['registry'] = {
       source: async (key, topic) => (await connect()).source(key, topic),
-      version: async (subject, version) => (await connect()).version(subject, version),
+      version: async (...call) => (await connect()).version(...call),
     }
     await withClient(target, io, (client) =>
       work({ logs: brokerLogs(client, tools), store, tools, registry }),

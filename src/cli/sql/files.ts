@@ -14,7 +14,7 @@ import { convert, type Slice } from '../../iceberg/rows/convert.ts'
 import { DAY_MS } from '../../iceberg/rows/day-files.ts'
 import { evolve } from '../../iceberg/rows/evolve.ts'
 import { membersOf } from '../../iceberg/rows/source.ts'
-import { VERSIONS, lastVersions, type Version } from '../../iceberg/rows/versions.ts'
+import { VERSIONS, lastVersions, ranksOf, type Version } from '../../iceberg/rows/versions.ts'
 import type { SchemaSource } from '../../ports/gateway/schemas.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { buildBatch, type NewRecord } from '../../record/builder.ts'
@@ -128,8 +128,14 @@ class Gatherer implements TopicFiles {
 
   async #fetch(key: SchemaKey): Promise<void> {
     const { registry } = this.#sources
+    const find = (at?: number) => registry.version(`${this.#name}-value`, at, true)
     if (key !== VERSIONS) this.#schemas.set(key, await registry.source(key, this.#name))
-    else this.#versions = await lastVersions((at) => registry.version(`${this.#name}-value`, at))
+    this.#versions ??= await lastVersions(find).catch((error: unknown) => {
+      // Records with ids can do without a subject that is forbidden, or in several contexts.
+      const { status, kind } = error as { status?: number; kind?: string }
+      if (key === VERSIONS || (status !== 403 && kind !== 'refused')) throw error
+      return undefined
+    })
   }
 
   /** Adds the columns of the topic's latest schema, if it has one. */
@@ -157,6 +163,7 @@ class Gatherer implements TopicFiles {
         schemas: this.#schemas,
         hasSubject: false,
         versions: this.#versions,
+        ranks: ranksOf(this.#versions ?? []),
       } as const
       const views = slices.map(({ batch }) => batch)
       const { columns, stop, wanted, ...made } = convert(job, views, {

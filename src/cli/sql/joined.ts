@@ -2,7 +2,12 @@
 // changes the records are converted again, from the columns that a rebuild starts with.
 import type { Columns } from '../../iceberg/format/columns.ts'
 import { readTables } from '../../iceberg/reader.ts'
-import { columnsForRebuild, olderRows, splitFields } from '../../iceberg/rows/review.ts'
+import {
+  columnsForRebuild,
+  doubtfulFields,
+  olderRows,
+  splitFields,
+} from '../../iceberg/rows/review.ts'
 import type { Sources, TopicFiles } from './files.ts'
 import type { Topic } from './logs.ts'
 
@@ -16,7 +21,11 @@ const tangledFields = (columns: Columns, fields: readonly string[] | null): stri
 /** Says why the values of `fields` may be wrong in the files that were gathered. */
 export function doubtsOf(columns: Columns, fields: readonly string[] | null): string[] {
   const older = fields?.length === 0 ? [] : olderRows(columns)
-  return [...older.map((text) => `${text}; rebuild the table`), ...tangledFields(columns, fields)]
+  return [
+    ...older.map((text) => `${text}; rebuild the table`),
+    ...tangledFields(columns, fields),
+    ...doubtfulFields(columns, fields),
+  ]
 }
 
 /** Whether the log reaches as far as the table. An archive may not. */

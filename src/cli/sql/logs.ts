@@ -44,8 +44,8 @@ export interface Logs {
 /** A source of schemas. It returns null for an unknown one. */
 export interface Registry {
   source(key: SchemaKey, topic: string): Promise<SchemaSource | null>
-  /** The default is the latest. */
-  version(subject: string, version?: number): Promise<Version | null>
+  /** The default is the latest. `deleted` also finds soft-deleted ones. */
+  version(subject: string, version?: number, deleted?: boolean): Promise<Version | null>
 }
 
 const READ_BYTES = 4 * MiB
@@ -120,19 +120,21 @@ export function archivedSchemas(logs: Logs, { crypto }: OpenTools): Registry {
       const all = [...state.contexts.keys()].flatMap((context) => state.byId(context, key) ?? [])
       return only(state, held.length > 0 ? held : all)
     },
-    async version(subject, version) {
+    async version(subject, version, deleted = false) {
       const state = await (loading ??= replay())
-      const found = [...state.contexts.keys()].flatMap(
-        (context) =>
-          state
-            .versions(context + subject)
-            .findLast((at) => at.version === (version ?? at.version)) ?? [],
-      )
+      const find = (includesDeleted: boolean) =>
+        [...state.contexts.keys()].flatMap(
+          (context) =>
+            state
+              .versions(context + subject, includesDeleted)
+              .findLast((at) => at.version === (version ?? at.version)) ?? [],
+        )
+      const found = find(deleted && find(false).length === 0)
       const source = only(
         state,
         found.map(({ stored }) => stored),
       )
-      return source && { ...source, version: found[0]?.version ?? 0 }
+      return source && { ...source, version: found[0]?.version ?? 0, id: found[0]?.stored.id ?? 0 }
     },
   }
 }

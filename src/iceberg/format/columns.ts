@@ -70,11 +70,11 @@ export interface FieldColumn {
 /** A field through all its names and types. See rows/identity.ts. */
 export interface Identity {
   readonly name: string
-  /** Each former name, with the registry id of the first schema without it, or 0. */
+  /** Each former name, with the rank of the first schema without it, or 0. */
   readonly former: readonly (readonly [string, number])[]
   /** The records or messages that hold it. See `Member`. */
   readonly owners: readonly string[]
-  /** The lowest and the highest registry id of its schemas, or 0. */
+  /** The lowest and the highest rank of its schemas, or 0. */
   readonly firstId: number
   readonly lastId: number
   /** There are several if no column could take a new type. */
@@ -98,7 +98,7 @@ export interface Columns {
   readonly fields: Readonly<Record<number, readonly Identity[]>>
   /** Whether a writer with the first rules would put values into the wrong columns. */
   readonly isFenced: boolean
-  /** HAS_TEXT, and the state of the first rules: NEWEST, and column ids by former names. */
+  /** HAS_TEXT, doubts, and the first rules' state: NEWEST, and column ids by former names. */
   readonly aliases: Readonly<Record<string, number>>
   /** The oldest version of the conversion rules that has written rows. */
   readonly rules: number

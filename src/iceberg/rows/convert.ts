@@ -1,7 +1,6 @@
 // Converts committed batches to Parquet files. Every record becomes exactly one row: in the topic's
 // table, or else in its dead-letter table, with the reason. The conversion stops early at a schema
 // that the job lacks, and when its output reaches a limit.
-import { must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { MiB, offset as offsetOf } from '../../base/units.ts'
@@ -12,7 +11,6 @@ import { readBatch, type BatchRecord } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { stepsSpent } from '../../schema/codec/budget.ts'
 import { PayloadError, type Codecs } from '../../schema/codec/codec.ts'
-import { utf8Bytes } from '../../schema/codec/cursor.ts'
 import { SCHEMA_HEADERS, schemaKeyOf, unframe, type SchemaKey } from '../../schema/codec/framing.ts'
 import { SchemaError } from '../../schema/limits.ts'
 import type { Shape, Value } from '../../schema/shape.ts'
@@ -20,6 +18,8 @@ import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, HAS_TEXT, type Columns } from '../f
 import type { BuiltFile } from '../parquet/file.ts'
 import { DayFiles, isUtf8 } from './day-files.ts'
 import { Inexact, evolve, type Feed } from './evolve.ts'
+import { PlainJson } from './plain.ts'
+import { withDoubt } from './review.ts'
 import { shredderOf, type Shredder } from './shred.ts'
 import { TEXT, membersOf } from './source.ts'
 import { VERSIONS } from './versions.ts'
@@ -28,6 +28,8 @@ import { VERSIONS } from './versions.ts'
 const RAW_BYTES_MAX = 64 * MiB
 /** The codecs' work in one job, some seconds. All tables of a broker may share one thread. */
 const STEPS_MAX = 256_000_000
+/** Likewise, the further versions that one job tries for plain JSON. */
+const RETRIES_MAX = 300_000
 /** Bounds the files of one job, if its schema changes often. */
 const LEAVES_MAX = 20_000
 /** The most unknown schemas that one job reports. */
@@ -56,7 +58,7 @@ function isJson(value: Uint8Array): boolean {
 
 export { holdsText } from '../format/columns.ts'
 
-/** A newer schema has a higher id. A schema that was found by its GUID may lack one. */
+/** A schema that was found by its GUID may lack one. */
 const idOf = (source: SchemaSource): number => ('id' in source ? Number(source.id) || 0 : 0)
 
 /** The batches of one partition. Records below `from` are in the table already. */
@@ -76,6 +78,8 @@ export interface ConvertJob {
   readonly hasSubject: boolean
   /** The result of `lastVersions`, once a conversion has wanted it. */
   readonly versions?: readonly SchemaSource[] | undefined
+  /** The result of `ranksOf`. Any other id is its own rank. */
+  readonly ranks?: ReadonlyMap<number, number>
   readonly listsRefusals?: boolean
 }
 
@@ -116,7 +120,7 @@ class Rows {
     this.files = new DayFiles(columns.schema, tools)
   }
 
-  /** Adds a row, or throws PayloadError. `id` is that of the shape's schema, or 0. */
+  /** Adds a row, or throws PayloadError. `id` is the rank of the shape's schema, or 0. */
   add(partition: number, record: BatchRecord, shape: Shape, value: Value, id = 0): void {
     for (;;) {
       const shredder = this.#shredders.get(shape) ?? this.#compile(shape, id)
@@ -169,11 +173,13 @@ class Conversion {
   readonly #job: ConvertJob
   readonly #tools: ConvertTools
   readonly #codecs = new Map<SchemaSource, Codecs | PayloadError>()
+  readonly #plain: PlainJson
   readonly #stepsEnd = stepsSpent() + STEPS_MAX
 
   constructor(job: ConvertJob, tools: ConvertTools) {
     this.#job = job
     this.#tools = tools
+    this.#plain = new PlainJson(job.versions ?? [], (source) => this.#codecsOf(source).codec())
     this.rows = new Rows(job.columns, tools)
     this.deadLetters = new Rows(DEAD_LETTER_COLUMNS, tools)
   }
@@ -181,7 +187,7 @@ class Conversion {
   get isFull(): boolean {
     const a = this.rows.files
     const b = this.deadLetters.files
-    if (stepsSpent() > this.#stepsEnd) return true
+    if (stepsSpent() > this.#stepsEnd || this.#plain.retries > RETRIES_MAX) return true
     return a.rawBytes + b.rawBytes > RAW_BYTES_MAX || a.leafCount + b.leafCount > LEAVES_MAX
   }
 
@@ -224,24 +230,19 @@ class Conversion {
     const { codec, payloadView } = unframe(this.#codecsOf(source), value, framing)
     const id = typeof key === 'number' ? key : idOf(source)
     const typed = codec.read(payloadView)
-    this.rows.add(partition, record, typed.shape, typed.value, id)
+    this.rows.add(partition, record, typed.shape, typed.value, this.#rankOf(id))
   }
 
-  /** Takes the newest version that the text fits. Otherwise the latest gives the reason. */
   #convertJson(partition: number, record: BatchRecord, text: string): void {
-    const { versions = [] } = this.#job
-    if (versions.length === 0) this.wanted.add(VERSIONS)
+    if (this.#job.versions === undefined) this.wanted.add(VERSIONS)
     if (this.wanted.size > 0) return
-    let refusal: PayloadError | undefined
-    for (const source of versions) {
-      const fit = orRefusal(() => {
-        const codec = this.#codecsOf(source).codec()
-        return codec.read(source.type === 'JSON' ? utf8Bytes(text) : codec.fromJson(text))
-      })
-      if (fit instanceof PayloadError) refusal ??= fit
-      else return this.rows.add(partition, record, fit.shape, fit.value, idOf(source))
-    }
-    throw must(refusal, 'The subject has a version')
+    const [{ shape, value, source }, doubts] = this.#plain.read(text)
+    this.rows.add(partition, record, shape, value, this.#rankOf(idOf(source)))
+    for (const path of doubts) this.rows.columns = withDoubt(this.rows.columns, path)
+  }
+
+  #rankOf(id: number): number {
+    return this.#job.ranks?.get(id) ?? id
   }
 
   /** In a topic with schemas, a value without one is a mistake, unless the table began as text. */

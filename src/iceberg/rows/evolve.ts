@@ -265,7 +265,7 @@ function topMembers({ fields }: Columns, { members, whole }: Row): readonly Memb
 }
 
 /**
- * Fits `row` into `columns`. The schema may be the same object. `registryId` is the id of the
+ * Fits `row` into `columns`. The schema may be the same object. `registryId` is the rank of the
  * writer's schema, or 0 if it is unknown. `inexactId` comes from an Inexact. Throws PayloadError.
  */
 export function evolve(

@@ -74,7 +74,8 @@ export function asFirstRules(
   const source = replaced(given, (item) => firstForm(item, stored) ?? item)
   const item = itemOf(source.form)
   // A later schema may be the very change that the first rules got wrong.
-  const isSeen = registryId <= (aliases[NEWEST] ?? Infinity) || item !== itemOf(given.form)
+  const isSeen =
+    Math.floor(registryId) <= (aliases[NEWEST] ?? Infinity) || item !== itemOf(given.form)
   const isJson = item === 'json' || (item === 'struct' && given.shape.kind === 'record')
   let { meaning } = column
   if (stored === 'string' && item === 'string' && !meaning)

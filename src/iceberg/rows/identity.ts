@@ -2,7 +2,7 @@
 //
 // A Protobuf field is its message and its number. An Avro field is its record and its name, which
 // an alias changes. A JSON property is its name, and so is a field that moves to another format.
-// Schemas arrive in any order. Their registry ids show which is newer, and 0 is an unknown id.
+// Schemas arrive in any order. An id here is a rank (versions.ts), and 0 is an unknown one.
 import type { Identity } from '../format/columns.ts'
 import { TEXT_OWNER, shortened, simpleName, type Member } from './source.ts'
 

@@ -3,6 +3,7 @@ import { HAS_TEXT, RECORD_COLUMNS, RULES, holdsText } from '../format/columns.ts
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
+import { shortened } from './source.ts'
 
 /** The most fields that a list of reasons or notes names. */
 const CLAUSES_MAX = 10
@@ -56,8 +57,9 @@ function* walk(table: Columns, id: number, columns: readonly Column[], at = ''):
 /** The names of top-level fields in any case, or null for all. */
 type Names = readonly string[] | null
 
+const stem = (name: string): string => name.toLowerCase().replace(/(\.|(?<=.)__).*/s, '')
+
 function fieldsOf(columns: Columns, names: Names): Seen[] {
-  const stem = (name: string): string => name.toLowerCase().replace(/(\.|(?<=.)__).*/s, '')
   const stems = names && new Set(names.map(stem))
   const all = [...walk(columns, 0, columns.schema.fields)]
   return all.filter(
@@ -98,6 +100,29 @@ export const rebuildReasons = (columns: Columns): string[] => [
   ...splitFields(columns),
 ]
 
+/** The prefix of the aliases that name a field in doubt. See plain.ts. */
+const DOUBT = 'doubt/'
+const DOUBTS_MAX = 100
+
+/** Remembers that versions give a field of plain JSON different values. */
+export function withDoubt(columns: Columns, path: string): Columns {
+  const key = DOUBT + shortened(path || 'value')
+  if (key in columns.aliases || doubtsOf(columns).length >= DOUBTS_MAX) return columns
+  return { ...columns, aliases: { ...columns.aliases, [key]: 1 } }
+}
+
+const doubtsOf = ({ aliases }: Columns): string[] =>
+  Object.keys(aliases).flatMap((key) => (key.startsWith(DOUBT) ? key.slice(DOUBT.length) : []))
+
+/** Says which fields of plain JSON may have the value of another version. Each is a clause. */
+export const doubtfulFields = (columns: Columns, names: Names = null): string[] =>
+  bounded(
+    doubtsOf(columns)
+      .filter((path) => names?.some((name) => stem(name) === stem(path)) ?? true)
+      .map((path) => printable(path))
+      .map((path) => `plain JSON fits versions of the schema with different values of ${path}`),
+  )
+
 /** Says what a reader of the columns must know, even after a rebuild. Each note is a clause. */
 export const columnNotes = (columns: Columns, names: Names = null): string[] =>
   bounded(
@@ -111,7 +136,7 @@ export const columnNotes = (columns: Columns, names: Names = null): string[] =>
       if (field.columns.length === 1 || isJoinable) return notes
       return [...notes, `no type holds all values of ${path}, so they are in ${listed(seen)}`]
     }),
-  )
+  ).concat(doubtfulFields(columns, names))
 
 /**
  * Returns the columns with which the first conversion of a rebuild starts. They keep what the table

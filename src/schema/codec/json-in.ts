@@ -23,7 +23,7 @@ const TIME_FORMS = { date: '2030-01-31', time: '23:59:59.999', timestamp: '2030-
 
 /** What a branch can do to a value: store it in another form, or store another value. */
 const REINTERPRETED = 1
-const CHANGED = 2 ** 24
+export const CHANGED: number = 2 ** 24
 
 /** Returns how much `value`, which `json` gave, differs from it. */
 function lossOf(shape: Shape, json: unknown, value: Value): number {
@@ -62,16 +62,19 @@ function lossOf(shape: Shape, json: unknown, value: Value): number {
 /** The loss of the branch that is being tried, or null outside a choice. */
 let loss: number | null = null
 
-/** Returns a value and its loss. */
-function attempt(shape: Shape, json: unknown): readonly [Value, number] {
+/** Returns the result of a conversion from JSON, and how much it differs from the JSON. */
+export function withLoss<T>(convert: () => T): readonly [T, number] {
   const outer = loss
   loss = 0
   try {
-    return [valueFromJson(shape, json), loss]
+    return [convert(), loss]
   } finally {
     loss = outer
   }
 }
+
+const attempt = (shape: Shape, json: unknown): readonly [Value, number] =>
+  withLoss(() => valueFromJson(shape, json))
 
 function fail(expected: string): never {
   throw new PayloadError(`must be ${expected}`)
