@@ -21,8 +21,9 @@ const NANOS_MIN = 10n ** 17n
 const ATTEMPT_STEPS = 400
 const TIME_FORMS = { date: '2030-01-31', time: '23:59:59.999', timestamp: '2030-01-31T23:59:59' }
 
-/** What a branch can do to a value: store it in another form, or store another value. */
+/** The loss of a value that is stored in another form. */
 const REINTERPRETED = 1
+/** The loss of a value that is stored as another value. */
 export const CHANGED: number = 2 ** 24
 
 /** Returns how much `value`, which `json` gave, differs from it. */
