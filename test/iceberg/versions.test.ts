@@ -84,3 +84,17 @@ test('A topic with records takes another context only if its ids keep their sche
     },
     { [CONTEXT]: '.prod' },
   ))
+
+test('A table that began as text says that those rows have no fields', () =>
+  withLake(async (lake) => {
+    await lake.add(Buffer.from('{"cart":1}'))
+    expect(await notesOf(lake)).toEqual([])
+    const schema = avro(['cart', 'int'])
+    await lake.add(serializer(await lake.register(schema), schema)({ cart: 2 }))
+    expect(await notesOf(lake)).toEqual([expect.stringContaining('their fields are null')])
+    await lake.alter({ 'iceberg.enable': 'false' })
+    await lake.cluster.until(() => lake.keys.length === 0)
+    await lake.alter({ 'iceberg.enable': 'true' })
+    await lake.caughtUp()
+    expect([await lake.rows(), await notesOf(lake)]).toMatchObject([[{ cart: 1 }, { cart: 2 }], []])
+  }))

@@ -123,6 +123,11 @@ export const doubtfulFields = (columns: Columns, names: Names = null): string[] 
       .map((path) => `plain JSON fits versions of the schema with different values of ${path}`),
   )
 
+const textRows = (columns: Columns): string[] =>
+  holdsText(columns) && columns.schema.fields.length > RECORD_COLUMNS.length + 1
+    ? ['records without a schema id are text in value, and their fields are null']
+    : []
+
 /** Says what a reader of the columns must know, even after a rebuild. Each note is a clause. */
 export const columnNotes = (columns: Columns, names: Names = null): string[] =>
   bounded(
@@ -136,7 +141,7 @@ export const columnNotes = (columns: Columns, names: Names = null): string[] =>
       if (field.columns.length === 1 || isJoinable) return notes
       return [...notes, `no type holds all values of ${path}, so they are in ${listed(seen)}`]
     }),
-  ).concat(doubtfulFields(columns, names))
+  ).concat(doubtfulFields(columns, names), textRows(columns))
 
 /**
  * Returns the columns with which the first conversion of a rebuild starts. They keep what the table
