@@ -319,7 +319,7 @@ export class TableTask {
       const limits = repeats ? repeatsOf(metadata) : undefined
       const { reads, isComplete } = await records.read(positions, limits)
       if (reads.length === 0 && !movesBack) return isComplete
-      const converted = await this.#converter.convert(reads, columnsOf(metadata), !!accepts)
+      const converted = await this.#converter.convert(reads, columnsOf(metadata), Boolean(accepts))
       if ((await accepts?.(converted.refusals)) === false) return false
       const { files, deadLetters, columns, stop } = converted
       for (const [at, { partition, to, epoch }] of reads.entries()) {
