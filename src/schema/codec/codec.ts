@@ -44,9 +44,9 @@ export interface Codec {
   readonly name: string
   /** Whether the JSON of every payload is a string or null. */
   readonly isText: boolean
-  /** The states of a JSON Schema's patterns. They can take far more memory than its text. */
-  readonly patternStates?: number
-  /** Throws PayloadError unless the payload is valid. */
+  /** Counts the states of a JSON Schema's patterns, which can take more memory than its text. */
+  readonly patternStates?: () => number
+  /** Throws PayloadError unless the payload is valid. Reads also take some that are not. */
   check(payload: Uint8Array): void
   /**
    * Returns the value of a valid payload, which may hold views of it. Its shape is `shape`, or one

@@ -72,6 +72,11 @@ describe('the JSON Schema codec', () => {
       [1, 2],
       'must not have more than 1 items',
     ],
+    [
+      { $schema: DRAFT_2020, if: { properties: { a: true } }, unevaluatedProperties: false },
+      { a: 1 },
+      '',
+    ],
     [{ enum: [{ a: 1, b: 2 }] }, { b: 2, a: 1 }, ''],
     [{ multipleOf: 0.01, 'connect.index': 0, format: 'none' }, 0.07, ''],
     [{ $ref: '#/definitions/a', type: 'null', definitions: { a: true } }, 1, ''],
@@ -107,7 +112,7 @@ describe('the JSON Schema codec', () => {
       expect(fault({ pattern }, `${'a'.repeat(1000)}!`)).toContain('must match pattern')
     }
     expect(fault({ pattern: '(?=.*(?=.*(?=.*b)))' }, 'a'.repeat(5000))).toBe(TOO_COSTLY)
-    expect(() => codecOf('JSON', { pattern: '(a)\\1' })).toThrow('is not supported')
+    expect(fault({ pattern: '(a)\\1' }, 'aa')).toContain('is not supported')
   })
 
   test('limits the memory of all patterns together', () => {
@@ -115,8 +120,8 @@ describe('the JSON Schema codec', () => {
       allOf: Array.from({ length: 60 }, (_, n) => ({ pattern: pattern(n) })),
     })
     const [distinct, equal] = [schemaOf((n) => `a{4000}${n}`), schemaOf(() => 'a{4000}')]
-    expect(() => codecOf('JSON', distinct)).toThrow('its patterns repeat too much')
-    expect(codecOf('JSON', equal).patternStates).toBeLessThan(5000)
+    expect(fault(distinct, '')).toContain('its patterns repeat too much')
+    expect(codecOf('JSON', equal).patternStates?.()).toBeLessThan(5000)
   })
 
   test('ends references that double 40 times or never end', () => {
