@@ -177,7 +177,8 @@ test('a query orders schemas by their versions, and keeps the values of plain JS
   await http('/subjects/codes-value/versions/1', { method: 'DELETE' })
   const { out, err } = await cli(['query', "SELECT max(code) AS m FROM codes WHERE code < 'a'"])
   expect(out).toContain('AB12')
-  expect(err).toContain('different values of code')
+  // Without a table the JSON stays text, so no version can change it.
+  expect(err).toBe('')
 })
 
 test('produce follows the latest schema while its input lasts', async () => {
