@@ -5,7 +5,7 @@ import type { Context } from 'hono'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import { ErrorCode } from '../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../src/base/errors.ts'
-import { faultOf } from '../src/ports/gateway/payloads.ts'
+import { faultOf } from '../src/services/schemas/ports/payloads.ts'
 
 /** The content of an error response. */
 export interface Problem {

@@ -1,6 +1,11 @@
 // JSON Schemas of request and response bodies, used only for the OpenAPI document. Bodies are
 // validated by dedicated parsers, which report error positions and avoid copies.
-import { DEATHS, DELAY_MS_MAX, QUEUE_ACTIONS, QUEUE_OUTCOMES } from '../src/ports/gateway/queues.ts'
+import {
+  DEATHS,
+  DELAY_MS_MAX,
+  QUEUE_ACTIONS,
+  QUEUE_OUTCOMES,
+} from '../src/services/queues/ports/queues.ts'
 import { LINK_S_MAX, TOKEN_S_MAX } from './auth/permissions.ts'
 import type { Schema } from './route.ts'
 

@@ -8,38 +8,43 @@
 import * as fs from 'node:fs'
 import * as os from 'node:os'
 import * as path from 'node:path'
+import { openKms } from '../adapters/kms/open.ts'
 import { openObjectStore } from '../adapters/object-store/open.ts'
 import { StoreThread } from '../adapters/object-store/threaded/store-thread.ts'
-import type { BrokerGuard } from '../edge/policy/broker-guard.ts'
-import { Archive } from '../edge/bucket/archive.ts'
+import { openParquet } from '../edge/archive/parquet.ts'
 import { isOwnHost, onlyOwnHosts } from '../edge/auth/origin.ts'
+import { Archive } from '../edge/bucket/archive.ts'
 import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
+import type { BrokerGuard } from '../edge/policy/broker-guard.ts'
 import { problemResponse, type Problem } from '../edge/problems.ts'
 import { sweepStreams } from '../edge/streams/routes.ts'
 import { must } from './base/assert.ts'
 import { OperatingError, UsageError } from './base/errors.ts'
 import { GiB } from './base/units.ts'
+import { VERSION } from './base/version.ts'
 import type { ValidationPorts } from './broker/append/prevalidator.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
+import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
+import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
 import type { Restored, RestoreTarget } from './broker/tier/restore.ts'
-import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
-import { haltingClock } from './flow/halting.ts'
 import { ROUTING } from './cluster/gateway-routing.ts'
+import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
 import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
-import type { JobRunner } from './iceberg/jobs.ts'
-import { Rounds } from './log/retention/rounds.ts'
+import {
+  configuredKeys,
+  encryptsBucket,
+  encryptsDisk,
+} from './config/security/encryption-settings.ts'
 import { authenticatesHttp, httpAccess } from './config/security/http.ts'
 import { tlsPlan } from './config/security/tls.ts'
-import type { BrokerTls } from './platform/tls/networks.ts'
-import { RejectionLog } from './security/tls/rejection-log.ts'
-import type { ObjectStore } from './ports/object-store.ts'
-import type { Telemetry } from './ports/telemetry.ts'
-import type { NamedStore } from './tier/tier-store.ts'
-import type { HostOptions } from './table/index/messages.ts'
-import { VERSION } from './base/version.ts'
 import { Settings } from './config/settings.ts'
+import { loadKeyring } from './encryption/key-list.ts'
+import type { Keyring } from './encryption/keyring.ts'
+import { haltingClock } from './flow/halting.ts'
+import { Rounds } from './log/retention/rounds.ts'
+import { createCipher, yieldingCipher } from './platform/cipher.ts'
 import { createClock } from './platform/clock.ts'
 import { decompressFast } from './platform/codecs/fast-path.ts'
 import { createCompression } from './platform/compression.ts'
@@ -54,38 +59,38 @@ import {
 import { reserveDescriptors } from './platform/descriptors/reserve.ts'
 import { openDisk } from './platform/disk.ts'
 import { createHashing } from './platform/hashing.ts'
-import { readUrl } from './platform/read-url.ts'
-import type { InitialCredential } from './security/sasl/initial-credentials.ts'
-import { parseInitialCredentials } from './security/sasl/initial-credentials.ts'
+import { HTTP_LIMITS } from './platform/http/limits.ts'
+import { serve, type HttpServer } from './platform/http-server.ts'
+import { inspectLimits } from './platform/machine/limits.ts'
+import { inspectVolume } from './platform/machine/volume.ts'
 import { createMemoryDisk } from './platform/memory-disk.ts'
 import { createNetwork } from './platform/network.ts'
 import { readBootId } from './platform/process/boot-id.ts'
 import { tlsWarnings } from './platform/process/runtime.ts'
 import { readClusterKey, readSecretFile } from './platform/process/secret-files.ts'
-import { createTelemetry } from './platform/telemetry.ts'
 import { THREAD_LIMITS, ThreadPool } from './platform/process/threads.ts'
+import { readUrl } from './platform/read-url.ts'
+import { createTelemetry } from './platform/telemetry.ts'
+import type { BrokerTls } from './platform/tls/networks.ts'
 import type { Clock } from './ports/clock.ts'
+import type { MachineFacts } from './ports/machine.ts'
+import type { ObjectStore } from './ports/object-store.ts'
+import type { Telemetry } from './ports/telemetry.ts'
 import type { DirectRouter } from './ports/web-socket.ts'
 import type { BatchRules, BatchVerdict } from './record/validate.ts'
-import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
-import { WORKERS_MAX, type Outcome, type RunTasks, type Task } from './broker/payloads/tasks.ts'
-import { openParquet } from '../edge/archive/parquet.ts'
-import { HTTP_LIMITS } from './platform/http/limits.ts'
-import { serve, type HttpServer } from './platform/http-server.ts'
-import { openKms } from '../adapters/kms/open.ts'
+import type { InitialCredential } from './security/sasl/initial-credentials.ts'
+import { parseInitialCredentials } from './security/sasl/initial-credentials.ts'
+import { RejectionLog } from './security/tls/rejection-log.ts'
+import type { JobRunner } from './services/iceberg/core/jobs.ts'
 import {
-  configuredKeys,
-  encryptsBucket,
-  encryptsDisk,
-} from './config/security/encryption-settings.ts'
-import type { DiskEncryption } from './broker/security/disk-encryption.ts'
-import { loadKeyring } from './encryption/key-list.ts'
-import type { Keyring } from './encryption/keyring.ts'
-import { createCipher, yieldingCipher } from './platform/cipher.ts'
-import { inspectLimits } from './platform/machine/limits.ts'
-import { inspectVolume } from './platform/machine/volume.ts'
-import type { MachineFacts } from './ports/machine.ts'
+  WORKERS_MAX,
+  type Outcome,
+  type RunTasks,
+  type Task,
+} from './services/schemas/broker/payloads/tasks.ts'
+import type { HostOptions } from './services/tables/core/index/messages.ts'
 import { encryptedStore } from './tier/encryption/encrypted-store.ts'
+import type { NamedStore } from './tier/tier-store.ts'
 
 export { VERSION }
 export type { HostPort, StartBrokerOptions }
@@ -255,14 +260,14 @@ function tableEngine(
 ): BrokerPorts['openTableEngine'] {
   const { clock, telemetry, descriptors } = deps
   return async (key) => {
-    const { IndexEngine } = await import('./table/index/engine.ts')
+    const { IndexEngine } = await import('./services/tables/core/index/engine.ts')
     const { startThread } = await import('./platform/tables/thread.ts')
     const folder = directory && path.join(directory, 'tables')
     const options: HostOptions = {
       files: folder === null ? null : { folder, bootId: await readBootId(), key },
       limits: descriptors === null ? {} : { connectionsMax: indexShare(descriptors) },
     }
-    const plan = { entry: threadEntry('table-thread'), options, telemetry }
+    const plan = { entry: threadEntry('services/tables/thread'), options, telemetry }
     return new IndexEngine(clock, (...listeners) => startThread(plan, ...listeners))
   }
 }
@@ -270,7 +275,13 @@ function tableEngine(
 /** Creates the threads that apply schemas. None starts before a record needs one. */
 function payloadTasks(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): { run: RunTasks } {
   const threads = new ThreadPool<readonly Task[], (Outcome | string)[]>(
-    { name: 'payloads', entry: threadEntry('payload-thread'), clock, telemetry, isOnlyWay: true },
+    {
+      name: 'payloads',
+      entry: threadEntry('services/schemas/payload-thread'),
+      clock,
+      telemetry,
+      isOnlyWay: true,
+    },
     // Even one core gets several threads, so that a costly topic shares it with the others.
     { ...THREAD_LIMITS, threadsMax: WORKERS_MAX },
   )
@@ -285,7 +296,13 @@ function schemaJobs(
   cleanups: Cleanup[],
 ): NonNullable<BrokerPorts['schemaJobs']> {
   const threads = new ThreadPool<unknown, never>(
-    { name: 'schemas', entry: threadEntry('schema-thread'), clock, telemetry, isOnlyWay: true },
+    {
+      name: 'schemas',
+      entry: threadEntry('services/schemas/thread'),
+      clock,
+      telemetry,
+      isOnlyWay: true,
+    },
     { ...THREAD_LIMITS, threadsMax: 1 },
   )
   cleanups.push(() => threads.close())
@@ -296,7 +313,7 @@ function schemaJobs(
 function validationPorts(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): ValidationPorts {
   const threads = new ThreadPool<readonly BatchRules[], BatchVerdict[]>({
     name: 'validator',
-    entry: threadEntry('validator-thread'),
+    entry: threadEntry('broker/append/thread'),
     clock,
     telemetry,
   })
@@ -307,7 +324,13 @@ function validationPorts(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]
 /** Creates the threads that write Parquet files. None starts before a topic has a table. */
 function icebergJobs(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): JobRunner {
   const threads = new ThreadPool<unknown, never>(
-    { name: 'iceberg', entry: threadEntry('iceberg-thread'), clock, telemetry, isOnlyWay: true },
+    {
+      name: 'iceberg',
+      entry: threadEntry('services/iceberg/thread'),
+      clock,
+      telemetry,
+      isOnlyWay: true,
+    },
     // The service limits the jobs and their size.
     { ...THREAD_LIMITS, queuedBytesMax: Infinity },
   )

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Queue } from '../edge/client/client.ts'
 import { services } from '../src/cli/wiring.ts'
+import { Queue } from '../src/client/client.ts'
 import { runCli } from './cli/harness.ts'
 
 const launcher = fileURLToPath(new URL('../bin/stratalog', import.meta.url))

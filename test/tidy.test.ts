@@ -106,9 +106,18 @@ describe('layerProblems()', () => {
   })
 
   test('isolates the client', () => {
-    expect(problem('edge/client/a.ts', "import { b } from '../query.ts'")).toContain('only itself')
-    expect(problem('edge/a.ts', "import { b } from './client/b.ts'")).toContain('edge/client')
-    expect(problem('edge/client/a.ts', "import { b } from './b.ts'")).toBe('')
+    expect(problem('src/client/a.ts', "import { b } from '../base/b.ts'")).toContain('only itself')
+    expect(problem('edge/a.ts', "import { b } from '../src/client/b.ts'")).toContain('src/client')
+    expect(problem('src/client/a.ts', "import { b } from './b.ts'")).toBe('')
+  })
+
+  test('holds each side of a service to the rules of its part', () => {
+    const at = (side: string, text: string): string => problem(`src/services/a/${side}/b.ts`, text)
+    expect(at('core', "import { c } from '../broker/c.ts'")).toContain('layer 6')
+    expect(at('core', "import { c } from '../../d/core/c.ts'")).toContain('layer 6')
+    expect(at('routes', "import { c } from '../broker/c.ts'")).toContain('may import only')
+    expect(at('broker', "import { c } from '../core/c.ts'")).toBe('')
+    expect(at('utils', '')).toContain('not in the layer table')
   })
 
   test('accepts imports downwards and within', () => {
@@ -163,8 +172,8 @@ describe('globalProblems()', () => {
   })
 
   test('allows the client only its listed globals', () => {
-    expect(problem('edge/client/a.ts', 'fetch(crypto.x, setTimeout)')).toBe('')
-    expect(problem('edge/client/a.ts', 'process.exit()')).toContain('banned in edge/client')
+    expect(problem('src/client/a.ts', 'fetch(crypto.x, setTimeout)')).toBe('')
+    expect(problem('src/client/a.ts', 'process.exit()')).toContain('banned in src/client')
     expect(problem('edge/a.ts', 'fetch(url)')).toContain('banned in edge')
   })
 

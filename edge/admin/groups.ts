@@ -4,9 +4,9 @@ import {
   PARTITION_ORDERS,
   RESET_MAX,
   RESET_TARGETS,
-} from '../../src/ports/admin/groups.ts'
-import type * as groups from '../../src/ports/admin/groups.ts'
-import type * as txn from '../../src/ports/admin/transactions.ts'
+} from '../../src/services/groups/ports/admin.ts'
+import type * as groups from '../../src/services/groups/ports/admin.ts'
+import type * as txn from '../../src/services/transactions/ports/admin.ts'
 import { FLAG, INTEGER, MISSING, TEXT, about, choice, integer, list } from './description.ts'
 import { nullable, object, text, type Descriptions } from './description.ts'
 

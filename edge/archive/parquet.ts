@@ -5,6 +5,6 @@ import type { RowFile } from './rows.ts'
 
 /** Starts a file. */
 export async function openParquet(tools: RecordTools): Promise<RowFile> {
-  const { ParquetStream } = await import('../../src/iceberg/parquet/stream.ts')
+  const { ParquetStream } = await import('../../src/services/iceberg/core/parquet/stream.ts')
   return new ParquetStream(tools)
 }

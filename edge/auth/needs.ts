@@ -2,7 +2,6 @@
 // Kafka's, so the cluster's ACLs give the same result over HTTP. Grants add to the ACLs that allow.
 // They never override one that denies.
 import { SCHEMAS_TOPIC } from '../../src/cluster/topic-name.ts'
-import type { SubjectNeed } from '../../src/ports/gateway/schemas.ts'
 import {
   CLUSTER_NAME,
   Operation,
@@ -11,6 +10,7 @@ import {
 } from '../../src/security/acl/acl.ts'
 import type { Authorizer, Subject } from '../../src/security/acl/authorizer.ts'
 import type { Attempt } from '../../src/security/acl/denial-log.ts'
+import type { SubjectNeed } from '../../src/services/schemas/ports/schemas.ts'
 import { ACTIONS, isGranted, type Action, type Grant, type Principal } from './permissions.ts'
 
 /** A right that a route can need. */

@@ -1,10 +1,10 @@
 // Encodes records as JSON. Valid UTF-8 becomes a string, other bytes become {"base64": "…"}, and
 // null stays null. Producing these values again stores the same bytes. Headers are encoded as pairs
 // because their names may repeat.
-import { equalBytes } from '../../src/base/bytes.ts'
-import type { Job } from '../../src/ports/gateway/queues.ts'
-import type { BatchRecord } from '../../src/record/reader.ts'
 import { toBase64 } from '../../src/base/base64.ts'
+import { equalBytes } from '../../src/base/bytes.ts'
+import type { BatchRecord } from '../../src/record/reader.ts'
+import type { Job } from '../../src/services/queues/ports/queues.ts'
 
 // Keep a leading U+FEFF, which is part of the stored data.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })

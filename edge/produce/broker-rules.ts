@@ -10,10 +10,10 @@ import { RecordCursor } from '../../src/record/cursor.ts'
 import { HEADER_BYTES } from '../../src/record/header.ts'
 import { recordsSection, type RecordTools, type SectionSource } from '../../src/record/section.ts'
 import { BatchVerdict, validateBatch, type BatchRules } from '../../src/record/validate.ts'
-import { WRITE } from '../../src/table/conflicts/stored-write.ts'
-import { headersFault, keyFault, partitionOf } from '../../src/table/record.ts'
+import { WRITE } from '../../src/services/tables/core/conflicts/stored-write.ts'
+import { headersFault, keyFault, partitionOf } from '../../src/services/tables/core/record.ts'
+import { wordOf } from '../../src/services/tables/routes/parameters.ts'
 import type { IntakeBatch } from '../../src/tier/intake/intake-object.ts'
-import { wordOf } from '../tables/parameters.ts'
 import type { CachedTopic } from '../topic-cache.ts'
 
 /** Kafka's default for `message.timestamp.after.max.ms`. */

@@ -2,7 +2,7 @@
 // before the first is appended. Other gateways forward the whole request to one.
 import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
-import type { Encoding, SchemaChoice } from '../../src/ports/gateway/payloads.ts'
+import type { Encoding, SchemaChoice } from '../../src/services/schemas/ports/payloads.ts'
 import type { IntakeStore } from '../../src/tier/intake/inbox.ts'
 import { replacing, type GatewayDeps } from '../deps.ts'
 import { badRequest } from '../problems.ts'

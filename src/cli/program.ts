@@ -3,10 +3,10 @@
 // with 130, failed checks with 3, and other failures with 1.
 import { redactUrls } from '../base/redact.ts'
 import { Command, CommanderError } from 'commander'
-import { FormatError, KafkaError, OperatingError, UsageError } from '../base/errors.ts'
 import { errorName } from '../base/error-codes.ts'
-import { isRetriable } from './client/retry.ts'
+import { FormatError, KafkaError, OperatingError, UsageError } from '../base/errors.ts'
 import { VERSION } from '../base/version.ts'
+import { isRetriable } from './client/retry.ts'
 import type { Io } from './io.ts'
 import { CheckFailedError } from './io.ts'
 import type { Services } from './services.ts'
@@ -40,13 +40,13 @@ const loaders: Readonly<Record<string, Loader>> = {
     return (await import('./commands/gateway.ts')).gatewayCommand(io, gateway)
   },
   topic: async (io) => (await import('./commands/topic.ts')).topicCommand(io),
-  table: async (io) => (await import('./commands/table/table.ts')).tableCommand(io),
-  schema: async (io) => (await import('./commands/schema/schema.ts')).schemaCommand(io),
+  table: async (io) => (await import('../services/tables/commands/table.ts')).tableCommand(io),
+  schema: async (io) => (await import('../services/schemas/commands/schema.ts')).schemaCommand(io),
   cluster: async (io) => (await import('./commands/cluster/cluster.ts')).clusterCommand(io),
   doctor: async (io) => (await import('./commands/doctor.ts')).doctorCommand(io),
-  group: async (io) => (await import('./commands/group.ts')).groupCommand(io),
-  queue: async (io) => (await import('./commands/queue.ts')).queueCommand(io),
-  txn: async (io) => (await import('./commands/txn.ts')).txnCommand(io),
+  group: async (io) => (await import('../services/groups/commands/group.ts')).groupCommand(io),
+  queue: async (io) => (await import('../services/queues/commands/queue.ts')).queueCommand(io),
+  txn: async (io) => (await import('../services/transactions/commands/txn.ts')).txnCommand(io),
   produce: async (io, { recordTools }) => {
     if (recordTools === undefined) return null
     return (await import('./commands/produce.ts')).produceCommand(io, recordTools)
@@ -57,7 +57,10 @@ const loaders: Readonly<Record<string, Loader>> = {
   },
   query: async (io, { tier, recordTools }) => {
     if (tier === undefined || recordTools === undefined) return null
-    return (await import('./commands/query.ts')).queryCommand(io, { tier, recordTools })
+    return (await import('../services/iceberg/commands/query.ts')).queryCommand(io, {
+      tier,
+      recordTools,
+    })
   },
   audit: async (io, { recordTools }) => {
     if (recordTools === undefined) return null

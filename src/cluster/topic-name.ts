@@ -2,8 +2,8 @@
 // '.' with '_', so two names that differ only in those characters would collide. The controller
 // rejects the second such name.
 import { ErrorCode } from '../base/error-codes.ts'
-import { DEAD_JOBS_PREFIX } from '../ports/gateway/queues.ts'
 import { AUDIT_TOPIC } from '../security/audit/audit-event.ts'
+import { DEAD_JOBS_PREFIX } from '../services/queues/ports/queues.ts'
 
 /** Maximum length of a topic name. */
 export const TOPIC_NAME_LENGTH_MAX = 249

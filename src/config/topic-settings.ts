@@ -1,8 +1,8 @@
 // The table of topic settings: all those of Kafka 4.3, plus Stratalog's own. Defaults are defined
 // only here and in the broker table. An ignored Kafka setting is marked with `noEffect`. A value
 // that requests a guarantee the broker cannot give is rejected.
+import { indexesFault } from '../services/tables/core/indexes.ts'
 import { STRATEGY_FAULT, strategyOf } from './resources/schema-rules.ts'
-import { indexesFault } from '../table/indexes.ts'
 import type { Setting } from './setting.ts'
 import { INT_MAX, LONG_MAX, listItems, rowsOf } from './setting.ts'
 

@@ -1,7 +1,7 @@
 // Converts a topic's settings from text to typed values and derives its quorum sizes. The text must
 // already be validated. Defaults and limits are in topic-settings.ts.
-import type { TableSpec } from '../ports/gateway/tables.ts'
-import { indexesOf } from '../table/indexes.ts'
+import { indexesOf } from '../services/tables/core/indexes.ts'
+import type { TableSpec } from '../services/tables/ports/tables.ts'
 import { schemaContextOf, schemaRulesOf, type SchemaRules } from './resources/schema-rules.ts'
 import { booleanOf, listItems, numberOf } from './setting.ts'
 import type {

@@ -22,7 +22,7 @@ export const PEER_METHODS = {
   // src/replication/
   CopyBatches: [45, 'forward'],
   DigestRange: [71, 'forward'],
-  // src/broker/groups/
+  // src/services/groups/broker/
   ReadGroups: [50, 'forward'],
   AwaitGroups: [51, 'calls'],
   ForwardGroupOffsets: [64, 'forward'],
@@ -38,7 +38,7 @@ export const PEER_METHODS = {
   ForwardRead: [61, 'forward'],
   ForwardBounds: [62, 'forward'],
   ForwardOffsetAt: [63, 'forward'],
-  // src/broker/transactions/
+  // src/services/transactions/broker/
   InitTransactions: [80, 'calls'],
   InquireTransaction: [81, 'calls'],
   AppendInTransaction: [82, 'forward'],
@@ -47,34 +47,34 @@ export const PEER_METHODS = {
   FindBranches: [85, 'calls'],
   CheckBranches: [86, 'calls'],
   RevokeBranches: [87, 'calls'],
-  // src/broker/http-transactions/
+  // src/services/transactions/broker/http/
   ForwardTransaction: [95, 'forward'],
   CommitOffsetsIf: [96, 'forward'],
-  // src/broker/share-state/
+  // src/services/queues/broker/state/
   RunShareState: [100, 'forward'],
   AttachShareGroup: [101, 'calls'],
   NotifyShareReset: [102, 'calls'],
   ReadShareStates: [103, 'forward'],
-  // src/broker/http-queues/
+  // src/services/queues/broker/http/
   LeaseRecords: [115, 'forward'],
   SettleLeases: [116, 'forward'],
-  // src/broker/tables/
+  // src/services/tables/broker/
   GetFromTable: [120, 'forward'],
   WriteTable: [121, 'forward'],
   ReadTableHistory: [122, 'forward'],
   DescribeTable: [123, 'calls'],
   // src/broker/metadata/
   ProbeTopic: [124, 'calls'],
-  // src/broker/tables/query/
+  // src/services/tables/broker/query/
   SearchTable: [130, 'forward'],
   ReadTableChanges: [131, 'forward'],
   InspectTableIndex: [132, 'forward'],
-  // src/broker/tables/writers/
+  // src/services/tables/broker/writers/
   WriteTableOnce: [140, 'forward'],
   RunTableBatch: [141, 'forward'],
   LockTableKeys: [142, 'forward'],
   CheckTableKeys: [143, 'forward'],
-  // src/broker/schemas/
+  // src/services/schemas/broker/
   CallRegistry: [170, 'forward'],
   // src/broker/http-admin/
   RunAdminTask: [180, 'forward'],

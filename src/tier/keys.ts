@@ -13,7 +13,7 @@
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
 //   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg       or .enc, if encrypted
 //   <xx>/<topicId>/aside/                             see cut/aside.ts
-//   <xx>/<topicId>/iceberg/                           see iceberg/head.ts
+//   <xx>/<topicId>/iceberg/                           see services/iceberg/core/head.ts
 //
 // Offsets are padded to 20 digits so that keys sort in offset order.
 import { hex } from '../base/bytes.ts'

@@ -1,11 +1,11 @@
 // Measures the conversion of batches to Parquet and the merging of files, in CPU time of one core.
 // Run it with `node test/bench/iceberg.ts [PASSES]`.
 import { Prng } from '../../src/base/prng.ts'
-import { FIRST_COLUMNS } from '../../src/iceberg/format/columns.ts'
-import { rewrite } from '../../src/iceberg/parquet/rewrite.ts'
-import { convert, type ConvertJob } from '../../src/iceberg/rows/convert.ts'
 import { buildBatch } from '../../src/record/builder.ts'
-import { avro, serializer } from '../iceberg/support.ts'
+import { FIRST_COLUMNS } from '../../src/services/iceberg/core/format/columns.ts'
+import { rewrite } from '../../src/services/iceberg/core/parquet/rewrite.ts'
+import { convert, type ConvertJob } from '../../src/services/iceberg/core/rows/convert.ts'
+import { avro, serializer } from '../services/iceberg/support.ts'
 import { JOB_TOOLS } from '../sim/iceberg-jobs.ts'
 
 const PASSES = Number(process.argv[2] ?? 5)

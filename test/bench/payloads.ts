@@ -1,14 +1,14 @@
 // Measures the CPU time of the codecs, and of a batch's validation, for records of six fields.
 //
 //   node test/bench/payloads.ts
-import type { Task } from '../../src/broker/payloads/tasks.ts'
-import { PayloadWorker } from '../../src/broker/payloads/worker.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
-import type { SchemaType } from '../../src/ports/gateway/schemas.ts'
 import { buildBatch } from '../../src/record/builder.ts'
-import { compileCodecs } from '../../src/schema/codec/compile.ts'
-import { JsonEncoder } from '../../src/schema/codec/records.ts'
+import type { Task } from '../../src/services/schemas/broker/payloads/tasks.ts'
+import { PayloadWorker } from '../../src/services/schemas/broker/payloads/worker.ts'
+import { compileCodecs } from '../../src/services/schemas/core/codec/compile.ts'
+import { JsonEncoder } from '../../src/services/schemas/core/codec/records.ts'
+import type { SchemaType } from '../../src/services/schemas/ports/schemas.ts'
 
 const ROUNDS = 100
 const FIELDS = {

@@ -10,13 +10,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { must } from '../../src/base/assert.ts'
 import { services } from '../../src/cli/wiring.ts'
-import { readTable } from '../../src/iceberg/reader.ts'
 import { startBroker } from '../../src/main.ts'
-import { compileCodecs } from '../../src/schema/codec/compile.ts'
-import { JsonEncoder } from '../../src/schema/codec/records.ts'
-import { buildBatch } from '../../src/record/builder.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
+import { buildBatch } from '../../src/record/builder.ts'
+import { readTable } from '../../src/services/iceberg/core/reader.ts'
+import { compileCodecs } from '../../src/services/schemas/core/codec/compile.ts'
+import { JsonEncoder } from '../../src/services/schemas/core/codec/records.ts'
 
 const [format = 'avro', wanted = '10000000'] = process.argv.slice(2)
 const [DAYS, BATCHES, FIRST_DAY, DAY_MS] = [30, 34, 18_262, 86_400_000]

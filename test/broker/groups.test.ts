@@ -1,5 +1,5 @@
 // Tests consumer groups over the wire: membership, rebalances and offsets. Each member has its own
-// connection. test/group covers the coordinator's logic in detail.
+// connection. test/services/groups covers the coordinator's logic in detail.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'

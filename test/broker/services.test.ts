@@ -1,10 +1,10 @@
 // Tests the life cycle of a broker's services, and that unused ones are not loaded.
 import { execFileSync } from 'node:child_process'
 import { afterEach, describe, expect, it, vi } from 'vitest'
+import { Services, type Service } from '../../src/broker/assembly/services.ts'
 import { Partitions } from '../../src/broker/partitions/partitions.ts'
 import { RestartMarks } from '../../src/broker/partitions/startup.ts'
 import { Scrubber } from '../../src/broker/scrub/scrubber.ts'
-import { Services, type Service } from '../../src/broker/services/services.ts'
 import { Tiering } from '../../src/broker/tier/tiering.ts'
 import type { ImageDelta } from '../../src/cluster/image-delta.ts'
 import { Supervisor } from '../../src/flow/supervisor.ts'

@@ -5,14 +5,14 @@ import fc from 'fast-check'
 import { compareBytes, concatBytes, equalBytes, hex } from '../../src/base/bytes.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { CODECS } from '../../src/ports/compression.ts'
+import { endTransactionMarker } from '../../src/record/control.ts'
+import { NEVER, recordOf } from '../../src/services/tables/core/record.ts'
 import type {
   IndexSettings,
   Row,
   TableEngine,
   TableIndex,
-} from '../../src/ports/tables/table-index.ts'
-import { endTransactionMarker } from '../../src/record/control.ts'
-import { NEVER, recordOf } from '../../src/table/record.ts'
+} from '../../src/services/tables/ports/table-index.ts'
 import { build, tools } from '../record/support.ts'
 
 /** The engines under test. Each one finds the indexes of the one before it. */

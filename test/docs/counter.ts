@@ -1,8 +1,8 @@
 // Named counters that survive the loss of a broker.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
-import type { Service } from '../../src/broker/services/services.ts'
-import type { Shared } from '../../src/broker/services/wiring.ts'
+import type { Service } from '../../src/broker/assembly/services.ts'
+import type { Shared } from '../../src/broker/assembly/wiring.ts'
 import type { KeyValue } from '../../src/coordinator/batches.ts'
 import { COORDINATOR_LIMITS, type StateMachine } from '../../src/coordinator/options.ts'
 import { CoordinatorRuntime } from '../../src/coordinator/runtime.ts'

@@ -1,15 +1,15 @@
 // Checks the settings, error names and numbers in docs/limits.md against the code.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { groupLimits } from '../../src/broker/groups/group-limits.ts'
+import { ErrorCode } from '../../src/base/error-codes.ts'
 import { DECODED_ELEMENTS_MAX } from '../../src/broker/kafka/connection.ts'
 import { PRODUCE_ENTRIES_MAX } from '../../src/broker/kafka/produce-path.ts'
 import { PARTITIONS_PER_REQUEST_MAX } from '../../src/cluster/decide/topics.ts'
-import { ErrorCode } from '../../src/base/error-codes.ts'
 import { brokerSetting } from '../../src/config/broker-settings.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { topicSetting } from '../../src/config/topic-settings.ts'
-import { TEXT_BYTES_MAX } from '../../src/group/records.ts'
+import { groupLimits } from '../../src/services/groups/broker/group-limits.ts'
+import { TEXT_BYTES_MAX } from '../../src/services/groups/core/records.ts'
 
 const text = readFileSync(new URL('../../docs/limits.md', import.meta.url), 'utf8')
 const rows = text

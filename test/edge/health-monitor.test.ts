@@ -1,7 +1,7 @@
 // Tests when a gateway gives up a broker, and when it tries that broker again.
 import { expect, test } from 'vitest'
 import { HealthMonitor } from '../../edge/upstream/health-monitor.ts'
-import { ManualClock } from '../group/fakes.ts'
+import { ManualClock } from '../services/groups/fakes.ts'
 
 /** Returns a monitor that has just given up its broker. */
 async function givenUp() {

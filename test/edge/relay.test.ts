@@ -3,7 +3,7 @@ import { Hono } from 'hono'
 import { expect, test } from 'vitest'
 import { Brokers } from '../../edge/upstream/brokers.ts'
 import { Relay, type RelayRule } from '../../edge/upstream/relay.ts'
-import { ManualClock } from '../group/fakes.ts'
+import { ManualClock } from '../services/groups/fakes.ts'
 
 const EVENTS: RelayRule = {
   parameters: [],

@@ -246,12 +246,12 @@ const GROUPS = {
   'keep-groups-when-deposed': bug('groups', 'coordinator/runtime', 'else this.resign(index)'),
   'forget-generation': bug(
     'groups',
-    'group/classic/rebalance',
+    'services/groups/core/classic/rebalance',
     'this.#generation = stored.generation',
   ),
   'commit-of-old-generation': bug(
     'groups',
-    'group/classic/group',
+    'services/groups/core/classic/group',
     '      if (generation !== core.generation)',
     'if (generation > core.generation)',
   ),
@@ -260,24 +260,24 @@ const GROUPS = {
 const TRANSACTIONS = {
   'end-with-any-epoch': bug(
     'transactions',
-    'transaction/state',
+    'services/transactions/core/state',
     'if (!isSame(holderOf(state), request)) {',
     "if (status !== 'Ongoing' && !isSame(holderOf(state), request)) {",
   ),
   'forget-transactions-on-load': bug(
     'transactions',
-    'transaction/shard',
+    'services/transactions/core/shard',
     'for (const [id, entry] of this.#entries) this.#drive(id, entry)',
   ),
   'send-markers-once': bug(
     'transactions',
-    'broker/transactions/marker-sender',
+    'services/transactions/broker/marker-sender',
     'code === ErrorCode.NONE || code === ErrorCode.INVALID_PRODUCER_EPOCH',
     'true',
   ),
   'ignore-require-stable': bug(
     'transactions',
-    'group/offset-service',
+    'services/groups/core/offset-service',
     'requireStable && shard',
     'false && shard',
   ),

@@ -38,13 +38,13 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'commit-unchecked': bug(
     'A commit fails after an abort that',
-    'transaction/shard',
+    'services/transactions/core/shard',
     "condition === 'broken'",
     'false',
   ),
   'commit-across-gap': bug(
     'A commit fails after the loss of all',
-    'broker/transactions/integrity',
+    'services/transactions/broker/integrity',
     'return !hasChanged',
     'return true',
   ),
@@ -56,13 +56,13 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'abort-committed-part': bug(
     'An operator cannot abort',
-    'broker/transactions/coordinator',
+    'services/transactions/broker/coordinator',
     "isPart && status === 'PrepareCommit'",
     'false',
   ),
   'hanging-abort-unannounced': bug(
     'A commit fails after its stray',
-    'broker/transactions/hanging',
+    'services/transactions/broker/hanging',
     '!(await integrity.revoke(hanging))',
     'false',
   ),
@@ -111,7 +111,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'table-deleted-unasked': bug(
     'A table that a cut-off broker serves',
-    'broker/metadata/table-guard',
+    'services/tables/broker/guard',
     'if (stray.length === 0) return null',
     'if (stray.length >= 0) return null',
   ),

@@ -1,5 +1,5 @@
 // Deliberate bugs in the history of an Iceberg table, in its rollback and in its rebuild. The
-// stories of test/iceberg must find each.
+// stories of test/services/iceberg must find each.
 import type { Mutant } from './load.ts'
 
 type Story = 'upkeep' | 'rollback' | 'rebuild'
@@ -11,34 +11,44 @@ const row = (story: Story, file: string, find: string, replace: string) =>
 export const ICEBERG_MUTANTS: Readonly<Record<string, readonly [Story, Mutant]>> = {
   'no-deleted-entries': row(
     'upkeep',
-    'iceberg/table',
+    'services/iceberg/core/table',
     '(gone, Status.DELETED',
     '([], Status.DELETED',
   ),
-  'no-resting-place': row('upkeep', 'iceberg/writer', "change.operation !== 'append'", 'false'),
+  'no-resting-place': row(
+    'upkeep',
+    'services/iceberg/core/writer',
+    "change.operation !== 'append'",
+    'false',
+  ),
   'rollback-keeps-offsets': row(
     'rollback',
-    'iceberg/rollback',
+    'services/iceberg/core/rollback',
     'Math.min(next, stables[at] ?? 0)',
     'next',
   ),
   'rollback-appends-again': row(
     'rollback',
-    'broker/iceberg/task',
+    'services/iceberg/broker/task',
     "repeats ? 'overwrite' : 'append'",
     "'append'",
   ),
-  'rollback-hides-new-rows': row('rollback', 'broker/iceberg/records', 'base >= limit', 'false'),
+  'rollback-hides-new-rows': row(
+    'rollback',
+    'services/iceberg/broker/records',
+    'base >= limit',
+    'false',
+  ),
   'rebuild-ends-early': row(
     'rebuild',
-    'broker/iceberg/task',
+    'services/iceberg/broker/task',
     'records.failure !== null || hasTidied || isBehind',
     'hasTidied',
   ),
-  'rebuild-is-swept': row('rebuild', 'iceberg/writer', ', this.staged?.[name]]', ']'),
+  'rebuild-is-swept': row('rebuild', 'services/iceberg/core/writer', ', this.staged?.[name]]', ']'),
   'rebuild-drops-old-files': row(
     'rebuild',
-    'iceberg/writer',
+    'services/iceberg/core/writer',
     'readableOf(this.tables[name].metadata)))',
     '[]))',
   ),

@@ -3,7 +3,7 @@
 import type { Edit, Mutant } from './load.ts'
 
 const edit = (file: string, find: string, replace: string): Edit => ({
-  file: `src/broker/${file}.ts`,
+  file: `src/${file}.ts`,
   find,
   replace,
 })
@@ -11,15 +11,21 @@ const edit = (file: string, find: string, replace: string): Edit => ({
 /** The restore mutants by name. */
 export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
   'restore-to-own-ends': [
-    edit('tier/restore-plan', 'cut === null ? Infinity : (position?.end ?? 0)', 'Infinity'),
+    edit('broker/tier/restore-plan', 'cut === null ? Infinity : (position?.end ?? 0)', 'Infinity'),
   ],
-  'restore-newest-groups': [edit('tier/restore-plan', 'rewinds ? cut : null', 'null')],
-  'restore-newest-queues': [edit('tier/restore-plan', 'let waiting = newest', 'let waiting = []')],
+  'restore-newest-groups': [edit('broker/tier/restore-plan', 'rewinds ? cut : null', 'null')],
+  'restore-newest-queues': [
+    edit('broker/tier/restore-plan', 'let waiting = newest', 'let waiting = []'),
+  ],
   'restore-without-hold': [
-    edit('transactions/coordinator', 'commit ? this.gate.pass(decide) : decide()', 'decide()'),
+    edit(
+      'services/transactions/broker/coordinator',
+      'commit ? this.gate.pass(decide) : decide()',
+      'decide()',
+    ),
   ],
   'restore-without-gap': [
-    edit('tier/restore', 'await beginEmpty(ports, { topicId, index }, gaps)', '0'),
+    edit('broker/tier/restore', 'await beginEmpty(ports, { topicId, index }, gaps)', '0'),
   ],
-  'restore-after-compaction': [edit('moments/participant', 'limitOf(log)', 'Infinity')],
+  'restore-after-compaction': [edit('broker/moments/participant', 'limitOf(log)', 'Infinity')],
 }

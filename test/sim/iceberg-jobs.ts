@@ -1,9 +1,9 @@
 // Runs the jobs of Iceberg tables on the calling thread, so that a simulation stays deterministic.
-import { runJob, type Job, type JobRunner } from '../../src/iceberg/jobs.ts'
-import type { ConvertTools } from '../../src/iceberg/rows/convert.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
-import { compileCodecs } from '../../src/schema/codec/compile.ts'
+import { runJob, type Job, type JobRunner } from '../../src/services/iceberg/core/jobs.ts'
+import type { ConvertTools } from '../../src/services/iceberg/core/rows/convert.ts'
+import { compileCodecs } from '../../src/services/schemas/core/codec/compile.ts'
 
 /** The ports of the worker thread. */
 export const JOB_TOOLS: ConvertTools = {

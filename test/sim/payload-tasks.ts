@@ -1,9 +1,9 @@
 // Runs schema tasks on the calling thread, so that a simulation stays deterministic.
 import type { BrokerPorts } from '../../src/broker/options.ts'
-import type { RunTasks } from '../../src/broker/payloads/tasks.ts'
-import { PayloadWorker } from '../../src/broker/payloads/worker.ts'
 import type { RecordTools } from '../../src/record/section.ts'
-import { analyse } from '../../src/schema/registry/analysis.ts'
+import type { RunTasks } from '../../src/services/schemas/broker/payloads/tasks.ts'
+import { PayloadWorker } from '../../src/services/schemas/broker/payloads/worker.ts'
+import { analyse } from '../../src/services/schemas/core/registry/analysis.ts'
 
 /** Returns one worker. It clones tasks and outcomes, as a thread's messages do. */
 export function inProcessTasks(tools: RecordTools): { readonly run: RunTasks } {

@@ -14,7 +14,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/wire': 2,
   'src/raft': 2,
   'src/encryption': 2,
-  'src/schema': 2,
+  'src/services/schemas/core': 2,
   'src/log': 3,
   'src/peer': 3,
   'src/security': 3,
@@ -22,22 +22,25 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/replication': 5,
   'src/coordinator': 5,
   'src/cluster': 6,
-  'src/group': 6,
-  'src/transaction': 6,
-  'src/share': 6,
-  'src/table': 6,
-  'src/share-state': 6,
-  'src/iceberg': 6,
+  cores: 6,
   'src/config': 7,
   'src/broker': 8,
   'src/main.ts': 9,
-  'src/payload-thread.ts': 9,
-  'src/schema-thread.ts': 9,
-  'src/validator-thread.ts': 9,
-  'src/table-thread.ts': 9,
-  'src/iceberg-thread.ts': 9,
+  threads: 9,
   'src/cli': 10,
 }
+
+/** Each service has these folders beside its `core`. They follow the rules of the named part. */
+const SERVICE_SIDES: Readonly<Record<string, string>> = {
+  ports: 'src/ports',
+  broker: 'src/broker',
+  routes: 'edge',
+  commands: 'src/cli',
+}
+
+/** The cores of the services share a layer, unless the table names one. */
+const layerOf = (part: string): number | undefined =>
+  LAYERS[part] ?? (part.startsWith('src/services/') ? LAYERS['cores'] : undefined)
 
 /** Folders outside the layer order, with their allowed imports. */
 const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
@@ -52,8 +55,8 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
     'src/security',
     'src/tier',
     'src/cluster',
-    'src/table',
-    'src/iceberg',
+    'src/services/tables/core',
+    'src/services/iceberg/core',
   ],
   'edge/entry': [
     'edge',
@@ -65,39 +68,30 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
     'src/platform',
   ],
   // Applications bundle the client, so it has no dependencies.
-  'edge/client': [],
+  'src/client': [],
   // The console runs in browsers. It shares types and pure functions with the gateway.
   'edge/console': [
     'edge',
-    'edge/client',
+    'src/client',
     'src/base',
     'src/ports',
     'src/flow',
     'src/cluster',
     'src/record',
     'src/security',
-    'src/table',
+    'src/services/tables/core',
     'src/tier',
-    'src/iceberg',
+    'src/services/iceberg/core',
   ],
 }
 
 /** Allowed importers of the folders outside the layer order. */
 const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
-  'src/platform': [
-    'src/main.ts',
-    'src/payload-thread.ts',
-    'src/schema-thread.ts',
-    'src/validator-thread.ts',
-    'src/table-thread.ts',
-    'src/iceberg-thread.ts',
-    'src/cli',
-    'edge/entry',
-  ],
+  'src/platform': ['src/main.ts', 'threads', 'src/cli', 'edge/entry'],
   adapters: ['src/main.ts', 'src/cli', 'edge/entry'],
   edge: ['src/main.ts', 'src/cli', 'edge/entry'],
   'edge/entry': ['src/cli'],
-  'edge/client': ['src/cli'],
+  'src/client': ['src/cli'],
   'edge/console': [],
 }
 
@@ -107,7 +101,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@aws-sdk/s3-request-presigner': ['adapters'],
   '@azure/identity': ['adapters'],
   '@azure/storage-blob': ['adapters'],
-  // Only for its types. The package is optional, and cli/sql/engine.ts loads it.
+  // Only for its types. The package is optional, and `stratalog query` loads it.
   '@duckdb/node-api': ['src/cli'],
   '@google-cloud/storage': ['adapters'],
   '@hono/node-server': ['src/platform', 'src/main.ts', 'edge/entry'],
@@ -115,14 +109,14 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@node-rs/crc32': ['src/platform', 'adapters'],
   '@platformatic/wasm-utils': ['src/platform'],
   '@sqlite.org/sqlite-wasm': ['src/platform'],
-  ajv: ['src/schema'],
+  ajv: ['src/services/schemas/core'],
   asn1js: ['src/cli'],
   aws4fetch: ['adapters'],
   // Built into the Workers runtime.
   'cloudflare:workers': ['edge/entry'],
   commander: ['src/cli'],
-  hyparquet: ['src/iceberg'],
-  'hyparquet-writer': ['src/iceberg'],
+  hyparquet: ['src/services/iceberg/core'],
+  'hyparquet-writer': ['src/services/iceberg/core'],
   ioredis: ['adapters'],
   jose: ['edge', 'src/security'],
   hono: ['src/broker', 'edge', 'edge/entry', 'src/main.ts'],
@@ -130,7 +124,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   pino: ['src/platform', 'src/main.ts'],
   pkijs: ['src/cli', 'src/platform'],
   preact: ['edge/console'],
-  protobufjs: ['src/schema'],
+  protobufjs: ['src/services/schemas/core'],
   uplot: ['edge/console'],
   ws: ['src/platform'],
   yaml: ['src/config', 'src/cli'],
@@ -142,7 +136,7 @@ const OUTSIDE = ['src/platform', 'src/cli', 'src/main.ts', 'adapters', 'edge/ent
 
 /** Portable globals allowed in folders that have no injected ports. */
 const OWN_GLOBALS: Readonly<Record<string, readonly string[]>> = {
-  'edge/client': ['Date', 'clearTimeout', 'crypto', 'fetch', 'performance', 'setTimeout'],
+  'src/client': ['Date', 'clearTimeout', 'crypto', 'fetch', 'performance', 'setTimeout'],
   'edge/console': [
     ...['Date', 'clearInterval', 'clearTimeout', 'crypto', 'fetch', 'performance'],
     ...['queueMicrotask', 'setInterval', 'setTimeout'],
@@ -173,8 +167,12 @@ const GLOBALS: ReadonlySet<string> = new Set([
 
 /** Returns the layer table key for a path, or null if it has none. */
 export function partOf(path: string): string | null {
-  if (/^src\/(main|(payload|schema|validator|table|iceberg)-thread)\.ts$/.test(path)) return path
-  const [first, second] = path.split('/')
+  if (path === 'src/main.ts') return path
+  if (/^src\/(broker\/append|services\/\w+)\/(\w+-)?thread\.ts$/.test(path)) return 'threads'
+  const [first, second, service, side = ''] = path.split('/')
+  if (first === 'src' && second === 'services') {
+    return side === 'core' ? `src/services/${service}/core` : (SERVICE_SIDES[side] ?? null)
+  }
   if (first === 'src' && second !== undefined && path.split('/').length > 2) return `src/${second}`
   if (first === 'edge' && `edge/${second}` in UNLAYERED) return `edge/${second}`
   if (first === 'edge' || first === 'adapters') return first
@@ -192,7 +190,7 @@ export function layerProblems(files: readonly Parsed[]): string[] {
   for (const { file, imports } of files) {
     if (!isProduction(file.path)) continue
     const from = partOf(file.path)
-    if (from === null || (LAYERS[from] === undefined && UNLAYERED[from] === undefined)) {
+    if (from === null || (layerOf(from) === undefined && UNLAYERED[from] === undefined)) {
       problems.push(`${file.path}: not in the layer table; move it or give its folder a layer`)
       continue
     }
@@ -222,8 +220,8 @@ function importProblem(from: string, target: string): string | null {
   if (users !== undefined) {
     return users.includes(from) ? null : `${from} may not import ${to}; act through a port`
   }
-  const here = LAYERS[from] ?? -1
-  const there = LAYERS[to] ?? Infinity
+  const here = layerOf(from) ?? -1
+  const there = layerOf(to) ?? Infinity
   if (there < here) return null
   const climb = `${from} (layer ${String(here)}) may not import ${to} (layer ${String(there)})`
   return `${climb}; move the shared piece down or pass it in`

@@ -174,4 +174,5 @@ function docProblems(file: SourceFile, tree: ts.SourceFile): string[] {
 /** Whether a line holds a long URL or a test title, which the formatter cannot wrap. */
 const isUnbreakable = (path: string, line: string): boolean =>
   /https?:\/\/\S{60}/.test(line) ||
+  /^import (type )?(\{ \w+ \}|\* as \w+) from '\S+'$/.test(line) ||
   (path.startsWith('test/') && /^\s*(test|it|describe)(\.\w+)*\(['"`]/.test(line))

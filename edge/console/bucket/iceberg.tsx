@@ -1,9 +1,9 @@
 // The Iceberg tables, as the gateway's catalog describes them, and the lines that query one.
 import type { ComponentChildren, JSX } from 'preact'
-import type { Column as Field } from '../../../src/iceberg/format/columns.ts'
-import { nextOffsetsOf } from '../../../src/iceberg/format/metadata.ts'
-import type { Metadata, Snapshot } from '../../../src/iceberg/format/metadata.ts'
 import type { Bounds, TopicInfo } from '../../../src/ports/upstream.ts'
+import type { Column as Field } from '../../../src/services/iceberg/core/format/columns.ts'
+import { nextOffsetsOf } from '../../../src/services/iceberg/core/format/metadata.ts'
+import type { Metadata, Snapshot } from '../../../src/services/iceberg/core/format/metadata.ts'
 import { api, asApiError, url, type ApiError } from '../app/api.ts'
 import { useApi, useLoad } from '../app/hooks.ts'
 import { href, useChoice } from '../app/router.ts'

@@ -1,7 +1,7 @@
 // Reads the figures of an Iceberg table from the metadata that the catalog returns.
-import type { ColumnType } from '../../../src/iceberg/format/columns.ts'
-import type { Snapshot } from '../../../src/iceberg/format/metadata.ts'
 import type { Bounds } from '../../../src/ports/upstream.ts'
+import type { ColumnType } from '../../../src/services/iceberg/core/format/columns.ts'
+import type { Snapshot } from '../../../src/services/iceberg/core/format/metadata.ts'
 
 /** Returns a count from a snapshot's summary. A table without a snapshot has nothing. */
 export const countOf = (snapshot: Snapshot | undefined, name: string): number =>

@@ -1,8 +1,8 @@
 // The dead jobs of a share group, in one card for each of its topics that has any.
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { GroupDetail } from '../../../src/ports/admin/groups.ts'
-import type { DeadJobJson, DeadJobs } from '../../client/queue/record.ts'
+import type { DeadJobJson, DeadJobs } from '../../../src/client/queue/record.ts'
+import type { GroupDetail } from '../../../src/services/groups/ports/admin.ts'
 import { api, url } from '../app/api.ts'
 import { useApi } from '../app/hooks.ts'
 import { textOf } from '../records/bytes.ts'

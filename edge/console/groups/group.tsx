@@ -1,7 +1,11 @@
 // One group: its lag over time and by partition, its members, and its actions.
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { GroupDetail, GroupMember, GroupPartition } from '../../../src/ports/admin/groups.ts'
+import type {
+  GroupDetail,
+  GroupMember,
+  GroupPartition,
+} from '../../../src/services/groups/ports/admin.ts'
 import { api, url } from '../app/api.ts'
 import { useApi } from '../app/hooks.ts'
 import { href, navigate } from '../app/router.ts'

@@ -1,6 +1,10 @@
 // The Groups area of the console, and its list. The brokers filter and page it.
 import type { JSX } from 'preact'
-import { GROUP_TYPES, type GroupList, type GroupRow } from '../../../src/ports/admin/groups.ts'
+import {
+  GROUP_TYPES,
+  type GroupList,
+  type GroupRow,
+} from '../../../src/services/groups/ports/admin.ts'
 import { POLL_MS, useApi, useDebounced } from '../app/hooks.ts'
 import { href, setParams, usePlace, type AreaProps } from '../app/router.ts'
 import { Button, Empty, LinkButton, Loaded, NotFound, Page, SearchField } from '../ui/index.ts'

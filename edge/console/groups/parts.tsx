@@ -1,6 +1,6 @@
 // The parts that the views of groups and transactions share.
 import type { JSX } from 'preact'
-import type { Gathered, Window } from '../../../src/ports/admin/groups.ts'
+import type { Gathered, Window } from '../../../src/services/groups/ports/admin.ts'
 import { Badge, Notice, PAGE_SIZE, useTableState, type Tone } from '../ui/index.ts'
 
 const TONES: Readonly<Record<string, Tone>> = {

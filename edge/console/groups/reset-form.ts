@@ -1,5 +1,5 @@
 // Turns the texts of the reset form into the query of a preview.
-import type { ResetQuery } from '../../../src/ports/admin/groups.ts'
+import type { ResetQuery } from '../../../src/services/groups/ports/admin.ts'
 
 /** The fields of the form. A time is local, as `2026-01-06T13:30`. */
 export interface ResetForm {

@@ -1,8 +1,12 @@
 // Resets a group's offsets. The broker computes a preview, and the button sends back exactly the
 // offsets that the table holds. A growing log does not change them.
 import type { JSX } from 'preact'
-import { RESET_TARGETS } from '../../../src/ports/admin/groups.ts'
-import type { GroupDetail, PlannedOffset, ResetPlan } from '../../../src/ports/admin/groups.ts'
+import { RESET_TARGETS } from '../../../src/services/groups/ports/admin.ts'
+import type {
+  GroupDetail,
+  PlannedOffset,
+  ResetPlan,
+} from '../../../src/services/groups/ports/admin.ts'
 import { api, url } from '../app/api.ts'
 import { useAction, useApi, useDebounced } from '../app/hooks.ts'
 import { href, navigate, setParams, useChoice, usePlace } from '../app/router.ts'

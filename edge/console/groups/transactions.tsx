@@ -1,7 +1,10 @@
 // The open transactions of the cluster, and their abort.
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { TransactionList, TransactionRow } from '../../../src/ports/admin/transactions.ts'
+import type {
+  TransactionList,
+  TransactionRow,
+} from '../../../src/services/transactions/ports/admin.ts'
 import { api } from '../app/api.ts'
 import { POLL_MS, useApi } from '../app/hooks.ts'
 import { Button, Checkbox, ConfirmDialog, Empty, Facts, Loaded, Notice, Page } from '../ui/index.ts'

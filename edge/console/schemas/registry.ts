@@ -1,5 +1,5 @@
 // The shapes and paths of the schema registry's API, which is Confluent's.
-import type { SCHEMA_TYPES } from '../../../src/ports/gateway/schemas.ts'
+import type { SCHEMA_TYPES } from '../../../src/services/schemas/ports/schemas.ts'
 import { url } from '../app/url.ts'
 import { indentJson } from '../ui/json.ts'
 

@@ -1,7 +1,7 @@
 // One subject: a version with its references, the difference between two, a new one, and deletions.
 // Soft-deleted versions stay visible, because consumers can still get them by their ids.
 import type { JSX } from 'preact'
-import { contextOf, qualified } from '../../../src/ports/gateway/contexts.ts'
+import { contextOf, qualified } from '../../../src/services/schemas/ports/contexts.ts'
 import { useMemo, useState } from 'preact/hooks'
 import { api } from '../app/api.ts'
 import { POLL_MS, reloadAll, useApi, useLoad, type Resource } from '../app/hooks.ts'

@@ -1,7 +1,7 @@
 // Converts keys and values to the text that people see and type, and back. A text area rewrites
 // line endings and cannot show control characters, so each value gets a form that returns its
 // bytes.
-import type { Value } from '../../../src/ports/gateway/tables.ts'
+import type { Value } from '../../../src/services/tables/ports/tables.ts'
 import { parseHex } from '../records/bytes.ts'
 import { indentJson } from '../ui/json.ts'
 

@@ -2,7 +2,7 @@
 // form then shows the other change, keeps the draft, and writes again only after a confirmation.
 import type { JSX } from 'preact'
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { Entry, Value } from '../../../src/ports/gateway/tables.ts'
+import type { Entry, Value } from '../../../src/services/tables/ports/tables.ts'
 import { reloadAll, useAction } from '../app/hooks.ts'
 import { Button, Card, Checkbox, Diff, ErrorNotice, FileButton, Grid } from '../ui/index.ts'
 import { Notice, Segmented, Select, TextField, Toolbar } from '../ui/index.ts'

@@ -2,7 +2,7 @@
 // it was written. `JSON.parse` would round its numbers and drop its white space, so it becomes a
 // string first.
 import { fromBase64 } from '../../../src/base/base64.ts'
-import type { Entry, Page, TableInfo, Value } from '../../../src/ports/gateway/tables.ts'
+import type { Entry, Page, TableInfo, Value } from '../../../src/services/tables/ports/tables.ts'
 
 /** A table as `GET /v1/tables/{table}` returns it. */
 export type TableState = Omit<TableInfo, 'indexes'> & {

@@ -1,6 +1,6 @@
 // Times to live: their typed form, and what an edit does to a key's expiry. A put without a time to
 // live gets the table's, so an edit must repeat an expiry that the key has of its own.
-import type { Entry } from '../../../src/ports/gateway/tables.ts'
+import type { Entry } from '../../../src/services/tables/ports/tables.ts'
 
 /** The table's time to live, none, the key's current expiry, or a typed time to live. */
 export type Expiry = 'table' | 'never' | 'keep' | 'after'

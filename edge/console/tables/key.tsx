@@ -3,7 +3,7 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { toBase64 } from '../../../src/base/base64.ts'
-import type { Entry, Value } from '../../../src/ports/gateway/tables.ts'
+import type { Entry, Value } from '../../../src/services/tables/ports/tables.ts'
 import { url } from '../app/api.ts'
 import { POLL_MS, reloadAll, useLoad } from '../app/hooks.ts'
 import { useMay } from '../app/rights.ts'

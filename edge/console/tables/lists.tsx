@@ -3,7 +3,7 @@
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { toBase64 } from '../../../src/base/base64.ts'
-import type { Entry, Page } from '../../../src/ports/gateway/tables.ts'
+import type { Entry, Page } from '../../../src/services/tables/ports/tables.ts'
 import { useDebounced, useLoad, type Resource } from '../app/hooks.ts'
 import { href, setParams, useParam, usePlace } from '../app/router.ts'
 import type { Query } from '../app/url.ts'

@@ -1,7 +1,7 @@
 // The requests about entries. Keys and values travel in base64, so no URL or header can alter them.
 // Every write has a condition, so it cannot replace a version that the person has not seen.
 import { toBase64 } from '../../../src/base/base64.ts'
-import type { Entry, Page, Value } from '../../../src/ports/gateway/tables.ts'
+import type { Entry, Page, Value } from '../../../src/services/tables/ports/tables.ts'
 import { request, url, type RequestOptions } from '../app/api.ts'
 import { parsePage } from './entries.ts'
 

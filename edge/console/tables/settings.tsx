@@ -2,7 +2,7 @@
 // changes, so each request says with a condition which of the two it means.
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { ConflictMode } from '../../../src/ports/gateway/tables.ts'
+import type { ConflictMode } from '../../../src/services/tables/ports/tables.ts'
 import { api, url } from '../app/api.ts'
 import { reloadAll } from '../app/hooks.ts'
 import { useMay } from '../app/rights.ts'

@@ -17,10 +17,13 @@ import { SettingTypeCode } from '../../config/setting.ts'
 import { ConfigSource, type ResolvedSetting } from '../../config/settings.ts'
 import { topicSetting } from '../../config/topic-settings.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import {
+  deadLetterDenial,
+  withoutUnseenCopy,
+} from '../../services/queues/broker/dead-letter-rights.ts'
 import { describedSetting, type DescribedSetting } from '../metadata/config-view.ts'
 import { demand, record, refusal, resultsOf, splitByAccess, takeBy, type Actor } from './actor.ts'
 import { brokerView, topicView } from './config-sources.ts'
-import { deadLetterDenial, withoutUnseenCopy } from './dead-letter-rights.ts'
 import { alterLoggers, describeLoggers } from './loggers.ts'
 
 /** A resource that has settings. Its type codes differ from those of ACLs. */

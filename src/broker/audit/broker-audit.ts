@@ -6,9 +6,9 @@ import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import { AuditFiles } from '../../security/audit/audit-files.ts'
 import { AuditLog } from '../../security/audit/audit-log.ts'
 import { keyOf } from '../../security/audit/chain.ts'
+import type { Service } from '../assembly/services.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
 import type { BrokerPorts } from '../options.ts'
-import type { Service } from '../services/services.ts'
 import { Shipper } from './shipper.ts'
 
 /** The audit log of a running broker. */

@@ -15,8 +15,8 @@ import { isMoving } from '../../cluster/placement/balance.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
+import type { Service } from '../assembly/services.ts'
 import type { HealthProbes } from '../health/probes.ts'
-import type { Service } from '../services/services.ts'
 import type { Balancer, BalancerDeps } from './balancer.ts'
 
 const CHECKS_PER_INTERVAL = 10

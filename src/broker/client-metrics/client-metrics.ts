@@ -4,8 +4,8 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { scopedNames } from '../../cluster/scopes.ts'
 import { PUSH_INTERVAL_MS } from '../../config/resources/subscriptions.ts'
 import type { PushTelemetryRequest } from '../../wire/messages/72-push-telemetry.ts'
+import { OPTIONAL } from '../assembly/optional.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
-import { OPTIONAL } from '../services/optional.ts'
 import type { Receiver, ReceiverDeps, Subscription } from './receiver.ts'
 
 /** The id of a client that has none yet. */

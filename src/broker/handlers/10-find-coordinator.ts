@@ -15,6 +15,9 @@ import { SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.
 import { partitionFor } from '../../coordinator/hash.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Access, Denial } from '../../security/acl/guard.ts'
+import type { Coordinators } from '../../services/groups/broker/coordinators.ts'
+import type { ShareStates } from '../../services/queues/broker/state/states.ts'
+import { NOT_ENABLED, type Transactions } from '../../services/transactions/broker/transactions.ts'
 import type {
   Coordinator,
   FindCoordinatorRequest,
@@ -25,18 +28,15 @@ import {
   findCoordinatorResponse,
 } from '../../wire/messages/10-find-coordinator.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from './shared/handler.ts'
-import type { Coordinators } from '../groups/coordinators.ts'
+import { orKafkaError } from '../admin/request-error.ts'
 import type { Isolation } from '../metadata/isolation.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import { ListenerView } from '../metadata/topic-view.ts'
-import { orKafkaError } from '../admin/request-error.ts'
-import type { ShareStates } from '../share-state/share-states.ts'
-import { NOT_ENABLED, type Transactions } from '../transactions/transactions.ts'
 import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Dependencies of the FindCoordinator handler. */
 export interface FindCoordinatorDeps {

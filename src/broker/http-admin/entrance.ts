@@ -1,7 +1,7 @@
 // The admin routes' port on a broker. It loads the handlers with the first request, so a cluster
 // that nobody administers over HTTP pays nothing for them.
 import type { AdminRoutes } from '../../ports/admin/routes.ts'
-import type { Service } from '../services/services.ts'
+import type { Service } from '../assembly/services.ts'
 import type { HttpAdminDeps } from './call.ts'
 import { RUN_ADMIN_TASK } from './methods.ts'
 import type * as loaded from './service.ts'

@@ -8,12 +8,12 @@ import type { Peers } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import type { Coordinators } from '../../services/groups/broker/coordinators.ts'
+import type { TransactionService } from '../../services/transactions/broker/service.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
-import type { Coordinators } from '../groups/coordinators.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { SnapshotSources } from '../tier/snapshots.ts'
-import type { TransactionService } from '../transactions/service.ts'
 
 /** The services whose state a moment holds. */
 export interface MomentSources {

@@ -6,11 +6,11 @@
 import { VERSION } from '../../base/version.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
-import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { Labels, Telemetry } from '../../ports/telemetry.ts'
 import { statusOf } from '../../replication/status.ts'
+import type { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
+import type { ShareStates } from '../../services/queues/broker/state/states.ts'
 import type { Partitions } from '../partitions/partitions.ts'
-import type { ShareStates } from '../share-state/share-states.ts'
 
 type Series = Iterable<readonly [Labels, number]>
 

@@ -8,8 +8,8 @@ import {
   isDeadJobsTopic,
   isRegistryTopic,
 } from '../../cluster/topic-name.ts'
-import { decodeRecord } from '../../group/records.ts'
-import { fromArchived } from '../../share-state/archive.ts'
+import { decodeRecord } from '../../services/groups/core/records.ts'
+import { fromArchived } from '../../services/queues/core/state/archive.ts'
 import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
 import { holds, lacking, type TopicPositions } from '../../tier/cut/cut.ts'
 import { keyOf } from '../moments/context.ts'

@@ -32,6 +32,19 @@ import type { Disk } from '../../ports/disk.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { RecordTools } from '../../record/section.ts'
+import {
+  groupLogs,
+  movedOffset,
+  withoutMembers,
+  writeLogs,
+} from '../../services/groups/broker/restore.ts'
+import { restoreTables } from '../../services/iceberg/broker/restore.ts'
+import {
+  restoredStates,
+  withRestoredIds,
+  type RestoredTopics,
+} from '../../services/queues/broker/restore.ts'
+import { schemaAdvice } from '../../services/schemas/broker/restore.ts'
 import { checkOwner, readOwner, takeOver } from '../../tier/bucket/claim.ts'
 import {
   beginEmpty,
@@ -42,16 +55,13 @@ import {
   type RestoredPartition,
   type RestorePartitionPorts,
 } from '../../tier/bucket/restore-partition.ts'
+import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { ArchiveOwner } from '../../tier/upload/partition-archive.ts'
-import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
 import { DataDirectory } from '../data-directory.ts'
-import type { DiskEncryption } from '../security/disk-encryption.ts'
-import { restoreTables } from '../iceberg/restore.ts'
 import { keyOf } from '../moments/context.ts'
-import { schemaAdvice } from '../schemas/restore.ts'
+import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { saveLife } from './bucket-claims.ts'
-import { groupLogs, movedOffset, withoutMembers, writeLogs } from './restore-groups.ts'
 import { isKept, writeMetadata } from './restore-metadata.ts'
 import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
 import {
@@ -62,7 +72,6 @@ import {
   type LeftOut,
   type Outcome,
 } from './restore-report.ts'
-import { restoredStates, withRestoredIds, type RestoredTopics } from './restore-shares.ts'
 
 /** The ports that a restore needs. */
 export interface RestorePorts {

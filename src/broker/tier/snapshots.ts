@@ -10,13 +10,15 @@ import { withGatewayFacts } from '../../cluster/gateway-routing.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { userNotes } from '../../cluster/security/user-notes.ts'
 import { encodeBucketSnapshot } from '../../cluster/snapshot.ts'
-import { backoffMs, sleep } from '../../flow/backoff.ts'
 import { partitionFor } from '../../coordinator/hash.ts'
-import { decodeRecord } from '../../group/records.ts'
+import { backoffMs, sleep } from '../../flow/backoff.ts'
+import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { POLICY_HEARTBEAT_MS, type BrokerSecurity } from '../../security/gateway-policy.ts'
+import type { CollectedGroups, Coordinators } from '../../services/groups/broker/coordinators.ts'
+import { decodeRecord } from '../../services/groups/core/records.ts'
 import {
   listSnapshots,
   newestSnapshot,
@@ -24,9 +26,7 @@ import {
   type ClusterSnapshot,
   type GroupState,
 } from '../../tier/bucket/snapshot.ts'
-import type { FailureLog } from '../../flow/failure-log.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
-import type { CollectedGroups, Coordinators } from '../groups/coordinators.ts'
 import { hasPeers, type TierMember } from './membership.ts'
 
 /** Delay between a topic change and the write. Changes in this window share one snapshot. */

@@ -26,10 +26,10 @@ import type {
   Upstream,
 } from '../../ports/upstream.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
+import { Groups, type GroupsDeps } from '../../services/groups/broker/upstream.ts'
 import type { TopicAdmin } from '../admin/topics.ts'
 import { replacedTopic, unknownTopic } from '../cluster-log/partition-lookup.ts'
 import type { Waits } from '../cluster-log/waits.ts'
-import { Groups, type GroupsDeps } from './groups.ts'
 
 /** Dependencies of BrokerUpstream. */
 export interface BrokerUpstreamDeps extends GroupsDeps {

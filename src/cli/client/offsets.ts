@@ -2,7 +2,7 @@
 // leader or the group coordinator and are retried when it moves.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
-import { compareByPartition } from '../../group/progress.ts'
+import { compareByPartition } from '../../services/groups/core/progress.ts'
 import type { Position } from '../values.ts'
 import { offsetCommit, offsetFetch } from './apis.ts'
 import type { Client } from './client.ts'

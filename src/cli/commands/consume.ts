@@ -3,20 +3,20 @@
 // rebalance.
 import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
+import { findGroup } from '../../services/groups/commands/describe.ts'
+import type { RegistryClient } from '../../services/schemas/commands/lookup.ts'
 import type { Client } from '../client/client.ts'
 import { fetchRecords, type Fetched } from '../client/fetcher.ts'
-import { findGroup } from '../client/groups/describe.ts'
 import { committedOffsets, commitOnExit, resolvePosition } from '../client/offsets.ts'
 import type { IsolationName } from '../client/offsets.ts'
-import type { RegistryClient } from '../client/schemas.ts'
 import type { Io } from '../io.ts'
 import { startProgress } from '../output.ts'
+import { resolveTarget } from '../profile.ts'
 import { FORMATS, RecordPrinter } from '../record-printer.ts'
 import type { Services } from '../services.ts'
+import { StallMonitor } from '../stall-monitor.ts'
 import { oneOf, position, wholeNumber } from '../values.ts'
 import type { Position } from '../values.ts'
-import { resolveTarget } from '../profile.ts'
-import { StallMonitor } from '../stall-monitor.ts'
 import { urlOption, withBootstrap, withClient } from './common.ts'
 import type { ClientFlags } from './common.ts'
 
@@ -72,7 +72,8 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
       })
       const services = await recordTools()
       const registry =
-        flags.decode && new (await import('../client/schemas.ts')).RegistryClient(flags, io)
+        flags.decode &&
+        new (await import('../../services/schemas/commands/lookup.ts')).RegistryClient(flags, io)
       const positions = new Map<number, number>()
       const target = await resolveTarget(flags)
       const notice = new StallMonitor(io, {

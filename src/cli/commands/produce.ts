@@ -8,8 +8,8 @@ import { FormatError, OperatingError, UsageError } from '../../base/errors.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import { CODECS } from '../../ports/compression.ts'
 import type { RecordHeader } from '../../record/cursor.ts'
-import { PayloadError } from '../../schema/codec/codec.ts'
-import type { Part } from '../../schema/codec/framing.ts'
+import { PayloadError } from '../../services/schemas/core/codec/codec.ts'
+import type { Part } from '../../services/schemas/core/codec/framing.ts'
 import type { Acks } from '../client/partition-sender.ts'
 import { Producer } from '../client/producer.ts'
 import type { PartitionTotal } from '../client/producer.ts'
@@ -135,7 +135,7 @@ async function encoderOf(io: Io, topic: string, flags: Flags): Promise<Encode | 
     keySchema = keyMessage && 'latest',
   } = flags
   if (schema === undefined && keySchema === undefined) return null
-  const { RegistryClient } = await import('../client/schemas.ts')
+  const { RegistryClient } = await import('../../services/schemas/commands/lookup.ts')
   const registry = new RegistryClient(flags, io)
   const load = async () => ({
     key:

@@ -3,7 +3,9 @@
 import { Command } from 'commander'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, UsageError } from '../../base/errors.ts'
+import { ICEBERG_STATUS, rebuildCommand } from '../../services/iceberg/commands/rebuild.ts'
 import { ClusterAction } from '../../wire/cluster-admin.ts'
+import type { Client } from '../client/client.ts'
 import { requestAction } from '../client/cluster.ts'
 import { resolvePosition } from '../client/offsets.ts'
 import { isRetriable } from '../client/retry.ts'
@@ -16,7 +18,6 @@ import {
   topicSettings,
 } from '../client/topics.ts'
 import type { TopicSetting } from '../client/topics.ts'
-import type { Client } from '../client/client.ts'
 import type { Io } from '../io.ts'
 import { printRows, printStatus } from '../output.ts'
 import type { Row } from '../output.ts'
@@ -26,7 +27,6 @@ import { awaitMoves, withWait } from './cluster/shared.ts'
 import { collect, withBootstrap, withClient, withListing } from './common.ts'
 import type { ClientFlags, ListingFlags } from './common.ts'
 import { changeSettings } from './settings.ts'
-import { ICEBERG_STATUS, rebuildCommand } from './tier/rebuild-iceberg.ts'
 
 const PARTITIONS_MAX = 1_000_000
 /** The pseudo-setting in which DescribeConfigs reports why archiving fails. */

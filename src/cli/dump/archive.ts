@@ -3,10 +3,10 @@
 // copy of a manifest in a partition directory has the same format.
 import { FormatError } from '../../base/errors.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
-import { decodeRecord } from '../../group/records.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { int32At } from '../../record/header.ts'
-import { fromArchived } from '../../share-state/archive.ts'
+import { decodeRecord } from '../../services/groups/core/records.ts'
+import { fromArchived } from '../../services/queues/core/state/archive.ts'
 import { decodeOwner } from '../../tier/bucket/claim.ts'
 import { decodeClusterSnapshot, type GroupState } from '../../tier/bucket/snapshot.ts'
 import { decodeIndex, type SlotEntry } from '../../tier/cache/slot-index.ts'

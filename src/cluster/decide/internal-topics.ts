@@ -11,7 +11,7 @@
 // with it. The group reads it like a further partition, but only below `queue.retry.offset`. One
 // change of that setting therefore sends jobs back, without a copy that other groups would see.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { validates } from '../../ports/gateway/payloads.ts'
+import { validates } from '../../services/schemas/ports/payloads.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'

@@ -9,7 +9,7 @@ import { createHmac } from 'node:crypto'
 import * as fs from 'node:fs'
 import * as path from 'node:path'
 import { OperatingError } from '../../base/errors.ts'
-import type { SqlFiles, SqlFolder } from '../../ports/tables/sql.ts'
+import type { SqlFiles, SqlFolder } from '../../services/tables/ports/sql.ts'
 import { diskError, errnoOf } from '../disk-error.ts'
 import { connectPlain, sqlError, sqlOf, type Connection } from './sqlite.ts'
 

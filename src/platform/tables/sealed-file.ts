@@ -11,7 +11,7 @@ import * as fs from 'node:fs'
 import * as path from 'node:path'
 import { FormatError } from '../../base/errors.ts'
 import { NONCE_BYTES, TAG_BYTES, type CipherParams } from '../../ports/cipher.ts'
-import { PAGE_BYTES } from '../../ports/tables/sql.ts'
+import { PAGE_BYTES } from '../../services/tables/ports/sql.ts'
 import { createCipher } from '../cipher.ts'
 
 const OVERHEAD = NONCE_BYTES + TAG_BYTES

@@ -2,7 +2,7 @@
 // differently, so they are told apart by SQLite's own messages.
 import type { DatabaseSync } from 'node:sqlite'
 import { OperatingError, asError } from '../../base/errors.ts'
-import type { Sql, SqlFiles, SqlValue } from '../../ports/tables/sql.ts'
+import type { Sql, SqlFiles, SqlValue } from '../../services/tables/ports/sql.ts'
 
 /** The most prepared statements of one connection. */
 const STATEMENTS_MAX = 64

@@ -8,7 +8,7 @@
 //
 // An ACL matches the principal itself, `User:*` and the principal's roles. The authorizer reads the
 // current rules before each decision, so it needs no notification of changes.
-import { DEAD_JOBS_PREFIX } from '../../ports/gateway/queues.ts'
+import { DEAD_JOBS_PREFIX } from '../../services/queues/ports/queues.ts'
 import type { Identity } from '../identity.ts'
 import type { Rule, RulesByPrincipal } from './acl-index.ts'
 import { AclIndex, EVERY_OPERATION } from './acl-index.ts'

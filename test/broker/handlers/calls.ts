@@ -1,10 +1,10 @@
 // Calls a handler as a connection would. Requests and responses pass through the wire format.
-import { anonymousIdentity } from '../../../src/security/identity.ts'
 import type { Handler } from '../../../src/broker/handlers/shared/handler.ts'
-import { decodeBytes, encodeBytes } from '../../wire/support.ts'
+import { anonymousIdentity } from '../../../src/security/identity.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
-import type { ManualClock } from '../../group/fakes.ts'
 import { openAccess } from '../../security/acl/support.ts'
+import type { ManualClock } from '../../services/groups/fakes.ts'
+import { decodeBytes, encodeBytes } from '../../wire/support.ts'
 import { OPEN_CONNECTION } from './support.ts'
 
 /** Every version of a message. */

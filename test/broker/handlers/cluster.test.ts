@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError } from '../../../src/base/errors.ts'
 import { findCoordinator } from '../../../src/broker/handlers/10-find-coordinator.ts'
-import { initProducerId } from '../../../src/broker/handlers/22-init-producer-id.ts'
 import { describeLogDirsApi } from '../../../src/broker/handlers/35-describe-log-dirs.ts'
 import { describeCluster } from '../../../src/broker/handlers/60-describe-cluster.ts'
 import * as h75 from '../../../src/broker/handlers/75-describe-topic-partitions.ts'
@@ -13,8 +12,9 @@ import {
   OFFSETS_TOPIC,
   TopicCreator,
 } from '../../../src/broker/metadata/topic-creator.ts'
-import { partitionFor } from '../../../src/coordinator/hash.ts'
 import type { Partitions } from '../../../src/broker/partitions/partitions.ts'
+import { partitionFor } from '../../../src/coordinator/hash.ts'
+import { initProducerId } from '../../../src/services/transactions/broker/kafka/22-init-producer-id.ts'
 import * as m10 from '../../../src/wire/messages/10-find-coordinator.ts'
 import * as m22 from '../../../src/wire/messages/22-init-producer-id.ts'
 import * as m35 from '../../../src/wire/messages/35-describe-log-dirs.ts'

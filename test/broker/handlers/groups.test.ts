@@ -1,13 +1,13 @@
 // Tests the group handlers through the wire format in every version.
 import { beforeEach, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { joinGroupHandler } from '../../../src/broker/handlers/11-join-group.ts'
-import { heartbeatHandler } from '../../../src/broker/handlers/12-heartbeat.ts'
-import { leaveGroupHandler } from '../../../src/broker/handlers/13-leave-group.ts'
-import { syncGroupHandler } from '../../../src/broker/handlers/14-sync-group.ts'
-import { describeGroupsApi } from '../../../src/broker/handlers/15-describe-groups.ts'
-import { listGroupsApi } from '../../../src/broker/handlers/16-list-groups.ts'
-import { deleteGroupsApi } from '../../../src/broker/handlers/42-delete-groups.ts'
+import { joinGroupHandler } from '../../../src/services/groups/broker/kafka/11-join-group.ts'
+import { heartbeatHandler } from '../../../src/services/groups/broker/kafka/12-heartbeat.ts'
+import { leaveGroupHandler } from '../../../src/services/groups/broker/kafka/13-leave-group.ts'
+import { syncGroupHandler } from '../../../src/services/groups/broker/kafka/14-sync-group.ts'
+import { describeGroupsApi } from '../../../src/services/groups/broker/kafka/15-describe-groups.ts'
+import { listGroupsApi } from '../../../src/services/groups/broker/kafka/16-list-groups.ts'
+import { deleteGroupsApi } from '../../../src/services/groups/broker/kafka/42-delete-groups.ts'
 import { joinGroupRequest, joinGroupResponse } from '../../../src/wire/messages/11-join-group.ts'
 import type {
   JoinGroupRequest,
@@ -26,8 +26,8 @@ import {
   deleteGroupsResponse,
 } from '../../../src/wire/messages/42-delete-groups.ts'
 import type { Input } from '../../../src/wire/schema.ts'
-import { bytes } from '../../group/classic/harness.ts'
-import { Broker } from '../../group/fakes.ts'
+import { bytes } from '../../services/groups/classic/harness.ts'
+import { Broker } from '../../services/groups/fakes.ts'
 import { api, versionsOf } from './calls.ts'
 import { handlerOf } from './support.ts'
 

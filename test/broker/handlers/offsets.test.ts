@@ -1,10 +1,10 @@
 // Tests the offset handlers with encoded requests in every supported version.
 import { beforeEach, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { offsetCommitHandler } from '../../../src/broker/handlers/08-offset-commit.ts'
-import { offsetFetchHandler } from '../../../src/broker/handlers/09-offset-fetch.ts'
-import { offsetDeleteApi } from '../../../src/broker/handlers/47-offset-delete.ts'
-import type { KnownTopic, TopicLookup } from '../../../src/broker/groups/group-topics.ts'
+import type { KnownTopic, TopicLookup } from '../../../src/services/groups/broker/group-topics.ts'
+import { offsetCommitHandler } from '../../../src/services/groups/broker/kafka/08-offset-commit.ts'
+import { offsetFetchHandler } from '../../../src/services/groups/broker/kafka/09-offset-fetch.ts'
+import { offsetDeleteApi } from '../../../src/services/groups/broker/kafka/47-offset-delete.ts'
 import {
   offsetCommitRequest,
   offsetCommitResponse,
@@ -17,7 +17,7 @@ import {
   offsetDeleteRequest,
   offsetDeleteResponse,
 } from '../../../src/wire/messages/47-offset-delete.ts'
-import { Broker } from '../../group/fakes.ts'
+import { Broker } from '../../services/groups/fakes.ts'
 import { api, versionsOf } from './calls.ts'
 import { handlerOf, world } from './support.ts'
 

@@ -1,6 +1,6 @@
 // Opens a transaction through a broker's own producer, and leaves it open.
 import type { Broker } from '../../../src/broker/broker.ts'
-import type { Session } from '../../../src/broker/transactions/methods.ts'
+import type { Session } from '../../../src/services/transactions/broker/methods.ts'
 import { build, plainRecords } from '../../record/support.ts'
 
 /** Writes one record to each of `partitions` of the topic `orders`, in a new transaction. */

@@ -2,8 +2,8 @@
 // N of `orders` is led by broker N + 1.
 import { expect, test } from 'vitest'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../src/cluster/decide/features.ts'
-import type { ResetPlan } from '../../../src/ports/admin/groups.ts'
 import type { TopicDetail } from '../../../src/ports/admin/topics.ts'
+import type { ResetPlan } from '../../../src/services/groups/ports/admin.ts'
 import { ORDERS, post, Stage, type Http } from '../cluster/stage.ts'
 import { JSON_BODY, jsonOf } from '../support.ts'
 

@@ -1,7 +1,7 @@
 // Cases for queues, through the client, with a broker and without one.
 import { expect } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
-import { Queue } from '../../../edge/client/client.ts'
+import { Queue } from '../../../src/client/client.ts'
 import { jsonOf } from '../support.ts'
 import { JSONS, type Cases } from './gateway-client.ts'
 

@@ -1,6 +1,6 @@
 // Read cases for every runtime: ranges, caching, long polls and event streams.
 import { expect } from 'vitest'
-import { connect } from '../../../edge/client/client.ts'
+import { connect } from '../../../src/client/client.ts'
 import { jsonOf, type RecordJson } from '../support.ts'
 import { LINES, type Cases } from './gateway-client.ts'
 

@@ -1,6 +1,6 @@
 // Cases for tables, over plain HTTP and through the client, with a broker and without one.
 import { expect } from 'vitest'
-import { connect } from '../../../edge/client/client.ts'
+import { connect } from '../../../src/client/client.ts'
 import { jsonOf, listOf } from '../support.ts'
 import { JSONS, type Cases, type GatewayClient } from './gateway-client.ts'
 

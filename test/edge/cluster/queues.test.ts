@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { SHARE_FEATURE } from '../../../src/cluster/decide/features.ts'
 import { Api } from '../../broker/requests.ts'
 import { build, utf8 } from '../../record/support.ts'
-import { GROUP, ShareConsumer } from '../../share/consumer.ts'
+import { GROUP, ShareConsumer } from '../../services/queues/consumer.ts'
 import { ORDERS, Stage, post, type Http } from './stage.ts'
 
 const QUEUE = `${ORDERS}/queues/workers`

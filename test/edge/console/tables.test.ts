@@ -11,8 +11,8 @@ import {
 import { parsePage } from '../../../edge/console/tables/entries.ts'
 import { durationText, expiryOf, parseDuration } from '../../../edge/console/tables/expiry.ts'
 import { whereOf } from '../../../edge/console/tables/where.ts'
-import { pageJson } from '../../../edge/tables/json-out.ts'
-import type { Entry, Value } from '../../../src/ports/gateway/tables.ts'
+import type { Entry, Value } from '../../../src/services/tables/ports/tables.ts'
+import { pageJson } from '../../../src/services/tables/routes/json-out.ts'
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 const valueOf = (text: string, contentType: string | null = null): Value => {

@@ -1,11 +1,11 @@
 // Checks the rights and audit entries of the schema registry, at a broker and at gateways.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'
+import { services } from '../../../src/cli/wiring.ts'
 import { startBroker } from '../../../src/main.ts'
 import { Operation, Permission } from '../../../src/security/acl/acl.ts'
-import { services } from '../../../src/cli/wiring.ts'
 import { runCli } from '../../cli/harness.ts'
-import { avro } from '../../schema/registry/support.ts'
+import { avro } from '../../services/schemas/registry/support.ts'
 import { jsonOf } from '../support.ts'
 import { ADMIN, authWith, basic, key, openStage, passwordOf, statusOf } from './stage.ts'
 import type { Door, Stage } from './stage.ts'

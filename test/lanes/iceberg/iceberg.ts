@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { must } from '../../../src/base/assert.ts'
-import { readTable } from '../../../src/iceberg/reader.ts'
+import { readTable } from '../../../src/services/iceberg/core/reader.ts'
 import { Brokers, kafkaOf, until } from '../cluster/brokers.ts'
 import { addressOf } from '../cluster/network.ts'
 

@@ -2,8 +2,8 @@
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
-import { Queue } from '../../../edge/client/client.ts'
 import { formatTime } from '../../../edge/console/ui/format.ts'
+import { Queue } from '../../../src/client/client.ts'
 import { checkView, openAs, openPage, readerOf, sharedBroker } from './harness.ts'
 import { sharedSecuredBroker, type Cluster } from './harness.ts'
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { Api, produceBody, type TopicRef } from '../../broker/requests.ts'
-import { world } from '../../transaction/producer.ts'
+import { world } from '../../services/transactions/producer.ts'
 import { RETRIABLE, errorOf } from '../client.ts'
 import type { SimCluster } from '../cluster.ts'
 import { encodeBatch } from '../records.ts'

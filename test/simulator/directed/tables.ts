@@ -2,7 +2,7 @@
 import { strictEqual } from 'node:assert'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { Api } from '../../broker/requests.ts'
-import { SimTable } from '../../broker/tables/support.ts'
+import { SimTable } from '../../services/tables/broker/support.ts'
 import { SimCluster } from '../cluster.ts'
 import type { Scenarios } from './support.ts'
 

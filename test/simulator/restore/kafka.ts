@@ -1,7 +1,7 @@
 // A restore drill's transactional producer on a simulated cluster, in either transaction version.
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
 import { Api, produceBody, type TopicRef } from '../../broker/requests.ts'
-import { Producer } from '../../transaction/producer.ts'
+import { Producer } from '../../services/transactions/producer.ts'
 import { succeeded } from '../client.ts'
 import type { SimCluster } from '../cluster.ts'
 import { encodeBatch } from '../records.ts'

@@ -2,9 +2,9 @@
 // clock jumps, moves and changed settings. TABLE_SEEDS=200 runs more seeds with more faults, from
 // TABLE_SEED on.
 import { expect, test } from 'vitest'
-import { ABSENT, type Change, type Consistency } from '../../../src/ports/gateway/tables.ts'
+import { ABSENT, type Change, type Consistency } from '../../../src/services/tables/ports/tables.ts'
 import { Api } from '../../broker/requests.ts'
-import { SimTable } from '../../broker/tables/support.ts'
+import { SimTable } from '../../services/tables/broker/support.ts'
 import { SimCluster, type SimClusterOptions } from '../cluster.ts'
 import { alter } from '../directed/support.ts'
 import type { Machine } from '../machine.ts'

@@ -1,7 +1,7 @@
 // Checks that the history of one key is linearizable. Revisions give the order of its versions, so
 // no search is needed: each step must find at least the newest version of all steps that ended
 // before it began. An absent key has no revision, so it counts as half a step after that version.
-import { ABSENT } from '../../../src/ports/gateway/tables.ts'
+import { ABSENT } from '../../../src/services/tables/ports/tables.ts'
 
 /** A read or a write of one key. Times are those of a clock without faults. */
 export interface Step {

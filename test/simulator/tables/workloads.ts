@@ -5,9 +5,9 @@ import { problemOf } from '../../../edge/problems.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
 import { hasCode } from '../../../src/broker/cluster-log/partition-lookup.ts'
-import type { Consistency, Entry, WatchStep } from '../../../src/ports/gateway/tables.ts'
-import { bytes, put, text, valueOf, type SimTable } from '../../broker/tables/support.ts'
-import { Producer } from '../../transaction/producer.ts'
+import type { Consistency, Entry, WatchStep } from '../../../src/services/tables/ports/tables.ts'
+import { bytes, put, text, valueOf, type SimTable } from '../../services/tables/broker/support.ts'
+import { Producer } from '../../services/transactions/producer.ts'
 import type { SimCluster } from '../cluster.ts'
 
 /** A client, and the checks of what it has seen. Both throw at a violation. */

@@ -1,0 +1,9 @@
+// The composition root of a thread that validates batches for broker/append/prevalidator.ts.
+import { createCompression } from '../../platform/compression.ts'
+import { createCrypto } from '../../platform/crypto.ts'
+import { serveJobs } from '../../platform/process/threads.ts'
+import { validateEach, type BatchRules } from '../../record/validate.ts'
+
+const tools = { crypto: createCrypto(), compression: createCompression() }
+
+serveJobs((rules: readonly BatchRules[], batches) => validateEach(batches, rules, tools))

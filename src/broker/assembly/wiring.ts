@@ -1,0 +1,278 @@
+// Wires the services above a broker's core, and registers the broker. The order of the `add` calls
+// is the order of the start. To add a service, put it after all that it uses.
+import type { ClusterImage } from '../../cluster/image.ts'
+import type { AdminRoutes } from '../../ports/admin/routes.ts'
+import type { Address } from '../../ports/network.ts'
+import type { Rights } from '../../security/acl/guard.ts'
+import { NO_AUDIT } from '../../security/audit/audit-event.ts'
+import { Coordinators, isDeletedTopic } from '../../services/groups/broker/coordinators.ts'
+import { groupLimits } from '../../services/groups/broker/group-limits.ts'
+import { modernPorts } from '../../services/groups/broker/modern-ports.ts'
+import { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
+import { iceberg } from '../../services/iceberg/broker/entrance.ts'
+import { Deliveries } from '../../services/queues/broker/delivery/deliveries.ts'
+import { httpQueues } from '../../services/queues/broker/http/entrance.ts'
+import { ShareStates } from '../../services/queues/broker/state/states.ts'
+import type { Queues } from '../../services/queues/ports/queues.ts'
+import { schemaRegistry, type BrokerSchemas } from '../../services/schemas/broker/entrance.ts'
+import { contextRefusal } from '../../services/schemas/broker/payloads/context-guard.ts'
+import { payloads as payloadEntrance } from '../../services/schemas/broker/payloads/entrance.ts'
+import type { Payloads } from '../../services/schemas/ports/payloads.ts'
+import {
+  tables as tableEntrance,
+  type BrokerTables,
+} from '../../services/tables/broker/entrance.ts'
+import { guardedController } from '../../services/tables/broker/guard.ts'
+import { httpTransactions } from '../../services/transactions/broker/http/entrance.ts'
+import { Transactions } from '../../services/transactions/broker/transactions.ts'
+import type { Transactor } from '../../services/transactions/ports/transactor.ts'
+import type { OverdueReport } from '../../wire/cluster-admin.ts'
+import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
+import { servedApis } from '../apis.ts'
+import { AutoBalancer } from '../balance/auto-balancer.ts'
+import { Balancer } from '../balance/balancer.ts'
+import { ClientMetrics } from '../client-metrics/client-metrics.ts'
+import { ClusterLog } from '../cluster-log/cluster-log.ts'
+import { kafkaListener } from '../components.ts'
+import type { ApiDeps } from '../handlers/shared/api.ts'
+import { HealthProbes } from '../health/probes.ts'
+import { httpAdmin } from '../http-admin/entrance.ts'
+import { Dispatch } from '../kafka/dispatch.ts'
+import { watchAddresses } from '../metadata/address-conflicts.ts'
+import { watchFailovers } from '../metadata/failovers.ts'
+import { isolationOf } from '../metadata/isolation.ts'
+import { ProducerIds } from '../metadata/producer-ids.ts'
+import { OFFSETS_TOPIC, TopicCreator } from '../metadata/topic-creator.ts'
+import { leaderLookup } from '../partitions/leader-lookup.ts'
+import { Maintenance } from '../partitions/maintenance.ts'
+import { Scrubber } from '../scrub/scrubber.ts'
+import { createSecurity, type Security } from '../security/security.ts'
+import { serveDiagnostics } from '../telemetry/diagnostics.ts'
+import { registerStateGauges } from '../telemetry/state-gauges.ts'
+import { TrafficHistory } from '../telemetry/traffic-history.ts'
+import { BrokerUpstream } from '../upstream/broker-upstream.ts'
+import type { Core } from './core.ts'
+
+/** The parts of a running broker. */
+export interface Wired extends Shared {
+  /** The bound address of the Kafka listener. */
+  readonly address: Address
+  readonly security: Security
+  readonly transactions: Transactions
+  readonly shareStates: ShareStates
+  readonly deliveries: Deliveries
+  readonly upstream: BrokerUpstream
+  readonly transactor: Transactor
+  readonly queues: Queues
+  readonly tables: BrokerTables
+  readonly schemas: BrokerSchemas
+  readonly payloads: Payloads
+  readonly probes: HealthProbes
+  readonly admin: (access: Rights) => Admin
+  readonly adminRoutes: AdminRoutes
+  readonly traffic: TrafficHistory
+}
+
+/** The parts on which a new service builds. */
+export interface Shared extends Core {
+  readonly log: ClusterLog
+  readonly creator: TopicCreator
+}
+
+/** Resolves once the broker serves clients. `extend` may add further services. */
+export async function wire(core: Core, extend?: (shared: Shared) => void): Promise<Wired> {
+  const { ports, options, settings, services, supervisor } = core
+  const { member, partitions, tiering, audit, fileChecks } = core
+  const { clock, crypto, compression, telemetry } = ports
+  const { peers } = member
+  const controller = guardedController(core, (change) =>
+    contextRefusal({ ...core, log, schemas }, change),
+  )
+  const image = (): ClusterImage => member.image()
+  const background = (name: string, work: Promise<unknown>): void => supervisor.watch(name, work)
+
+  const security = createSecurity(ports, {
+    settings,
+    member,
+    audit: audit?.log ?? NO_AUDIT,
+    background,
+  })
+  const { authentication, guard, quotas } = security
+  const mayBeBehind = (): boolean => tiering?.mayBeBehind ?? false
+  const log = new ClusterLog({ member, partitions, settings, clock, telemetry, mayBeBehind })
+  const schemas = schemaRegistry({ ...core, log })
+  const groups = new GroupCoordinator(groupLimits(settings), {
+    clock,
+    crypto,
+    compression,
+    telemetry,
+    isDeleted: (topic, topicId) => isDeletedTopic(image(), topic, topicId),
+    log: log.forCoordinator(OFFSETS_TOPIC),
+    modern: modernPorts({ settings, telemetry, image }),
+  })
+  const coordinators = new Coordinators({ groups, peers, clock, image })
+  const creator = new TopicCreator({
+    controller,
+    settings: () => settings.broker,
+    brokerCount: () => image().state.brokers.size,
+    background,
+  })
+  const producerIds = new ProducerIds(() => controller.allocateProducerIds(member.identity))
+  const transactions = new Transactions({ ...core, log, creator, groups, producerIds })
+  const shareStates = new ShareStates({ ...core, log, creator, groups })
+  const deliveries = new Deliveries({ ...core, log, store: shareStates })
+  const seriesMax = settings.broker.metricsSeriesMax
+  registerStateGauges(telemetry, { partitions, groups, shareStates, seriesMax })
+  const upstream = new BrokerUpstream({
+    shareStates,
+    log,
+    peers,
+    clock,
+    admin: upstreamAdmin({ controller, settings, image }),
+    controller,
+    creator,
+    groups,
+    image,
+    settings: () => settings.broker,
+    inherited: () => settings.inheritedByTopics(),
+  })
+  const scrubber = new Scrubber({
+    settings,
+    telemetry,
+    partitions,
+    peers,
+    supervisor,
+    fileChecks,
+    compareIndexes: (replica, plan) => tables.service?.comparisons.compare(replica, plan),
+  })
+  const overdue = (): OverdueReport | null => transactions.overdue()
+  const stuck = (): OverdueReport | null => tables.stuck()
+  const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck })
+  const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
+  const failovers = watchFailovers(clock, member)
+  const deps: ApiDeps = {
+    clock,
+    selfId: settings.broker.nodeId,
+    settings,
+    controller,
+    partitions,
+    groups,
+    coordinators,
+    guard,
+    audit: security.audit,
+    telemetry,
+    logLevels: ports.logLevels,
+    crypto,
+    clientMetrics: new ClientMetrics({ clock, compression, telemetry, settings, image }),
+    authentication,
+    transactions,
+    shareStates,
+    deliveries,
+    producerIds,
+    creator,
+    balancer,
+    scrubber,
+    failovers,
+    isolation: () => isolationOf({ member, partitions, failovers }),
+    gates: core.gates,
+    background,
+    leaders: leaderLookup(partitions),
+    directory: options.dataDirectory,
+    image,
+    probes,
+    overdue,
+    stuck,
+    describeQuorum: () => member.describeQuorum(),
+    diagnose: serveDiagnostics({
+      clock,
+      inspectMachine: ports.inspectMachine,
+      settings,
+      peers,
+      image,
+      unarchivableTopics: () => tiering?.failingTopics(partitions) ?? [],
+    }),
+    volume: async () => ({ totalBytes: -1, usableBytes: await ports.disk.freeBytes() }),
+    archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? lake.errorOf(topic),
+    icebergStatus: (topic) => lake.statusOf(topic),
+  }
+  const dispatch = new Dispatch(servedApis(deps), clock, telemetry)
+  const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })
+  const transacting = { ...core, log, transactions, producerIds }
+  const transactor = httpTransactions({ ...transacting, creator, groups, shareStates })
+  const payloads = payloadEntrance({ ...core, schemas, upstream, isGuarded: guard.isEnabled })
+  const tables = payloads.guard(tableEntrance({ ...transacting, transactor }))
+  const tools = { crypto, compression }
+
+  services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
+  services.add(payloads)
+  services.add(coordinators)
+  services.add(transactions)
+  services.add(shareStates)
+  services.add(deliveries)
+  services.add(schemas)
+  extend?.({ ...core, log, creator })
+  if (tiering !== null) {
+    const sources = { coordinators, shareStates, transactions, log, tables, compression }
+    services.add(tiering.service(partitions, { ...sources, security: security.http }))
+  }
+  services.add(tables)
+  services.add(listener)
+  services.add(log)
+  services.add(upstream)
+  services.add(transactor)
+  const lake = services.add(iceberg({ ...core, log, schemas }))
+  const queues = services.add(httpQueues({ ...core, log, deliveries, shareStates }))
+  services.add({
+    start: () => authentication.start(options.initialCredentials ?? []),
+    close: () => authentication.close(),
+  })
+  if (audit !== null) services.add(audit.shipping(controller, log))
+  services.add({ start: () => probes.start(telemetry) })
+  // A scrub reads other brokers and starts repairs, which would compete with the handover.
+  services.add({ start: () => scrubber.start(), leave: () => scrubber.close() })
+  services.add(
+    new AutoBalancer({ member, settings, clock, telemetry, supervisor, balancer, probes }),
+  )
+  const traffic = services.add(new TrafficHistory(ports))
+  const administered = { ...core, log, upstream, security, shareStates, traffic, api: deps }
+  const adminRoutes = services.add(httpAdmin(administered))
+  // A registered broker that served no load reports would pass for an older release.
+  balancer.start()
+
+  const { address, endpoints } = await listener.open(
+    security.listeners,
+    settings.broker,
+    options.hostName,
+  )
+  await member.register({
+    endpoints,
+    rack: settings.broker.rack,
+    host: settings.broker.hostLabel ?? options.hostName,
+    http: options.http ?? null,
+    predecessors: partitions.incarnations,
+  })
+  watchAddresses(member, settings, telemetry)
+  await services.start()
+  listener.serve()
+  const admin = (access: Rights): Admin => adminFor(deps, access)
+  return {
+    ...core,
+    log,
+    creator,
+    address,
+    security,
+    transactions,
+    shareStates,
+    deliveries,
+    upstream,
+    transactor,
+    queues,
+    tables,
+    schemas,
+    payloads,
+    probes,
+    admin,
+    adminRoutes,
+    traffic,
+  }
+}

@@ -1,5 +1,0 @@
-// The composition root of the thread that parses and compares schemas for the registry.
-import { serveJobs } from './platform/process/threads.ts'
-import { analyse } from './schema/registry/analysis.ts'
-
-serveJobs(analyse)

@@ -1,0 +1,34 @@
+// StreamsGroupHeartbeat joins, keeps or leaves a streams group, and carries the member's tasks
+// (KIP-1071). broker/streams-groups.ts handles it.
+import { adminFor } from '../../../../broker/admin/admin.ts'
+import { OPTIONAL } from '../../../../broker/assembly/optional.ts'
+import { onGroup } from '../../../../broker/handlers/shared/access-rule.ts'
+import { defineApi, type Api } from '../../../../broker/handlers/shared/api.ts'
+import { hostOf } from '../../../../broker/handlers/shared/handler.ts'
+import { Operation } from '../../../../security/acl/acl.ts'
+import {
+  streamsGroupHeartbeatRequest,
+  streamsGroupHeartbeatResponse,
+} from '../../../../wire/messages/88-streams-group-heartbeat.ts'
+import type { Caller } from '../streams-groups.ts'
+
+/** The StreamsGroupHeartbeat API. */
+export const streamsGroupHeartbeatApi: Api = defineApi({
+  key: 88,
+  minVersion: 0,
+  maxVersion: 0,
+  request: streamsGroupHeartbeatRequest,
+  response: streamsGroupHeartbeatResponse,
+  access: onGroup(Operation.READ, (_, denial) => denial),
+  handler(deps) {
+    const { clock, groups, gates, background } = deps
+    let code: ReturnType<typeof OPTIONAL.streamsGroups> | undefined
+    return async (request, { access, clientId, peer }) => {
+      const { heartbeat } = await (code ??= OPTIONAL.streamsGroups())
+      const createTopics: Caller['createTopics'] = (topics) =>
+        adminFor(deps, access).topics.create(topics)
+      const caller = { access, clock, groups, gates, background, createTopics }
+      return heartbeat(caller, { ...request, clientId, clientHost: hostOf(peer) })
+    }
+  },
+})

@@ -1,0 +1,357 @@
+// Keeps one topic's tables up to date. Each round adds the new records if a commit is due, and then
+// does one step of upkeep, so neither starves the other. The bucket holds all state. After a
+// failure the task reads it again, which is also how another broker takes over.
+//
+// During a rebuild, each round also adds one pass of records to the staged tables.
+import { AssertionError, must } from '../../../base/assert.ts'
+import { OperatingError, asError } from '../../../base/errors.ts'
+import { icebergRebuilt, icebergRollback, pendingRebuild } from '../../../cluster/iceberg-rules.ts'
+import type { TopicImage } from '../../../cluster/image.ts'
+import type { IcebergSettings } from '../../../config/topic-values.ts'
+import { backoffMs, sleep } from '../../../flow/backoff.ts'
+import type { FailureLog } from '../../../flow/failure-log.ts'
+import type { Semaphore } from '../../../flow/semaphore.ts'
+import type { Counter } from '../../../ports/telemetry.ts'
+import { sumOf } from '../core/format/manifest.ts'
+import { columnsOf, epochsOf, nextOffsetsOf, repeatsOf } from '../core/format/metadata.ts'
+import { TABLES, type TableName } from '../core/head.ts'
+import { rollBack, type Rollback, type RollbackDeps } from '../core/rollback.ts'
+import type { Refusal } from '../core/rows/convert.ts'
+import { columnNotes, rebuildReasons } from '../core/rows/review.ts'
+import type { Change, Place } from '../core/table.ts'
+import type { KnownFile } from '../core/upkeep.ts'
+import { TableWriter, engineUrl, unlessCorrupt, type Side } from '../core/writer.ts'
+import type { IcebergDeps } from './context.ts'
+import { Converter } from './converter.ts'
+import { lostRow } from './loss.ts'
+import { Placement } from './placement.ts'
+import { PASS_BYTES, TopicRecords } from './records.ts'
+import { Upkeep } from './upkeep.ts'
+
+/** The pause after a failure. Its maximum bounds the delay after an outage. */
+const BACKOFF = { firstMs: 500, waitMsMax: 30_000 }
+/** The pause before a partition that could not be read is tried again. */
+const RETRY_MS = 5_000
+/** The pause before a stopped rebuild checks whether the cause is gone. */
+const STOPPED_MS = 60_000
+/** The shortest interval of a busy topic. */
+const EARLY_MS_MIN = 1_000
+/** Shorter failures are normal while brokers start and leaders change, and are not logged. */
+const QUIET_MS = 15_000
+
+const startsOf = ({ bounds }: TopicRecords): number[] =>
+  Array.from(bounds, (own) => own?.start ?? 0)
+
+/** The dependencies that all tasks of a broker share. */
+export interface TaskDeps extends IcebergDeps {
+  /** Limits the tasks that hold records or files in memory. */
+  readonly jobs: Semaphore
+  readonly rows: Readonly<Record<TableName, Counter>>
+  readonly failures: FailureLog
+}
+
+/** The writer of one topic's tables on the leader of its first partition. */
+export class TableTask {
+  readonly name: string
+  /** The reason why the last round failed, or null. */
+  error: string | null = null
+  /** Why the table needs a rebuild, and what readers of its columns must know. */
+  reasons: readonly string[] = []
+  notes: readonly string[] = []
+  /** How much of the log a rebuild has, or null. */
+  progress: string | null = null
+  readonly #deps: TaskDeps
+  readonly #topicId: string
+  readonly #stop = new AbortController()
+  readonly #placement: Placement
+  readonly #records: TopicRecords
+  readonly #stagedRecords: TopicRecords
+  readonly #converter: Converter
+  readonly #upkeep: Upkeep
+  #pause = new AbortController()
+  #writer: TableWriter | null = null
+  #nextOffsets: readonly number[] = []
+  /** The monotonic time at which the table last had all records, or this task began. */
+  #currentMs: number
+  /** The start of the last pass that read all that it could, and the bytes read since. */
+  #passMs: number
+  #readBytes = 0
+  /** The time in which half a pass fills up, at the last known rate. */
+  #fillMs = 0
+  /** The rebuild that has stopped at a row which it would lose, and the time of its next try. */
+  #stopped: { readonly id: number; readonly untilMs: number } | null = null
+
+  constructor(deps: TaskDeps, { id, name }: TopicImage) {
+    const { signal } = this.#stop
+    this.name = name
+    this.#deps = deps
+    this.#topicId = id
+    this.#placement = new Placement(deps, id, signal)
+    this.#records = new TopicRecords(deps, id, signal)
+    this.#stagedRecords = new TopicRecords(deps, id, signal)
+    this.#converter = new Converter(deps, name)
+    this.#upkeep = new Upkeep(deps, signal)
+    this.#currentMs = this.#passMs = this.#nowMs
+  }
+
+  get lagMs(): number {
+    return this.#nowMs - this.#currentMs
+  }
+
+  get lagOffsets(): number {
+    return this.#records.countFrom(this.#nextOffsets)
+  }
+
+  get storeName(): string | null {
+    return this.#placement.marked
+  }
+
+  /** The current data files of both tables. */
+  get files(): KnownFile[] {
+    return TABLES.flatMap((name) => this.#writer?.tables[name].files ?? [])
+  }
+
+  /** Starts the next round now. */
+  wake(): void {
+    this.#pause.abort()
+  }
+
+  /** Ends the task, and cancels its requests. */
+  stop(): void {
+    this.#stop.abort(new OperatingError('closed', 'The broker no longer writes this table'))
+    this.wake()
+  }
+
+  /** Resolves after `stop`, or once the topic has no tables any more. */
+  async run(): Promise<void> {
+    const { failures, ports } = this.#deps
+    const placement = this.#placement
+    const isOver = (): boolean =>
+      this.#stop.signal.aborted || (placement.marked ?? placement.wanted) === null
+    for (let failed = 0, goodMs = this.#nowMs, waitMs: number; !isOver();) {
+      this.#pause = new AbortController()
+      try {
+        waitMs = await this.#round()
+        const staged = this.progress === null ? null : this.#stagedRecords.failure
+        const partial = this.#upkeep.failure ?? this.#records.failure ?? staged
+        this.error = partial && `Cannot update the Iceberg table: ${partial.message}`
+        failed = 0
+        if (partial === null) failures.clear(this)
+        else if (this.#upkeep.failure !== null || this.#nowMs - goodMs > QUIET_MS) {
+          failures.report(this, partial, this.#fields)
+        }
+        if (partial === null) goodMs = this.#nowMs + waitMs
+      } catch (error) {
+        if (error instanceof AssertionError) throw error
+        if (isOver()) break
+        this.#writer = null
+        this.error = `Cannot update the Iceberg table: ${asError(error).message}`
+        if (this.#nowMs - goodMs > QUIET_MS) failures.report(this, error, this.#fields)
+        waitMs = backoffMs(++failed, BACKOFF)
+      }
+      if (!isOver()) await sleep(ports.clock, waitMs, this.#pause.signal).catch(() => undefined)
+    }
+    failures.clear(this)
+  }
+
+  get #nowMs(): number {
+    return this.#deps.ports.clock.monotonicMs()
+  }
+
+  get #fields(): { readonly topic: string } {
+    return { topic: this.name }
+  }
+
+  /** Returns the pause before the next round. */
+  async #round(): Promise<number> {
+    const { member, settings, log } = this.#deps
+    // With outdated metadata, this broker could bring back a table that was deleted.
+    if (this.#writer === null || !member.hasLease) await log.fresh.catchUp()
+    this.#stop.signal.throwIfAborted()
+    const { marked, wanted } = this.#placement
+    const topic = member.image().topicById(this.#topicId)
+    const values = topic && settings.topic(topic.configs).iceberg
+    if (topic === undefined || values === undefined || marked === null || marked !== wanted) {
+      this.#writer = null
+      this.#fillMs = 0
+      await this.#placement.move()
+      return 1
+    }
+    const startMs = this.#nowMs
+    const isDue = this.#writer === null || startMs >= this.#dueMs(values)
+    if (isDue) await this.#records.survey(topic)
+    const writerDeps = this.#placement.writerDeps(marked)
+    const id = values.rebuildId
+    const request = { id, isPending: pendingRebuild(member.image(), topic) }
+    const writer = (this.#writer ??= await TableWriter.open(writerDeps, request))
+    const { rewriteMs } = writerDeps.store.traits
+    const rebuilds = request.isPending && (id > writer.rebuilt || writer.isBroken)
+    if (writer.isBroken && !rebuilds) throw new OperatingError('retry', 'Its rebuild was cancelled')
+    await this.#rollBack(writer, writerDeps, rebuilds)
+    if (isDue && !writer.isBroken) await this.#append(writer, startMs)
+    if (rebuilds) await this.#rebuild(writer, writerDeps, topic, values)
+    else await writer.unstage()
+    if (writer.staged === null) this.progress = this.#stopped = null
+    let hasMore = false
+    if (!writer.isBroken) {
+      await writer.hint()
+      this.#examine(writer, writerDeps)
+      if (request.isPending && writer.rebuilt >= id) await this.#acknowledge(id)
+      const starts = startsOf(this.#records)
+      hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts })
+    }
+    const stagedMs = (this.#stagedRecords.failure ?? this.#stopped) === null ? 0 : RETRY_MS
+    const dueMs = writer.isBroken ? Infinity : this.#dueMs(values) - this.#nowMs
+    const waitMs = Math.min(hasMore ? 0 : dueMs, writer.staged === null ? Infinity : stagedMs)
+    return Math.max(waitMs, rewriteMs, 1)
+  }
+
+  /** Does one step of a rebuild. It ends once the staged tables have all that the others have. */
+  async #rebuild(
+    writer: TableWriter,
+    place: Place,
+    topic: TopicImage,
+    { rebuildId: id, lossyRebuildId }: IcebergSettings,
+  ): Promise<void> {
+    const records = this.#stagedRecords
+    const mayLose = lossyRebuildId === id || writer.isBroken
+    if (!mayLose && this.#stopped?.id === id && this.#nowMs < this.#stopped.untilMs) return
+    const hadStopped = this.#stopped?.id === id
+    this.#stopped = null
+    const keepsRows = async (refusals: readonly Refusal[]): Promise<boolean> => {
+      const { icebergJobs, telemetry } = this.#deps.ports
+      const lost = await lostRow(refusals, writer.tables, place, icebergJobs)
+      if (lost === undefined) return true
+      const row = `offset ${lost.offset} of partition ${lost.partition}`
+      const why = lost.reason.slice(0, 500).replaceAll(/\p{Cc}/gu, '?')
+      const reason = `the row at ${row} would become a dead letter: the ${why}`
+      const command = `stratalog topic rebuild-iceberg ${this.name} --accept-loss`
+      this.#stopped = { id, untilMs: this.#nowMs + STOPPED_MS }
+      this.progress = `stopped, because ${reason}; correct that, or run: ${command}`
+      const fields = { ...this.#fields, reason }
+      if (!hadStopped) telemetry.log('warn', 'the rebuild of an Iceberg table has stopped', fields)
+      return false
+    }
+    await writer.stage(id)
+    await records.survey(topic)
+    const isComplete = await this.#pass(writer, 'staged', records, mayLose ? undefined : keepsRows)
+    if ((this.#stopped as object | null) !== null) return
+    const staged = nextOffsetsOf(must(writer.staged, 'A rebuild has begun').topics.metadata)
+    const surveyed = records.failure === null ? records : this.#records
+    const all = surveyed.countFrom([])
+    this.progress = `${all - surveyed.countFrom(staged)} of ${all} offsets`
+    const hasTidied = await this.#upkeep.tidy(writer, place, 'staged', startsOf(records))
+    // A read can pass the surveyed end.
+    const isBehind = nextOffsetsOf(writer.tables.topics.metadata).some(
+      (next, at) => next > Math.max(staged[at] ?? 0, records.bounds[at]?.start ?? 0),
+    )
+    if (!isComplete || records.failure !== null || hasTidied || isBehind) return
+    await writer.promote()
+    this.#upkeep.reset()
+    this.#deps.ports.telemetry.log('info', 'an Iceberg table is rebuilt', this.#fields)
+  }
+
+  /** Tells the cluster that a rebuild has ended. */
+  async #acknowledge(id: number): Promise<void> {
+    const { member, log } = this.#deps
+    const name = icebergRebuilt(this.#topicId)
+    await member.controller.setProperty(name, member.image().property(name) ?? null, String(id))
+    await log.fresh.catchUp()
+  }
+
+  #examine(writer: TableWriter, { store }: Place): void {
+    const { metadata } = writer.tables.topics
+    const reasons = rebuildReasons(columnsOf(metadata))
+    if (!metadata.location.startsWith(`${engineUrl(store)}/`)) {
+      reasons.push('its URLs name another host than the store')
+    }
+    if (reasons.length > this.reasons.length) {
+      const command = `stratalog topic rebuild-iceberg ${this.name}`
+      const fields = { ...this.#fields, reason: reasons.join('; '), command }
+      this.#deps.ports.telemetry.log('warn', 'an Iceberg table needs a rebuild', fields)
+    }
+    this.reasons = reasons
+    this.notes = columnNotes(columnsOf(metadata))
+  }
+
+  /** Does the rollback that a restore could not do. Repeating it loses no row of the log. */
+  async #rollBack(writer: TableWriter, place: Place, rebuilds: boolean): Promise<void> {
+    const { member, log, jobs, ports } = this.#deps
+    const name = icebergRollback(this.#topicId)
+    const text = member.image().property(name)
+    if (text === undefined) return
+    const deps: RollbackDeps = {
+      ...place,
+      rewrite: (job, views) => ports.icebergJobs.run(job, views),
+    }
+    const work = (): Promise<number> => rollBack(writer, deps, JSON.parse(text) as Rollback)
+    const rolling = writer.isBroken ? null : jobs.with(1, work, this.#stop.signal)
+    const rowsAside = await (rebuilds ? rolling?.catch(unlessCorrupt) : rolling)
+    const fields = { ...this.#fields, rowsAside: rowsAside ?? 0 }
+    if (typeof rowsAside !== 'number') await writer.abandon()
+    else ports.telemetry.log('info', 'an Iceberg table agrees with the restored log', fields)
+    await member.controller.setProperty(name, text, null)
+    await log.fresh.catchUp()
+  }
+
+  /** A busy topic commits early, so that the last record of an interval does not wait for long. */
+  #dueMs({ commitMs }: IcebergSettings): number {
+    const retryMs = this.#records.failure === null ? Infinity : RETRY_MS
+    return this.#passMs + Math.min(commitMs, this.#fillMs, retryMs)
+  }
+
+  /** Commits one pass over the surveyed records, and returns whether it has reached their end. */
+  async #pass(
+    writer: TableWriter,
+    side: Side,
+    records: TopicRecords,
+    accepts?: (refusals: readonly Refusal[]) => Promise<boolean>,
+  ): Promise<boolean> {
+    const { jobs, rows } = this.#deps
+    const { metadata } = must(writer[side], 'A rebuild has begun').topics
+    const stored = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata) }
+    const positions = await records.positions(stored)
+    const { nextOffsets, epochs } = positions
+    const movesBack = stored.nextOffsets.some((next, at) => next > (nextOffsets[at] as number))
+    const repeats = records.hasBelow(positions, repeatsOf(metadata))
+    const operation = repeats ? 'overwrite' : 'append'
+    const pass = async (): Promise<boolean> => {
+      const limits = repeats ? repeatsOf(metadata) : undefined
+      const { reads, isComplete } = await records.read(positions, limits)
+      if (reads.length === 0 && !movesBack) return isComplete
+      const converted = await this.#converter.convert(reads, columnsOf(metadata), Boolean(accepts))
+      if ((await accepts?.(converted.refusals)) === false) return false
+      const { files, deadLetters, columns, stop } = converted
+      for (const [at, { partition, to, epoch }] of reads.entries()) {
+        epochs[partition] = epoch
+        nextOffsets[partition] = at === stop?.slice ? stop.offset : to
+        if (at === stop?.slice) break
+      }
+      const topics: Change = { operation, added: files, columns, nextOffsets, epochs }
+      const refused: Change = { operation, added: deadLetters, nextOffsets }
+      await writer.commit(
+        { topics, ...(deadLetters.length > 0 && { dead_letters: refused }) },
+        side,
+      )
+      if (side === 'tables') {
+        this.#nextOffsets = nextOffsets
+        this.#readBytes += sumOf(reads, ({ batches }) => batches.length)
+        rows.topics.value += sumOf(files, (file) => file.rows)
+        rows.dead_letters.value += sumOf(deadLetters, (file) => file.rows)
+      }
+      return isComplete && stop === null && !repeats
+    }
+    return jobs.with(1, pass, this.#stop.signal)
+  }
+
+  /** Adds records that the survey at `startMs` has seen. */
+  async #append(writer: TableWriter, startMs: number): Promise<void> {
+    this.#nextOffsets = nextOffsetsOf(writer.tables.topics.metadata)
+    if (!(await this.#pass(writer, 'tables', this.#records))) return
+    if (this.#records.failure === null) this.#currentMs = startMs
+    const fillMs = ((startMs - this.#passMs) * PASS_BYTES) / 2 / (this.#readBytes + 1)
+    this.#fillMs = this.#readBytes === 0 ? Infinity : Math.max(fillMs, EARLY_MS_MIN)
+    this.#passMs = startMs
+    this.#readBytes = 0
+  }
+}

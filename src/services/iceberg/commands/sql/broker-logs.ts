@@ -1,0 +1,34 @@
+// Reads the records of a query through the brokers. A query of a bucket alone does not load this
+// file, which saves it the time for Kafka's protocol.
+import { ErrorCode } from '../../../../base/error-codes.ts'
+import type { Client } from '../../../../cli/client/client.ts'
+import { fetchRecords } from '../../../../cli/client/fetcher.ts'
+import { resolvePosition } from '../../../../cli/client/offsets.ts'
+import type { Position } from '../../../../cli/values.ts'
+import type { RecordTools } from '../../../../record/section.ts'
+import type { Logs } from './logs.ts'
+
+/** Reads through the brokers. */
+export const brokerLogs = (client: Client, tools: RecordTools): Logs => ({
+  async topic(name) {
+    const [found] = (await client.metadata([name])).topics
+    if (found === undefined || found.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return null
+    return { id: found.topicId, name, partitions: (await client.layout(name)).leaders.length }
+  },
+  async range({ name: topic }, partition, fromMs) {
+    const offsetOf = (position: Position): Promise<number> =>
+      resolvePosition(client, { topic, partition }, position, 'committed')
+    const to = await offsetOf({ kind: 'end' })
+    const from = await offsetOf(
+      fromMs === null ? { kind: 'start' } : { kind: 'time', timeMs: fromMs },
+    )
+    return { partition, from, to }
+  },
+  async *read({ name: topic }, ranges) {
+    const starts = new Map(ranges.map(({ partition, from }) => [partition, from]))
+    const ends = new Map(ranges.map(({ partition, to }) => [partition, to]))
+    yield* fetchRecords(client, tools, { topic, starts, ends, isolation: 'committed' })
+    // The fetcher ends quietly after an interrupt, and a part must not pass for the whole.
+    client.stopped.throwIfAborted()
+  },
+})

@@ -1,0 +1,242 @@
+// Gathers a topic's records as local Parquet files. The files of its Iceberg table are taken as
+// they are. The records after them are converted as the table's writer would, so that a topic has
+// the same columns with and without a table.
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { MiB } from '../../../../base/units.ts'
+import { forEachConcurrent } from '../../../../flow/for-each.ts'
+import type { ObjectStore } from '../../../../ports/object-store.ts'
+import { buildBatch, type NewRecord } from '../../../../record/builder.ts'
+import type { RecordTools } from '../../../../record/section.ts'
+import type { Codecs } from '../../../schemas/core/codec/codec.ts'
+import type { SchemaKey } from '../../../schemas/core/codec/framing.ts'
+import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
+import { FIRST_COLUMNS, type Columns } from '../../core/format/columns.ts'
+import { ANY_DAY, type FileFacts } from '../../core/format/manifest.ts'
+import { damaged } from '../../core/head.ts'
+import { REQUESTS_MAX, readTables, type TableContents } from '../../core/reader.ts'
+import { convert, type Slice } from '../../core/rows/convert.ts'
+import { DAY_MS } from '../../core/rows/day-files.ts'
+import { evolve } from '../../core/rows/evolve.ts'
+import { membersOf } from '../../core/rows/source.ts'
+import { VERSIONS, lastVersions, ranksOf, type Version } from '../../core/rows/versions.ts'
+import type { Logs, Piece, Registry, Topic } from './logs.ts'
+import type { Times } from './statement.ts'
+
+/** The records of one conversion. */
+const JOB_BYTES = 16 * MiB
+/** The records of each partition that show the columns, if the selected times have none. */
+const SAMPLE_RECORDS = 100
+/** A restore leaves gaps that a batch cannot span. */
+const OFFSET_DELTA_MAX = 2 ** 30
+
+/** The sources of a query. */
+export interface Sources {
+  readonly logs: Logs
+  /** The bucket with the Iceberg tables, or null. */
+  readonly store: ObjectStore | null
+  readonly tools: RecordTools
+  readonly folder: string
+  readonly registry: Registry
+  /** Reports what has been read since the last call. */
+  readonly onRead: (records: number, bytes: number) => void
+}
+
+/** A Parquet file on this machine. */
+export interface LocalFile {
+  readonly path: string
+  readonly schemaId: number
+}
+
+/** The files of a topic. Each record in the selected times is a row in one of them. */
+export interface TopicFiles {
+  readonly columns: Columns
+  readonly files: readonly LocalFile[]
+  /** The records that do not fit the columns. */
+  readonly deadLetters: readonly LocalFile[]
+}
+
+const overlaps = ({ day }: FileFacts, times: Times | null): boolean =>
+  times === null ||
+  day === ANY_DAY ||
+  (day !== null && day * DAY_MS < times.toMs && (day + 1) * DAY_MS > times.fromMs)
+
+class Gatherer implements TopicFiles {
+  columns = FIRST_COLUMNS
+  /** Without a table, no schema changes the answers about plain JSON. */
+  takesText = true
+  readonly files: LocalFile[] = []
+  readonly deadLetters: LocalFile[] = []
+  readonly #sources: Sources
+  readonly #name: string
+  readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
+  readonly #codecs = new Map<SchemaSource, Codecs>()
+  #versions: readonly Version[] | undefined
+  #slices: (Slice & { readonly batch: Uint8Array })[] = []
+  #bytes = 0
+  #count = 0
+
+  constructor(sources: Sources, name: string) {
+    this.#sources = sources
+    this.#name = name
+  }
+
+  async #save({ origin }: FileFacts, content: Uint8Array): Promise<LocalFile> {
+    const path = join(this.#sources.folder, `${this.#name}-${this.#count++}.parquet`)
+    await writeFile(path, content)
+    return { path, schemaId: origin.schemaId }
+  }
+
+  /** DuckDB reads a directory in place, and then only the columns that it needs. */
+  async take(store: ObjectStore, files: TableContents['files'], into: LocalFile[]): Promise<void> {
+    const { tools, onRead } = this.#sources
+    await forEachConcurrent(files, REQUESTS_MAX, async (file) => {
+      if (store.traits.kind === 'file') {
+        const path = join(fileURLToPath(store.traits.url), file.key)
+        into.push({ path, schemaId: file.origin.schemaId })
+      } else {
+        const bytes = (await store.get(file.key))?.bytes
+        if (bytes === undefined || tools.crypto.crc32c(bytes) !== file.origin.crc32c)
+          throw damaged(file.key)
+        into.push(await this.#save(file, bytes))
+      }
+      onRead(file.rows, file.bytes)
+    })
+  }
+
+  /** Copies the records whose timestamps `takes` accepts. */
+  async add({ partition, records }: Piece, takes: (timestampMs: number) => boolean): Promise<void> {
+    let [taken, from, count, bytes] = [[] as NewRecord[], 0, 0, 0]
+    const seal = (): void => {
+      if (taken.length === 0) return
+      const batch = buildBatch(taken, { baseOffset: from }, this.#sources.tools)
+      this.#slices.push({ partition, from, batch })
+      this.#bytes += batch.length
+      taken = []
+    }
+    for (const { offset, timestampMs, key, value, headers } of records) {
+      count++
+      bytes += (key?.length ?? 0) + (value?.length ?? 0)
+      if (!takes(timestampMs)) continue
+      if (offset - from > OFFSET_DELTA_MAX) seal()
+      if (taken.length === 0) from = offset
+      taken.push({ timestampMs, key, value, headers, offsetDelta: offset - from })
+    }
+    seal()
+    this.#sources.onRead(count, bytes)
+    if (this.#bytes >= JOB_BYTES) await this.flush()
+  }
+
+  async #fetch(key: SchemaKey): Promise<void> {
+    const { registry } = this.#sources
+    const find = (at?: number) => registry.version(`${this.#name}-value`, at, true)
+    if (key !== VERSIONS) this.#schemas.set(key, await registry.source(key, this.#name))
+    this.#versions ??= await lastVersions(find).catch((error: unknown) => {
+      // Records with ids can do without a subject that is forbidden, or in several contexts.
+      const { status, kind } = error as { status?: number; kind?: string }
+      if (key === VERSIONS || (status !== 403 && kind !== 'refused')) throw error
+      return undefined
+    })
+  }
+
+  /** Adds the columns of the topic's latest schema, if it has one. */
+  async addLatestColumns(): Promise<void> {
+    const source = await this.#sources.registry.version(`${this.#name}-value`)
+    if (source === null) return
+    const { compileCodecs } = await import('../../../schemas/core/codec/compile.ts')
+    this.columns = evolve(this.columns, membersOf(compileCodecs(source).codec().shape), 0).columns
+  }
+
+  async flush(): Promise<void> {
+    if (this.#slices.length === 0) return
+    const { compileCodecs } = await import('../../../schemas/core/codec/compile.ts')
+    const compile = (source: SchemaSource): Codecs => {
+      const codecs = this.#codecs.get(source) ?? compileCodecs(source)
+      this.#codecs.set(source, codecs)
+      return codecs
+    }
+    while (this.#slices.length > 0) {
+      const slices = this.#slices
+      const job = {
+        kind: 'convert',
+        slices,
+        columns: this.columns,
+        schemas: this.#schemas,
+        hasSubject: false,
+        takesText: this.takesText,
+        versions: this.#versions,
+        ranks: ranksOf(this.#versions ?? []),
+      } as const
+      const views = slices.map(({ batch }) => batch)
+      const { columns, stop, wanted, ...made } = convert(job, views, {
+        ...this.#sources.tools,
+        compile,
+      })
+      this.columns = columns
+      for (const kind of ['files', 'deadLetters'] as const) {
+        for (const file of made[kind]) this[kind].push(await this.#save(file, file.content))
+      }
+      for (const key of wanted) await this.#fetch(key)
+      const rest = stop === null ? [] : slices.slice(stop.slice)
+      this.#slices = rest.map((slice, at) =>
+        at === 0 && stop ? { ...slice, from: stop.offset } : slice,
+      )
+    }
+    this.#bytes = 0
+  }
+}
+
+/** Reads the table's files and the later records, as far as they may lie within `times`. */
+export async function gatherFiles(
+  sources: Sources,
+  topic: Topic,
+  times: Times | null,
+  usesFields: boolean,
+  first: Columns = FIRST_COLUMNS,
+): Promise<TopicFiles> {
+  const { logs, store } = sources
+  const gatherer = new Gatherer(sources, topic.name)
+  gatherer.columns = first
+  const tables = store && (await readTables(store, topic.id))
+  if (store !== null && tables !== null) {
+    const { topics: table, dead_letters: refused } = tables
+    gatherer.columns = table.columns
+    gatherer.takesText = table.files.length === 0
+    const files = table.files.filter((file) => overlaps(file, times))
+    const [smallest] = table.files.toSorted((a, b) => a.bytes - b.bytes)
+    await gatherer.take(store, files.length === 0 && smallest ? [smallest] : files, gatherer.files)
+    await gatherer.take(
+      store,
+      refused.files.filter((file) => overlaps(file, times)),
+      gatherer.deadLetters,
+    )
+  }
+  const read = async (
+    fromMs: number | null,
+    countMax: number,
+    takes: (ms: number) => boolean,
+  ): Promise<void> => {
+    const ranges = Array.from({ length: topic.partitions }, async (_, partition) => {
+      const { from, to } = await logs.range(topic, partition, fromMs)
+      return {
+        partition,
+        from: Math.max(from, to - countMax, tables?.topics.nextOffsets[partition] ?? 0),
+        to,
+      }
+    })
+    const due = (await Promise.all(ranges)).filter(({ from, to }) => from < to)
+    for await (const piece of logs.read(topic, due)) await gatherer.add(piece, takes)
+    await gatherer.flush()
+  }
+  const isSelected = (ms: number): boolean =>
+    times === null || (ms >= times.fromMs && ms < times.toMs)
+  await read(times?.fromMs ?? null, Infinity, isSelected)
+  // Columns are found in rows. The query's own condition removes these again.
+  if (times !== null && gatherer.files.length === 0)
+    await read(null, SAMPLE_RECORDS, (ms) => !isSelected(ms))
+  // Without rows the topic may have no schema, so the query must also work without a registry.
+  if (usesFields && gatherer.files.length === 0)
+    await gatherer.addLatestColumns().catch(() => undefined)
+  return gatherer
+}

@@ -1,0 +1,140 @@
+// The source of a query's records, and its form for the archive alone. The other form is in
+// broker-logs.ts. Both hide open and aborted transactions.
+import { ArchiveUpstream } from '../../../../../edge/bucket/archive-upstream.ts'
+import { OperatingError } from '../../../../base/errors.ts'
+import { MiB } from '../../../../base/units.ts'
+import type { OpenTools } from '../../../../cli/commands/tier/archives.ts'
+import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
+import { batchLength, isControl } from '../../../../record/header.ts'
+import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
+import type { SchemaKey } from '../../../schemas/core/codec/framing.ts'
+import type { State, Stored } from '../../../schemas/core/registry/state.ts'
+import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
+import type { Version } from '../../core/rows/versions.ts'
+
+/** A topic that a query names. */
+export interface Topic {
+  readonly id: string
+  readonly name: string
+  readonly partitions: number
+}
+
+/** The offsets `[from, to)` of a partition. */
+export interface Range {
+  readonly partition: number
+  readonly from: number
+  readonly to: number
+}
+
+/** Consecutive records. They are valid until the next piece is requested. */
+export interface Piece {
+  readonly partition: number
+  readonly records: Iterable<BatchRecord>
+}
+
+/** A source of records. */
+export interface Logs {
+  /** Returns null if there is no such topic. */
+  topic(name: string): Promise<Topic | null>
+  /** Returns the offsets from the first record at or after `fromMs`, if given, to the end. */
+  range(topic: Topic, partition: number, fromMs: number | null): Promise<Range>
+  read(topic: Topic, ranges: readonly Range[]): AsyncIterable<Piece>
+}
+
+/** A source of schemas. It returns null for an unknown one. */
+export interface Registry {
+  source(key: SchemaKey, topic: string): Promise<SchemaSource | null>
+  /** The default is the latest. `deleted` also finds soft-deleted ones. */
+  version(subject: string, version?: number, deleted?: boolean): Promise<Version | null>
+}
+
+const READ_BYTES = 4 * MiB
+const DECOMPRESSED_BYTES_MAX = 512 * MiB
+/** A command can wait longer for a store than a gateway's client. */
+const CALL_MS = 60_000
+
+/** Reads the archive in a bucket. */
+export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
+  const archive = new ArchiveUpstream({ ...tools, cache: null })
+  const call = () => ({ signal, deadlineMs: tools.clock.monotonicMs() + CALL_MS })
+  const source = { ...tools, decompressedMax: DECOMPRESSED_BYTES_MAX }
+  function* recordsOf(parts: readonly Uint8Array[], { from, to }: Omit<Range, 'partition'>) {
+    for (const part of parts) {
+      for (let at = 0; at < part.length; at += batchLength(part, at)) {
+        for (const record of isControl(part, at) ? [] : readBatch(part, at, source)) {
+          if (record.offset >= from && record.offset < to) yield record
+        }
+      }
+    }
+  }
+  return {
+    topic: (name) => archive.topic(name, call()),
+    async range({ name: topic }, partition, fromMs) {
+      const { start, end } = await archive.bounds({ topic, partition }, call())
+      const from =
+        fromMs === null ? start : await archive.offsetAt({ topic, partition }, fromMs, call())
+      return { partition, from, to: end }
+    },
+    async *read({ name: topic }, ranges) {
+      for (const { partition, from: first, to } of ranges) {
+        for (let from = first; from < to;) {
+          const request = { from, bytesMax: READ_BYTES, waitMs: 0 }
+          const batches = await archive.read({ topic, partition }, request, call())
+          try {
+            yield { partition, records: recordsOf(batches.parts, { from, to }) }
+          } finally {
+            batches.release()
+          }
+          // Compaction may have removed the rest.
+          from = batches.nextOffset > from ? batches.nextOffset : to
+        }
+      }
+    },
+  }
+}
+
+/** Looks up schemas in the archived topic of the registry, which it reads at the first call. */
+export function archivedSchemas(logs: Logs, { crypto }: OpenTools): Registry {
+  const replay = async (): Promise<State> => {
+    const state = new (await import('../../../schemas/core/registry/state.ts')).State(crypto)
+    const topic = await logs.topic(SCHEMAS_TOPIC)
+    if (topic === null) return state
+    for await (const { records } of logs.read(topic, [await logs.range(topic, 0, null)])) {
+      for (const { key, value } of records) if (key !== null) state.apply({ key, value })
+    }
+    return state
+  }
+  let loading: Promise<State> | undefined
+  /** Only brokers know the topic's setting that chooses among contexts. */
+  const only = (state: State, found: readonly Stored[]): SchemaSource | null => {
+    if (state.areAlike(found))
+      return found[0] ? state.sourceOf(found[0].content, found[0].context) : null
+    const text = "Several contexts of the registry could hold the topic's schema: pass --bootstrap"
+    throw new OperatingError('refused', text)
+  }
+  return {
+    async source(key, topic) {
+      const state = await (loading ??= replay())
+      if (typeof key !== 'number') return only(state, state.byGuid('', key))
+      const held = state.heldBy([`${topic}-value`, `${topic}-key`], key)
+      const all = [...state.contexts.keys()].flatMap((context) => state.byId(context, key) ?? [])
+      return only(state, held.length > 0 ? held : all)
+    },
+    async version(subject, version, deleted = false) {
+      const state = await (loading ??= replay())
+      const find = (includesDeleted: boolean) =>
+        [...state.contexts.keys()].flatMap(
+          (context) =>
+            state
+              .versions(context + subject, includesDeleted)
+              .findLast((at) => at.version === (version ?? at.version)) ?? [],
+        )
+      const found = find(deleted && find(false).length === 0)
+      const source = only(
+        state,
+        found.map(({ stored }) => stored),
+      )
+      return source && { ...source, version: found[0]?.version ?? 0, id: found[0]?.stored.id ?? 0 }
+    },
+  }
+}

@@ -1,0 +1,57 @@
+// The parts of a broker that deliver the records of share groups, and the errors that they share.
+import { ErrorCode } from '../../../../base/error-codes.ts'
+import type { Services } from '../../../../broker/assembly/services.ts'
+import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
+import type { BrokerPorts } from '../../../../broker/options.ts'
+import type { Partitions } from '../../../../broker/partitions/partitions.ts'
+import type { ClusterMember } from '../../../../cluster/member/cluster-member.ts'
+import { scopedConfigs } from '../../../../cluster/scopes.ts'
+import type { GroupSettings } from '../../../../config/resources/group-values.ts'
+import type { Settings } from '../../../../config/settings.ts'
+import type { Supervisor } from '../../../../flow/supervisor.ts'
+import type { ShareStateStore } from '../../ports/state.ts'
+import type { Verdict } from './deliverer.ts'
+
+/** Dependencies of the delivery service. */
+export interface DeliveryDeps {
+  readonly ports: BrokerPorts
+  readonly settings: Settings
+  readonly member: ClusterMember
+  readonly partitions: Partitions
+  readonly supervisor: Supervisor
+  readonly services: Pick<Services, 'state'>
+  readonly log: ClusterLog
+  readonly store: ShareStateStore
+}
+
+/** Returns the current settings of a group. */
+export const groupSettings = ({ settings, member }: DeliveryDeps, groupId: string): GroupSettings =>
+  settings.group(scopedConfigs(member.image(), 'group', groupId))
+
+/**
+ * Returns a group's settings for HTTP workers. Two defaults differ from Kafka's, because a queue
+ * must deliver what was sent before its first receive, and HTTP reads hide aborted records.
+ */
+export function queueSettings(deps: DeliveryDeps, groupId: string): GroupSettings {
+  const own = scopedConfigs(deps.member.image(), 'group', groupId)
+  return {
+    ...deps.settings.group(own),
+    ...(!own.has('share.auto.offset.reset') && { shareOffsetReset: 'earliest' }),
+    ...(!own.has('share.isolation.level') && { shareReadsCommitted: true }),
+  }
+}
+
+/** Success. */
+export const DONE: Verdict = { code: ErrorCode.NONE, message: null }
+
+/** Clients look for the leader again after it. Kafka also sends it for a fenced state. */
+export const NOT_LEADER: Verdict = {
+  code: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  message: 'This broker does not lead the partition, or its state was reset: retry',
+}
+
+/** The durable state is out of reach. */
+export const NO_COORDINATOR: Verdict = {
+  code: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  message: 'The share coordinator is not available: retry',
+}

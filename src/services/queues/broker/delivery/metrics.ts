@@ -1,0 +1,66 @@
+// The metrics of share partitions. They exist from a broker's first share request on.
+import type { Counter, Labels, Telemetry } from '../../../../ports/telemetry.ts'
+import { isFinal } from '../../core/spans.ts'
+import type { DeliveryDeps } from './context.ts'
+import type { Active, SharePartition, SharePartitionDeps } from './partition.ts'
+
+/** Creates the counters of records. */
+export function recordCounts(telemetry: Telemetry): SharePartitionDeps['counts'] {
+  const counter = (event: string): Counter =>
+    telemetry.counter('stratalog_share_records_total', 'Records of share groups, by event.', {
+      event,
+    })
+  return {
+    delivered: counter('delivered'),
+    accepted: counter('accepted'),
+    released: counter('released'),
+    rejected: counter('rejected'),
+    timedOut: counter('timed_out'),
+    exhausted: counter('exhausted'),
+    deleted: counter('deleted'),
+    discarded: counter('discarded'),
+    deadLettered: counter('dead_lettered'),
+  }
+}
+
+/** Registers the gauges of sessions and of the loaded share partitions. */
+export function registerGauges(
+  { ports: { telemetry }, settings }: DeliveryDeps,
+  shares: () => Iterable<SharePartition>,
+  sessions: () => number,
+): void {
+  const each = (read: (active: Active, endOffset: number) => number) =>
+    function* (): Generator<[Labels, number]> {
+      let left = settings.broker.metricsSeriesMax
+      for (const { key, active, endOffset } of shares()) {
+        const value = active === null ? 0 : read(active, endOffset)
+        if (active === null || value <= 0 || left-- <= 0) continue
+        const partition = String(key.partition)
+        yield [{ group: key.groupId, topic: active.leader.topic, partition }, value]
+      }
+    }
+  telemetry.gauge('stratalog_share_sessions', 'Open share sessions.', sessions)
+  telemetry.gauge(
+    'stratalog_share_lag',
+    'Offsets that a share group has not settled in a partition led here. Absent while 0.',
+    each(
+      ({ leader, window }, endOffset) =>
+        Math.min(leader.offsets.highWatermark, endOffset) - window.start - window.count(isFinal),
+    ),
+  )
+  telemetry.gauge(
+    'stratalog_share_locked_records',
+    'Records that consumers hold in a partition led here. Absent while 0.',
+    each(({ window }) => window.count(({ state }) => state === 'acquired')),
+  )
+  telemetry.gauge(
+    'stratalog_share_delayed_records',
+    'Released jobs that wait for their next delivery in a partition led here. Absent while 0.',
+    each(({ window }) => window.count(({ state }) => state === 'delayed')),
+  )
+  telemetry.gauge(
+    'stratalog_share_dead_letters_waiting',
+    'Discarded records that the dead-letter topic does not have yet. Absent while 0.',
+    each(({ window }) => window.count(({ state }) => state === 'archiving')),
+  )
+}

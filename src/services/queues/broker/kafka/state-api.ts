@@ -1,0 +1,60 @@
+// Declares the APIs of the share coordinator, 83 to 87, which differ in one step and their fields.
+// Kafka's brokers call them on each other. Stratalog's brokers use the peer protocol, so only tools
+// send these requests. They need ClusterAction on the cluster.
+import { onCluster } from '../../../../broker/handlers/shared/access-rule.ts'
+import { defineApi, type Api } from '../../../../broker/handlers/shared/api.ts'
+import { Operation } from '../../../../security/acl/acl.ts'
+import type { Input, Schema } from '../../../../wire/schema.ts'
+import type { Step } from '../../core/state/shard.ts'
+import type { ShareState } from '../../ports/state.ts'
+
+interface Request {
+  readonly groupId: string
+  readonly topics: readonly {
+    readonly topicId: string
+    readonly partitions: readonly ({ readonly partition: number } & Partial<ShareState>)[]
+  }[]
+}
+
+interface Response {
+  readonly results: readonly {
+    readonly topicId: string
+    readonly partitions: readonly { readonly partition: number; readonly errorCode: number }[]
+  }[]
+}
+
+const respond = ({ topics }: Request, next: () => object | undefined): Input<Response> => ({
+  results: topics.map(({ topicId, partitions }) => ({
+    topicId,
+    partitions: partitions.map(({ partition }) => ({ ...next(), partition })),
+  })),
+})
+
+/** Declares the API that runs `step` on each partition of a request. */
+export function defineShareStateApi(
+  step: keyof typeof Step,
+  request: Schema<Request>,
+  response: Schema<Response>,
+): Api {
+  return defineApi<Request, Response>({
+    key: request.key ?? -1,
+    minVersion: request.min,
+    maxVersion: request.max,
+    request,
+    response,
+    access: onCluster(Operation.CLUSTER_ACTION, (body, denial) => respond(body, () => denial)),
+    handler:
+      ({ shareStates }) =>
+      async (body) => {
+        const { groupId, topics } = body
+        // Kafka responds to these with no results.
+        if (groupId === '' || topics.some(({ partitions }) => partitions.length === 0)) return {}
+        const requests = topics.flatMap(({ topicId, partitions }) =>
+          partitions.map((fields) => ({ ...fields, groupId, topicId })),
+        )
+        const { coordinator } = await shareStates.service()
+        const results = (await coordinator.serve(step, requests)).values()
+        return respond(body, () => results.next().value)
+      },
+  })
+}

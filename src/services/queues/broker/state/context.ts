@@ -1,0 +1,19 @@
+// The parts of a broker that the share coordinator and its client use.
+import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
+import type { FeatureGates } from '../../../../broker/metadata/feature-gates.ts'
+import type { TopicCreator } from '../../../../broker/metadata/topic-creator.ts'
+import type { BrokerPorts } from '../../../../broker/options.ts'
+import type { ClusterMember } from '../../../../cluster/member/cluster-member.ts'
+import type { Supervisor } from '../../../../flow/supervisor.ts'
+import type { GroupCoordinator } from '../../../groups/core/coordinator.ts'
+
+/** Dependencies of the share state service. */
+export interface ShareStateDeps {
+  readonly ports: BrokerPorts
+  readonly member: ClusterMember
+  readonly gates: FeatureGates
+  readonly supervisor: Supervisor
+  readonly log: ClusterLog
+  readonly creator: TopicCreator
+  readonly groups: GroupCoordinator
+}

@@ -1,0 +1,63 @@
+// The calls between partition leaders, share coordinators and the coordinators of share groups.
+import type { KeyValue } from '../../../../coordinator/batches.ts'
+import { peerMethod } from '../../../../peer/methods.ts'
+import type { PeerMethod } from '../../../../peer/peers.ts'
+import type { Field } from '../../../../wire/schema.ts'
+import { JOB_FIELD } from '../../core/state/records.ts'
+import type { StateRequest, StateResult } from '../../core/state/shard.ts'
+import type { SharePartitionKey } from '../../ports/state.ts'
+
+const CODE: Field = ['code', 'int16']
+const TOPIC: readonly Field[] = [
+  ['groupId', 'string'],
+  ['topicId', 'uuid'],
+]
+const KEY: readonly Field[] = [...TOPIC, ['partition', 'int32']]
+const BATCH: readonly Field[] = [
+  ['firstOffset', 'int64'],
+  ['lastOffset', 'int64'],
+  ['deliveryState', 'int8'],
+  ['deliveryCount', 'int16'],
+  JOB_FIELD,
+]
+const STATE: readonly Field[] = [
+  ['stateEpoch', 'int32'],
+  ['leaderEpoch', 'int32'],
+  ['startOffset', 'int64'],
+  ['deliveryCompleteCount', 'int32'],
+  ['stateBatches', '[]struct', { fields: BATCH }],
+]
+const RECORD: readonly Field[] = [
+  ['key', 'bytes'],
+  ['value', 'bytes'],
+]
+
+/** Runs requests on their share coordinator. */
+export const RUN: PeerMethod<
+  { readonly requests: readonly StateRequest[] },
+  { readonly results: readonly StateResult[] }
+> = peerMethod(
+  'RunShareState',
+  [['requests', '[]struct', { fields: [['step', 'int8'], ...KEY, ...STATE] }]],
+  [['results', '[]struct', { fields: [CODE, ...STATE] }]],
+)
+
+/** Forwards `ShareStateStore.attach` to the group's coordinator. */
+export const ATTACH: PeerMethod<
+  Omit<SharePartitionKey, 'partition'>,
+  { readonly code: number }
+> = peerMethod('AttachShareGroup', TOPIC, [CODE])
+
+/** Tells a leader that the state of its share partitions was reset or deleted. */
+export const NOTIFY_RESET: PeerMethod<{ readonly keys: readonly SharePartitionKey[] }, object> =
+  peerMethod('NotifyShareReset', [['keys', '[]struct', { fields: KEY }]], [])
+
+/** Reads the live records of a state partition. They are null unless the broker has loaded it. */
+export const READ_STATES: PeerMethod<
+  { readonly partition: number },
+  { readonly records: readonly KeyValue[] | null }
+> = peerMethod(
+  'ReadShareStates',
+  [['partition', 'int32']],
+  [['records', '[]struct', { fields: RECORD, nullFrom: 0 }]],
+)

@@ -1,0 +1,90 @@
+// Wires the share coordinator, its client and the share groups.
+// share-states.ts loads this file on first use.
+import { ErrorCode } from '../../../../base/error-codes.ts'
+import { OFFSETS_TOPIC } from '../../../../cluster/topic-name.ts'
+import { partitionFor } from '../../../../coordinator/hash.ts'
+import { topicLookup } from '../../../groups/broker/group-topics.ts'
+import { Step } from '../../core/state/shard.ts'
+import type { SharePartitionKey, ShareStateStore } from '../../ports/state.ts'
+import { failureCode, requireCoordinator, ShareStateClient } from './client.ts'
+import type { ShareStateDeps } from './context.ts'
+import { ShareCoordinator } from './coordinator.ts'
+import { ShareGroups } from './groups.ts'
+import { ATTACH, RUN } from './methods.ts'
+import { readProgress, type Progress } from './progress.ts'
+
+/** The running share state service of one broker. */
+export interface ShareStateService extends Omit<ShareStateStore, 'onReset'> {
+  readonly coordinator: ShareCoordinator
+  readonly client: ShareStateClient
+  readonly groups: ShareGroups
+  progress(keys: readonly SharePartitionKey[]): Promise<Progress[]>
+}
+
+/** Starts the service. */
+export function startShareState(
+  deps: ShareStateDeps,
+  onReset: (key: SharePartitionKey) => void,
+): ShareStateService {
+  const { member, log, creator } = deps
+  const coordinator = new ShareCoordinator(deps, onReset)
+  const client = new ShareStateClient(deps, coordinator)
+  const groups = new ShareGroups(deps, client)
+  const topics = topicLookup(() => member.image())
+  const attachHere = async (groupId: string, topicId: string): Promise<{ code: number }> => {
+    if (topics.byId(topicId) === undefined) await log.fresh.catchUp()
+    const topic = topics.byId(topicId)
+    if (topic === undefined) return { code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+    const { runtime } = deps.groups
+    await runtime.awaitLoad([runtime.partitionFor(groupId)])
+    const code = (await groups.attach(groupId, topic))?.errorCode ?? ErrorCode.NONE
+    requireCoordinator(code)
+    return { code }
+  }
+  const attach = async (groupId: string, topicId: string): Promise<number> => {
+    await client.enable()
+    if (member.image().topicByName(OFFSETS_TOPIC) === undefined) {
+      await creator.createOne(OFFSETS_TOPIC)
+      await log.fresh.catchUp()
+    }
+    const topic = member.image().topicByName(OFFSETS_TOPIC)
+    if (topic === undefined) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    const at = { topicId: topic.id, partition: partitionFor(groupId, topic.partitions.size) }
+    const { code } = await log.route(
+      at,
+      {},
+      {
+        kind: 'idempotent write',
+        local: () => attachHere(groupId, topicId),
+        remote: (send) => send(ATTACH, { groupId, topicId }),
+      },
+    )
+    return code
+  }
+  // The partitions of a topic ask at the same time, and share one call.
+  const attaching = new Map<string, Promise<number>>()
+  member.peers.handle(RUN, async ({ requests }) => ({ results: await coordinator.run(requests) }))
+  member.peers.handle(ATTACH, ({ groupId, topicId }) => attachHere(groupId, topicId))
+  coordinator.follow(false)
+  return {
+    coordinator,
+    client,
+    groups,
+    progress: (keys) => readProgress({ client, log }, keys),
+    async read(key, leaderEpoch) {
+      const result = await client.run(Step.READ, key, { leaderEpoch })
+      return result.code === ErrorCode.NONE ? result : result.code
+    },
+    write: async (key, change) => (await client.run(Step.WRITE, key, change)).code,
+    attach(groupId, topicId) {
+      const id = topicId + groupId
+      const call =
+        attaching.get(id) ??
+        attach(groupId, topicId)
+          .catch(failureCode)
+          .finally(() => attaching.delete(id))
+      attaching.set(id, call)
+      return call
+    },
+  }
+}

@@ -1,0 +1,14 @@
+// The call with which a broker passes a request to the leader of the schema registry.
+import { peerMethod } from '../../../peer/methods.ts'
+import type { PeerMethod } from '../../../peer/peers.ts'
+
+interface Message {
+  readonly json: Uint8Array
+}
+
+/** Carries a RegistryRequest and its Reply, as JSON. */
+export const CALL_REGISTRY: PeerMethod<Message, Message> = peerMethod(
+  'CallRegistry',
+  [['json', 'bytes']],
+  [['json', 'bytes']],
+)

@@ -1,0 +1,107 @@
+// Refuses to change the context of a topic if its records would then be read with other schemas.
+// The controller cannot judge that, because it knows neither the logs nor the registry.
+import { ErrorCode } from '../../../../base/error-codes.ts'
+import { asError } from '../../../../base/errors.ts'
+import type { Core } from '../../../../broker/assembly/core.ts'
+import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
+import {
+  ConfigOperation,
+  ResourceType,
+  type ConfigChange,
+} from '../../../../cluster/decide/configs.ts'
+import { errorOutcome, type Outcome } from '../../../../cluster/decision.ts'
+import type { TopicImage } from '../../../../cluster/image.ts'
+import { SCHEMAS_TOPIC, isRegistryTopic } from '../../../../cluster/topic-name.ts'
+import { schemaContextOf } from '../../../../config/resources/schema-rules.ts'
+import { UNCOMMITTED } from '../../../../ports/upstream.ts'
+import { contextOf, qualified, topicPrefix } from '../../ports/contexts.ts'
+import type { SchemaSource } from '../../ports/schemas.ts'
+import type { BrokerSchemas } from '../entrance.ts'
+
+const SETTING = 'confluent.schema.validation.context.name'
+const BROKER = { may: () => true, check: () => undefined, changed: () => Promise.resolve() }
+
+/** Dependencies of `contextRefusal`. */
+export interface ContextGuardDeps extends Core {
+  readonly log: ClusterLog
+  readonly schemas: BrokerSchemas
+}
+
+const prefixOf = (value: string | null | undefined): string =>
+  topicPrefix(schemaContextOf(() => value ?? 'default').schemaContext)
+
+const contentOf = (source: SchemaSource | null): string =>
+  JSON.stringify([source?.type, source?.text, source?.references])
+
+async function hasRecords({ log }: ContextGuardDeps, topic: TopicImage): Promise<boolean> {
+  for (const partition of topic.partitions.keys()) {
+    const { start, end } = await log.bounds({ topic: topic.name, partition }, UNCOMMITTED)
+    if (start < end) return true
+  }
+  return false
+}
+
+/** Returns the ids of a subject's versions, including the soft-deleted ones. */
+async function idsOf({ schemas }: ContextGuardDeps, subject: string): Promise<number[]> {
+  const route = 'GET /subjects/{subject}/versions'
+  const request = { route, subject, item: '', query: { deleted: ['true'] }, body: '' }
+  const { code, text } = await schemas.serve(request, BROKER)
+  const ids: number[] = []
+  for (const version of code === 0 ? (JSON.parse(text) as number[]) : []) {
+    ids.push((await schemas.bySubject(subject, version, true))?.id ?? 0)
+  }
+  return ids
+}
+
+/** Returns why the records would change their meaning, or null. */
+async function faultOf(
+  deps: ContextGuardDeps,
+  topic: TopicImage,
+  from: string,
+  to: string,
+): Promise<string | null> {
+  if (!(await hasRecords(deps, topic))) return null
+  const { schemas, settings } = deps
+  const rules = settings.topic(topic.configs).schemaRules
+  const isOpen = [rules?.key, rules?.value].some(
+    (rule) => rule && rule.strategy !== 'topic' && (from !== '' || rule.isChecked),
+  )
+  if (isOpen) return 'with its subject name strategy the ids cannot be compared'
+  const names = [`${topic.name}-value`, `${topic.name}-key`]
+  const [before, after] = [from || topic.name, to || topic.name]
+  for (const subject of [from, to].flatMap((at) => names.map((name) => qualified(at, name)))) {
+    for (const id of await idsOf(deps, subject)) {
+      const owners = await schemas.ownersOf(id, before)
+      const isUsed = owners.some(({ subject: at }) =>
+        names.includes(at.slice(contextOf(at).length)),
+      )
+      if (!isUsed) continue
+      const [a, b] = [await schemas.byId(id, before), await schemas.byId(id, after)]
+      if (contentOf(a) !== contentOf(b)) return `the id ${id} would no longer name the same schema`
+    }
+  }
+  return null
+}
+
+/** Returns the reason to refuse a change of settings, or null. */
+export async function contextRefusal(
+  deps: ContextGuardDeps,
+  { resourceType, resourceName, replace, steps = [] }: ConfigChange,
+): Promise<Outcome | null> {
+  const image = deps.member.image()
+  const topic = image.topicByName(resourceName)
+  const step = steps.find(({ name }) => name === SETTING)
+  if (resourceType !== ResourceType.TOPIC || !topic || !(replace ?? step)) return null
+  const entry = step?.operation === ConfigOperation.DELETE ? undefined : step
+  const from = prefixOf(topic.configs.get(SETTING))
+  const to = prefixOf((replace?.find(({ name }) => name === SETTING) ?? entry)?.value)
+  if (from === to || !isRegistryTopic(image.topicByName(SCHEMAS_TOPIC))) return null
+  const start = `Cannot change the context of ${topic.name}`
+  try {
+    const fault = await faultOf(deps, topic, from, to)
+    const text = `${start}: it has records, and ${fault ?? ''}. Use a new topic, or delete them.`
+    return fault === null ? null : errorOutcome(ErrorCode.INVALID_CONFIG, text)
+  } catch (error) {
+    return errorOutcome(ErrorCode.REQUEST_TIMED_OUT, `${start} now: ${asError(error).message}`)
+  }
+}

@@ -1,0 +1,157 @@
+// The Payloads port of a broker, and its validation of appends. The service is loaded by the first
+// batch or request that needs it, and the check joins the append path only once a topic has rules.
+import { must } from '../../../../base/assert.ts'
+import { ErrorCode } from '../../../../base/error-codes.ts'
+import { KafkaError } from '../../../../base/errors.ts'
+import type { AppendCheck } from '../../../../broker/append/admission.ts'
+import type { Core } from '../../../../broker/assembly/core.ts'
+import type { Service } from '../../../../broker/assembly/services.ts'
+import type { TopicImage } from '../../../../cluster/image.ts'
+import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
+import { NO_SCHEMA_RULES } from '../../../../config/resources/schema-rules.ts'
+import type { Upstream } from '../../../../ports/upstream.ts'
+import { buildBatch } from '../../../../record/builder.ts'
+import { readBatch } from '../../../../record/reader.ts'
+import type { Partition } from '../../../../replication/partition.ts'
+import type { BrokerTables } from '../../../tables/broker/entrance.ts'
+import { topicPrefix } from '../../ports/contexts.ts'
+import { isTrue, validates } from '../../ports/payloads.ts'
+import type { Encoding, Incoming, Payloads } from '../../ports/payloads.ts'
+import type { Schemas } from '../../ports/schemas.ts'
+import type * as loaded from './service.ts'
+
+/** Like `OPTIONAL`. Tests replace the loader. */
+export const PAYLOADS = {
+  load: (): Promise<typeof loaded> => import('./service.ts'),
+}
+
+const LOADING = { code: ErrorCode.NOT_ENOUGH_REPLICAS, message: 'Validation is starting: retry' }
+
+/** Dependencies of `payloads`. */
+export interface PayloadsDeps extends Core {
+  readonly schemas: Schemas
+  readonly upstream: Pick<Upstream, 'read'>
+  readonly isGuarded: boolean
+}
+
+/** The schema work of a broker. */
+export interface BrokerPayloads extends Payloads {
+  /** Returns `tables` with validated writes. Their leaders bypass the admission's checks. */
+  guard(tables: Service & BrokerTables): Service & BrokerTables
+}
+
+/** Returns the service behind validation and the gateway's JSON conversions. */
+export function payloads(deps: PayloadsDeps): Service & BrokerPayloads {
+  const { member, settings, supervisor, partitions, ports } = deps
+  let parts: { service: loaded.PayloadService; verdicts: loaded.Verdicts } | null = null
+  const refused = ports.telemetry.counter(
+    'stratalog_schema_refusals_total',
+    'Batches and requests that were refused because a record does not fit its schema.',
+  )
+  const load = async (): Promise<NonNullable<typeof parts>> => {
+    if (parts !== null) return parts
+    const { PayloadService, Verdicts } = await PAYLOADS.load()
+    const run = ports.payloadTasks?.run ?? (() => null)
+    const background = (work: Promise<void>): void => supervisor.watch('schema tasks', work)
+    const registryId = (): string | undefined => member.image().topicByName(SCHEMAS_TOPIC)?.id
+    const prefixOf = (name: string): string => {
+      const topic = member.image().topicByName(name)
+      return topicPrefix(topic && settings.topic(topic.configs).schemaContext)
+    }
+    const { clock } = ports
+    const service = new PayloadService({ ...deps, clock, run, background, registryId, prefixOf })
+    return (parts ??= { service, verdicts: new Verdicts(ports) })
+  }
+  const ruled = (topic: TopicImage | undefined): loaded.Ruled | null => {
+    const rules = topic && settings.topic(topic.configs).schemaRules
+    return topic && rules ? { name: topic.name, rules } : null
+  }
+  const validated = (topic: TopicImage | undefined): loaded.Ruled | null =>
+    validates((name) => topic?.configs.get(name)) ? ruled(topic) : null
+  const admit = async (
+    topic: loaded.Ruled,
+    batch: Uint8Array,
+    encoding: Encoding | null,
+  ): Promise<loaded.Admitted> => {
+    const admitted = await (await load()).service.admit(topic, batch, encoding)
+    if (admitted.refusal !== null) refused.value++
+    return admitted
+  }
+  const admitOrThrow = async (...call: Parameters<typeof admit>): Promise<Uint8Array> => {
+    const { refusal, batch } = await admit(...call)
+    if (refusal !== null) throw new KafkaError(refusal.code, refusal.message ?? 'Invalid records')
+    return batch
+  }
+  const batchOf = (records: readonly Incoming[]): Uint8Array =>
+    buildBatch(
+      records.map((record) => ({ ...record, timestampMs: 0 })),
+      {},
+      ports,
+    )
+  /** The leader refuses a batch that is too large, so it is not worth a copy. */
+  const topicOf = (to: Partition, batchView: Uint8Array): loaded.Ruled | null =>
+    batchView.length > to.rules.maxBytes ? null : validated(member.image().topicById(to.topicId))
+  const scopeOf = (to: Partition, topic: loaded.Ruled): string =>
+    `${to.index} ${JSON.stringify(topic)}`
+  const check: AppendCheck = {
+    prepare(to, batchView) {
+      const topic = topicOf(to, batchView)
+      if (topic === null) return null
+      if (parts === null) {
+        const copy = new Uint8Array(batchView)
+        return load().then(() => check.prepare(to, copy))
+      }
+      const validate = async (batch: Uint8Array) => (await admit(topic, batch, null)).refusal
+      return parts.verdicts.prepare(scopeOf(to, topic), batchView, validate)
+    },
+    refusal(to, batchView) {
+      const topic = topicOf(to, batchView)
+      if (topic === null) return null
+      return parts === null ? LOADING : parts.verdicts.refusal(scopeOf(to, topic), batchView)
+    },
+  }
+  const watch = (topics: Iterable<TopicImage | undefined>): void => {
+    const { checks } = partitions.admission
+    if (!checks.includes(check) && [...topics].some(validated)) checks.push(check)
+  }
+  return {
+    start: () => watch(member.image().allTopics()),
+    onMetadata: (delta) => watch(delta.topicConfigs.map((id) => member.image().topicById(id))),
+    validates: (name) => validated(member.image().topicByName(name)) !== null,
+    async encode(name, records, encoding) {
+      if (records.length === 0) return []
+      const topic = ruled(member.image().topicByName(name)) ?? { name, rules: NO_SCHEMA_RULES }
+      const batch = await admitOrThrow(topic, batchOf(records), encoding)
+      const encoded = readBatch(batch, 0, { ...ports, decompressedMax: 0 })
+      return Array.from(encoded, ({ key, value }, index) => {
+        return { ...must(records[index], 'A result for each record'), key, value }
+      })
+    },
+    async read(from, request, call) {
+      const { service } = await load()
+      return service.decode(from.topic, request, await deps.upstream.read(from, request, call))
+    },
+    guard: (tables) =>
+      Object.assign(Object.create(tables) as BrokerTables, {
+        async write(call, changes) {
+          const topic = validated(member.image().topicByName(call.table))
+          if (topic === null) return tables.write(call, changes)
+          if (topic.rules.value.isChecked && changes.some(({ kind }) => kind === 'increment')) {
+            const text = 'A table whose values have a schema takes no increments: use a put.'
+            throw new KafkaError(ErrorCode.INVALID_RECORD, text)
+          }
+          const records = changes.map(({ kind, key, value }) => {
+            return { key: kind === 'check' ? null : key, value: value?.bytes ?? null }
+          })
+          if (records.length > 0) await admitOrThrow(topic, batchOf(records), null)
+          return tables.write(call, changes)
+        },
+        async drain(topicId, batch, append) {
+          const topic = member.image().topicById(topicId)
+          const rules = isTrue(topic?.configs.get('table.enable')) ? validated(topic) : null
+          if (rules !== null) await admitOrThrow(rules, batch, null)
+          return tables.drain(topicId, batch, append)
+        },
+      } satisfies Partial<BrokerTables>),
+  }
+}

@@ -1,0 +1,241 @@
+// Runs the schema registry on the leader of `_schemas`, and sends each request there. A reply waits
+// until its records are durable. A reply without records waits until a quorum confirms the leader,
+// so no client is told that a registered schema is unknown.
+//
+// The first change creates the topic. Until then an empty registry replies.
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../../base/errors.ts'
+import { MiB } from '../../../base/units.ts'
+import type { Core } from '../../../broker/assembly/core.ts'
+import type { ClusterLog } from '../../../broker/cluster-log/cluster-log.ts'
+import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
+import { REGISTRY_SETTING, RESTORES_PROPERTY, SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
+import { isRegistryTopic } from '../../../cluster/topic-name.ts'
+import { COORDINATOR_LIMITS, type StateMachine } from '../../../coordinator/options.ts'
+import { CoordinatorRuntime } from '../../../coordinator/runtime.ts'
+import type { Writer } from '../../../coordinator/writer.ts'
+import { Code } from '../core/registry/errors.ts'
+import { Registry, type RegistryPorts, type Reply } from '../core/registry/registry.ts'
+import { topicPrefix } from '../ports/contexts.ts'
+import type { RegistryClient, RegistryRequest } from '../ports/schemas.ts'
+import { namesContext, serveClient } from './access.ts'
+import { CALL_REGISTRY } from './methods.ts'
+
+/** Dependencies of SchemaService. */
+export interface SchemaServiceDeps extends Core {
+  readonly log: ClusterLog
+}
+
+interface Leading extends StateMachine {
+  readonly registry: Registry
+  readonly writer: Writer
+}
+
+const FOREIGN: Reply = {
+  code: Code.NOT_PERMITTED,
+  text:
+    `The topic ${SCHEMAS_TOPIC} belongs to another registry. To take over its schemas, stop that ` +
+    `registry and set ${REGISTRY_SETTING}=true on the topic.`,
+  owners: [],
+  isChange: false,
+}
+
+/** An older leader would take an id of any context for one of the default context. */
+const NO_CONTEXTS: Reply = {
+  ...FOREIGN,
+  text: `Contexts need stratalog.version ${CONSISTENCY_LEVEL}: upgrade all brokers first.`,
+}
+
+/** The parameter that finds the ids of a topic's records. */
+const subjectsOf = (scope: string): RegistryRequest['query'] => ({
+  subject: [`${scope}-value`, `${scope}-key`],
+})
+
+/** Ends a change of the empty registry before it is applied. */
+const NO_TOPIC = new OperatingError('absent', `There is no topic ${SCHEMAS_TOPIC}`)
+
+const encode = (value: unknown): { json: Uint8Array } => ({
+  json: new TextEncoder().encode(JSON.stringify(value)),
+})
+const decode = (json: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(json))
+
+const unavailable = (code: number): KafkaError =>
+  new KafkaError(code, 'The schema registry has no leader that is ready: try again later')
+
+/** The registry of one broker. */
+export class SchemaService {
+  readonly #deps: SchemaServiceDeps
+  readonly #runtime: CoordinatorRuntime<Leading>
+  readonly #empty: Registry
+
+  constructor(deps: SchemaServiceDeps) {
+    this.#deps = deps
+    this.#empty = this.#registry(() => {
+      throw NO_TOPIC
+    })
+    this.#runtime = new CoordinatorRuntime(
+      { ...deps.ports, log: deps.log.forCoordinator(SCHEMAS_TOPIC) },
+      COORDINATOR_LIMITS,
+      { name: 'schemas', create: (writer) => this.#lead(writer) },
+    )
+  }
+
+  /** Follows the metadata. */
+  follow(): void {
+    const { member } = this.#deps
+    const topic = member.image().topicByName(SCHEMAS_TOPIC)
+    this.#runtime.follow(isRegistryTopic(topic) ? topic : undefined, member.peers.selfId)
+  }
+
+  close(): void {
+    this.#runtime.close()
+  }
+
+  /** See the SchemaRegistry port. The parameter `topic` selects the context of that topic. */
+  async serve(
+    given: RegistryRequest,
+    client: RegistryClient,
+  ): Promise<Pick<Reply, 'code' | 'text'>> {
+    const { member, log } = this.#deps
+    const [topic] = given.query['topic'] ?? []
+    let request = given
+    if (topic !== undefined) {
+      await log.fresh.catchUp()
+      const configs = member.image().topicByName(topic)?.configs
+      const prefix = topicPrefix(configs && this.#deps.settings.topic(configs).schemaContext)
+      const query = { ...subjectsOf(topic), ...given.query }
+      request = { ...given, query, context: given.context ?? (prefix || undefined) }
+    }
+    return serveClient(request, client, (checked) => this.#call(checked))
+  }
+
+  /** Runs a read for the Schemas port. Returns null if there is no usable schema. */
+  async find<T>(
+    route: string,
+    names: Pick<RegistryRequest, 'item'> & Partial<RegistryRequest>,
+    scope?: string,
+  ): Promise<T | null> {
+    const query = scope === undefined ? {} : subjectsOf(scope)
+    const request = { route, subject: '', query, body: '', ...names }
+    const reply = await this.#call(request).catch((error: unknown) => {
+      throw error instanceof KafkaError ? new OperatingError('retry', error.message, error) : error
+    })
+    if (reply === FOREIGN || reply === NO_CONTEXTS) throw new OperatingError('retry', reply.text)
+    return reply.code === 0 ? (JSON.parse(reply.text) as T) : null
+  }
+
+  /** Serves the call of another broker. */
+  async forwarded(json: Uint8Array): Promise<{ json: Uint8Array }> {
+    return encode(await this.#here(decode(json) as RegistryRequest))
+  }
+
+  #registry(append: RegistryPorts['append']): Registry {
+    const { crypto, clock, schemaJobs } = this.#deps.ports
+    return new Registry({
+      crypto,
+      append,
+      pause: () => new Promise((resolve) => clock.turn(resolve)),
+      async analyse(job) {
+        const finished = await schemaJobs?.run(job)
+        if (finished) return finished.result
+        throw new OperatingError('retry', 'No thread for schemas is available: try again later')
+      },
+    })
+  }
+
+  #lead(writer: Writer): Leading {
+    const registry = this.#registry((record) => {
+      if (writer.isClosed) throw unavailable(ErrorCode.NOT_COORDINATOR)
+      writer.append([record])
+    })
+    const leader = () => this.#deps.partitions.byName(SCHEMAS_TOPIC)?.leaders[0]
+    const restores = () => Number(this.#deps.member.image().property(RESTORES_PROPERTY) ?? 0)
+    return {
+      registry,
+      writer,
+      replay: (record) => registry.state.apply(record),
+      open: () => registry.open(leader()?.offsets.logEnd ?? 0, restores()),
+      // The runtime never rewrites this log, because it would drop other registries' records.
+      liveRecords: Infinity,
+      records: () => [].values(),
+    }
+  }
+
+  async #call(request: RegistryRequest): Promise<Reply> {
+    const { member, log } = this.#deps
+    const topic = () => member.image().topicByName(SCHEMAS_TOPIC)
+    const lacksContexts = (): boolean =>
+      !member.image().isAlone &&
+      !hasLevel(member.image(), CONSISTENCY_LEVEL) &&
+      namesContext(request)
+    if (!isRegistryTopic(topic()) || lacksContexts()) await log.fresh.catchUp()
+    if (lacksContexts()) return NO_CONTEXTS
+    if (topic() === undefined) {
+      try {
+        return await this.#empty.run(request)
+      } catch (error) {
+        if (error !== NO_TOPIC) throw error
+      }
+      await this.#createTopic()
+    }
+    if (!isRegistryTopic(topic())) return FOREIGN
+    const { route } = request
+    const isQuery = /^(GET|SOURCE|POST \/compatibility)|^POST \/subjects\/\{subject\}$/.test(route)
+    return log.route(
+      { topic: SCHEMAS_TOPIC, partition: 0 },
+      {},
+      {
+        kind: isQuery ? 'query' : route.startsWith('DELETE') ? 'write' : 'idempotent write',
+        local: () => this.#here(request),
+        remote: async (send) => decode((await send(CALL_REGISTRY, encode(request))).json) as Reply,
+      },
+    )
+  }
+
+  async #here(request: RegistryRequest): Promise<Reply> {
+    // A lone broker's router does not retry, so the request waits here for the load.
+    await this.#runtime.awaitLoad([0])
+    const leading = this.#runtime.at(0)
+    if (typeof leading === 'number') throw unavailable(leading)
+    const { registry, writer } = leading
+    const reply = await registry.run(request)
+    // An id never changes its schema, so even a replaced leader may serve it. But such a leader
+    // may not know that the subject has the id in another context.
+    const subjects = request.query['subject']?.filter((name) => !/^(:\.|$)/.test(name)) ?? []
+    const isOwn = (owner: string): boolean => subjects.length === 0 || subjects.includes(owner)
+    const isSettled =
+      reply.isChange ||
+      (reply.code === 0 && reply.owners.some(isOwn) && request.route.endsWith('}'))
+    const code = await (isSettled ? writer.durable() : writer.confirmed())
+    if (code === ErrorCode.NONE) return reply
+    if (!reply.isChange) throw unavailable(code)
+    throw new OperatingError(
+      'fenced',
+      'The schema registry lost its leader, but may have applied the request',
+    )
+  }
+
+  async #createTopic(): Promise<void> {
+    const { member, settings, log } = this.#deps
+    const { offsetsReplicas, storeUrl } = settings.broker
+    const configs = Object.entries({
+      [REGISTRY_SETTING]: true,
+      'cleanup.policy': 'compact',
+      'compression.type': 'producer',
+      'max.message.bytes': MiB + 12,
+      'segment.bytes': 16 * MiB,
+      // Archived records are useless without their schemas, so these must not come later.
+      ...(storeUrl !== null && { 'remote.storage.enable': true, 'tier.upload.max.lag.ms': 1_000 }),
+    }).map(([name, value]) => ({ name, value: String(value) }))
+    const replicas = Math.max(1, Math.min(offsetsReplicas, member.image().state.brokers.size))
+    const topic = { name: SCHEMAS_TOPIC, partitions: 1, replicas, assignments: [], configs }
+    const [created] = await member.controller.createTopics([topic], false)
+    const code = created?.code ?? ErrorCode.NONE
+    if (code !== ErrorCode.NONE && code !== ErrorCode.TOPIC_ALREADY_EXISTS) {
+      // A controller of an earlier release does not know the setting.
+      const known = code === ErrorCode.INVALID_CONFIG ? ErrorCode.UNSUPPORTED_VERSION : code
+      throw new KafkaError(known, `Cannot create ${SCHEMAS_TOPIC}: ${created?.message ?? ''}`)
+    }
+    await log.fresh.catchUp()
+  }
+}

@@ -1,0 +1,48 @@
+// Connects the schema commands to the registry of a cluster, or to another registry.
+import { withTable, type TableFlags } from '../../../cli/client/http.ts'
+import type { Io } from '../../../cli/io.ts'
+import { StratalogError } from '../../../client/error.ts'
+import type { Transport } from '../../../client/transport.ts'
+
+/** Sends a request such as `GET /subjects`, and returns the JSON of the response. */
+export type Call = <T>(request: string, body?: object) => Promise<T>
+
+/** A version as the API shows it. */
+export interface VersionJson {
+  readonly subject: string
+  readonly version: number
+  readonly id: number
+  readonly schema: string
+  readonly references?: readonly { readonly subject: string; readonly version: number }[]
+}
+
+/** Returns the path of a subject below `root`. Without a subject, it is the path of the default. */
+export const pathOf = (root: string, subject: string | undefined): string =>
+  subject === undefined ? `/${root}` : `/${root}/${encodeURIComponent(subject)}`
+
+/** Returns the calls of a transport. A deletion is not repeated, because it would then fail. */
+export const callsOf =
+  (transport: Transport, io: Io): Call =>
+  (request, body) => {
+    const [method = '', path = ''] = request.split(' ')
+    return transport.json(path, {
+      method,
+      signal: io.stopped,
+      retriesMax: method === 'DELETE' ? 0 : 5,
+      headers: { 'content-type': 'application/vnd.schemaregistry.v1+json' },
+      ...(body && { body: JSON.stringify(body) }),
+    })
+  }
+
+/** Turns the error 404 into null. */
+export function orNull(error: unknown): null {
+  if (error instanceof StratalogError && error.status === 404) return null
+  throw error
+}
+
+/** Runs `work` against the cluster that the flags name. */
+export const withRegistry = <T>(
+  flags: TableFlags,
+  io: Io,
+  work: (call: Call) => Promise<T>,
+): Promise<T> => withTable('', flags, io, ({ transport }) => work(callsOf(transport, io)))

@@ -1,0 +1,143 @@
+// Looks up schemas over the registry's REST API, for the commands that encode or decode records.
+// They do that work themselves, and send and fetch records by Kafka's protocol as always.
+import { OperatingError } from '../../../base/errors.ts'
+import { withTable } from '../../../cli/client/http.ts'
+import type { ListingFlags } from '../../../cli/commands/common.ts'
+import type { Io } from '../../../cli/io.ts'
+import { wholeNumber } from '../../../cli/values.ts'
+import { StratalogError } from '../../../client/error.ts'
+import type { BatchRecord } from '../../../record/reader.ts'
+import type { Version } from '../../iceberg/core/rows/versions.ts'
+import { PayloadError, type Codecs } from '../core/codec/codec.ts'
+import { compileCodecs } from '../core/codec/compile.ts'
+import type { Part, SchemaKey } from '../core/codec/framing.ts'
+import { JsonEncoder, PARTS, decodeRecord } from '../core/codec/records.ts'
+import { namedSchema, unknownSchema } from '../core/codec/records.ts'
+import { REFERENCES_MAX, SchemaError } from '../core/limits.ts'
+import { contextOf, qualified } from '../ports/contexts.ts'
+import type { NamedText, SchemaSource, SchemaType } from '../ports/schemas.ts'
+
+/** Binary values without a schema can look like any number of ids. */
+const SCHEMAS_MAX = 10_000
+
+interface SchemaJson {
+  readonly subject?: string
+  readonly id?: number
+  readonly version?: number
+  readonly schema: string
+  readonly schemaType?: SchemaType
+  readonly references?: readonly { name: string; subject: string; version: number }[]
+}
+
+/** The registry of one command. It connects for each schema, and only when one is needed. */
+export class RegistryClient {
+  readonly #flags: ListingFlags
+  readonly #io: Io
+  readonly #codecs = new Map<SchemaKey, Codecs | PayloadError>()
+  readonly #encoders = new Map<Part, { id: number; encoder: JsonEncoder }>()
+
+  constructor(flags: ListingFlags, io: Io) {
+    this.#flags = flags
+    this.#io = io
+  }
+
+  /** The registry looks in the context of `topic`. */
+  #fetch(
+    path: string,
+    topic: string,
+  ): Promise<(SchemaSource & Pick<SchemaJson, 'id' | 'version'>) | null> {
+    return withTable('', this.#flags, this.#io, async ({ transport }) => {
+      const get = (from: string): Promise<SchemaJson> =>
+        transport.json(from, { signal: this.#io.stopped })
+      const references: NamedText[] = []
+      const seen = new Set<string>()
+      const visit = async ({
+        subject: own = '',
+        references: listed = [],
+      }: SchemaJson): Promise<void> => {
+        for (const { name, subject, version } of listed) {
+          const full = qualified(contextOf(own), subject)
+          const from = `/subjects/${encodeURIComponent(full)}/versions/${version}?deleted=true`
+          if (seen.has(from + name) || seen.add(from + name).size > REFERENCES_MAX) continue
+          const json = await get(from)
+          await visit(json)
+          references.push({ name, text: json.schema })
+        }
+      }
+      const json = await get(
+        `${path}${path.includes('?') ? '&' : '?'}topic=${encodeURIComponent(topic)}`,
+      ).catch((error: unknown) => {
+        if (error instanceof StratalogError && error.status === 404) return null
+        throw error
+      })
+      if (json !== null) await visit(json)
+      return json && { ...json, type: json.schemaType ?? 'AVRO', text: json.schema, references }
+    })
+  }
+
+  /** Returns null for an unknown schema. */
+  async source(key: SchemaKey, topic: string): Promise<SchemaSource | null> {
+    if (typeof key === 'number' && key <= 0) return null
+    return this.#fetch(`/schemas/${typeof key === 'number' ? 'ids' : 'guids'}/${key}`, topic)
+  }
+
+  /** Returns a version of the subject `TOPIC-value`, by default the latest, or null. */
+  async version(subject: string, version?: number, deleted = false): Promise<Version | null> {
+    const found = await this.#fetch(
+      `/subjects/${subject}/versions/${version ?? 'latest'}?deleted=${deleted}`,
+      subject.replace(/-value$/, ''),
+    )
+    return found && { ...found, version: found.version ?? 0 }
+  }
+
+  /** Returns the current encoder for `--schema` or `--key-schema`, whose value is `choice`. */
+  async encoder(
+    topic: string,
+    part: Part,
+    choice: string,
+    message: string | null,
+  ): Promise<JsonEncoder> {
+    const flag = part === 'key' ? '--key-schema' : '--schema'
+    const id = choice === 'latest' ? null : wholeNumber(choice, flag, { min: 1, max: 0x7fffffff })
+    const last = this.#encoders.get(part)
+    if (last?.id === id) return last.encoder
+    const path = id === null ? `/subjects/${topic}-${part}/versions/latest` : `/schemas/ids/${id}`
+    const source = await this.#fetch(path, topic)
+    const wanted = id === null ? `the subject ${topic}-${part}` : `the schema ${id}`
+    if (source === null) throw new OperatingError('absent', `The registry lacks ${wanted}`)
+    try {
+      const own = id ?? source.id ?? 0
+      const encoder =
+        last?.id === own ? last.encoder : new JsonEncoder(own, compileCodecs(source), message)
+      this.#encoders.set(part, { id: own, encoder })
+      return encoder
+    } catch (error) {
+      if (!(error instanceof PayloadError || error instanceof SchemaError)) throw error
+      throw new OperatingError('refused', `Cannot use ${wanted}: ${error.message}`, error)
+    }
+  }
+
+  /** See `decodeRecord`. It returns a promise only if it must fetch a schema. Pass one topic. */
+  decode(record: BatchRecord, topic: string): BatchRecord | Promise<BatchRecord> {
+    for (const part of PARTS) {
+      const key = namedSchema(record, part)
+      if (key === null || this.#codecs.has(key) || this.#codecs.size >= SCHEMAS_MAX) continue
+      return this.#load(key, topic).then(() => this.decode(record, topic))
+    }
+    return decodeRecord(record, (key) => {
+      const codecs = this.#codecs.get(key) ?? unknownSchema(key)
+      if (codecs instanceof PayloadError) throw codecs
+      return codecs
+    })
+  }
+
+  async #load(key: SchemaKey, topic: string): Promise<void> {
+    const source = await this.source(key, topic)
+    try {
+      this.#codecs.set(key, source === null ? unknownSchema(key) : compileCodecs(source))
+    } catch (error) {
+      if (!(error instanceof SchemaError)) throw error
+      this.#codecs.set(key, new PayloadError(`has a schema that cannot be used: ${error.message}`))
+    }
+  }
+}

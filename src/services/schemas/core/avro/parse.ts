@@ -1,0 +1,240 @@
+// Parses an Avro schema by the specification 1.12. Like Java's parser, it lets a default fit any
+// branch of a union. A default that does not fit counts as absent, because Confluent's registry
+// accepts such schemas and connectors produce them.
+import type { SchemaSource } from '../../ports/schemas.ts'
+import { isObject, parseJson, shown } from '../json-text.ts'
+import { SchemaError } from '../limits.ts'
+import { AVRO_PRIMITIVES, type AvroField, type AvroType } from './types.ts'
+import type { Logical, Named } from './types.ts'
+
+type Attribute = 'type' | 'name' | 'namespace' | 'aliases' | 'doc' | 'default' | keyof Logical
+type Json = Partial<Record<Attribute | 'fields' | 'symbols' | 'items' | 'values' | 'size', unknown>>
+
+const NAME = /^[\p{L}_][\p{L}\p{N}_]*$/u
+const NOT_FINITE: readonly unknown[] = ['NaN', 'Infinity', '-Infinity']
+const FULL_NAME_LENGTH_MAX = 1000
+/** Defaults of unions of records could otherwise take exponential time. */
+const DEFAULT_STEPS_MAX = 1_000_000
+
+/** Returns the full name of `name` in a namespace. */
+export const qualified = (name: string, namespace: string): string =>
+  name.includes('.') || namespace === '' ? name.replace(/^\./, '') : `${namespace}.${name}`
+
+/** Returns the namespace of a full name. */
+export const namespaceOf = (name: string): string =>
+  name.slice(0, Math.max(0, name.lastIndexOf('.')))
+
+/** Returns the name by which a union tells its branches apart. */
+export const branchName = (type: AvroType): string => ('name' in type ? type.name : type.kind)
+
+function fail(path: string, reason: string): never {
+  throw new SchemaError(path === '' ? reason : `field ${path}: ${reason}`)
+}
+
+function strings(value: unknown, what: string, path: string): string[] {
+  if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value
+  return fail(path, `${what} must be an array of strings`)
+}
+
+function connectOf(json: Readonly<Record<string, unknown>>): Logical {
+  const { 'connect.name': name, 'connect.parameters': parameters } = json
+  if (typeof name !== 'string') return {}
+  return { connect: { name, scale: isObject(parameters) ? parameters['scale'] : undefined } }
+}
+
+const logicalOf = ({ logicalType, precision, scale, ...rest }: Json): Logical => ({
+  ...connectOf(rest),
+  ...(typeof logicalType === 'string' && { logicalType }),
+  ...(typeof precision === 'number' && { precision }),
+  ...(typeof scale === 'number' && { scale }),
+})
+
+/** Whether a default is a value of a type. `spend` is told the work, and may throw. */
+export function fits(value: unknown, type: AvroType, spend: (steps: number) => void): boolean {
+  spend(type.kind === 'enum' ? 1 + (type.symbols.length >> 4) : 1)
+  switch (type.kind) {
+    case 'null':
+      return value === null
+    case 'boolean':
+      return typeof value === 'boolean'
+    case 'int':
+      return typeof value === 'number' && value === (value | 0)
+    case 'long':
+      return Number.isInteger(value) && Math.abs(value as number) <= 2 ** 63
+    case 'float':
+    case 'double':
+      return typeof value === 'number' || NOT_FINITE.includes(value)
+    case 'string':
+    case 'bytes':
+    case 'fixed':
+      return typeof value === 'string'
+    case 'enum':
+      return type.symbols.includes(value as string)
+    case 'array':
+      return Array.isArray(value) && value.every((item) => fits(item, type.items, spend))
+    case 'map':
+      return isObject(value) && Object.values(value).every((at) => fits(at, type.values, spend))
+    case 'union':
+      return type.branches.some((branch) => fits(value, branch, spend))
+    case 'record':
+      spend(type.fields.length)
+      return (
+        isObject(value) &&
+        type.fields.every((field) =>
+          Object.hasOwn(value, field.name)
+            ? fits(value[field.name], field.type, spend)
+            : 'default' in field,
+        )
+      )
+  }
+}
+
+class Parser {
+  readonly #named = new Map<string, AvroType>()
+  /** The names that the current text defines. Two references may define the same type. */
+  readonly #own = new Set<string>()
+  readonly #defaults: { type: AvroType; default?: unknown }[] = []
+  #steps = 0
+  #isNew = false
+
+  parse(text: string, isNew = false): AvroType {
+    this.#isNew = isNew
+    this.#own.clear()
+    const type = this.#type(parseJson(text), '', '')
+    const spend = (steps: number): void => {
+      if ((this.#steps += steps) > DEFAULT_STEPS_MAX) fail('', 'its defaults are too complex')
+    }
+    for (const field of this.#defaults.splice(0)) {
+      if (!fits(field.default, field.type, spend)) delete field.default
+    }
+    return type
+  }
+
+  #type(json: unknown, namespace: string, path: string): AvroType {
+    if (typeof json === 'string') return this.#lookUp(json, namespace, path)
+    if (Array.isArray(json)) return this.#union(json, namespace, path)
+    if (!isObject(json)) return fail(path, `${shown(json)} is not a type`)
+    return this.#object(json, namespace, path)
+  }
+
+  #object(json: Json, namespace: string, path: string): AvroType {
+    const { type, size } = json
+    switch (type) {
+      case 'array':
+        return { kind: type, items: this.#type(json.items, namespace, path) }
+      case 'map':
+        return { kind: type, values: this.#type(json.values, namespace, path) }
+      case 'record':
+      case 'error':
+        return this.#record(json, this.#name(json, namespace, path), path)
+      case 'enum':
+        return this.#enum(json, this.#name(json, namespace, path), path)
+      case 'fixed': {
+        if (typeof size !== 'number' || size !== (size | 0) || size < 0) {
+          return fail(path, `${shown(size)} is not a size`)
+        }
+        const named = this.#name(json, namespace, path)
+        return this.#define({ kind: type, size, ...named, ...logicalOf(json) })
+      }
+    }
+    if (typeof type !== 'string') return fail(path, `"type" must be a name, not ${shown(type)}`)
+    const found = this.#lookUp(type, namespace, path)
+    return 'name' in found ? found : { ...found, ...logicalOf(json) }
+  }
+
+  #lookUp(name: string, namespace: string, path: string): AvroType {
+    const kind = AVRO_PRIMITIVES.find((primitive) => primitive === name)
+    if (kind !== undefined) return { kind }
+    const found = this.#named.get(qualified(name, namespace)) ?? this.#named.get(name)
+    return found ?? fail(path, `the type ${shown(name)} is not defined`)
+  }
+
+  #name(json: Json, enclosing: string, path: string): Named {
+    const namespace = json.namespace ?? enclosing
+    if (typeof json.name !== 'string') return fail(path, `the ${shown(json.type)} has no name`)
+    if (typeof namespace !== 'string') return fail(path, 'a namespace must be a string')
+    const name = qualified(json.name, namespace)
+    if (name.length > FULL_NAME_LENGTH_MAX) fail(path, `the name ${shown(name)} is too long`)
+    // Java has long accepted any namespace, and connectors derive them from host names.
+    this.#checkNames([name.slice(name.lastIndexOf('.') + 1)], 'type', path)
+    if (this.#own.has(name) || AVRO_PRIMITIVES.some((primitive) => primitive === name)) {
+      fail(path, `the type ${name} is defined twice`)
+    }
+    this.#own.add(name)
+    const aliases = strings(json.aliases ?? [], 'aliases', path)
+    return { name, aliases: aliases.map((alias) => qualified(alias, namespaceOf(name))) }
+  }
+
+  #checkNames(names: readonly string[], what: string, path: string): void {
+    const seen = new Set<string>()
+    for (const name of names) {
+      const isValid = this.#isNew ? NAME.test(name) : name !== '' && name.isWellFormed()
+      if (!isValid) fail(path, `${shown(name)} is not a valid name of a ${what}`)
+      if (seen.has(name)) fail(path, `the ${what} ${shown(name)} occurs twice`)
+      seen.add(name)
+    }
+  }
+
+  #define(type: AvroType & Named): AvroType {
+    this.#named.set(type.name, type)
+    return type
+  }
+
+  #union(json: readonly unknown[], namespace: string, path: string): AvroType {
+    const branches = json.map((branch) => this.#type(branch, namespace, path))
+    const names = new Set<string>()
+    for (const branch of branches) {
+      if (branch.kind === 'union') fail(path, 'a union cannot contain a union')
+      if (names.has(branchName(branch))) fail(path, `the union has ${branchName(branch)} twice`)
+      names.add(branchName(branch))
+    }
+    return { kind: 'union', branches }
+  }
+
+  #enum(json: Json, named: Named, path: string): AvroType {
+    const symbols = strings(json.symbols, 'symbols', path)
+    this.#checkNames(symbols, 'symbol', path)
+    const fallback = symbols.find((symbol) => symbol === json.default)
+    if (fallback === undefined && typeof json.default === 'string') {
+      fail(path, `the default ${shown(json.default)} is not a symbol of ${named.name}`)
+    }
+    return this.#define({ kind: 'enum', symbols, ...named, ...(fallback && { default: fallback }) })
+  }
+
+  #record(json: Json, named: Named, path: string): AvroType {
+    if (!Array.isArray(json.fields)) return fail(path, `the record ${named.name} has no fields`)
+    const fields: AvroField[] = []
+    const record = this.#define({ kind: 'record', fields, ...named })
+    for (const item of json.fields as (Json | null)[]) {
+      if (typeof item?.name !== 'string') {
+        return fail(path, `a field of ${named.name} has no name`)
+      }
+      const at = `${path}${path && '.'}${item.name.slice(0, 100)}`
+      const field: AvroField = {
+        name: item.name,
+        type: this.#type(item.type, namespaceOf(named.name), at),
+        aliases: strings(item.aliases ?? [], 'aliases', at),
+        ...('default' in item && { default: item.default }),
+        ...(typeof item.doc === 'string' && { doc: item.doc }),
+      }
+      if ('default' in field) this.#defaults.push(field)
+      fields.push(field)
+    }
+    const names = fields.map(({ name }) => name)
+    this.#checkNames(names, 'field', path)
+    return record
+  }
+}
+
+/**
+ * Parses a schema, which may use the named types of its references. Throws SchemaError. Only a new
+ * schema needs valid names, because other registries hold old ones such as `my-col`.
+ */
+export function parseAvro(
+  { text, references }: Omit<SchemaSource, 'type'>,
+  isNew = false,
+): AvroType {
+  const parser = new Parser()
+  for (const reference of references) parser.parse(reference.text)
+  return parser.parse(text, isNew)
+}

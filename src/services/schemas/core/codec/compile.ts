@@ -1,0 +1,29 @@
+// Compiles a schema of the registry to its codecs. This can take seconds for a large JSON Schema,
+// so a broker does it on a worker thread.
+import type { SchemaSource } from '../../ports/schemas.ts'
+import { avroCodec } from '../avro/codec.ts'
+import { parseAvro } from '../avro/parse.ts'
+import { jsonCodec } from '../json/codec.ts'
+import { parseJsonSchema } from '../json/parse.ts'
+import { SchemaError } from '../limits.ts'
+import { protobufCodecs } from '../protobuf/codec.ts'
+import { parseProtobuf } from '../protobuf/parse.ts'
+import type { Codec, Codecs } from './codec.ts'
+
+const single = (codec: Codec): Codecs => ({
+  hasIndexes: false,
+  codec: () => codec,
+  indexesOf: () => null,
+})
+
+/** Throws SchemaError if the schema is malformed, or has a part that no codec supports. */
+export function compileCodecs(source: SchemaSource): Codecs {
+  try {
+    if (source.type === 'AVRO') return single(avroCodec(parseAvro(source)))
+    if (source.type === 'JSON') return single(jsonCodec(parseJsonSchema(source)))
+    return protobufCodecs(parseProtobuf(source))
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause
+    throw new SchemaError('it is too deep or too wide to compile', { cause })
+  }
+}

@@ -1,0 +1,238 @@
+// The GET routes of the registry. Lists are complete here. The broker that the client asked removes
+// what the client may not see, and then cuts out the page.
+import {
+  GLOBAL_CONTEXT,
+  contextName,
+  contextOf,
+  prefixOf,
+  qualified,
+} from '../../ports/contexts.ts'
+import { SCHEMA_TYPES, type RegistryRequest } from '../../ports/schemas.ts'
+import { byText, isObject, shown } from '../json-text.ts'
+import { isDescriptor } from '../protobuf/types.ts'
+import type { Editor } from './changes.ts'
+import { refuse } from './errors.ts'
+import { VERSION_PROPERTY } from './records.ts'
+import { configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'
+import type { State, Stored, Version } from './state.ts'
+
+type Analyst = Pick<Editor, 'analyse'>
+
+/** Returns the JSON of the response, or its promise. Throws RegistryError or SchemaError. */
+export type Read = (state: State, request: RegistryRequest, analyst: Analyst) => unknown
+
+async function textOf(
+  state: State,
+  { content, context }: Stored,
+  { query }: RegistryRequest,
+  analyst: Analyst,
+): Promise<string> {
+  const format = query['format']?.[0]
+  const isChanged =
+    content.schemaType === 'AVRO'
+      ? format === 'resolved' && content.references.length > 0
+      : format === 'ignore_extensions' && /^\s*(extend|extensions) /m.test(content.schema)
+  if (isChanged) refuse('NOT_PERMITTED', `The format ${format} is not supported for this schema.`)
+  const isWanted = format === 'serialized' && content.schemaType === 'PROTOBUF'
+  if (!isWanted || isDescriptor(content.schema)) return content.schema
+  const source = state.sourceOf(content, context)
+  return (await analyst.analyse({ kind: 'descriptor', source })).join()
+}
+
+/** Returns a schema as the API shows it. */
+async function schemaJson(...call: Parameters<typeof textOf>): Promise<object> {
+  const [, stored, { query }] = call
+  const { references: given, ...content } = stored.content
+  const references =
+    query['referenceFormat']?.[0] === 'qualified'
+      ? given.map((to) => ({ ...to, subject: qualified(stored.context, to.subject) }))
+      : given
+  const schema = await textOf(...call)
+  return { guid: stored.guid, ...content, ...(references.length > 0 && { references }), schema }
+}
+
+/** Returns a version as the API shows it. */
+export async function versionJson(
+  state: State,
+  { subject, version, stored, isDeleted }: Version,
+  request: RegistryRequest,
+  analyst: Analyst,
+): Promise<object> {
+  const schema = await schemaJson(state, stored, request, analyst)
+  return { subject, version, id: stored.id, ...schema, ...(isDeleted && { deleted: true }) }
+}
+
+/**
+ * Returns the schemas that the request names. A GUID can have several ids. The parameter `subject`
+ * gives the context of an id: the one that it names, or else the one in which it has that id.
+ */
+function storedAt(state: State, { route, item, query }: RegistryRequest): Stored[] {
+  const subjects = query['subject'] ?? []
+  const named = /^:\.[^:]*/.exec(subjects[0] ?? '')?.[0]
+  const context = named === undefined ? '' : contextOf(prefixOf(named))
+  if (route.includes('{guid}')) return state.byGuid(context, item.toLowerCase())
+  const id = /^\d+$/.test(item) ? Number(item) : 0
+  const held = named === undefined ? state.heldBy(subjects, id) : []
+  if (held[0]?.context !== '' && !state.areAlike(held)) {
+    refuse('NO_SCHEMA', `Schema ${id} differs among the contexts of the subject: name one.`)
+  }
+  const stored = held[0] ?? state.byId(context, id)
+  return stored === undefined ? [] : [stored]
+}
+
+/** Returns a schema with its subject, by whose context clients resolve its references. */
+const placedJson: Read = async (state, request, analyst) => {
+  const stored = storedOf(state, request)
+  const { context, versions } = stored
+  const wanted = qualified(context, request.query['subject']?.[0] ?? '')
+  const at = [...versions].findLast(({ subject }) => subject === wanted)
+  return {
+    ...(at ? place(at) : context !== '' && { subject: context }),
+    ...(await schemaJson(state, stored, request, analyst)),
+    ...(flag(request, 'fetchMaxId') && { maxId: state.lastId(context) }),
+  }
+}
+
+/** Returns the versions of the schemas that the request names by id or GUID. */
+export const versionsAt = (state: State, request: RegistryRequest): Version[] =>
+  storedAt(state, request).flatMap(({ versions }) => [...versions])
+
+const storedOf = (state: State, request: RegistryRequest): Stored =>
+  storedAt(state, request)[0] ??
+  refuse('NO_SCHEMA', `Schema ${shown(request.item).slice(1, -1)} not found`)
+
+/** Applies the parameters `deleted` and `deletedOnly`. */
+function selected(versions: Iterable<Version>, request: RegistryRequest): Version[] {
+  const [isOnly, isAlso] = [flag(request, 'deletedOnly'), flag(request, 'deleted')]
+  return [...versions]
+    .filter(({ isDeleted }) => (isOnly ? isDeleted : isAlso || !isDeleted))
+    .sort((a, b) => byText(a.subject, b.subject) || a.version - b.version)
+}
+
+/** Applies `subjectPrefix`, in which `:*:` stands for all contexts, and `subjectContains`. */
+function subjects(state: State, { query }: RegistryRequest, fallback: string): string[] {
+  const given = query['subjectPrefix']?.[0] ?? fallback
+  const prefix = qualified('', given.replace(/^:\.[^:]*$/, '$&:'))
+  const fits = (subject: string): boolean =>
+    prefix.startsWith(':*:')
+      ? subject.startsWith(prefix.slice(3), contextOf(subject).length)
+      : subject.startsWith(prefix) && contextOf(subject) === contextOf(prefix)
+  const part = query['subjectContains']?.[0]?.toLowerCase() ?? ''
+  return [...state.subjects.keys()]
+    .filter((subject) => fits(subject) && subject.toLowerCase().includes(part))
+    .sort()
+}
+
+function hasRule({ stored }: Version, type: string | undefined): boolean {
+  const rules: unknown[] = Object.values(stored.content.ruleSet ?? {}).flat()
+  return !type || rules.some((rule) => isObject(rule) && rule['type'] === type)
+}
+
+const place = ({ subject, version }: Version): object => ({ subject, version })
+
+const setting =
+  (kind: 'configs' | 'modes'): Read =>
+  (state, request) => {
+    const { subject } = request
+    const isTop = subject === '' || subject === GLOBAL_CONTEXT
+    if (!isTop && !state[kind].has(subject) && !flag(request, 'defaultToGlobal')) {
+      const [code, what] =
+        kind === 'modes'
+          ? (['NO_MODE', 'mode'] as const)
+          : (['NO_CONFIG', 'compatibility'] as const)
+      refuse(code, `Subject '${subject}' does not have subject-level ${what} configured`)
+    }
+    return kind === 'modes' ? { mode: modeOf(state, subject) } : configOf(state, subject)
+  }
+
+/** The latest version is a deleted one only if the subject has no other. */
+function versionAt(state: State, request: RegistryRequest): Version {
+  const isLive = !/^\d/.test(request.item) && state.versions(request.subject).length > 0
+  return versionOf(state, request, flag(request, 'deleted') && !isLive)
+}
+
+/** Returns what the Schemas port needs. */
+function resolved(state: State, { context, id, guid, content }: Stored): object {
+  return { id, guid, ...state.sourceOf(content, context) }
+}
+
+const ownersOf: Read = (state, request) =>
+  versionsAt(state, request).map(({ subject, isDeleted }) => ({ subject, isDeleted }))
+
+/** The reads by route. Those that start with SOURCE serve the Schemas port. */
+export const READS: Readonly<Record<string, Read>> = {
+  'GET /subjects': (state, request) =>
+    subjects(state, request, ':*:').filter((subject) => {
+      const isLive = state.versions(subject).length > 0
+      return flag(request, 'deletedOnly') ? !isLive : isLive || flag(request, 'deleted')
+    }),
+  'GET /subjects/{subject}/versions': (state, request) => {
+    const isSigned = flag(request, 'deletedAsNegative')
+    const includesDeleted = isSigned || flag(request, 'deleted') || flag(request, 'deletedOnly')
+    const versions = versionsOf(state, request.subject, includesDeleted)
+    if (isSigned) return versions.map(({ version, isDeleted }) => (isDeleted ? -version : version))
+    return selected(versions, request).map(({ version }) => version)
+  },
+  'GET /subjects/{subject}/versions/{version}': (state, request, analyst) =>
+    versionJson(state, versionAt(state, request), request, analyst),
+  'GET /subjects/{subject}/versions/{version}/schema': (state, request, analyst) =>
+    textOf(state, versionAt(state, request).stored, request, analyst),
+  'GET /subjects/{subject}/versions/{version}/referencedby': (state, request) =>
+    [...state.referrers(versionOf(state, request, true))]
+      // An id of another context would name another schema here.
+      .filter(({ context }) => context === contextOf(request.subject))
+      .filter(({ versions }) => selected(versions, request).length > 0)
+      .map(({ id }) => id)
+      .sort((a, b) => a - b),
+  'GET /subjects/{subject}/metadata': (state, request, analyst) => {
+    const { key: keys = [], value: values = [] } = request.query
+    const all = versionsOf(state, request.subject, flag(request, 'deleted')).filter(({ stored }) =>
+      keys.every((key, at) => stored.content.metadata?.properties?.[key] === (values[at] ?? '')),
+    )
+    // In earlier releases a version inherited this property from the one before it.
+    const pinned = values[keys.indexOf(VERSION_PROPERTY)]
+    const found = all.find(({ version }) => String(version) === pinned) ?? all.at(-1)
+    return versionJson(state, found ?? refuse('NO_SCHEMA', 'Schema not found'), request, analyst)
+  },
+  'GET /schemas': (state, request) =>
+    subjects(state, request, '').flatMap((subject) => {
+      const versions = selected(state.versions(subject, true), request)
+      return versions
+        .slice(flag(request, 'latestOnly') ? -1 : 0)
+        .filter((at) => hasRule(at, request.query['ruleType']?.[0]))
+        .map(place)
+    }),
+  'GET /schemas/types': () => SCHEMA_TYPES,
+  'GET /schemas/ids/{id}': placedJson,
+  'GET /schemas/ids/{id}/schema': (state, request, analyst) =>
+    textOf(state, storedOf(state, request), request, analyst),
+  'GET /schemas/ids/{id}/subjects': (state, request) => [
+    ...new Set(selected(storedOf(state, request).versions, request).map(({ subject }) => subject)),
+  ],
+  'GET /schemas/ids/{id}/versions': (state, request) =>
+    selected(storedOf(state, request).versions, request).map(place),
+  'GET /schemas/guids/{guid}': placedJson,
+  'GET /schemas/guids/{guid}/ids': (state, request) =>
+    [storedOf(state, request), ...storedAt(state, request).slice(1)].map(({ context, id }) => ({
+      context: contextName(context),
+      id,
+    })),
+  'GET /contexts': (state, { query }) =>
+    [...state.contexts]
+      .filter(([context, { schemas }]) => context === '' || schemas.size > 0)
+      .map(([context]) => contextName(context))
+      .filter((name) => name.startsWith(query['contextPrefix']?.[0] ?? ''))
+      .sort(),
+  'GET /config': setting('configs'),
+  'GET /config/{subject}': setting('configs'),
+  'GET /mode': setting('modes'),
+  'GET /mode/{subject}': setting('modes'),
+  'SOURCE {id}': (state, request) => resolved(state, storedOf(state, request)),
+  'SOURCE {guid}': (state, request) => resolved(state, storedOf(state, request)),
+  'SOURCE {id}/owners': ownersOf,
+  'SOURCE {guid}/owners': ownersOf,
+  'SOURCE {subject}': (state, request) => {
+    const { subject, version, stored } = versionAt(state, request)
+    return { subject, version, ...resolved(state, stored) }
+  },
+}

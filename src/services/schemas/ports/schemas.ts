@@ -1,0 +1,94 @@
+// The ports of the schema registry. `Schemas` gives codecs and tables the schemas that they need.
+// `SchemaRegistry` carries the requests of Confluent's REST API to the leader of the registry.
+//
+// Implemented by broker/entrance.ts. Both ports throw an OperatingError of kind `retry`
+// while no broker can serve the registry. `Schemas` checks no rights.
+
+/** The schema languages, by Confluent's names. */
+export const SCHEMA_TYPES = ['AVRO', 'JSON', 'PROTOBUF'] as const
+/** See `SCHEMA_TYPES`. */
+export type SchemaType = (typeof SCHEMA_TYPES)[number]
+
+/** The text of a referenced schema, under the name by which other schemas refer to it. */
+export interface NamedText {
+  readonly name: string
+  readonly text: string
+}
+
+/** All that a parser needs. Protobuf is the text of a .proto file, or a descriptor in base64. */
+export interface SchemaSource {
+  readonly type: SchemaType
+  readonly text: string
+  /** All direct and indirect references. Each comes after those that it needs. */
+  readonly references: readonly NamedText[]
+}
+
+/** A schema of the registry. An id never changes its schema. */
+export interface RegisteredSchema extends SchemaSource {
+  readonly id: number
+  /** In the form `8-4-4-4-12`. */
+  readonly guid: string
+}
+
+/** A schema as a version of a subject. */
+export interface SubjectVersion extends RegisteredSchema {
+  readonly subject: string
+  readonly version: number
+}
+
+/** The subject of a version, and whether the version is soft-deleted. */
+export interface Owner {
+  readonly subject: string
+  readonly isDeleted: boolean
+}
+
+/**
+ * Looks up schemas on any broker. Each call asks the registry's leader, so callers cache.
+ *
+ * Each context has its own ids. `scope` is the prefix of a context, such as `:.staging:`. It can
+ * also be a topic: the id is then that of the context in which the topic's subjects have it.
+ */
+export interface Schemas {
+  /** Returns null for an unknown id. A soft-deleted schema is still found. */
+  byId(id: number, scope?: string): Promise<RegisteredSchema | null>
+  byGuid(guid: string, scope?: string): Promise<RegisteredSchema | null>
+  /** Returns a version, by default the latest, or null. `deleted` also finds soft-deleted ones. */
+  bySubject(subject: string, version?: number, deleted?: boolean): Promise<SubjectVersion | null>
+  /** Returns the versions that have the schema with this id or GUID. */
+  ownersOf(key: number | string, scope?: string): Promise<readonly Owner[]>
+}
+
+/** A request of Confluent's REST API. */
+export interface RegistryRequest {
+  /** The method and the path pattern, as in `GET /schemas/ids/{id}`. */
+  readonly route: string
+  /** The subject in the path, or ''. */
+  readonly subject: string
+  /** The context in the path, if it starts with `/contexts/{context}`. */
+  readonly context?: string | undefined
+  /** The version, id or GUID in the path, or ''. */
+  readonly item: string
+  readonly query: Readonly<Record<string, readonly string[]>>
+  readonly body: string
+}
+
+/** A right on a subject. The global settings are those of the subject ''. */
+export type SubjectNeed = 'readSubject' | 'writeSubject' | 'deleteSubject' | 'alterSubject'
+
+/** The client of a request. */
+export interface RegistryClient {
+  may(need: SubjectNeed, subject: string): boolean
+  /** Throws and audits the refusal unless the client has the right. */
+  check(need: SubjectNeed, subject: string): void
+  /** Audits a change. */
+  changed(subject: string, detail: string): Promise<void>
+}
+
+/** Serves Confluent's REST API on any broker. */
+export interface SchemaRegistry {
+  /** Resolves with the code 0 and the body, or with Confluent's error code and its message. */
+  serve(
+    request: RegistryRequest,
+    client: RegistryClient,
+  ): Promise<{ readonly code: number; readonly text: string }>
+}

@@ -1,0 +1,53 @@
+// The types and kinds of errors that the parts of the table service share.
+import { KafkaError, OperatingError } from '../../../base/errors.ts'
+import type { Core } from '../../../broker/assembly/core.ts'
+import type { ClusterLog } from '../../../broker/cluster-log/cluster-log.ts'
+import type { ProducerIds } from '../../../broker/metadata/producer-ids.ts'
+import type { ClusterImage } from '../../../cluster/image.ts'
+import type { Settings } from '../../../config/settings.ts'
+import type { TransactorService } from '../../transactions/broker/http/entrance.ts'
+import type { Transactions } from '../../transactions/broker/transactions.ts'
+import type { Table } from '../core/entry.ts'
+import type { Consistency } from '../ports/tables.ts'
+
+/** The parts of a broker on which tables build. */
+export interface TablesDeps extends Core {
+  readonly log: ClusterLog
+  readonly transactions: Transactions
+  readonly transactor: TransactorService
+  readonly producerIds: ProducerIds
+}
+
+/** One attempt to run an operation on a replica. */
+export interface Attempt {
+  readonly consistency: Consistency
+  /** The monotonic time at which it stops waiting for the index or for a lock. */
+  readonly deadlineMs: number
+  /** Whether the origin gives up if this attempt runs out of time. */
+  readonly isLast: boolean
+}
+
+/** The error of an attempt that has changed nothing. The router does not repeat `full`. */
+export const timeUp = ({ isLast }: Attempt, text: string): OperatingError =>
+  new OperatingError(isLast ? 'full' : 'retry', text)
+
+/** Returns the table with this topic id, or null if there is none. */
+export function tableOf(image: ClusterImage, settings: Settings, id: string): Table | null {
+  const topic = image.topicById(id)
+  if (topic === undefined) return null
+  const spec = settings.topic(topic.configs).table
+  return spec && { ...spec, id, name: topic.name, partitions: topic.partitions.size }
+}
+
+/** Whether a failure is no bug. */
+export const isExpected = (error: unknown): boolean =>
+  error instanceof KafkaError || error instanceof OperatingError
+
+/** Whether a failed write has certainly changed nothing. */
+export const isRefusal = (error: unknown): boolean =>
+  error instanceof OperatingError ? error.kind !== 'fenced' : isExpected(error)
+
+/** Rethrows a bug, and drops the failures after which the caller tries again. */
+export function ignoreExpected(error: unknown): void {
+  if (!isExpected(error)) throw error
+}

@@ -1,0 +1,158 @@
+// One replica of one partition of a table. Operations get it from the router, and use three things:
+//
+//   read(attempt, use)   runs `use` on the index, once that is as fresh as the attempt demands
+//   lane.submit(…)       decides and appends a write, on the leader
+//   applier              the position of the index, and its rebuild
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError } from '../../../base/errors.ts'
+import type { Replica } from '../../../replication/replica.ts'
+import type { Table } from '../core/entry.ts'
+import { expiryOf } from '../core/record.ts'
+import type { Found, IndexSettings, Row, TableIndex } from '../ports/table-index.ts'
+import { Applier, type ApplierDeps } from './applier.ts'
+import { Barrier, notLeading } from './barrier.ts'
+import { timeUp, type Attempt } from './context.ts'
+import { Lane } from './writers/lane.ts'
+
+/** The most keys that one write expires. */
+const EXPIRED_KEYS_MAX = 500
+const NOTHING = { rows: [], result: undefined }
+
+/** The description of a replica. */
+export interface TableReplicaOptions {
+  readonly replica: Replica
+  readonly table: Table
+  readonly settings: IndexSettings
+  readonly open: () => Promise<TableIndex>
+}
+
+/** A replica with its index. */
+export class TableReplica {
+  readonly replica: Replica
+  readonly applier: Applier
+  readonly barrier: Barrier
+  readonly lane: Lane
+  /** The current settings. */
+  table: Table
+  readonly #deps: ApplierDeps
+
+  constructor(deps: ApplierDeps, options: TableReplicaOptions) {
+    this.#deps = deps
+    this.replica = options.replica
+    this.table = options.table
+    this.applier = new Applier(deps, this.replica, options)
+    this.barrier = new Barrier(deps.ports.clock, this.replica, this.applier)
+    this.lane = new Lane(deps, this)
+  }
+
+  get partition(): number {
+    return this.replica.identity.index
+  }
+
+  /**
+   * Runs `use` once the index has `minRevision` and, for a linearizable attempt, all completed
+   * writes. Throws an error that the router understands if this replica cannot serve.
+   */
+  async read<T>(
+    attempt: Attempt,
+    use: (index: TableIndex) => Promise<T>,
+    minRevision = -1,
+  ): Promise<T> {
+    await this.catchUp(attempt, minRevision)
+    return this.applier.read(use)
+  }
+
+  /** The barrier of `read`. */
+  async catchUp(attempt: Attempt, minRevision = -1): Promise<void> {
+    const { applier, replica } = this
+    let end = Math.max(replica.view.offsets.highWatermark, minRevision + 1)
+    // Only a confirmed leader knows that a revision does not exist.
+    const isUnknown = replica.view.isOpen && minRevision >= replica.log.nextOffset
+    if (attempt.consistency === 'linearizable' || isUnknown) {
+      end = Math.max(await this.barrier.confirmedEnd(), minRevision + 1)
+      if (end > replica.log.nextOffset) {
+        const text = `Revision ${minRevision} does not exist in the partition of this key`
+        throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text)
+      }
+    } else if (!replica.view.isOpen && applier.progress < 1) throw notLeading()
+    const reached = applier.reach(end, attempt.deadlineMs)
+    if (reached === true || (await reached)) return
+    if (replica.isClosed) throw notLeading()
+    const state = applier.failure?.reason ?? `${Math.floor(applier.progress * 100)} % built`
+    throw timeUp(
+      attempt,
+      `The index of ${this.table.name} is behind its log (${state}): retry later`,
+    )
+  }
+
+  /**
+   * Returns the live row of each key, after `catchUp`. A linearizable attempt waits for open
+   * transactions on these keys, and commits the expiries that it reports.
+   */
+  async liveRows(
+    attempt: Attempt,
+    keys: readonly Uint8Array[],
+    awaitsLocks = false,
+  ): Promise<(Row | null)[]> {
+    const isLinearizable = attempt.consistency === 'linearizable'
+    for (;;) {
+      const { offset } = this.applier
+      const found = await this.applier.get(keys)
+      const nowMs = this.#deps.ports.clock.wallMs()
+      const isExpired = ({ row }: Found): boolean =>
+        row !== null && (expiryOf(row, this.table.ttlMs) ?? Infinity) <= nowMs
+      if ((isLinearizable || awaitsLocks) && found.some(({ lockedBy }) => lockedBy !== -1)) {
+        await this.#await(attempt, offset + 1, 'An open transaction has locked a key')
+      } else if (isLinearizable && found.some(isExpired)) {
+        await this.#expire(
+          attempt,
+          found.filter(isExpired).flatMap(({ row }) => row?.key ?? []),
+        )
+      } else {
+        return found.map((one) => (one.row?.value === null || isExpired(one) ? null : one.row))
+      }
+    }
+  }
+
+  /** Like `liveRows`, but returns undefined for a key that is locked or has expired. */
+  async settledRows(keys: readonly Uint8Array[]): Promise<(Row | null | undefined)[]> {
+    const found = await this.applier.get(keys)
+    const nowMs = this.#deps.ports.clock.wallMs()
+    return found.map(({ row, lockedBy }) => {
+      if (lockedBy !== -1) return undefined
+      if (row === null || row.value === null) return null
+      return (expiryOf(row, this.table.ttlMs) ?? Infinity) <= nowMs ? undefined : row
+    })
+  }
+
+  /**
+   * Deletes all expired keys without a lock, on the leader. Returns the time up to which none is
+   * left, which a linearizable scan should take as its `nowMs`.
+   */
+  async sweep(attempt: Attempt): Promise<number> {
+    const { clock } = this.#deps.ports
+    for (let nowMs = Infinity; ;) {
+      nowMs = Math.min(nowMs, clock.wallMs())
+      const keys = await this.applier.read((index) => index.expired(nowMs, EXPIRED_KEYS_MAX))
+      if (keys.length === 0) return nowMs
+      await this.#expire(attempt, keys)
+    }
+  }
+
+  /** The lane writes the tombstone of each key that has still expired. */
+  async #expire(attempt: Attempt, keys: readonly Uint8Array[]): Promise<void> {
+    const proposal = { keys, isBlind: false, bytes: 0, decide: () => NOTHING }
+    await this.lane.submit(proposal, attempt)
+    await this.#await(
+      attempt,
+      this.replica.view.offsets.highWatermark,
+      'Expired keys are being deleted',
+    )
+  }
+
+  async #await(attempt: Attempt, end: number, why: string): Promise<void> {
+    const isLate = this.#deps.ports.clock.monotonicMs() >= attempt.deadlineMs
+    if (!isLate && (await this.applier.reach(end, attempt.deadlineMs))) return
+    throw this.replica.isClosed ? notLeading() : timeUp(attempt, `${why}: retry later`)
+  }
+}

@@ -1,0 +1,137 @@
+// Aborts hanging transactions: those that are open on a partition, but that no coordinator will
+// end. They remain after a restore, after a loss of records, or if verification is off. Each would
+// block `read_committed` consumers forever, and in Kafka it does until an operator aborts it.
+//
+// A leader asks all coordinators about each transaction that stays open between two scans. The
+// partition joined that transaction before the question, so a coordinator that does not know it
+// never will. A deposed coordinator might not know it either, so each must prove that it leads.
+// A write during the question voids the result, because it may belong to the next transaction.
+// The producer is fenced first, because it may take the records for a part of its transaction.
+import type { Caller } from '../../../broker/cluster-log/serve-method.ts'
+import type { Cancel } from '../../../ports/clock.ts'
+import type { Partition } from '../../../replication/partition.ts'
+import type { TransactionDeps } from './context.ts'
+import type { TransactionCoordinator } from './coordinator.ts'
+import type { Grants } from './grants.ts'
+import type { Integrity } from './integrity.ts'
+import type { MarkerWriter } from './marker-writer.ts'
+import type { Branch, Census } from './methods.ts'
+
+/** Interval of the scans. */
+const SCAN_MS = 1000
+/** Maximum transactions in one question. The others follow in further calls. */
+const QUESTION_MAX = 10_000
+
+/** Dependencies of HangingTransactions. */
+export interface HangingDeps extends TransactionDeps {
+  readonly coordinator: TransactionCoordinator
+  readonly grants: Grants
+  readonly markers: MarkerWriter
+  readonly integrity: Integrity
+  readonly census: Caller<{ branches: readonly Branch[]; confirms: boolean }, Census>
+}
+
+interface Open extends Branch {
+  readonly leader: Partition
+  readonly producerEpoch: number
+  readonly firstOffset: number
+  /** When a scan first saw it, in monotonic time. */
+  readonly seenMs: number
+}
+
+/** Changes with each write of the transaction. Null once it has ended. */
+function progressOf({ leader, producerId, firstOffset }: Open): string | null {
+  const open = leader.log.state.producers.openTransaction(producerId)
+  if (open?.transactionStart !== firstOffset) return null
+  return `${open.producerEpoch}/${open.lastSequence}/${open.lastTimestamp}`
+}
+
+/** Watches the open transactions of the partitions that this broker leads. */
+export class HangingTransactions {
+  readonly #deps: HangingDeps
+  #open = new Map<string, Open>()
+  #cancel: Cancel | null = null
+  #isResolving = false
+
+  constructor(deps: HangingDeps) {
+    this.#deps = deps
+  }
+
+  start(): void {
+    this.#cancel = this.#deps.ports.clock.after(SCAN_MS, () => {
+      this.start()
+      this.#scan()
+    })
+  }
+
+  close(): void {
+    this.#cancel?.()
+  }
+
+  /** The transactions that have been open here for more than `ageMs`. */
+  olderThan(ageMs: number): Branch[] {
+    const beforeMs = this.#deps.ports.clock.monotonicMs() - ageMs
+    return [...this.#open.values()].filter(({ seenMs }) => seenMs < beforeMs)
+  }
+
+  #scan(): void {
+    const { partitions, ports, supervisor } = this.#deps
+    const nowMs = ports.clock.monotonicMs()
+    const before = this.#open
+    this.#open = new Map()
+    for (const leader of partitions.open()) {
+      const { producers } = leader.log.state
+      const { open } = producers.parts
+      if (open.count === 0 || !leader.isOpen) continue
+      const { topicId, topic, index: partition } = leader
+      for (const { producerId, firstOffset, markerOffset } of open.spans) {
+        if (markerOffset >= 0) continue
+        const key = `${topicId}/${partition}/${firstOffset}`
+        const seenMs = before.get(key)?.seenMs ?? nowMs
+        const producer = { producerId, producerEpoch: producers.epochOf(producerId) }
+        this.#open.set(key, { leader, topic, partition, ...producer, firstOffset, seenMs })
+      }
+    }
+    const suspects = [...this.#open.values()].filter(({ seenMs }) => seenMs < nowMs)
+    if (suspects.length === 0 || this.#isResolving) return
+    this.#isResolving = true
+    const resolving = this.#resolve(suspects).finally(() => (this.#isResolving = false))
+    supervisor.watch('abort hanging transactions', resolving)
+  }
+
+  async #resolve(suspects: Open[]): Promise<void> {
+    const { grants, integrity, markers } = this.#deps
+    const isQuiet = ({ leader, producerId }: Open): boolean =>
+      markers.queuedOffsets(leader, producerId) === null
+    while (suspects.length > 0) {
+      const unknown = await this.#unknown(suspects.splice(0, QUESTION_MAX), false)
+      const confirmed = unknown.length === 0 ? [] : await this.#unknown(unknown, true)
+      const hanging = confirmed.filter(isQuiet)
+      const before = hanging.map(progressOf)
+      if (hanging.length === 0 || !(await integrity.revoke(hanging))) continue
+      await Promise.all(
+        hanging.flatMap((branch, at) => {
+          const { leader, producerId } = branch
+          if (progressOf(branch) !== before[at] || !isQuiet(branch)) return []
+          grants.end(producerId, Infinity)
+          return markers.abortOlder(leader, producerId, Infinity) ?? []
+        }),
+      )
+    }
+  }
+
+  /** Returns the unchanged open ones that no coordinator knows. All must respond. */
+  async #unknown(branches: readonly Open[], confirms: boolean): Promise<Open[]> {
+    const { coordinator, census } = this.#deps
+    const shards = [...(coordinator.topic?.partitions.values() ?? [])]
+    const brokers = [...new Set(shards.map(({ leader }) => leader))]
+    const before = branches.map(progressOf)
+    const responses = await Promise.all(brokers.map((id) => census(id, { branches, confirms })))
+    const searched = new Set(responses.flatMap((response) => response?.searched ?? []))
+    if (searched.size < shards.length) return []
+    const known = new Set(responses.flatMap((response) => response?.known ?? []))
+    return branches.filter(
+      (branch, at) => !known.has(at) && before[at] !== null && before[at] === progressOf(branch),
+    )
+  }
+}

@@ -1,0 +1,130 @@
+// Remembers which keys have committed. A transaction writes its own receipt, as its last record, to
+// the runner's partition. The receipt is therefore committed if and only if the transaction is.
+//
+// Memory holds the newest receipts. It lacks those of earlier leaders, and those whose commit got
+// no response. Lookups wait until a read_committed read has passed these offsets.
+//
+// A receipt has the transaction's key, and the JSON [digest, [topic, partition, base, end]…].
+import { ErrorCode } from '../../../../base/error-codes.ts'
+import { KafkaError } from '../../../../base/errors.ts'
+import { MiB } from '../../../../base/units.ts'
+import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
+import { UNCOMMITTED } from '../../../../ports/upstream.ts'
+import type { NewRecord } from '../../../../record/builder.ts'
+import { batchLength } from '../../../../record/header.ts'
+import { readBatch } from '../../../../record/reader.ts'
+import type { PlacedRange } from '../../ports/transactor.ts'
+import type { TransactionDeps } from '../context.ts'
+
+/** The size of the keys and values in memory, for one partition. The topic retains more. */
+const CHARS_MAX = 4 * MiB
+/** How long a lookup waits for the outcome of an earlier transaction. */
+const WAIT_MS = 2_000
+
+/** The proof that a transaction has committed. */
+export interface Receipt {
+  readonly digest: string
+  readonly ranges: readonly PlacedRange[]
+}
+
+type Stored = [digest: string, ...ranges: [string, number, number, number][]]
+
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+
+const textOf = ({ digest, ranges }: Receipt): string =>
+  JSON.stringify([
+    digest,
+    ...ranges.map((one) => [one.topic, one.partition, one.baseOffset, one.endOffset]),
+  ])
+
+/** Encodes a receipt for the log. */
+export const recordOf = (key: string, receipt: Receipt, timestampMs: number): NewRecord => {
+  return { timestampMs, key: encoder.encode(key), value: encoder.encode(textOf(receipt)) }
+}
+
+/** The receipts of one partition, during one leader epoch. */
+export class Receipts {
+  readonly #deps: Pick<TransactionDeps, 'log' | 'ports'>
+  readonly #target: Target
+  /** Values by key, oldest first. */
+  readonly #texts = new Map<string, string>()
+  #chars = 0
+  /** The offset ranges that may hold receipts that memory lacks. The first end is not known yet. */
+  readonly #unread = [{ from: 0, to: Infinity }]
+  #reading: Promise<void> | null = null
+
+  constructor(deps: Pick<TransactionDeps, 'log' | 'ports'>, target: Target) {
+    this.#deps = deps
+    this.#target = target
+  }
+
+  /** Returns the receipt of a key, or null. Throws while an earlier outcome is still open. */
+  async find(key: string): Promise<Receipt | null> {
+    while (this.#unread.length > 0 && !this.#texts.has(key)) {
+      await (this.#reading ??= this.#readNext().finally(() => (this.#reading = null)))
+    }
+    const text = this.#texts.get(key)
+    if (text === undefined) return null
+    const [digest, ...ranges] = JSON.parse(text) as Stored
+    return {
+      digest,
+      ranges: ranges.map(([topic, partition, baseOffset, endOffset]) => ({
+        topic,
+        partition,
+        baseOffset,
+        endOffset,
+      })),
+    }
+  }
+
+  /** Notes a committed receipt. */
+  add(key: string, receipt: Receipt): void {
+    this.#remember(key, textOf(receipt))
+  }
+
+  /** Notes that the receipt at `offset` may or may not be committed. */
+  doubt(offset: number): void {
+    this.#unread.push({ from: offset, to: offset + 1 })
+  }
+
+  #remember(key: string, text: string): void {
+    if (this.#texts.has(key)) return
+    this.#texts.set(key, text)
+    this.#chars += key.length + text.length
+    if (this.#chars <= CHARS_MAX) return
+    // Evict many at once, because each walk starts by skipping the holes of the earlier ones.
+    for (const [oldest, { length }] of this.#texts) {
+      if (this.#chars <= CHARS_MAX - CHARS_MAX / 64) break
+      this.#texts.delete(oldest)
+      this.#chars -= oldest.length + length
+    }
+  }
+
+  async #readNext(): Promise<void> {
+    const { log, ports } = this.#deps
+    const range = this.#unread[0] as { from: number; to: number }
+    // A commit follows the acknowledgement of its receipt, so the high watermark covers them all.
+    const { start, end } = await log.bounds(this.#target, UNCOMMITTED)
+    if (range.to === Infinity) range.to = end
+    range.from = Math.max(range.from, start)
+    if (range.from >= range.to) return void this.#unread.shift()
+    const read = await log.read(this.#target, { from: range.from, bytesMax: MiB, waitMs: WAIT_MS })
+    try {
+      const source = { compression: ports.compression, decompressedMax: MiB }
+      for (const part of read.parts) {
+        for (let at = 0; at < part.length; at += batchLength(part, at)) {
+          for (const { key, value } of readBatch(part, at, source)) {
+            if (key !== null && value !== null)
+              this.#remember(decoder.decode(key), decoder.decode(value))
+          }
+        }
+      }
+    } finally {
+      read.release()
+    }
+    if (read.nextOffset > range.from) return void (range.from = read.nextOffset)
+    const text = 'An earlier transaction has not ended yet: retry'
+    throw new KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, text)
+  }
+}

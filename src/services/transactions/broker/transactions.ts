@@ -1,0 +1,123 @@
+// The entrance to transactions, and the only part of them that every broker loads. It keeps the
+// gate, which is the feature `transaction.version`. It loads the service once the coordinators'
+// topic exists or a client asks for it.
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError } from '../../../base/errors.ts'
+import { NO_TRANSACTION, type TransactionCheck } from '../../../broker/append/admission.ts'
+import { OPTIONAL } from '../../../broker/assembly/optional.ts'
+import { TRANSACTION_FEATURE } from '../../../cluster/decide/features.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
+import type { Partition, Refusal } from '../../../replication/partition.ts'
+import type { OverdueReport } from '../../../wire/cluster-admin.ts'
+import type { CommitTransaction } from '../../groups/core/offset-service.ts'
+import type { TransactionClient } from './client.ts'
+import type { TransactionDeps } from './context.ts'
+import type { Session } from './methods.ts'
+import type { TransactionService } from './service.ts'
+
+/** Maximum names in a report of overdue transactions. */
+const EXAMPLES_MAX = 5
+
+/** The response to a transactional producer before the gate opens. Clients do not retry it. */
+export const NOT_ENABLED: { readonly code: number; readonly message: string } = {
+  code: ErrorCode.UNSUPPORTED_VERSION,
+  message:
+    'The cluster has not enabled transactions: upgrade all brokers, and finalize the feature ' +
+    'transaction.version if auto.feature.upgrade.enable is off',
+}
+
+/** The transactions of one broker. */
+export class Transactions implements TransactionCheck {
+  readonly #deps: TransactionDeps
+  #loading: Promise<TransactionService> | null = null
+  #service: TransactionService | null = null
+  #isClosed = false
+
+  constructor(deps: TransactionDeps) {
+    this.#deps = deps
+  }
+
+  /** The level of `transaction.version` that clients see. At 0, transactions are refused. */
+  get level(): number {
+    return this.#deps.gates.level(TRANSACTION_FEATURE)
+  }
+
+  async start(): Promise<void> {
+    this.#deps.partitions.admission.transactions = this
+    if (this.#isInUse) await this.service()
+  }
+
+  onMetadata(): void {
+    this.#service?.coordinator.follow()
+    if (this.#loading !== null || !this.#isInUse) return
+    this.#deps.supervisor.watch('load transactions', this.service())
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#service?.close()
+  }
+
+  /** Describes the transactions that have outlasted their timeout, or returns null. */
+  overdue(): OverdueReport | null {
+    const names = this.#service?.overdue() ?? []
+    return names.length === 0
+      ? null
+      : { count: names.length, examples: names.slice(0, EXAMPLES_MAX) }
+  }
+
+  get #isInUse(): boolean {
+    return this.#deps.member.image().topicByName(TRANSACTIONS_TOPIC) !== undefined
+  }
+
+  /** In a cluster the image may lag, so a write gets a retriable error instead. */
+  get #hasNoCoordinator(): boolean {
+    return this.#deps.member.image().isAlone && !this.#isInUse
+  }
+
+  /** Returns the service. Loading it stores nothing. */
+  service(): Promise<TransactionService> {
+    return (this.#loading ??= OPTIONAL.transactions().then(({ startTransactions }) => {
+      this.#service = startTransactions(this.#deps)
+      if (this.#isClosed) this.#service.close()
+      return this.#service
+    }))
+  }
+
+  /** Returns the broker's own transactional producer. Throws a KafkaError before the gate opens. */
+  async client(): Promise<TransactionClient> {
+    if (this.level === 0) throw new KafkaError(NOT_ENABLED.code, NOT_ENABLED.message)
+    return (await this.service()).client
+  }
+
+  /** Returns a session as the group coordinator needs it. With `adds`, it speaks version 2. */
+  forOffsets(
+    { transactionalId, producerId, producerEpoch }: Session,
+    adds: boolean,
+  ): CommitTransaction {
+    const verify = async (index: number): Promise<() => number> => {
+      if (this.level === 0) return () => NOT_ENABLED.code
+      const { verifier } = await this.service()
+      const claim = { transactionalId, producerId, producerEpoch, adds }
+      const decide = await verifier.guard(claim, OFFSETS_TOPIC, index)
+      return () => {
+        const code = decide()
+        // The group's coordinator has not moved, so spare the client a lookup.
+        const isRetry = code === ErrorCode.COORDINATOR_NOT_AVAILABLE
+        return isRetry ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : code
+      }
+    }
+    return { producerId, producerEpoch, verify }
+  }
+
+  prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null {
+    if (this.#hasNoCoordinator) return null
+    if (this.#service !== null) return this.#service.verifier.prepare(to, batch, id, version)
+    return this.service().then(({ verifier }) => verifier.prepare(to, batch, id, version))
+  }
+
+  refusal(to: Partition, batch: Uint8Array, id: string, version: number): Refusal | null {
+    if (this.#hasNoCoordinator || this.#service === null) return NO_TRANSACTION
+    return this.#service.verifier.refusal(to, batch, id, version)
+  }
+}

@@ -1,0 +1,192 @@
+// Handles a transaction: records for several partitions and a group's offsets, all or nothing. The
+// gateway reads the whole request and checks its rights before anything begins. A broker then runs
+// it to its end, so a client or gateway that dies holds up no reader. The intake is never used.
+//
+// Every response of this handler states the `outcome`: committed, aborted or unknown.
+import type { Context } from 'hono'
+import { callerOf, checkAllowed } from '../../../../edge/auth/guard.ts'
+import { readBody } from '../../../../edge/body.ts'
+import { callOf } from '../../../../edge/deadline.ts'
+import type { GatewayDeps } from '../../../../edge/deps.ts'
+import { JSON_TYPE } from '../../../../edge/media-types.ts'
+import { ProblemError, badRequest, problemOf, type Problem } from '../../../../edge/problems.ts'
+import { fillWhole } from '../../../../edge/produce/exactly-once.ts'
+import { tooLarge } from '../../../../edge/produce/produce.ts'
+import { RecordList } from '../../../../edge/produce/records.ts'
+import { checkTopicName, type TopicCache } from '../../../../edge/topic-cache.ts'
+import { invalidResponse, jsonOf, passedOn } from '../../../../edge/upstream/responses.ts'
+import { toBase64 } from '../../../base/base64.ts'
+import { OperatingError } from '../../../base/errors.ts'
+import { MiB } from '../../../base/units.ts'
+import { BatchWriter } from '../../../record/batch-writer.ts'
+import { murmur2 } from '../../../record/partitioner.ts'
+import { NO_OFFSET, type PlacedBatch, type TransactionResult } from '../ports/transactor.ts'
+import { PARTITIONS_MAX, parseTransaction, tooWide, type TransactionRequest } from './request.ts'
+
+/** The route's path. */
+export const TRANSACTIONS_PATH = '/v1/transactions'
+
+const BODY_BYTES_MAX = 4 * MiB
+const KEY = /^[ -~]{1,256}$/
+const KEY_BYTES = 15
+const DIGEST_BYTES = 9
+const encoder = new TextEncoder()
+
+/** Handles `POST /v1/transactions`. */
+export async function handleTransaction(
+  deps: GatewayDeps,
+  topics: TopicCache,
+  context: Context,
+): Promise<Response> {
+  try {
+    return await transact(deps, topics, context)
+  } catch (error) {
+    throw extended(error, ({ status }) => ({
+      outcome: status === 504 || status === 500 ? 'unknown' : 'aborted',
+    }))
+  }
+}
+
+/** Adds members to the problem of `error`. Returns a bug unchanged. */
+function extended(error: unknown, membersOf: (problem: Problem) => object): unknown {
+  const problem = problemOf(error)
+  if (problem === null) return error
+  const extensions = { ...problem.extensions, ...membersOf(problem) }
+  return new ProblemError({ ...problem, extensions }, error)
+}
+
+async function transact(
+  deps: GatewayDeps,
+  topics: TopicCache,
+  context: Context,
+): Promise<Response> {
+  const { transactor, compression, clock, crypto, limits } = deps
+  const key = keyOf(deps, context)
+  const bodyBytesMax = Math.min(limits.bodyBytesMax, BODY_BYTES_MAX)
+  const body = await readBody(context, { compression, bodyBytesMax })
+  const request = parseTransaction(body, clock.wallMs())
+  checkRights(context, request)
+  if (transactor === undefined) return forward(deps, context, key, body)
+  const result = await transactor.transact({
+    key: toBase64(crypto.sha256(encoder.encode(key)).subarray(0, KEY_BYTES)),
+    digest: toBase64(crypto.sha256(body).subarray(0, DIGEST_BYTES)),
+    batches: await batchesOf(deps, topics, context, request),
+    group: request.group,
+    offsets: request.offsets,
+  })
+  return context.json(toJson(result))
+}
+
+/** Returns the key of the request and its retries. Each user has separate keys. */
+function keyOf({ crypto }: GatewayDeps, context: Context): string {
+  if (context.req.header('producer-id') !== undefined) {
+    throw badRequest('A transaction takes an Idempotency-Key instead of a Producer-Id.')
+  }
+  // Gateways and brokers retry too, so every request gets a key.
+  const key = context.req.header('idempotency-key') ?? crypto.uuid()
+  if (!KEY.test(key)) throw badRequest('Idempotency-Key must have 1 to 256 ASCII characters.')
+  const principal = callerOf(context)?.principal
+  // A gateway that forwards has already included its user.
+  if (principal === undefined || principal.isGateway === true) return key
+  return toBase64(crypto.sha256(encoder.encode(JSON.stringify([principal.user, key]))))
+}
+
+function checkRights(context: Context, { records, group, offsets }: TransactionRequest): void {
+  for (const topic of records.keys()) {
+    checkTopicName(topic)
+    checkAllowed(context, 'write', topic)
+  }
+  if (offsets.length > 0) checkAllowed(context, 'commitOffsets', group)
+  for (const topic of new Set(offsets.map((entry) => entry.topic))) {
+    checkTopicName(topic)
+    checkAllowed(context, 'read', topic)
+  }
+}
+
+/** Partitions the records as a produce request does, and builds one batch for each partition. */
+async function batchesOf(
+  { clock, crypto }: GatewayDeps,
+  topics: TopicCache,
+  context: Context,
+  request: TransactionRequest,
+): Promise<PlacedBatch[]> {
+  const call = callOf(context, clock)
+  const batches: PlacedBatch[] = []
+  for (const [name, records] of request.records) {
+    try {
+      const topic = await topics.find(name, false, call)
+      const keyless = topic.stickyPartition(new RecordList(records).bytes)
+      const lists = Map.groupBy(records, ({ partition, key }) => {
+        return (
+          partition ??
+          (key === null ? keyless : (murmur2(key) & 0x7fffffff) % topic.info.partitions)
+        )
+      })
+      if (batches.length + lists.size > PARTITIONS_MAX) throw tooWide()
+      for (const [partition, list] of lists) {
+        await topics.requirePartition(partition, topic, call)
+        const writer = new BatchWriter(crypto)
+        fillWhole(writer, new RecordList(list), 0, topic.batchBytesMax)
+        // An empty batch takes any record, whatever its size.
+        if (writer.size > topic.batchBytesMax) throw tooLarge(topic)
+        batches.push({ topic: name, partition, batch: writer.finish() })
+      }
+    } catch (error) {
+      throw extended(error, () => ({ topic: name }))
+    }
+  }
+  return batches
+}
+
+function toJson({ state, ranges, conflicts }: TransactionResult): object {
+  if (state === 'key reused') {
+    throw new ProblemError({
+      status: 422,
+      type: 'key-reused',
+      title: 'Idempotency key reused',
+      detail: 'The key was first sent with another body: use a new key for a new transaction.',
+    })
+  }
+  if (state === 'conflict') {
+    const offsets = conflicts.map(({ topic, partition, offset }) => {
+      return { topic, partition, offset: offset === NO_OFFSET ? null : offset }
+    })
+    throw new ProblemError({
+      status: 409,
+      type: 'offsets-changed',
+      title: 'The offsets have changed',
+      detail: "The group's offsets are not the expected ones: continue from those in 'offsets'.",
+      extensions: { offsets },
+    })
+  }
+  return { outcome: 'committed', duplicate: state === 'duplicate', partitions: ranges }
+}
+
+/** Sends the request to a broker, and returns the broker's response. */
+async function forward(
+  { forwarder }: GatewayDeps,
+  context: Context,
+  key: string,
+  body: Uint8Array,
+): Promise<Response> {
+  if (forwarder === undefined)
+    throw new OperatingError(
+      'retry',
+      'A transaction needs a broker: start the gateway with --brokers',
+    )
+  const headers = { 'idempotency-key': key }
+  const request = {
+    method: 'POST',
+    path: TRANSACTIONS_PATH,
+    type: JSON_TYPE,
+    headers,
+    body,
+  } as const
+  try {
+    const json = jsonOf(await forwarder.send({ ...request, isIdempotent: true, call: {} }))
+    if (json['outcome'] !== 'committed') throw invalidResponse(true)
+    return context.json(json)
+  } catch (error) {
+    throw passedOn(error, 'transactions')
+  }
+}

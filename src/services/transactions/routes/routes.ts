@@ -1,0 +1,44 @@
+// The transaction route and its OpenAPI description. The first request loads handler.ts.
+import type { GatewayDeps } from '../../../../edge/deps.ts'
+import { JSON_TYPE } from '../../../../edge/media-types.ts'
+import type { Route } from '../../../../edge/route.ts'
+import { TRANSACTION, TRANSACTION_RESULT } from '../../../../edge/schemas.ts'
+import type { TopicCache } from '../../../../edge/topic-cache.ts'
+import { TRANSACTIONS_PATH, handleTransaction } from './handler.ts'
+
+/** Returns the transaction route. */
+export function transactionRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
+  return [
+    {
+      method: 'POST',
+      path: TRANSACTIONS_PATH,
+      needs: 'login',
+      quota: 'produce',
+      summary: "Append to several partitions and commit a group's offsets, all or nothing",
+      parameters: [
+        {
+          name: 'Idempotency-Key',
+          in: 'header',
+          description: 'Unique request ID. A retry with it and the same body commits at most once',
+        },
+      ],
+      body: { [JSON_TYPE]: TRANSACTION },
+      responses: {
+        200: {
+          description: 'The transaction is committed',
+          content: { [JSON_TYPE]: TRANSACTION_RESULT },
+        },
+        409: {
+          description:
+            "Aborted, because the group has active members or other offsets than 'expected'. " +
+            "The problem's 'offsets' lists those that differ",
+        },
+        422: { description: 'The Idempotency-Key was already used for another body' },
+        501: { description: 'The brokers do not support transactions yet' },
+        503: { description: 'This attempt was aborted. Retry with the same Idempotency-Key' },
+        504: { description: 'The outcome is unknown. Retry with the same Idempotency-Key' },
+      },
+      handle: (context) => handleTransaction(deps, topics, context),
+    },
+  ]
+}

@@ -1,0 +1,37 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { bundle } from '../../infra/release/bundle.ts'
+import { connect } from '../../src/client/client.ts'
+import { openStage } from './stage.ts'
+
+it.each([
+  ['connect', 5_800],
+  ['Producer', 5_200],
+])('%s weighs less than %i bytes in the bundle of a page', async (name, bytesMax) => {
+  const folder = mkdtempSync(join(tmpdir(), 'stratalog-page-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  writeFileSync(join(folder, 'page.js'), `export { ${name} } from 'stratalog/client'`)
+  const { gzipBytes, code } = await bundle(join(folder, 'page.js'))
+  expect(gzipBytes).toBeLessThan(bytesMax)
+  expect(code).not.toMatch(/\bimport\b/)
+})
+
+it('makes topics once and lists them', async () => {
+  await using stage = await openStage()
+  const { log } = stage
+  const settings = { 'cleanup.policy': 'compact' }
+  const made = await log.createTopic('a', { partitions: 2, settings })
+  expect(made).toMatchObject({ name: 'a', partitions: 2, settings })
+  expect(await log.createTopic('a')).toEqual(made)
+  expect(await log.topics()).toEqual([made])
+  await expect(log.createTopic('a', { partitions: 3 })).rejects.toMatchObject({
+    status: 409,
+    problem: { differing: 'partitions' },
+  })
+})
+
+it('connect() rejects an invalid URL immediately', () => {
+  expect(() => connect({ url: 'log.example.com' })).toThrow(TypeError)
+})

@@ -1,0 +1,150 @@
+// A rebuild heals damage, can be cancelled, and is offered for the tables of older releases.
+import { expect, test } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
+import { crc32c } from '../../../src/base/crc32c.ts'
+import { buildBatch } from '../../../src/record/builder.ts'
+import { EPOCHS, type Metadata } from '../../../src/services/iceberg/core/format/metadata.ts'
+import {
+  encodeHead,
+  icebergHeadKey,
+  readCommitted,
+} from '../../../src/services/iceberg/core/head.ts'
+import { Api } from '../../broker/requests.ts'
+import { SimCluster } from '../../simulator/cluster.ts'
+import { TOOLS } from '../../simulator/records.ts'
+import { EAGER, Lake, peeking } from './lake.ts'
+import { avro, serializer } from './support.ts'
+
+async function statusOf({ client }: SimCluster): Promise<string | null> {
+  const resource = {
+    resourceType: 2,
+    resourceName: 'clicks',
+    configurationKeys: ['iceberg.status'],
+  }
+  const { results } = await client.call(1, Api.describeConfigs, 4, { resources: [resource] })
+  return results[0]?.configs[0]?.value ?? null
+}
+
+test.each(['.parquet', '.avro', '.metadata.json', '/head'])(
+  'Only a requested rebuild replaces a table with a damaged %s',
+  (end) =>
+    SimCluster.run({ brokers: 1 }, async (cluster) => {
+      const lake = await Lake.create(cluster)
+      await cluster.client.produce(lake.topic, ['a', '\0bad'])
+      await (
+        await lake.rebuild()
+      )()
+      await cluster.sleep(30_000)
+      await cluster.machine(1).stop()
+      const store = cluster.bucket.connect()
+      for (const key of lake.keys.filter((one) => one.endsWith(end))) {
+        await store.put(key, Buffer.from('damaged'))
+      }
+      await cluster.machine(1).start()
+      await cluster.client.produce(lake.topic, ['b'])
+      await cluster.sleep(30_000)
+      await expect(lake.rows()).rejects.toThrow()
+      await (
+        await lake.rebuild()
+      )()
+      await cluster.client.produce(lake.topic, ['c'])
+      await cluster.sleep(30_000)
+      expect(await lake.values()).toEqual(['a', 'b', 'c'])
+      expect(await lake.rows('dead_letters')).toHaveLength(1)
+      await lake.expectTidy()
+    }),
+)
+
+test('A rebuild shows its progress, and leaves nothing if it is cancelled', () =>
+  SimCluster.run({}, async (cluster) => {
+    const lake = await Lake.create(cluster, { partitions: 2, replicas: [[1], [2]] })
+    for (const partition of [0, 1]) await cluster.client.produce(lake.topic, ['a'], partition)
+    await lake.caughtUp()
+    const before = await lake.table()
+    await cluster.machine(2).stop()
+    await lake.rebuild()
+    await cluster.sleep(5000)
+    expect(await statusOf(cluster)).toBe('rebuilding: 1 of 2 offsets')
+    await lake.alter({ 'iceberg.rebuild.id': null })
+    await cluster.sleep(30_000)
+    expect([await statusOf(cluster), await lake.table()]).toEqual([null, before])
+    await lake.expectTidy()
+  }))
+
+test('The operator is told to rebuild a table that an older release has written', () =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    const record = { timestampMs: cluster.clock.wallMs(), key: null, value: null }
+    await cluster.client.produce(lake.topic, buildBatch([record], {}, TOOLS))
+    await lake.caughtUp()
+    expect(await statusOf(cluster)).toBeNull()
+    await cluster.machine(1).stop()
+    const { topicId } = lake.topic
+    const found = await readCommitted(peeking(lake.bucket), topicId, ['topics'])
+    const { head, texts } = must(found, 'The table exists')
+    const bytes = Buffer.from(JSON.stringify({ ...JSON.parse(texts[0] ?? ''), properties: {} }))
+    const tables = { ...head.tables, topics: { ...head.tables.topics, crc32c: crc32c(bytes) } }
+    await cluster.bucket.connect().put(tables.topics.key, bytes)
+    await cluster.bucket.connect().put(icebergHeadKey(topicId), encodeHead({ ...head, tables }))
+    await cluster.machine(1).start()
+    await cluster.sleep(10_000)
+    cluster.client.disconnect()
+    expect(await statusOf(cluster)).toMatch(
+      /older release.*stratalog topic rebuild-iceberg clicks$/,
+    )
+    expect(cluster.logged('an Iceberg table needs a rebuild')).toHaveLength(1)
+    await (
+      await lake.rebuild()
+    )()
+    expect([await statusOf(cluster), (await lake.rows()).length]).toEqual([null, 1])
+  }))
+
+test('A rebuild needs feature level 4', () =>
+  SimCluster.run({ settings: { 'auto.feature.upgrade.enable': 'false' } }, async (cluster) => {
+    await cluster.sleep(1000)
+    const level = { name: 'stratalog.version', level: 3 }
+    await cluster.machine(1).broker.member.controller.updateFeatures([level], false)
+    const lake = await Lake.create(cluster, { configs: EAGER })
+    expect(await lake.alter({ 'iceberg.rebuild.id': '1' })).toContain('stratalog.version 4')
+  }))
+
+test('A rebuild stops before it turns a row into a dead letter, until the loss is accepted', () =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    const [first, second] = [avro(['a', 'int']), avro(['a', 'long'])]
+    const row = serializer(await lake.register(first), first)({ a: 1 })
+    // The second schema comes late, so the number of dead letters stays the same.
+    const early = serializer(2, second)({ a: 2 })
+    await lake.add(Buffer.from('bad'), row, early, Buffer.from('bad'))
+    await lake.register(second)
+    await lake.deleteVersion(1, true)
+    await cluster.machine(1).stop()
+    await cluster.machine(1).start()
+    const ended = await lake.rebuild()
+    await cluster.sleep(5000)
+    await lake.add(early)
+    const status = (await statusOf(cluster)) ?? ''
+    expect(status).toMatch(/^rebuilding: stopped.*offset 1 of partition 0.*names the schema 1/)
+    expect((await lake.rows()).map(({ a }) => Number(a)).sort()).toEqual([1, 2])
+    const id = cluster.machine(1).broker.member.image().topicByName('clicks')?.configs
+    await lake.alter({ 'iceberg.rebuild.lossy.id': id?.get('iceberg.rebuild.id') ?? '' })
+    await ended()
+    expect((await lake.rows()).map(({ a }) => a)).toEqual([2n, 2n])
+    expect([await statusOf(cluster), (await lake.rows('dead_letters')).length]).toEqual([null, 3])
+  }))
+
+test('A released writer fails at a fenced table before it starts a conversion', () =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    const epochsAfter = async (type: string): Promise<() => unknown> => {
+      const schema = avro(['x', type])
+      await lake.add(serializer(await lake.register(schema), schema)({ x: 1 }))
+      const found = await readCommitted(peeking(lake.bucket), lake.topic.topicId, ['topics'])
+      const { snapshots } = JSON.parse(found?.texts[0] ?? '') as Metadata
+      return () => JSON.parse(snapshots.at(-1)?.summary[EPOCHS] ?? '') as unknown
+    }
+    expect(await epochsAfter('int')).not.toThrow()
+    expect(await epochsAfter('float')).toThrow('upgrade')
+    await epochsAfter('double')
+    expect(await lake.rows()).toHaveLength(3)
+  }))

@@ -1,0 +1,355 @@
+// A query changes no value, or says so. These run against a real broker with a directory as bucket.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { defused } from '../../../../edge/archive/rows.ts'
+import { services as wired } from '../../../../src/cli/wiring.ts'
+import { startBroker, type RunningBroker } from '../../../../src/main.ts'
+import { literal } from '../../../../src/services/iceberg/commands/sql/engine.ts'
+import { doubtsOf } from '../../../../src/services/iceberg/commands/sql/joined.ts'
+import { FIRST_COLUMNS } from '../../../../src/services/iceberg/core/format/columns.ts'
+import { runCli } from '../../../cli/harness.ts'
+import type { Http } from '../../../edge/cluster/stage.ts'
+import { register, send } from '../../schemas/payloads/support.ts'
+
+const services = wired as Required<typeof wired>
+vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 })
+const folder = mkdtempSync(join(tmpdir(), 'stratalog-values-'))
+const store = pathToFileURL(join(folder, 'bucket')).href
+let broker: RunningBroker
+let topics = 0
+
+const url = (): string => `http://127.0.0.1:${broker.http.port}`
+const http: Http = (path, init) => fetch(url() + path, init)
+const brokers = (): string[] => ['--bootstrap', `127.0.0.1:${broker.kafka.port}`, '--url', url()]
+const query = (sql: string, format = 'ndjson', flags = brokers()) =>
+  runCli(['query', sql, '--format', format, ...flags], { services })
+
+/** Returns the lines of a result that must come without a warning. */
+async function lines(sql: string, format = 'ndjson'): Promise<string[]> {
+  const { code, out, err } = await query(sql, format, [...brokers(), '--strict'])
+  expect([code, err]).toEqual([0, ''])
+  return out.trimEnd().split('\n')
+}
+
+/** A value with the fields of its Avro record, or a value without a schema. */
+type Sent = string | { base64: string } | [Record<string, unknown>, string]
+
+async function topicOf(values: readonly Sent[], settings = {}): Promise<string> {
+  const name = `t${topics++}`
+  await send(http, `/v1/topics/${name}`, { partitions: 1, settings }, { method: 'PUT' })
+  await send(http, `/config/${name}-value`, { compatibility: 'NONE' }, { method: 'PUT' })
+  for (const value of values) {
+    let [path, body] = [`/v1/topics/${name}/records`, JSON.stringify([{ value }])]
+    if (Array.isArray(value)) {
+      const schema = JSON.stringify(record(value[0], 'Row'))
+      const { id } = await send(http, `/subjects/${name}-value/versions`, { schema })
+      ;[path, body] = [`${path}?schema=${String(id)}`, `[{"value":${value[1]}}]`]
+    }
+    const headers = { 'content-type': 'application/json' }
+    const response = await http(path, { method: 'POST', body, headers })
+    expect(response.status, await response.text()).toBe(200)
+  }
+  return name
+}
+
+function record(fields: Record<string, unknown>, name = 'Inner'): object {
+  const all = Object.entries(fields).map(([field, type]) => ({ name: field, type }))
+  return { type: 'record', name, fields: all }
+}
+
+const decimal = (scale: number) => ({ type: 'bytes', logicalType: 'decimal', precision: 9, scale })
+const column = (...values: string[]) => topicOf(values.map((value) => `{"a":${value}}`))
+const ordered = (select: string, topic: string): string =>
+  `SELECT ${select} FROM ${topic} ORDER BY kafka_offset`
+
+async function throughParquet(sql: string): Promise<string[]> {
+  const file = join(folder, 'out.parquet')
+  const { err, bytes } = await query(sql, 'parquet')
+  expect(err).toBe('')
+  writeFileSync(file, bytes)
+  return lines(`FROM '${file}'`)
+}
+
+beforeAll(async () => {
+  const address = { host: '127.0.0.1', port: 0 }
+  const settings = { 'tier.check.interval.ms': '100', 'tier.snapshot.interval.ms': '100' }
+  const dataDir = join(folder, 'data')
+  broker = await startBroker({ dataDir, store, settings, kafka: address, http: address })
+})
+afterAll(async () => {
+  await broker.close()
+  rmSync(folder, { recursive: true })
+})
+
+describe('JSON without a schema', () => {
+  test.each([
+    ['BIGINT', '1541815603606036481', '-9223372036854775808'],
+    ['HUGEINT', '18446744073709551615', '-1', '123456789012345678901234567890'],
+    ['DOUBLE', '0.30000000000000004', '1.7976931348623157e308', '5e-324'],
+    ['DECIMAL(38,1)', '9007199254740993.0', '2.5', '883406386745030.3'],
+    ['DECIMAL(38,22)', '0.1234567890123456789012', '-1.0000000000000000000000'],
+    ['VARCHAR', '"2024-01-01"', '"00000000-0000-0000-0000-00000000000A"', '"007"', '"\\u0000"'],
+    ['JSON[]', '[0.1234567890123456789012,"1234567890123456789"]'],
+    [
+      'STRUCT(b DECIMAL(38,20)[], c VARCHAR, d BOOLEAN)',
+      '{"b":[0.12345678901234567891],"c":"x\\" -1.5","d":true}',
+    ],
+  ])('keeps values as %s', async (type, ...values) => {
+    const topic = await column(...values)
+    const expected = values.map((value) => `{"a":${value}}`)
+    expect(await lines(`SELECT DISTINCT typeof(a) AS t FROM ${topic}`)).toEqual([`{"t":"${type}"}`])
+    expect(await lines(ordered('a', topic))).toEqual(expected)
+    expect(await throughParquet(ordered('a', topic))).toEqual(expected)
+  })
+
+  test('a fraction or a long number elsewhere rounds no id', async () => {
+    const topic = await topicOf([
+      '{"id":1541815603606036481,"n":9007199254740993,"note":"parcel 00123456789012345678 sent"}',
+      '{"id":1541815603606036483,"n":0.5}',
+    ])
+    expect(await throughParquet(ordered('id, typeof(id) AS type, n', topic))).toEqual([
+      '{"id":1541815603606036481,"type":"BIGINT","n":9007199254740993.0}',
+      '{"id":1541815603606036483,"type":"BIGINT","n":0.5}',
+    ])
+  })
+
+  test('a field of text stays text beside other values', async () => {
+    const topic = await column('"ok"', '"ok"', '500', '{"b":0.12345678901234567891}')
+    const sql = `SELECT count(*) AS n FROM ${topic} WHERE a LIKE 'ok%' AND a = 'ok'`
+    expect(await lines(sql)).toEqual(['{"n":2}'])
+    expect(await lines(`${ordered('a', topic)} OFFSET 2`, 'table')).toEqual([
+      'a',
+      '500',
+      '{"b":0.12345678901234567891}',
+    ])
+  })
+
+  test.each([
+    ['max(a)', '10', ['9', '10', '"99"'], 'a is null in 1 record where it is no number'],
+    ['sum(a)', '19', ['9', '10', 'true'], 'a is null in 1 record where it is no number'],
+    ['count(a)', '2', ['true', 'false', '1'], 'where it is no boolean'],
+    ['sum(a.b)', '3', ['{"b":1}', '{"b":2}', '"x"'], 'where it is no object'],
+    ['sum(a[1])', '3', ['[1]', '[2]', '[null,"x"]'], 'a[] is null in 1 record'],
+    ['sum(a.b)', '3', ['{"b":1}', '{"b":2}', '{"B":4}'], '"a.B" of 1 record is left out'],
+    ['min(a)', '9007199254740993', ['9007199254740993', '1e400'], 'fit no BIGINT'],
+    ['sum(a)', '3', ['1', '2,"a":4'], 'a is repeated in 1 record'],
+    ['sum(a)', '3', ['null,"A":4', '1', '2'], '"A" of 1 record is left out'],
+    ['sum(a)', '3', ['1', '2', '4,"cut'], '1 record could not be decoded'],
+  ])('%s is %s beside an odd record: %j', async (select, answer, values, warning) => {
+    const sql = `SELECT ${select} AS x FROM ${await column(...values)}`
+    const { code, out, err } = await query(sql)
+    expect([code, out]).toEqual([0, `{"x":${answer}}\n`])
+    expect(err).toContain(warning)
+    const strict = await query(sql, 'ndjson', [...brokers(), '--strict'])
+    expect(strict).toMatchObject({ code: 1, out: '' })
+    expect(strict.err).toContain(warning)
+  })
+
+  test('a name may start with a byte order mark', async () => {
+    const topic = await topicOf(['{"\ufeffid":7}'])
+    expect(await lines(`SELECT COLUMNS('id$') FROM ${topic}`, 'csv')).toContain('7')
+  })
+
+  test('a field is a column unless the record itself has its name', async () => {
+    const topic = await topicOf(['{"kafka_topic":"a","kafka_offset":7,"":1}'])
+    expect(await lines(ordered('kafka_topic, kafka_offset', topic), 'csv')).toContain('a,0')
+    expect((await query(`FROM ${topic}`)).err).toMatch(/"kafka_offset".*\n.*"" of 1 record/)
+  })
+})
+
+describe('a field that changes', () => {
+  const list = (type: string) => ({ type: 'array', items: record({ b: type }) })
+  const map = (type: string) => ({ type: 'map', values: type })
+  const date = { type: 'int', logicalType: 'date' }
+  const avro = (type: unknown, json: string): Sent => [{ a: type }, `{"a":${json}}`]
+
+  test.each<[string, Sent[], string[]]>([
+    ['int to double', [avro('int', '5'), avro('double', '2.5')], ['5.0', '2.5']],
+    [
+      'long to double',
+      [avro('long', '9007199254740993'), avro('double', '0.1')],
+      ['9007199254740993.000000000000000000', '0.100000000000000000'],
+    ],
+    ['a scale', [avro(decimal(1), '"1.5"'), avro(decimal(3), '"0.125"')], ['1.5', '0.125']],
+    ['string to bytes', [avro('string', '"a"'), avro('bytes', '"/w=="')], ['"a"', '"\\\\xFF"']],
+    [
+      'in a list',
+      [avro(list('int'), '[{"b":5}]'), avro(list('double'), '[{"b":2.5}]')],
+      ['[{"b":5.0}]', '[{"b":2.5}]'],
+    ],
+    ['JSON to int', ['{"a":2.5}', avro('int', '5'), '{"a":1}'], ['2.5', '5.0', '1.0']],
+    ['int to JSON', [avro('int', '5'), '{"a":2.5}', '{"a":1}'], ['5.0', '2.5', '1.0']],
+    ['to a decimal', ['{"a":0.1}', avro(decimal(2), '"1.25"')], ['0.10', '1.25']],
+    [
+      'to a date',
+      ['{"a":"2024-01-01"}', avro(date, '"2024-01-02"')],
+      ['"2024-01-01"', '"2024-01-02"'],
+    ],
+    ['to a string', ['{"a":7}', avro('string', '"x"')], ['"7"', '"x"']],
+    ['to a map', ['{"a":{"k":1}}', avro(map('int'), '{"l":2}')], ['{"k":1}', '{"l":2}']],
+    [
+      'to a record',
+      ['{"a":{"c":"x","b":1}}', avro(record({ b: 'int' }), '{"b":2}')],
+      ['{"b":1,"c":"x"}', '{"b":2,"c":null}'],
+    ],
+  ])('is one column: %s', async (_, values, expected) => {
+    const own = "COLUMNS(lambda c: c != 'value' AND c NOT LIKE 'kafka%')"
+    const topic = await topicOf(values)
+    expect(await lines(ordered('a', topic))).toEqual(expected.map((a) => `{"a":${a}}`))
+    expect(await lines(ordered(own, topic), 'csv')).toContain('a')
+  })
+
+  test.each<[Sent, Sent, RegExp]>([
+    [avro('int', '5'), avro('string', '"x"'), /text .* 1 record; see a__int, a__string/],
+    [avro('int', '5'), avro(date, '"2024-01-02"'), /text .* 2 records; see a__int, a__date/],
+  ])('is reported where only text holds its values: %j, %j', async (first, second, warning) => {
+    const { out, err } = await query(ordered('a', await topicOf([first, second])))
+    expect(out).toMatch(/^\{"a":"5"\}\n\{"a":"(x|2024-01-02)"\}\n$/)
+    expect(err).toMatch(warning)
+  })
+
+  test('is reported where no type holds all its values', async () => {
+    const topic = await topicOf([avro('long', '9007199254740993'), avro('double', '1e300')])
+    expect((await query(ordered('a', topic))).err).toMatch(/1 record .*see a__long, a__double/)
+    expect(await lines(ordered('a__long', topic), 'csv')).toContain('9007199254740993')
+    const stray = await topicOf([avro('int', '5'), '{"a":"n/a"}'])
+    expect(await query(`SELECT sum(a) AS a FROM ${stray}`)).toMatchObject({
+      out: '{"a":5}\n',
+      err: expect.stringContaining('a is rounded or null in 1 record') as string,
+    })
+  })
+})
+
+describe('a value of a JSON Schema that is not in its column', () => {
+  const integers = (...names: string[]) => {
+    const properties = Object.fromEntries(names.map((name) => [name, { type: 'integer' }]))
+    return { type: 'object', properties }
+  }
+  const nested = (item: object) => ({ properties: { in: { type: 'array', items: item } } })
+  async function topicWith(...values: [object | null, string][]): Promise<string> {
+    const topic = await topicOf([])
+    for (const [schema, json] of values) {
+      const id = schema && (await register(http, `${topic}-value`, schema, 'JSON'))
+      const path = `/v1/topics/${topic}/records${id === null ? '' : `?schema=${id}`}`
+      expect(await send(http, path, `[{"value":${json}}]`)).toMatchObject({ status: 200 })
+    }
+    return topic
+  }
+
+  test('is kept if the schema does not declare it', async () => {
+    const topic = await topicWith([integers('a'), '{"a":1}'], [integers('a'), '{"a":2,"b":[7]}'])
+    expect(await lines(ordered("a, additional_properties['b'] AS b", topic))).toEqual([
+      '{"a":1,"b":null}',
+      '{"a":2,"b":"[7]"}',
+    ])
+  })
+
+  test.each<[string, RegExp, ...[object | null, string][]]>([
+    ['b', /1 record .*see b_raw/, [integers('b'), '{"b":1}'], [integers('b'), '{"b":1e30}']],
+    ['b', /1 record .*see addi/, [integers('a'), '{"b":2}'], [integers('a', 'b'), '{"b":1}']],
+    ['b', /1 record .*see addi/, [null, '{"b":1}'], [integers('a'), '{"b":2}']],
+    ['"in"[1].b', /in is .* 1 record/, [nested(integers('b')), '{"in":[{"b":1},{"b":1e30}]}']],
+  ])('is reported: %s, %s', async (field, warning, ...values) => {
+    const { out, err } = await query(`SELECT sum(${field}) AS x FROM ${await topicWith(...values)}`)
+    expect([out, err]).toEqual(['{"x":1}\n', expect.stringMatching(warning)])
+  })
+})
+
+test('plain JSON gives the same answer before and after records with a schema', async () => {
+  const schema = 'syntax = "proto3"; message M { int32 order_id = 1; int32 qty = 2; }'
+  for (const order of [
+    [0, 1],
+    [1, 0],
+  ]) {
+    const topic = await topicOf([])
+    const id = await register(http, `${topic}-value`, schema, 'PROTOBUF')
+    const sent = [
+      ['', { orderId: 1 }],
+      [`?schema=${id}`, { order_id: 2, qty: 6 }],
+    ] as const
+    for (const [path, value] of order.map((at) => sent[at as 0 | 1])) {
+      await send(http, `/v1/topics/${topic}/records${path}`, [{ value }])
+    }
+    expect(await lines(`SELECT sum(order_id), avg(qty) FROM ${topic}`, 'csv')).toContain('3,6.0')
+  }
+})
+
+test('all sources agree about stray records and a move between encodings', async () => {
+  const reading = (value: number): Sent => [{ value: 'double' }, `{"value":${value}}`]
+  const rest = ['{"value":4,"unit":"C"}', reading(2.5), { base64: '/w==' }]
+  const iceberg = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+  const archive = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+  const made = []
+  for (const settings of [iceberg, archive]) {
+    made.push(await topicOf(['test', reading(1), ...rest], settings))
+    made.push(await topicOf([reading(1), 'test', ...rest], settings))
+  }
+  for (const topic of made) {
+    const sql = `SELECT count(*), sum(value), max(unit), min(kafka_value) FROM ${topic}`
+    for (const flags of [['--store', store], ['--store', store, ...brokers()], brokers()]) {
+      const answer = async () => {
+        const { out, err } = await query(sql, 'csv', flags)
+        return [out.split('\n')[1], err.match(/\d+ records? could not be decoded/g)?.length]
+      }
+      await expect.poll(answer, { timeout: 15_000, interval: 300 }).toEqual(['5,7.5,C,test', 2])
+    }
+  }
+})
+
+test('a query of fields is warned of rows that an older release has written', () => {
+  const old = { ...FIRST_COLUMNS, rules: 1 }
+  expect(doubtsOf(old, ['a'])).toEqual([expect.stringMatching(/older release.*rebuild/)])
+  expect([doubtsOf(old, []), doubtsOf(FIRST_COLUMNS, ['a'])]).toEqual([[], []])
+})
+
+describe('a format', () => {
+  test('CSV keeps text from being a formula, as the export does', async () => {
+    const texts = ['=1+1', '+1 555', '@SUM(A1)', '-2+3', '-2.5', "'a", 'a;=b;-c', '\t=a', '\uff1da']
+    const sql = `SELECT unnest([${texts.map(literal).join()}]) AS "=a", -1 AS n`
+    expect(await lines(sql, 'csv')).toEqual(["'=a,n", ...texts.map((t) => `${defused(t)},-1`)])
+    const others = "SELECT encode('=a') a, ['b;=c'] b, '' c, NULL::VARCHAR d, '=e'::ENUM('=e') e"
+    expect(await lines(others, 'csv')).toContain(`'=a,['b;'=c'],"",,'=e`)
+  })
+
+  test('NDJSON is JSON for every value', async () => {
+    const sql = `SELECT 'nan'::DOUBLE a, ['-inf'::FLOAT, 0.1] b, -0.5::DECIMAL(20, 20) c,
+      'NaN :.5' d, '\\xFF\\x5C'::BLOB e, (0.1::FLOAT, 1) f, MAP {1: 0.1::FLOAT} g, 1 g`
+    expect(await lines(sql)).toEqual([
+      '{"a":"NaN","b":["-Infinity",0.1],"c":-0.50000000000000000000,"d":"NaN :.5",' +
+        '"e":"\\\\xFF\\\\x5C","f":{"v1":0.1,"v2":1},"g":{"1":0.1},"g_1":1}',
+    ])
+  })
+
+  test.each([
+    'sum(9007199254740993)',
+    "[{b: '999999999999999999999999999999'::HUGEINT}]",
+    'MAP {9007199254740993::HUGEINT: 9007199254740993::UHUGEINT}',
+    "INTERVAL '580063 hours 1 microsecond'",
+    "TIMETZ '12:34:56+02'",
+    "TIMESTAMP_NS '2024-01-01 00:00:00.123456789'",
+  ])('Parquet keeps %s', async (value) => {
+    expect(await throughParquet(`SELECT ${value} a`)).toEqual(await lines(`SELECT ${value} a`))
+  })
+
+  test('Parquet refuses an integer of 39 digits', async () => {
+    const sql = `SELECT '1${'0'.repeat(38)}'::HUGEINT`
+    expect(await query(sql, 'parquet')).toMatchObject({ code: 1, out: '' })
+  })
+
+  test.each([
+    ["'a\u202eb\u2028\u009b'", 'a\\u202eb\\u2028\\x9b'],
+
+    ['0.1::FLOAT', '0.1'],
+    ["'infinity'::TIMESTAMPTZ", 'infinity'],
+    ["'-infinity'::TIMESTAMP", '-infinity'],
+    ["'infinity'::DATE", 'infinity'],
+    ["DATE '0001-01-01' - 1", '0001-12-31 (BC)'],
+    ["TIMESTAMP '1969-12-31 23:59:59.000001'", '1969-12-31 23:59:59.000001'],
+    ['-0.05::DECIMAL(38, 2)', '-0.05'],
+  ])('a table shows %s', async (value, text) => {
+    expect((await lines(`SELECT ${value} a`, 'table'))[1]).toBe(text)
+  })
+})

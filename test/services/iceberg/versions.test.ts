@@ -1,0 +1,100 @@
+// A table reads old records as before when its subject gets versions, or its topic another context.
+import { expect, test } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
+import { columnNotes } from '../../../src/services/iceberg/core/rows/review.ts'
+import { SimCluster } from '../../simulator/cluster.ts'
+import { EAGER, Lake } from './lake.ts'
+import { avro, serializer } from './support.ts'
+
+const CONTEXT = 'confluent.schema.validation.context.name'
+
+const withLake = (story: (lake: Lake) => Promise<void>, configs = {}) =>
+  SimCluster.run({ brokers: 1 }, async (cluster) =>
+    story(await Lake.create(cluster, { configs: { ...EAGER, ...configs } })),
+  )
+
+const notesOf = async (lake: Lake): Promise<string[]> =>
+  columnNotes(must(await lake.table(), 'The table exists').columns)
+
+test('Plain JSON takes the version that keeps its values, and the table names a doubt', () =>
+  withLake(async (lake) => {
+    await lake.register(avro(['id', 'long'], ['code', ['null', 'string'], { default: null }]))
+    await lake.register(avro(['id', 'double'], ['code', ['null', 'bytes'], { default: null }]))
+    await lake.add(Buffer.from('{"id":9007199254740993}'))
+    expect([await lake.rows(), await notesOf(lake)]).toMatchObject([[{ id: 2n ** 53n + 1n }], []])
+    await lake.add(Buffer.from('{"id":1,"code":"AB12"}'))
+    expect((await lake.rows()).map(({ code }) => code)).toContain('AB12')
+    expect(await notesOf(lake)).toEqual([expect.stringContaining('different values of code')])
+  }))
+
+test.each([
+  ['defaults', '{}', ['string', { default: 'EUR' }], ['string', { default: 'USD' }]],
+  [
+    'units',
+    '{"x":1000}',
+    [{ type: 'long', logicalType: 'timestamp-millis' }],
+    [{ type: 'long', logicalType: 'timestamp-micros' }],
+  ],
+] as const)('The table says that versions have different %s for plain JSON', (_, text, ...types) =>
+  withLake(async (lake) => {
+    for (const [type, more = {}] of types) await lake.register(avro(['x', type, more]))
+    await lake.add(Buffer.from(text))
+    expect(await notesOf(lake)).toEqual([expect.stringContaining('different values of x')])
+  }),
+)
+
+test('Plain JSON finds a version that is old or soft-deleted', () =>
+  withLake(async (lake) => {
+    await lake.register(avro(['first', 'int']))
+    for (let n = 2; n <= 13; n++) await lake.register(avro([`f${n}`, 'int', { default: 0 }]))
+    for (const version of [1, 13]) await lake.deleteVersion(version)
+    await lake.add(Buffer.from('{"first":1}'), Buffer.from('{"f13":2}'))
+    expect([(await lake.rows()).length, await lake.rows('dead_letters')]).toEqual([2, []])
+  }))
+
+test('The versions of the subject give the order of schemas, not their ids', () =>
+  withLake(async (lake) => {
+    const first = avro(['address', 'string'])
+    const billing = ['billing', 'string', { aliases: ['address'] }] as const
+    const second = avro(billing, ['address', 'string', { default: '' }])
+    await lake.register(second, 'other-value')
+    await lake.add(serializer(await lake.register(first), first)({ address: 'b1' }))
+    await lake.add(serializer(await lake.register(second), second)({ billing: 'b2', address: 'a' }))
+    const fields = (await lake.table())?.columns.schema.fields.slice(5)
+    expect(fields?.map(({ name }) => name)).toEqual(['billing', 'address'])
+  }))
+
+test('A topic with records takes another context only if its ids keep their schemas', () =>
+  withLake(
+    async (lake) => {
+      const [paid, refunded] = [avro(['paid', 'long']), avro(['refunded', 'long'])]
+      for (const context of ['.test', '.copy'])
+        await lake.register(paid, `:${context}:clicks-value`)
+      for (const prefix of [':.prod:', '']) await lake.register(refunded, `${prefix}clicks-value`)
+      expect(await lake.alter({ [CONTEXT]: '.test' })).toBeNull()
+      await lake.add(serializer(1, paid)({ paid: 100 }))
+      for (const context of ['.prod', '.empty', null]) {
+        expect(await lake.alter({ [CONTEXT]: context })).toContain('the id 1 would')
+      }
+      expect(await lake.alter({ [CONTEXT]: '.copy' })).toBeNull()
+      await lake.alter({ 'confluent.value.subject.name.strategy': 'RecordNameStrategy' })
+      expect(await lake.alter({ [CONTEXT]: '.test' })).toContain('cannot be compared')
+      await lake.deleteRecords(0, 1)
+      expect(await lake.alter({ [CONTEXT]: '.prod' })).toBeNull()
+    },
+    { [CONTEXT]: '.prod' },
+  ))
+
+test('A table that began as text says that those rows have no fields', () =>
+  withLake(async (lake) => {
+    await lake.add(Buffer.from('{"cart":1}'))
+    expect(await notesOf(lake)).toEqual([])
+    const schema = avro(['cart', 'int'])
+    await lake.add(serializer(await lake.register(schema), schema)({ cart: 2 }))
+    expect(await notesOf(lake)).toEqual([expect.stringContaining('their fields are null')])
+    await lake.alter({ 'iceberg.enable': 'false' })
+    await lake.cluster.until(() => lake.keys.length === 0)
+    await lake.alter({ 'iceberg.enable': 'true' })
+    await lake.caughtUp()
+    expect([await lake.rows(), await notesOf(lake)]).toMatchObject([[{ cart: 1 }, { cart: 2 }], []])
+  }))

@@ -1,0 +1,77 @@
+// Runs the schema commands against real brokers.
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { startBroker, type RunningBroker } from '../../../src/main.ts'
+import { runCli } from '../../cli/harness.ts'
+import { scratch } from '../../stores/child.ts'
+
+let source: RunningBroker
+let target: RunningBroker
+const folder = scratch('schemas')
+
+beforeAll(async () => {
+  source = await startBroker({ memory: true })
+  target = await startBroker({ memory: true })
+}, 60_000)
+afterAll(async () => {
+  await Promise.all([source.close(), target.close()])
+  rmSync(folder, { recursive: true })
+})
+
+const urlOf = ({ http }: RunningBroker): string => `http://127.0.0.1:${http.port}`
+const run = (line: string, at = source) =>
+  runCli(['schema', ...line.split(' '), '--url', urlOf(at)])
+
+async function out(line: string, at = source): Promise<string> {
+  const outcome = await run(line, at)
+  expect([outcome.code, outcome.err]).toEqual([0, ''])
+  return outcome.out
+}
+
+function file(text: string): string {
+  writeFileSync(join(folder, 'schema.proto'), `syntax = "proto3"; ${text}`)
+  return join(folder, 'schema.proto')
+}
+
+it('manages schemas, and imports them with their ids', { timeout: 120_000 }, async () => {
+  const order = (fields: string): string =>
+    `a-value ${file(`import "money.proto"; message Order { ${fields} }`)} ` +
+    '--reference money.proto=z/money'
+  await out(`register z/money ${file('message Money {}')}`)
+  expect(await out(`register ${order('Money total = 1;')}`)).toMatch(/version: +1\nid: +2\n/)
+  expect((await run(`check ${order('bool total = 1;')}`)).err).toContain("field 'Order.total'")
+  await out(`register ${order('Money total = 1; bool paid = 2;')}`)
+  await out('delete a-value 1')
+  expect(await out('compatibility a-value --set full')).toContain('FULL')
+  expect(await out('get --id 3')).toContain('  bool paid = 2;\n')
+  await out(`register gone ${file('message Gone {}')}`)
+  await out('delete gone')
+  await out('delete gone --permanent')
+
+  await out(`register :.eu:z/money ${file('message Money { int32 cents = 1; }')}`)
+  await out(`register :.eu:${order('Money total = 1;')}`)
+  await out(`register :.eu:gone ${file('message Gone {}')}`)
+  await out('delete :.eu:gone')
+  await out('delete :.eu:gone --permanent')
+  await out('compatibility :.eu: --set none')
+
+  for (const _ of [1, 2])
+    expect(await out(`import ${urlOf(source)}`, target)).toMatch(/versions: +5/)
+  for (const line of [
+    'list --deleted',
+    'list a-value --deleted',
+    'get a-value --json',
+    'compatibility a-value',
+    'mode',
+    'get --id 1 --context eu --json',
+    'compatibility :.eu:',
+  ]) {
+    expect(await out(line, target)).toBe(await out(line))
+  }
+  expect(await out(`register new ${file('message New {}')}`, target)).toMatch(/id: +5\n/)
+  expect(await out(`register :.eu:new ${file('message New {}')}`, target)).toMatch(/id: +4\n/)
+  await out(`register other ${file('message Other {}')}`)
+  expect((await run(`import ${urlOf(source)}`, target)).err).toContain('id 5')
+  expect(await out('mode', target)).toContain('READWRITE')
+})

@@ -1,0 +1,213 @@
+// Tests parsing, printing and compatibility of the three schema languages.
+import { readFileSync } from 'node:fs'
+import { describe, expect, test } from 'vitest'
+import { SchemaError } from '../../../../src/services/schemas/core/limits.ts'
+import {
+  parseProtobuf,
+  toDescriptor,
+} from '../../../../src/services/schemas/core/protobuf/parse.ts'
+import {
+  compareSchemas,
+  parseSchema,
+  printSchema,
+} from '../../../../src/services/schemas/core/registry/formats.ts'
+import type { SchemaType } from '../../../../src/services/schemas/ports/schemas.ts'
+
+const parse = (type: SchemaType, schema: unknown) =>
+  parseSchema({
+    type,
+    text: typeof schema === 'string' ? schema : JSON.stringify(schema),
+    references: [],
+  })
+const reasons = (type: SchemaType, old: unknown, next: unknown, isStrict = false): string =>
+  compareSchemas(
+    parse(type, next),
+    parse(type, old),
+    { reader: 'new', writer: 'old' },
+    isStrict,
+  ).join('; ')
+
+const record = (...fields: object[]) => ({ type: 'record', name: 'R', fields })
+const a = (type: unknown, more = {}) => record({ name: 'a', type, ...more })
+const symbols = (text: string, more = {}) => ({
+  type: 'enum',
+  name: 'E',
+  symbols: text.split(''),
+  ...more,
+})
+const object = (properties: object, more = {}) => ({ type: 'object', properties, ...more })
+const [text, closed] = [{ type: 'string' }, { additionalProperties: false }]
+const list = (type: string) => object({ v: { type }, next: { $ref: '#' } })
+const proto = (body: string, syntax = 3) => `syntax = "proto${syntax}"; message M { ${body} }`
+
+describe('a new schema reads old data, or the reason names the field', () => {
+  test.each<[SchemaType, unknown, unknown, string]>([
+    ['AVRO', a('int'), a('long'), ''],
+    ['AVRO', a('long'), a('int'), "field 'a' is long in old, but int in new"],
+    ['AVRO', record(), a('int', { default: 1 }), ''],
+    ['AVRO', record(), a('int'), "field 'a' is missing in old, and has no valid default in new"],
+    ['AVRO', record(), a('string', { default: null }), 'no valid default'],
+    ['AVRO', record(), a(['string', 'null'], { default: null }), ''],
+    ['AVRO', a('int'), record({ name: 'b', type: 'int', aliases: ['a'] }), ''],
+    ['AVRO', a('int'), { ...a('int'), namespace: 'moved' }, ''],
+    ['AVRO', a('int'), { ...a('int'), name: 'S' }, 'the schema is R in old, but S in new'],
+    ['AVRO', a(['null', 'int']), a('int'), "field 'a' is null in old"],
+    ['AVRO', a(symbols('AB')), a(symbols('A')), "field 'a' can be B in old"],
+    ['AVRO', a(symbols('AB')), a(symbols('A', { default: 'A' })), ''],
+    ['AVRO', a(['null', 'R']), a(['R', 'null', 'int']), ''],
+    ['AVRO', a({ type: 'array', items: 'string' }), a({ type: 'array', items: 'int' }), "'a[]'"],
+    ['JSON', object({}), object({ a: text }), ''],
+    [
+      'JSON',
+      object({}),
+      object({ a: text }, { required: ['a'] }),
+      "field 'a' can be missing in old",
+    ],
+    ['JSON', object({ a: text }), object({}), ''],
+    [
+      'JSON',
+      object({ a: text }, closed),
+      object({}, closed),
+      "field 'a' is allowed in old, but not",
+    ],
+    ['JSON', object({}), object({}, closed), "field '*' is allowed"],
+    ['JSON', { type: 'integer' }, { type: ['number', 'null'] }, ''],
+    ['JSON', { type: 'number' }, { type: 'integer' }, 'can be number in old, but must be integer'],
+    ['JSON', text, { oneOf: [{ type: 'null' }, text] }, ''],
+    ['JSON', { anyOf: [{ type: 'null' }, text] }, text, 'can be null'],
+    ['JSON', { enum: ['a', 1] }, { enum: [1, 'b', 'a'] }, ''],
+    ['JSON', { enum: ['a', 'b'] }, { const: 'a' }, 'can be "b" in old'],
+    ['JSON', { maxLength: 5 }, { maxLength: 4 }, 'has maxLength 5 in old, but has maxLength 4'],
+    ['JSON', { exclusiveMinimum: 0 }, { minimum: 0 }, ''],
+    ['JSON', { minimum: 0 }, { exclusiveMinimum: 0 }, 'exclusiveMinimum'],
+    ['JSON', text, { ...text, pattern: '(a+)+$' }, 'has no pattern in old'],
+    ['JSON', list('integer'), list('number'), ''],
+    ['JSON', list('number'), list('string'), "field 'v' can be number"],
+    ['JSON', { items: [text] }, { items: text }, "field '[]'"],
+    ['PROTOBUF', proto('int32 a = 1;'), proto('uint64 b = 1; string c = 2;'), ''],
+    [
+      'PROTOBUF',
+      proto('int32 a = 1;'),
+      proto('string a = 1;'),
+      "field 'M.a' is int32 in old, but string",
+    ],
+    ['PROTOBUF', proto('repeated int32 a = 1;'), proto('int32 a = 1;'), 'is repeated int32'],
+    ['PROTOBUF', proto('map<string, M> a = 1;'), proto('map<string, M> b = 1;'), ''],
+    ['PROTOBUF', proto('map<string, M> a = 1;'), proto('map<int32, M> a = 1;'), 'key'],
+    ['PROTOBUF', proto('message N {}'), proto(''), 'has the message M.N in old'],
+    ['PROTOBUF', proto('bool a = 1;'), proto('oneof o { bool a = 1; bool b = 2; }'), ''],
+    [
+      'PROTOBUF',
+      proto('bool a = 1; bool b = 2;'),
+      proto('oneof o { bool a = 1; bool b = 2; }'),
+      'shares a oneof',
+    ],
+    ['PROTOBUF', proto('', 2), proto('required bool a = 1;', 2), "field 'M.a' can be missing"],
+  ])('%s %j to %j', (type, old, next, reason) => {
+    if (reason === '') expect(reasons(type, old, next)).toBe('')
+    else expect(reasons(type, old, next)).toContain(reason)
+    expect(reasons(type, next, next, true)).toBe('')
+  })
+
+  test('the strict policy refuses a new property of an open object', () => {
+    expect(reasons('JSON', object({}), object({ a: text }), true)).toContain(
+      "field 'a' can be null",
+    )
+  })
+})
+
+describe('printSchema()', () => {
+  test('prints Avro as Java does, with exact numbers', () => {
+    const given = `{"fields": [{"z": 1, "default": 9223372036854775807, "type": {"type": "long"},
+      "name": "n", "b": 2}, {"name": "r", "type": ["null", "x.R"]}],
+      "name": "x.R", "type": "record"}`
+    const printed = (extras: string): string =>
+      '{"type":"record","name":"R","namespace":"x","fields":[{"name":"n","type":"long",' +
+      `"default":9223372036854775807,${extras}},{"name":"r","type":["null","R"]}]}`
+    expect(printSchema(parse('AVRO', given), false)).toBe(printed('"z":1,"b":2'))
+    expect(printSchema(parse('AVRO', given), true)).toBe(printed('"b":2,"z":1'))
+  })
+
+  test('sorts the keys of JSON Schema only to normalize', () => {
+    const parsed = parse('JSON', '{"type": "object", "title": "a \\" b", "2": 1.0}')
+    expect(printSchema(parsed, false)).toBe('{"type":"object","title":"a \\" b","2":1.0}')
+    expect(printSchema(parsed, true)).toBe('{"2":1.0,"title":"a \\" b","type":"object"}')
+  })
+
+  test.each(['orders', 'legacy'])('prints %s.proto and its descriptor alike', (name) => {
+    const source = readFileSync(
+      new URL(`../../lanes/registry/${name}.proto`, import.meta.url),
+      'utf8',
+    )
+    const printed = printSchema(parse('PROTOBUF', source), false)
+    const descriptor = toDescriptor(parseProtobuf({ text: source, references: [] }))
+    expect(printSchema(parse('PROTOBUF', descriptor), false)).toBe(printed)
+    expect(printSchema(parse('PROTOBUF', printed), false)).toBe(printed)
+    const normal = printSchema(parse('PROTOBUF', source), true)
+    expect(printSchema(parse('PROTOBUF', normal), true)).toBe(normal)
+  })
+})
+
+describe('parseSchema()', () => {
+  const nested = (open: string, middle: string, close: string): string =>
+    open.repeat(10_000) + middle + close.repeat(10_000)
+
+  test.each<[SchemaType, unknown, string]>([
+    ['AVRO', nested('{"type":"array","items":', '"int"', '}'), 'nested deeper'],
+    ['JSON', nested('{"not":', '{}', '}'), 'nested deeper'],
+    ['PROTOBUF', nested('message M {', '', '}'), 'nested too deeply'],
+    ['PROTOBUF', `option (a) = ${nested('{a:', '1', '}')};`, 'nested too deeply'],
+    ['AVRO', a('Missing'), 'field a: the type "Missing" is not defined'],
+    ['AVRO', a(['int', 'int']), 'has int twice'],
+    ['JSON', { properties: { a: { type: 'text' } } }, '#/properties/a/type must be a type'],
+    ['JSON', { $ref: 'other.json' }, 'is not defined'],
+    ['JSON', { $ref: '#/$defs/a', $defs: { a: { $ref: '#' } } }, 'cycle of references'],
+    ['PROTOBUF', proto('bool a = 0;'), 'M.a has the invalid number 0'],
+    ['PROTOBUF', proto('bool a = 19000;'), 'invalid number'],
+    ['PROTOBUF', proto('reserved 1 to 3; bool a = 2;'), 'reserved number'],
+    ['PROTOBUF', proto('\nbool a 1;'), 'line 2: expected "="'],
+    ['PROTOBUF', 'import "a.proto";', 'has no reference'],
+  ])('refuses bad %s: case %#', (type, schema, reason) => {
+    expect(() => parse(type, schema)).toThrow(reason)
+  })
+
+  test('throws only SchemaError for damaged text and descriptors', () => {
+    const source = readFileSync(
+      new URL('../../../lanes/registry/orders.proto', import.meta.url),
+      'utf8',
+    )
+    const bytes = Buffer.from(
+      toDescriptor(parseProtobuf({ text: source, references: [] })),
+      'base64',
+    )
+    const originals: [SchemaType, Buffer, BufferEncoding][] = [
+      ['PROTOBUF', bytes, 'base64'],
+      ['PROTOBUF', Buffer.from(source), 'utf8'],
+      [
+        'AVRO',
+        Buffer.from(JSON.stringify(a([symbols('AB'), { type: 'map', values: 'R' }]))),
+        'utf8',
+      ],
+      ['JSON', Buffer.from(JSON.stringify(list('string'))), 'utf8'],
+    ]
+    for (const [type, original, encoding] of originals) {
+      for (let at = 0; at < original.length; at += 5) {
+        const damaged = original.map((byte, index) =>
+          index === at ? byte ^ (1 << (at % 7)) : byte,
+        )
+        try {
+          const parsed = parse(type, Buffer.from(damaged).toString(encoding))
+          compareSchemas(parsed, parsed, { reader: '', writer: printSchema(parsed, true) })
+        } catch (error) {
+          expect(error).toBeInstanceOf(SchemaError)
+        }
+      }
+    }
+  })
+
+  test('gives up on a comparison that would take exponential time', () => {
+    const choice = { anyOf: [{ minimum: 1 }, { minimum: 2 }] }
+    const bomb = { allOf: Array.from({ length: 40 }, () => choice) }
+    expect(() => reasons('JSON', bomb, { minimum: 0 })).toThrow('too complex')
+  })
+})

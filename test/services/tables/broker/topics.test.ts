@@ -1,0 +1,131 @@
+// A table as a topic: its settings, Kafka producers, and the conversion of an existing topic.
+import { expect, test } from 'vitest'
+import { ErrorCode } from '../../../../src/base/error-codes.ts'
+import { buildBatch } from '../../../../src/record/builder.ts'
+import { ABSENT } from '../../../../src/services/tables/ports/tables.ts'
+import { SimCluster } from '../../../simulator/cluster.ts'
+import { alter } from '../../../simulator/directed/support.ts'
+import { TOOLS, encodeBatch } from '../../../simulator/records.ts'
+import { Producer } from '../../transactions/producer.ts'
+import { SimTable, TABLE, bytes, withTable } from './support.ts'
+
+const ALONE = { brokers: 1 }
+
+test('a table refuses the settings and changes that would break it', () =>
+  withTable({ cluster: ALONE }, async (table, c) => {
+    const { controller } = c.machine(1).broker.member
+    const refusal = async (name: string, value: string): Promise<string | null | undefined> => {
+      const steps = [{ name, value, operation: 0 }]
+      const changes = [{ resourceType: 2, resourceName: 'table', steps }]
+      return (await controller.alterConfigs(changes, false))[0]?.message
+    }
+    expect(await refusal('cleanup.policy', 'compact,delete')).toContain('cleanup.policy=compact')
+    expect(await refusal('replication.mode', 'available')).toContain('can lose records')
+    expect(await refusal('errors.deadletterqueue.group.enable', 'true')).toContain('dead letters')
+    expect(await refusal('message.timestamp.before.max.ms', '0')).toContain('its own writes')
+    expect(await refusal('table.conflicts', 'siblings')).toContain('cannot change')
+    expect(await refusal('table.indexes', "a:$.x'--")).toContain('a name and a JSON path')
+    expect(await refusal('table.indexes', 'a:$.x,a:$.y')).toContain('twice')
+    expect(await refusal('table.indexes', 'a:$.x[0].y')).toBeNull()
+    const [added] = await controller.createPartitions(
+      [{ name: 'table', count: 2, assignments: null }],
+      false,
+    )
+    expect(added?.message).toContain('Cannot add partitions to the table')
+
+    await table.put('key', 'no JSON')
+    await c.machine(1).stop()
+    await c.machine(1).start()
+    expect(await table.get('key')).toBe('no JSON')
+    expect(c.logged('rebuilding')).toEqual([])
+  }))
+
+test('a cluster needs the feature level for a table', () =>
+  SimCluster.run({ settings: { 'auto.feature.upgrade.enable': 'false' } }, async (c) => {
+    await c.sleep(1000)
+    await expect(SimTable.create(c)).rejects.toMatchObject({ code: ErrorCode.UNSUPPORTED_VERSION })
+    const level = { name: 'stratalog.version', level: 3 }
+    await c.machine(1).broker.member.controller.updateFeatures([level], false)
+    expect(await (await SimTable.create(c)).put('key', 'x')).toBe(0)
+  }))
+
+test('Kafka producers write to a table, and an open transaction locks its keys', () =>
+  withTable({ cluster: ALONE, partitions: 2 }, async (table, c) => {
+    const partition = table.partitionOf('key')
+    const produce = (batch: Uint8Array, to = partition, acks = -1) =>
+      c.client.produceTo(1, table.topic, batch, { partition: to, acks })
+    const zipped = encodeBatch([{ key: 'key', value: 'zipped' }], c.clock.wallMs(), {
+      codec: 'gzip',
+    })
+    const misplaced = await produce(zipped, 1 - partition)
+    expect(misplaced.errorCode).toBe(ErrorCode.INVALID_RECORD)
+    expect(misplaced.errorMessage).toContain('partitioner=murmur2_random')
+    const withHeader = (name: string, value: string): Uint8Array => {
+      const headers = [{ key: bytes(name), value: bytes(value) }]
+      return buildBatch(
+        [{ timestampMs: 0, key: bytes('key'), value: bytes('x'), headers }],
+        {},
+        TOOLS,
+      )
+    }
+    for (const name of ['stratalog-causal', 'stratalog-expires']) {
+      expect((await produce(withHeader(name, 'forged'))).errorMessage).toContain(name)
+    }
+    await produce(withHeader('content-type', 'text/plain\r\nset-cookie: x'))
+    expect((await table.entry('key'))?.values).toEqual([{ bytes: bytes('x'), contentType: null }])
+    const { baseOffset } = await produce(zipped, partition, 1)
+    expect(await table.entry('key')).toMatchObject({ revision: baseOffset })
+
+    const producer = new Producer(c, 'app', 2)
+    await producer.init()
+    const locked = table.partitionOf('k')
+    for (const commits of [false, true]) {
+      await producer.send(table.topic, 'locked', [locked])
+      expect(await table.get('k', { consistency: 'any' })).toBeNull()
+      expect(await table.get('key')).toBe('zipped')
+      await expect(table.get('k')).rejects.toThrow('An open transaction has locked a key')
+      await expect(table.put('k', 'x')).rejects.toMatchObject({ kind: 'retry' })
+      // Requests of the same turn share an operation with those for the locked key.
+      const near = ['n1', 'n2', 'n3', 'n4'].find((key) => table.partitionOf(key) === locked) ?? ''
+      const startMs = c.clock.monotonicMs()
+      const stuck = Promise.allSettled([table.get('k'), table.put('k', 'x')])
+      await Promise.all([table.put(near, 'free'), table.get(near)])
+      expect(c.clock.monotonicMs() - startMs).toBeLessThan(100)
+      expect((await stuck).map(({ status }) => status)).toEqual(['rejected', 'rejected'])
+      const waiting = commits ? table.put('k', 'x', { ifRevision: ABSENT }) : table.get('k')
+      await c.sleep(500)
+      await producer.end(commits)
+      expect(await waiting).toBeNull()
+    }
+    expect(await table.get('k')).toBe('locked')
+  }))
+
+test('a compacted topic becomes a table once no key is misplaced, and a topic again', () =>
+  SimCluster.run({}, async (c) => {
+    const configs = { 'cleanup.policy': 'compact' }
+    const table = new SimTable(c, await c.client.createTopic('old', { partitions: 2, configs }), 2)
+    const keys = Array.from({ length: 2500 }, (_, i) => `key${i}`)
+    for (const [partition, some] of Map.groupBy(keys, (key) => table.partitionOf(key))) {
+      await c.client.produce(table.topic, some, partition)
+    }
+    const wrong = 1 - table.partitionOf('stray')
+    await c.client.produce(table.topic, ['stray'], wrong)
+    await expect(table.get('key1')).rejects.toThrow('This topic is no table')
+
+    await alter(c, 'old', TABLE)
+    await c.until(async () => 'problem' in (await table.at().describe(table.call)))
+    const offset = keys.filter((key) => table.partitionOf(key) === wrong).length
+    await expect(table.get('key1')).rejects.toThrow(`at offset ${offset} of partition ${wrong}`)
+    expect((await table.at().describe(table.call)).problem).not.toContain('stray')
+    const tombstone = [{ key: 'stray', value: '', isTombstone: true }]
+    await c.client.produce(table.topic, encodeBatch(tombstone, c.clock.wallMs()), wrong)
+    expect(await table.get('key2499', { via: 2 })).toBe('key2499')
+    expect(await table.at(3).describe(table.call)).toMatchObject({ keys: 2500, progress: 1 })
+
+    await alter(c, 'old', { 'table.enable': null })
+    await c.until(() => c.machines.every(({ indexes }) => indexes.list().length === 0))
+    await c.client.produce(table.topic, ['stray'], wrong)
+    await alter(c, 'old', TABLE)
+    await c.sleep(1000)
+    await expect(table.get('key1')).rejects.toThrow('cannot be a table')
+  }))

@@ -1,0 +1,79 @@
+// Outdated knowledge must decide nothing: a deposed coordinator's, or a response that took long.
+import { expect, test } from 'vitest'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
+import { Api } from '../../broker/requests.ts'
+import type { SimCluster } from '../../simulator/cluster.ts'
+import { world, type Producer } from './producer.ts'
+
+const { NOT_COORDINATOR } = ErrorCode
+const UNVERIFIED = { 'transaction.partition.verification.enable': 'false' }
+
+/** Cuts the producer's coordinator off from the other brokers, and waits for its successor. */
+async function depose(cluster: SimCluster, producer: Producer): Promise<number> {
+  const deposed = await producer.coordinator()
+  const { coordinator } = await cluster.machine((deposed % 3) + 1).broker.transactions.service()
+  const successor = (): number => coordinator.brokerOf(producer.transactionalId)
+  cluster.isolate([deposed])
+  await cluster.until(() => ![deposed, -1].includes(successor()))
+  producer.coordinator = () => Promise.resolve(successor())
+  return deposed
+}
+
+test(
+  'a deposed coordinator does not take a new commit for the repeat of an old one',
+  world({}, async (it, cluster) => {
+    const producer = await it.producer(1)
+    await producer.send(it.topic, 'a')
+    await producer.end(true)
+    await producer.settled()
+    await cluster.sleep(500)
+    const deposed = await depose(cluster, producer)
+    await producer.add(it.topic)
+    const body = { ...producer.session, committed: true }
+    const { errorCode } = await producer.client.call(deposed, Api.endTxn, 3, body)
+    expect((await producer.describe()).transactionState).toBe('Ongoing')
+    expect(errorCode).toBe(NOT_COORDINATOR)
+  }),
+)
+
+test(
+  'a deposed coordinator neither adds a partition nor fences a newer producer',
+  world({}, async (it, cluster) => {
+    const producer = await it.producer(1)
+    await producer.add(it.topic)
+    const deposed = await depose(cluster, producer)
+    const { coordinator } = await cluster.machine(deposed).broker.transactions.service()
+    const topics = (partition: number) => [{ topic: 'orders', partitions: [partition] }]
+    const inquire = async (partition: number): Promise<number> => {
+      const inquiry = { ...producer.session, adds: false, topics: topics(partition) }
+      return (await coordinator.inquire(inquiry)).code
+    }
+    await producer.end(false)
+    expect(await coordinator.add(producer.session, topics(0), 1)).toBe(NOT_COORDINATOR)
+    await producer.add(it.topic, [1])
+    expect(await inquire(1)).toBe(NOT_COORDINATOR)
+    await producer.init()
+    expect(await inquire(0)).toBe(NOT_COORDINATOR)
+  }),
+)
+
+test(
+  'the abort of a hanging transaction spares the records that joined it during the question',
+  world({ brokers: 1, settings: UNVERIFIED }, async (it, cluster) => {
+    const producer = await it.producer(1)
+    const { coordinator } = await cluster.machine(1).broker.transactions.service()
+    const census = coordinator.census.bind(coordinator)
+    const { promise: written, resolve } = Promise.withResolvers<undefined>()
+    let isAsked = false
+    coordinator.census = (branches, confirms) =>
+      census(branches, confirms).finally(() => ((isAsked ||= confirms) ? written : null))
+    await producer.produce(it.topic, 'late')
+    await cluster.until(() => isAsked)
+    await producer.send(it.topic, 'a', [0, 1])
+    resolve(undefined)
+    await cluster.sleep(100)
+    expect(await producer.end(true)).toBe(0)
+    expect(await it.committed(1)).toEqual(['a'])
+    expect(await it.committed(0)).toContain('a')
+  }),
+)
