@@ -220,7 +220,7 @@ async function runExample(
   if (block.language === 'js') {
     const text = block.text
       .replace("from 'stratalog'", "from './src/main.ts'")
-      .replace("from 'stratalog/client'", "from './edge/client/client.ts'")
+      .replace("from 'stratalog/client'", "from './src/client/client.ts'")
       .replace('http://127.0.0.1:8080', env['STRATALOG_URL'] ?? '')
     await writeFile(join(cwd, 'example.mjs'), text)
     done = spawnSync(process.execPath, ['example.mjs'], options)
