@@ -64,6 +64,7 @@ function addSlowCheck({ cluster }: Scenario): void {
       if (missing(batch) !== undefined) return { code: ErrorCode.REQUEST_TIMED_OUT, message: null }
       return textOf(batch).includes('bad') ? { code: INVALID_RECORD, message: 'Bad' } : null
     },
+    judge: () => null,
   }
   must(cluster.machine(1).broker.partitions, 'The broker serves').admission.checks.push(check)
 }

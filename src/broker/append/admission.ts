@@ -1,12 +1,16 @@
-// The one way from a client's batch to a partition. Produce requests, the gateway and the intake
-// all append here, so a rule for batches is written once.
+// The one way from a client's batch to a partition. Produce requests, the gateway, the intake and
+// tables all append here, so a rule for batches is written once.
 //
 // A batch passes the check of its transaction, ProducerOrder, the checks that services have added,
 // and then the partition's own validation. All are synchronous. A check that needs I/O, such as the
 // lookup of a schema, does it beforehand in `prepare`. The caller holds back its later batches.
 // It does the same while the Prevalidator waits for a thread.
+//
+// A table's leader builds its batch from decided rows, in the turn of the append, and cannot wait.
+// The checks therefore `judge` the client's records first, and `appendJudged` does the rest.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
+import type { TopicImage } from '../../cluster/image.ts'
 import type { Clock } from '../../ports/clock.ts'
 import * as header from '../../record/header.ts'
 import type { RecordTools } from '../../record/section.ts'
@@ -24,7 +28,26 @@ export interface AppendCheck {
   prepare(partition: Partition, batchView: Uint8Array): Promise<unknown> | null
   /** Decides in the turn of the append. If facts are missing, it returns a retriable error. */
   refusal(partition: Partition, batchView: Uint8Array): Refusal | null
+  /** Applies the rule to a draft. Rejects with a KafkaError, or is null if it does not apply. */
+  judge(topic: TopicImage, draft: Draft): Promise<unknown> | null
 }
+
+/** A client's records, from which a leader will build its own batch. */
+export interface Draft {
+  /** Returns the records as a batch. */
+  batch(): Uint8Array
+  /** Whether the leader adds values that the draft lacks, such as the sum of an increment. */
+  readonly hasIncrements: boolean
+}
+
+/** The way by which the drafts of a batch have come. */
+export interface Origin {
+  readonly transactionalId?: string
+  readonly isFromIntake?: boolean
+}
+
+/** Validation as for the newest Produce request, which allows all codecs. */
+export const PRODUCE_VERSION = 13
 
 /** Like AppendCheck, for a transactional batch with its transactional id and Produce version. */
 export interface TransactionCheck {
@@ -102,6 +125,7 @@ export class Admission {
     transactionalId: string | null,
     isFromIntake = false,
     validated?: Validated,
+    checks: readonly AppendCheck[] = this.checks,
   ): AppendOutcome {
     let refusal: Refusal | null = null
     if (inTransaction(batch)) {
@@ -111,8 +135,8 @@ export class Admission {
           : this.transactions.refusal(to, batch, transactionalId, version)
     }
     if (refusal === null && !isFromIntake && this.order.overtakes(batch, to)) refusal = OVERTAKES
-    for (let i = 0; refusal === null && i < this.checks.length; i++) {
-      refusal = (this.checks[i] as AppendCheck).refusal(to, batch)
+    for (let i = 0; refusal === null && i < checks.length; i++) {
+      refusal = (checks[i] as AppendCheck).refusal(to, batch)
     }
     if (refusal !== null) {
       return { ...this.reject(to.index, batch, refusal.code, refusal.message), ...refusal }
@@ -120,6 +144,23 @@ export class Admission {
     const outcome = to.append(batch, version, needsQuorum, validated, isFromIntake)
     if (outcome.code !== 0) this.order.rejected(batch, to.index, outcome.code)
     return outcome
+  }
+
+  /** Resolves if every check accepts the draft. Returns null if none applies to the topic. */
+  judge(topic: TopicImage | undefined, draft: Draft): Promise<unknown> | null {
+    let all: Promise<unknown> | null = null
+    for (const check of this.checks) {
+      const judging = topic && check.judge(topic, draft)
+      if (judging) all = Promise.all([all, judging])
+    }
+    return all
+  }
+
+  /** Appends a batch that the leader has built from judged drafts. */
+  appendJudged(to: Partition, batch: Uint8Array, origin: Origin = {}): AppendOutcome {
+    const { transactionalId = null, isFromIntake } = origin
+    const version = PRODUCE_VERSION
+    return this.append(to, batch, version, true, transactionalId, isFromIntake, undefined, [])
   }
 
   /** The outcome of a batch that does not reach partition `index`. */

@@ -200,7 +200,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const transacting = { ...core, log, transactions, producerIds }
   const transactor = httpTransactions({ ...transacting, creator, groups, shareStates })
   const payloads = payloadEntrance({ ...core, schemas, upstream, isGuarded: guard.isEnabled })
-  const tables = payloads.guard(tableEntrance({ ...transacting, transactor }))
+  const tables = tableEntrance({ ...transacting, transactor })
   const tools = { crypto, compression }
 
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))

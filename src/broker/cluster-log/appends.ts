@@ -10,6 +10,7 @@ import { HEADER_BYTES, producerId } from '../../record/header.ts'
 import { continuesNamedProducer, NAMED_PRODUCER_ID_MIN } from '../../record/named-producers.ts'
 import type { AppendOutcome, Partition, Validated } from '../../replication/partition.ts'
 import { faultOf } from '../../services/schemas/ports/payloads.ts'
+import { PRODUCE_VERSION } from '../append/admission.ts'
 import { SEQUENCE_REUSED } from '../append/duplicates.ts'
 import { isCompressed } from '../append/prevalidator.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -20,8 +21,6 @@ import type { Waits } from './waits.ts'
 export const APPEND_MAX_MS = 30_000
 /** Time allowed for appends in flight at shutdown. Matches the Kafka listener. */
 const DRAIN_MS = 2_000
-/** Validate as the newest Produce version, which allows all codecs. */
-const PRODUCE_VERSION = 13
 
 /** Dependencies of Appends. */
 export interface AppendsDeps {

@@ -19,6 +19,7 @@ export type BrokerSchemas = Service & Schemas & SchemaRegistry
 /** A client's record could reuse an id. */
 const READ_ONLY: AppendCheck = {
   prepare: () => null,
+  judge: () => null,
   refusal: ({ topic }) => (topic === SCHEMAS_TOPIC ? REGISTRY_OWNED : null),
 }
 

@@ -27,7 +27,10 @@ const STUCK_MS = 60_000
 const EMPTY: Applied = { offset: 0, epoch: -1 }
 
 /** Dependencies of an Applier. */
-export interface ApplierDeps extends Pick<TablesDeps, 'ports' | 'supervisor' | 'log'> {
+export interface ApplierDeps extends Pick<
+  TablesDeps,
+  'ports' | 'supervisor' | 'log' | 'partitions'
+> {
   readonly metrics: TableMetrics
 }
 

@@ -48,6 +48,8 @@ export function tables(deps: TablesDeps): Service & BrokerTables {
       if (service !== null) return service.rules.refusal(partition, batchView)
       return isTable(partition.topicId) ? LOADING : null
     },
+    // The table routes and checks its own writes.
+    judge: () => null,
   }
   const load = (): Promise<loaded.TableService> => {
     if (loading !== null) return loading

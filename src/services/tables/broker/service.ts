@@ -81,7 +81,10 @@ export class TableService implements port.Tables {
   }
 
   async write(call: port.TableCall, changes: readonly port.Change[]): Promise<port.Written> {
-    return this.#writes.write(this.#ready(call) ?? (await this.table(call)), call, changes)
+    const table = this.#ready(call) ?? (await this.table(call))
+    const judging = this.#writes.judge(table, changes)
+    if (judging !== null) await judging
+    return this.#writes.write(table, call, changes)
   }
 
   /** Merges a put or delete from the intake. Returns null for any other batch. */

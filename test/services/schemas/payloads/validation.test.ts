@@ -4,7 +4,9 @@ import { uuidBytes } from '../../../../src/base/bytes.ts'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { Api } from '../../../broker/requests.ts'
 import { ORDERS, Stage } from '../../../edge/cluster/stage.ts'
+import { jsonOf } from '../../../edge/support.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
+import { put, TABLE } from '../../tables/broker/support.ts'
 import { VALIDATED, batchOf, framed, order, register, send, textOf } from './support.ts'
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -236,6 +238,27 @@ test('a table validates plain JSON against its latest schema', () =>
       kafkaError: 'INVALID_RECORD',
     })
     expect(await textOf(http('/v1/tables/users/keys/ada'))).toBe('{"name":"Ada"}')
+  }))
+
+test('a broker that learns of a table through a write validates that write', () =>
+  Stage.run(async (stage, cluster) => {
+    const overview = await stage.builtIn(1)('/v1/admin/cluster')
+    const { controller } = await jsonOf<{ controller: number }>(overview)
+    const behind = (controller % 3) + 1
+    await register(stage.builtIn(controller), 'users-value', { required: ['name'] }, 'JSON')
+    const configs = { ...VALIDATED, ...TABLE, 'schema.plain.json': 'true' }
+    await cluster.sleep(5000)
+    cluster.isolate([behind])
+    const [leader, call] = [stage.builtIn(controller), { method: 'PUT' }]
+    expect(await send(leader, '/v1/topics/users', { settings: configs }, call)).toMatchObject({
+      name: 'users',
+    })
+    const { tables, member } = cluster.machine(behind).broker
+    expect(member.image().topicByName('users')).toBeUndefined()
+    const writing = tables.write({ table: 'users' }, [put('ada', '{"age":36}')])
+    await cluster.sleep(50)
+    cluster.heal()
+    await expect(writing).rejects.toMatchObject({ code: ErrorCode.INVALID_RECORD })
   }))
 
 test('the intake takes no unchecked records, and its older ones are validated', () =>

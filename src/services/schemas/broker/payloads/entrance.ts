@@ -13,9 +13,8 @@ import type { Upstream } from '../../../../ports/upstream.ts'
 import { buildBatch } from '../../../../record/builder.ts'
 import { readBatch } from '../../../../record/reader.ts'
 import type { Partition } from '../../../../replication/partition.ts'
-import type { BrokerTables } from '../../../tables/broker/entrance.ts'
 import { topicPrefix } from '../../ports/contexts.ts'
-import { isTrue, validates } from '../../ports/payloads.ts'
+import { validates } from '../../ports/payloads.ts'
 import type { Encoding, Incoming, Payloads } from '../../ports/payloads.ts'
 import type { Schemas } from '../../ports/schemas.ts'
 import type * as loaded from './service.ts'
@@ -34,14 +33,8 @@ export interface PayloadsDeps extends Core {
   readonly isGuarded: boolean
 }
 
-/** The schema work of a broker. */
-export interface BrokerPayloads extends Payloads {
-  /** Returns `tables` with validated writes. Their leaders bypass the admission's checks. */
-  guard(tables: Service & BrokerTables): Service & BrokerTables
-}
-
 /** Returns the service behind validation and the gateway's JSON conversions. */
-export function payloads(deps: PayloadsDeps): Service & BrokerPayloads {
+export function payloads(deps: PayloadsDeps): Service & Payloads {
   const { member, settings, supervisor, partitions, ports } = deps
   let parts: { service: loaded.PayloadService; verdicts: loaded.Verdicts } | null = null
   const refused = ports.telemetry.counter(
@@ -109,6 +102,15 @@ export function payloads(deps: PayloadsDeps): Service & BrokerPayloads {
       if (topic === null) return null
       return parts === null ? LOADING : parts.verdicts.refusal(scopeOf(to, topic), batchView)
     },
+    judge(image, draft) {
+      const topic = validated(image)
+      if (topic === null) return null
+      if (topic.rules.value.isChecked && draft.hasIncrements) {
+        const text = 'A table whose values have a schema takes no increments: use a put.'
+        return Promise.reject(new KafkaError(ErrorCode.INVALID_RECORD, text))
+      }
+      return admitOrThrow(topic, draft.batch(), null)
+    },
   }
   const watch = (topics: Iterable<TopicImage | undefined>): void => {
     const { checks } = partitions.admission
@@ -131,27 +133,5 @@ export function payloads(deps: PayloadsDeps): Service & BrokerPayloads {
       const { service } = await load()
       return service.decode(from.topic, request, await deps.upstream.read(from, request, call))
     },
-    guard: (tables) =>
-      Object.assign(Object.create(tables) as BrokerTables, {
-        async write(call, changes) {
-          const topic = validated(member.image().topicByName(call.table))
-          if (topic === null) return tables.write(call, changes)
-          if (topic.rules.value.isChecked && changes.some(({ kind }) => kind === 'increment')) {
-            const text = 'A table whose values have a schema takes no increments: use a put.'
-            throw new KafkaError(ErrorCode.INVALID_RECORD, text)
-          }
-          const records = changes.map(({ kind, key, value }) => {
-            return { key: kind === 'check' ? null : key, value: value?.bytes ?? null }
-          })
-          if (records.length > 0) await admitOrThrow(topic, batchOf(records), null)
-          return tables.write(call, changes)
-        },
-        async drain(topicId, batch, append) {
-          const topic = member.image().topicById(topicId)
-          const rules = isTrue(topic?.configs.get('table.enable')) ? validated(topic) : null
-          if (rules !== null) await admitOrThrow(rules, batch, null)
-          return tables.drain(topicId, batch, append)
-        },
-      } satisfies Partial<BrokerTables>),
   }
 }

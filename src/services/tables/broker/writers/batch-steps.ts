@@ -1,5 +1,6 @@
 // The two things that a batch across partitions asks of a partition's leader. Both go through its
 // lane, so they are ordered with all other writes and wait for the locks of other transactions.
+import { PRODUCE_VERSION } from '../../../../broker/append/admission.ts'
 import { buildBatch } from '../../../../record/builder.ts'
 import type { Field } from '../../../../wire/schema.ts'
 import type { Session } from '../../../transactions/broker/methods.ts'
@@ -11,7 +12,6 @@ import type { Attempt, TablesDeps } from '../context.ts'
 import * as fields from '../fields.ts'
 import type { TableReplica } from '../replica.ts'
 import type { Invoke, TableRouter } from '../router.ts'
-import { PRODUCE_VERSION } from './lane.ts'
 
 /** The changes of a batch in one partition. */
 export interface Part {
@@ -89,7 +89,7 @@ export class BatchSteps {
     request: Changes & Session,
     attempt: Attempt,
   ): Promise<Written> {
-    const { transactions, partitions, ports } = this.#deps
+    const { transactions, ports } = this.#deps
     const { transactionalId: id, producerId, producerEpoch } = request
     const changes = request.changes.map(fields.unpackChange)
     const options = { producerId, producerEpoch, baseSequence: 0, transactional: true }
@@ -101,14 +101,7 @@ export class BatchSteps {
         isBlind: false,
         bytes: fields.bytesOf(request.changes),
         decide: (situation) => decide(changes, situation),
-        batch: {
-          options,
-          append(leader, batch) {
-            const refusal = transactions.refusal(leader, batch, id, PRODUCE_VERSION)
-            if (refusal === null) return leader.append(batch, PRODUCE_VERSION)
-            return partitions.admission.reject(leader.index, batch, refusal.code, refusal.message)
-          },
-        },
+        batch: { options, transactionalId: id },
       },
       attempt,
     )

@@ -13,11 +13,12 @@ import { assert } from '../../../../base/assert.ts'
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
+import type { Origin } from '../../../../broker/append/admission.ts'
 import { hasCode } from '../../../../broker/cluster-log/partition-lookup.ts'
 import type { Cancel } from '../../../../ports/clock.ts'
 import { buildBatch, type BatchOptions } from '../../../../record/builder.ts'
 import { HEADER_BYTES } from '../../../../record/header.ts'
-import type { AppendOutcome, Partition } from '../../../../replication/partition.ts'
+import type { Partition } from '../../../../replication/partition.ts'
 import type { Replica } from '../../../../replication/replica.ts'
 import { expiryTombstoneOf, type Decision, type Situation } from '../../core/decide.ts'
 import type { Table } from '../../core/entry.ts'
@@ -38,8 +39,6 @@ const GROUP_KEYS_MAX = 1000
 export const LAG_MAX = 20_000
 /** The time limit of a commit. */
 const COMMIT_MS = 10_000
-/** Validate as the newest Produce version, which allows all codecs. */
-export const PRODUCE_VERSION = 13
 
 /** An atomic write to one partition. */
 export interface Proposal<T> {
@@ -54,10 +53,7 @@ export interface Proposal<T> {
   /** Pure, and may run more than once. A thrown KafkaError is a result, like a failed condition. */
   decide(situation: Situation): Decision<T>
   /** Gives the rows a batch of their own, such as that of a transaction. */
-  readonly batch?: {
-    readonly options: BatchOptions
-    append?(leader: Partition, batch: Uint8Array): AppendOutcome
-  }
+  readonly batch?: Origin & { readonly options: BatchOptions }
 }
 
 /** The parts of a replica that its lane uses. */
@@ -278,7 +274,7 @@ export class Lane {
     const isExempt = outcomes.length === 0 && batch.length > leader.rules.maxBytes
     const outcome = isExempt
       ? leader.appendOwn(batch)
-      : (own?.append?.(leader, batch) ?? leader.append(batch, PRODUCE_VERSION))
+      : this.#deps.partitions.admission.appendJudged(leader, batch, own)
     const { code, message, baseOffset, isDuplicate } = outcome
     if (code !== 0) return new KafkaError(code, message ?? `Cannot write: ${errorName(code)}`)
     if (isDuplicate) return new OperatingError('fenced', 'An earlier attempt has written the rows')

@@ -9,7 +9,6 @@ import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { hasCode } from '../../../../broker/cluster-log/partition-lookup.ts'
 import { NO_CONFIGS } from '../../../../cluster/image.ts'
 import type { Appended } from '../../../../ports/upstream.ts'
-import type { Partition } from '../../../../replication/partition.ts'
 import type { StoredWrite } from '../../core/conflicts/stored-write.ts'
 import { checkChanges, decide, isBlind } from '../../core/decide.ts'
 import type { Table } from '../../core/entry.ts'
@@ -20,7 +19,6 @@ import type { Attempt, TablesDeps } from '../context.ts'
 import * as fields from '../fields.ts'
 import type { TableReplica } from '../replica.ts'
 import type { Invoke, TableRouter } from '../router.ts'
-import { PRODUCE_VERSION } from './lane.ts'
 
 /** The errors that a drained write causes itself. After any other it stays in the intake. */
 const OWN_FAULTS = [
@@ -115,9 +113,6 @@ export class OnceWrites {
   }
 }
 
-const appendDrained = (leader: Partition, batch: Uint8Array): ReturnType<Partition['append']> =>
-  leader.append(batch, PRODUCE_VERSION, true, undefined, true)
-
 function checkAge(ageMs: number): void {
   if (Math.abs(ageMs) <= SENT_AGE_MS_MAX) return
   const text = `The write was sent ${ageMs} ms before the leader's time: send it again`
@@ -135,7 +130,7 @@ function writeHere(held: TableReplica, request: OnceRequest, attempt: Attempt): 
       keys: [change.key],
       isBlind: acceptedMs === undefined && isBlind([change], held.table),
       bytes: fields.bytesOf([request.change]),
-      batch: { options, ...(acceptedMs !== undefined && { append: appendDrained }) },
+      batch: { options, isFromIntake: acceptedMs !== undefined },
       decide(situation) {
         const original = held.replica.log.state.producers.check(batch, false)
         if (original.duplicate) {

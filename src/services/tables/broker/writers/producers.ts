@@ -20,7 +20,7 @@ const WAIT_MS = 1000
 const PASS_MS = 20
 
 /** Checks the batches of tables, and lets all others pass. */
-export class ProducerRules implements AppendCheck {
+export class ProducerRules implements Omit<AppendCheck, 'judge'> {
   readonly #deps: TablesDeps
   readonly #replicas: TableReplicas
   readonly #passesUntilMs = new WeakMap<TableReplica, number>()

@@ -2,6 +2,7 @@
 import { OperatingError, asError } from '../../../../base/errors.ts'
 import { NO_CONFIGS } from '../../../../cluster/image.ts'
 import type { Appended } from '../../../../ports/upstream.ts'
+import { buildBatch } from '../../../../record/builder.ts'
 import { isUnconditional } from '../../core/conflicts/modes.ts'
 import { decodeWrite, producerOf } from '../../core/conflicts/stored-write.ts'
 import { checkChanges, decide, invalid, isBlind } from '../../core/decide.ts'
@@ -67,7 +68,22 @@ export class Writes {
     })
   }
 
-  /** See `Tables.write`. It may throw instead of rejecting. */
+  /** Applies the broker's rules for records, such as a schema. Returns null if there are none. */
+  judge(table: Table, changes: readonly Change[]): Promise<unknown> | null {
+    if (changes.length === 0) return null
+    const { member, partitions, ports } = this.#deps
+    const recordOf = ({ kind, key, value }: Change) => ({
+      key: kind === 'check' ? null : key,
+      value: value?.bytes ?? null,
+      timestampMs: 0,
+    })
+    return partitions.admission.judge(member.image().topicById(table.id), {
+      batch: () => buildBatch(changes.map(recordOf), {}, ports),
+      hasIncrements: changes.some(({ kind }) => kind === 'increment'),
+    })
+  }
+
+  /** See `Tables.write`. The changes are judged. It may throw instead of rejecting. */
   write(table: Table, call: TableCall, changes: readonly Change[]): Promise<Written> {
     checkChanges(changes, table)
     if (call.isAtomic === false) return this.#writeApart(table, call, changes)
@@ -139,6 +155,8 @@ export class Writes {
   /** Merges a put or delete from the intake. Returns null for a batch of produced records. */
   drain(table: Table, batch: Uint8Array): Promise<Appended> | null {
     const write = decodeWrite(batch, this.#deps.ports)
-    return write && this.#once.drain(table, write)
+    if (write === null) return null
+    const judging = this.judge(table, [write.change])
+    return judging?.then(() => this.#once.drain(table, write)) ?? this.#once.drain(table, write)
   }
 }
