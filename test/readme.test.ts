@@ -18,7 +18,12 @@ import { startWorker } from './edge/worker.ts'
 const repository = fileURLToPath(new URL('..', import.meta.url))
 const read = (path: string): string => readFileSync(join(repository, path), 'utf8')
 /** The pages with examples, in the order in which they run. */
-const PAGES = ['README.md', 'docs/usage.md', 'docs/queues.md', 'docs/tables.md']
+const PAGES = [
+  'README.md',
+  'docs/guides/usage.md',
+  'docs/guides/queues.md',
+  'docs/guides/tables.md',
+]
 const full = process.env['STRATALOG_README'] === 'full'
 const hasCurl = spawnSync('curl', ['--version']).status === 0
 const START_MS = full ? 300_000 : 60_000
@@ -32,13 +37,13 @@ describe('the manual', () => {
     const { dependencies } = JSON.parse(read('package.json')) as {
       dependencies: Record<string, string>
     }
-    const section = read('docs/dependencies.md')
+    const section = read('docs/internals/dependencies.md')
     const listed = [...section.matchAll(/^\| `([^`]+)` \| (.{10,}) \|$/gm)].map(([, name]) => name)
     expect(listed).toEqual(Object.keys(dependencies).sort())
   })
 
   test('names only existing commands', async () => {
-    const [section = ''] = read('docs/commands.md').split('## Settings')
+    const [section = ''] = read('docs/reference/commands.md').split('## Settings')
     const rows = [...section.matchAll(/^\| `([a-z]+)( [a-z-]+)?[^`]*` \|/gm)]
     expect(rows.length).toBeGreaterThan(10)
     for (const [, command = '', second = ''] of rows) {
@@ -125,7 +130,9 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
 
   test('the Worker runs as it is deployed', { timeout: 60_000 }, async ({ skip }) => {
     if (!hasCurl) skip('curl is not installed, which makes the topic')
-    const block = fencedBlocks(read('docs/usage.md')).find(({ words }) => words.includes('worker'))
+    const block = fencedBlocks(read('docs/guides/usage.md')).find(({ words }) =>
+      words.includes('worker'),
+    )
     const main = join(clone, 'worker.js')
     await writeFile(main, block?.text ?? '')
     const worker = await startWorker({ LOG_URL: broker?.url ?? '' }, { main })

@@ -51,7 +51,7 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
      ssl.allow.san.changes`,
   ],
   [
-    'docs/security lists the supported security settings',
+    'docs/guides/security lists the supported security settings',
     `security.providers principal.builder.class delegation.token.master.key
      password.encoder.* listener.name.* ssl.* sasl.*`,
   ],

@@ -6,7 +6,7 @@
 //
 // This file keeps the marks in replicas.json. It also stores the facts from which the next start
 // infers a loss: the machine's boot id, the broker's recent processes, and the topics that were
-// acknowledged without a sync. docs/replication.md has the cases under "Restarts".
+// acknowledged without a sync. docs/internals/replication.md has the cases under "Restarts".
 //
 // A mark must be durable before the replica's log changes. Clearing it may be late, because a stale
 // mark only delays a failover.

@@ -1,5 +1,5 @@
 // Renders the settings with which common clients connect to a secure cluster. `secure init`, the
-// console and docs/security.md show the same text, and tests run it with each client.
+// console and docs/guides/security.md show the same text, and tests run it with each client.
 
 /** Addresses, the path of the CA, and either a user or the path of a key with its certificate. */
 export type ClientAccess = { readonly bootstrap: readonly string[]; readonly ca: string } & (

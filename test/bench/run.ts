@@ -17,7 +17,7 @@ import { ROOT, SYSTEMS } from './targets/target.ts'
 
 const HELP = `npm run bench -- [options]
   --row NAME     run only rows with this name prefix (repeatable); --list prints the names
-  --table        run the rows of docs/benchmarks.md, and print its table and the README's
+  --table        run the rows of docs/reference/benchmarks.md, and print its table and the README's
   --quick        smoke test: run each row once for 3 seconds
   --sustained    measure for 20 seconds, to write more than the caches and journal hold
   --rounds N     report the median of N measurements (default: 5)

@@ -1,6 +1,6 @@
 // Selects and formats the published results. `npm run bench -- --table` prints the table of
-// docs/benchmarks.md and its excerpt in the README. Neither shows targets, which rows.ts and the
-// measures define.
+// docs/reference/benchmarks.md and its excerpt in the README. Neither shows targets, which rows.ts
+// and the measures define.
 import { formatNumber, type Figures, type RowReport } from './report.ts'
 
 interface TableRow {
@@ -80,7 +80,7 @@ function cells({ name, load, isPaced }: TableRow, figures: RowReport['figures'])
   ]
 }
 
-/** Returns the table of docs/benchmarks.md, with a line for each published row in `reports`. */
+/** Returns the table of docs/reference/benchmarks.md, with each published row of `reports`. */
 export function resultsTable(reports: readonly RowReport[]): string {
   const rows = TABLE_ROWS.flatMap((row) =>
     reports.filter(({ name }) => name === row.name).map(({ figures }) => cells(row, figures)),

@@ -1,4 +1,4 @@
-// Tests `Log.transact` against a real broker, and runs the example of docs/gateway.md.
+// Tests `Log.transact` against a real broker, and runs the example of docs/guides/gateway.md.
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { connect } from '../../src/client/client.ts'
@@ -10,7 +10,7 @@ it('the documented worker handles each order once, however many copies run', asy
   await using stage = await openStage()
   const log = stage.direct
   for (const name of ['orders', 'invoices', 'mails']) await log.createTopic(name, { partitions: 1 })
-  const page = readFileSync(new URL('../../docs/gateway.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/guides/gateway.md', import.meta.url), 'utf8')
   const [code] = /async function bill\(log\) \{.*?\n\}\n/s.exec(page) ?? []
   const module = `data:text/javascript,${encodeURIComponent(`export ${code}`)}`
   const { bill } = (await import(module)) as { bill: (log: unknown) => Promise<void> }

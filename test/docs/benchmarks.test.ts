@@ -7,7 +7,7 @@ import { readmeTable, resultsTable, TABLE_ROWS } from '../bench/table.ts'
 
 const read = (path: string): string =>
   readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
-const page = read('docs/benchmarks.md')
+const page = read('docs/reference/benchmarks.md')
 
 const figures = (mibPerS: number, p99Us: number, cpuMsPerMib: number): Figures => ({
   perSecond: mibPerS * 64,
@@ -53,7 +53,7 @@ test('every published row exists', () => {
   expect(TABLE_ROWS.filter(({ name }) => !names.includes(name))).toEqual([])
 })
 
-test('docs/benchmarks.md has one table, with the columns and loads of --table', () => {
+test('docs/reference/benchmarks.md has one table, with the columns and loads of --table', () => {
   const [title, rule, ...rows] = page.split('\n').filter((line) => line.startsWith('|'))
   expect(`${title}\n${rule}`).toBe(resultsTable([]))
   const starts = TABLE_ROWS.map(({ name, load }) => `| \`${name}\` | ${load} |`)
@@ -61,6 +61,6 @@ test('docs/benchmarks.md has one table, with the columns and loads of --table', 
   expect(rows.filter((row) => !starts.some((start) => row.startsWith(start)))).toEqual([])
 })
 
-test('the README repeats the figures of docs/benchmarks.md', () => {
+test('the README repeats the figures of docs/reference/benchmarks.md', () => {
   expect(read('README.md')).toContain(`\n\n${readmeTable(page)}\n\n`)
 })

@@ -1,4 +1,4 @@
-// Checks the settings, error names and numbers in docs/limits.md against the code.
+// Checks the settings, error names and numbers in docs/reference/limits.md against the code.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -11,13 +11,13 @@ import { topicSetting } from '../../src/config/topic-settings.ts'
 import { groupLimits } from '../../src/services/groups/broker/group-limits.ts'
 import { TEXT_BYTES_MAX } from '../../src/services/groups/core/records.ts'
 
-const text = readFileSync(new URL('../../docs/limits.md', import.meta.url), 'utf8')
+const text = readFileSync(new URL('../../docs/reference/limits.md', import.meta.url), 'utf8')
 const rows = text
   .split('\n')
   .filter((line) => line.startsWith('| ') && !/^\| (setting|resource) \|/.test(line))
   .map((line) => line.split('|').map((cell) => cell.trim()))
 
-test('docs/limits.md names settings that exist', () => {
+test('docs/reference/limits.md names settings that exist', () => {
   const names = rows.flatMap((row) => row[1]?.match(/(?<=`)[a-z.]+(?=`)/g) ?? [])
   expect(names.length).toBeGreaterThan(10)
   for (const name of names) {
@@ -25,13 +25,13 @@ test('docs/limits.md names settings that exist', () => {
   }
 })
 
-test('docs/limits.md names errors that exist', () => {
+test('docs/reference/limits.md names errors that exist', () => {
   const errors = rows.flatMap((row) => row[3]?.match(/(?<=`)[A-Z_]+(?=`)/g) ?? [])
   expect(errors.length).toBeGreaterThan(8)
   for (const error of errors) expect(Object.keys(ErrorCode)).toContain(error)
 })
 
-test('docs/limits.md matches the fixed limits', () => {
+test('docs/reference/limits.md matches the fixed limits', () => {
   const groups = groupLimits(new Settings(new Map()))
   const documented = rows.flatMap((row) => (/^[\d,]+$/.test(row[2] ?? '') ? [row[2]] : []))
   const actual = [

@@ -1,4 +1,5 @@
-// docs/metrics.md names every metric that the program registers, and none that it does not.
+// docs/reference/metrics.md names every metric that the program registers, and none that it does
+// not.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { readTree } from '../tidy/tree.ts'
@@ -15,22 +16,22 @@ const registered = new Set(
     .map((quoted) => quoted.slice(1, -1)),
 )
 
-const text = readFileSync(`${root}docs/metrics.md`, 'utf8')
+const text = readFileSync(`${root}docs/reference/metrics.md`, 'utf8')
 const rows = text
   .split('\n')
   .filter((line) => /^\| `\w+(\{[\w,]+\})?` \| (counter|gauge|histogram)/.test(line))
 const documented = rows.map((row) => row.match(NAME)?.[0] ?? '')
 
-test('docs/metrics.md has exactly one row per metric', () => {
+test('docs/reference/metrics.md has exactly one row per metric', () => {
   expect(registered.size).toBeGreaterThan(30)
   expect([...documented].sort()).toEqual([...registered].sort())
 })
 
-test('docs/metrics.md lists exactly the _total metrics as counters', () => {
+test('docs/reference/metrics.md lists exactly the _total metrics as counters', () => {
   for (const row of rows) expect(/_total/.test(row)).toBe(/\| counter \|/.test(row))
 })
 
-test('docs/metrics.md mentions only metrics that exist', () => {
+test('docs/reference/metrics.md mentions only metrics that exist', () => {
   for (const name of text.match(NAME) ?? []) {
     expect(registered).toContain(name.replace(/_bucket$/, ''))
   }

@@ -38,13 +38,14 @@ describe.each([...pages])('%s', (page, text) => {
   })
 })
 
-describe('the table of warnings in docs/operations.md', () => {
+describe('the table of warnings in docs/guides/operations.md', () => {
   const source = files
     .flatMap(({ path, text }) => (isProduction(path) ? [text] : []))
     .join('\n')
     // The coordinator runtime puts its service's name before each event.
     .replaceAll(/`\$\{name\}(\.[\w.-]+)`/g, "'group$1'")
-  const [, table = ''] = pages.get('docs/operations.md')?.split('## Warnings and errors') ?? []
+  const [, table = ''] =
+    pages.get('docs/guides/operations.md')?.split('## Warnings and errors') ?? []
   const documented = captures(table, /^\|([^|]+)\|/gm).flatMap((cell) => captures(cell, /`(.+?)`/g))
 
   test('has every literal warning and error', () => {

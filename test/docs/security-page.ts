@@ -1,5 +1,6 @@
-// Runs the examples of docs/security.md in an empty directory. Only the port numbers are changed.
-// A block marked `fails` must exit with an error, and its stated output is on standard error.
+// Runs the examples of docs/guides/security.md in an empty directory. Only the port numbers are
+// changed. A block marked `fails` must exit with an error, and its stated output is on standard
+// error.
 import assert from 'node:assert/strict'
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,7 +13,7 @@ import { type Example, examples, fencedBlocks } from '../readme.ts'
 const root = new URL('../..', import.meta.url).pathname
 const COMMAND_MS = 120_000
 
-export const PAGE = readFileSync(join(root, 'docs/security.md'), 'utf8')
+export const PAGE = readFileSync(join(root, 'docs/guides/security.md'), 'utf8')
 export const LOGINS = ['scram', 'mtls'] as const
 
 /** Returns the block with a client's settings. */

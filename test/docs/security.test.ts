@@ -1,4 +1,5 @@
-// Runs the shell and KafkaJS examples of docs/security.md. The secure-clients lane runs the others.
+// Runs the shell and KafkaJS examples of docs/guides/security.md. The secure-clients lane runs the
+// others.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -66,7 +66,7 @@ function judgeArchive(brokers: readonly Diagnostics[]): Finding[] {
   }
   if (local.length > 0) {
     const text = `the archive of ${namesText(local)} is inside the data directory`
-    return [warn(text, 'It is lost with the disk. Move it to a bucket; see docs/tier.md.')]
+    return [warn(text, 'It is lost with the disk. Move it to a bucket; see docs/guides/tier.md.')]
   }
   return brokers.length === 0 ? [] : [ok('no upload is failing')]
 }

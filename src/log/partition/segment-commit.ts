@@ -1,6 +1,6 @@
 // Commits the appends of a busy log straight to its segment, so that the device writes them once.
 // Each round writes what has accumulated, syncs it if the topic requires that, and acknowledges it.
-// docs/damage.md has the recovery rules. This file keeps the order that they rely on:
+// docs/guides/damage.md has the recovery rules. This file keeps the order that they rely on:
 //
 //   enter   Sync the journaled bytes. Save the ledger with `skipsJournal` and a new generation, so
 //           that no old frame is replayed over the bytes that follow.

@@ -1,6 +1,6 @@
 // The messages that the replicas of one partition exchange. Every message carries the leader epoch
-// in the sender's metadata. A link delivers messages in order or closes. docs/replication.md
-// describes the protocol.
+// in the sender's metadata. A link delivers messages in order or closes.
+// docs/internals/replication.md describes the protocol.
 
 /** A leader epoch and the offset at which its records start. */
 export interface EpochStart {

@@ -6,7 +6,7 @@
 //   replace    one head write swaps all segments for the leader's (replacer.ts)
 //   purge      a tombstone goes only after its value has been out of the archive for a while
 //
-// All functions are pure. docs/tier.md gives the reasons.
+// All functions are pure. docs/guides/tier.md gives the reasons.
 import type { Offset } from '../../base/units.ts'
 import { GAP_OFFSETS_MIN } from '../bucket/offset-gap.ts'
 import { trimmed } from '../manifest/change.ts'

@@ -175,7 +175,7 @@ test('Every recommended command starts with the name of the program', () => {
 })
 
 test('A recommended start is one of the security guide, whose test runs it', () => {
-  const guide = readFileSync(join(root, 'docs/security.md'), 'utf8')
+  const guide = readFileSync(join(root, 'docs/guides/security.md'), 'utf8')
   for (const line of written.filter(isStart)) expect(guide).toContain(`stratalog ${line}\n`)
 })
 

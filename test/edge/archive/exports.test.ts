@@ -16,7 +16,7 @@ import { jsonOf, openGateway, type RecordJson, type TestGateway } from '../suppo
 
 const EXPORT = '/v1/archive/t'
 
-/** Unescapes a CSV cell as described in docs/gateway.md. */
+/** Unescapes a CSV cell as described in docs/guides/gateway.md. */
 const stored = (cell: string): string => cell.replace(/(^|[;\t\r\n])'/g, '$1')
 
 async function append(

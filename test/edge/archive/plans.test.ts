@@ -111,7 +111,7 @@ describe('POST /v1/plans', () => {
     await s3.stop()
   })
 
-  /** Reads the parts from the bucket by following docs/gateway.md. */
+  /** Reads the parts from the bucket by following docs/guides/gateway.md. */
   async function readParts({ parts }: Plan): Promise<[number, string][]> {
     const records: [number, string][] = []
     for (const part of parts) {

@@ -53,7 +53,7 @@ def register(topic, fields):
 
 
 def prepare():
-    """Writes the records of docs/iceberg.md and one for each of 100 days, and registers the three schemas."""
+    """Writes the records of docs/guides/iceberg.md and one for each of 100 days, and registers the three schemas."""
     fields = [{'name': 'page', 'type': 'string'}, {'name': 'ms', 'type': 'int'}]
     prefix = struct.pack('>bI', 0, register('clicks', fields))
     producer = Producer({'bootstrap.servers': bootstrap, 'enable.idempotence': True})

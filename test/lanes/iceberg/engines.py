@@ -1,4 +1,4 @@
-"""Runs one engine's example from docs/iceberg.md, and then sums up the lane's table with it.
+"""Runs one engine's example from docs/guides/iceberg.md, and then sums up the lane's table with it.
 
 `low` and `day` come from filters, so wrong statistics or partitions would change them.
 """
@@ -13,7 +13,7 @@ import re
 import sys
 
 ENGINES = os.environ['LANE_ENGINES']
-PAGE = pathlib.Path(__file__).parents[3] / 'docs/iceberg.md'
+PAGE = pathlib.Path(__file__).parents[3] / 'docs/guides/iceberg.md'
 DAY = "kafka_timestamp >= '2026-01-15T00:00:00+00:00' AND kafka_timestamp < '2026-01-16T00:00:00+00:00'"
 # Only some of these days have their own files.
 EARLY = "kafka_timestamp < '2025-12-02T00:00:00+00:00'"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # DuckDB, pyiceberg and Spark must read the same rows as a read_committed consumer, after kills, two
 # schema changes and a backfill, with all brokers dead. They also run the examples of
-# docs/iceberg.md, and follow the history of a table in an S3 store. A full run is
+# docs/guides/iceberg.md, and follow the history of a table in an S3 store. A full run is
 # `--rows 5000000 --kills 30`. It needs Java, Maven, Go, PyPI and Maven Central on the first run, and
 # what ../cluster/run.sh needs.
 set -euo pipefail

@@ -1,5 +1,6 @@
-// Runs Java and librdkafka with the OAUTHBEARER settings of docs/security/identity-providers.md.
-// They fetch their tokens from an issuer on loopback, in the shapes of Okta and of Cognito.
+// Runs Java and librdkafka with the OAUTHBEARER settings of
+// docs/guides/security/identity-providers.md. They fetch their tokens from an issuer on loopback,
+// in the shapes of Okta and of Cognito.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,7 +19,7 @@ const { folder, jars, python } = parseArgs({
   options: { folder: TEXT, jars: TEXT, python: TEXT, go: { type: 'boolean' } },
 }).values
 const source = (name: string): string => join(import.meta.dirname, name)
-const page = readFileSync(source('../../../docs/security/identity-providers.md'), 'utf8')
+const page = readFileSync(source('../../../docs/guides/security/identity-providers.md'), 'utf8')
 const run = (...[command = '', ...args]: string[]): Promise<unknown> =>
   promisify(execFile)(command, args, { timeout: 90_000 })
 

@@ -1,5 +1,5 @@
 // Produces, consumes in a group and expects a denial. The lane replaces the declaration of opts
-// with an example from docs/security.md.
+// with an example from docs/guides/security.md.
 package main
 
 import (

@@ -1,6 +1,6 @@
-// Runs docs/security.md, and then each client with the settings that the page shows. Every client
-// produces a record, consumes it in a group, and must be denied another topic. Java and librdkafka
-// also commit a transaction.
+// Runs docs/guides/security.md, and then each client with the settings that the page shows. Every
+// client produces a record, consumes it in a group, and must be denied another topic. Java and
+// librdkafka also commit a transaction.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -144,7 +144,7 @@ async function checkTools(): Promise<void> {
 
 try {
   await run.runShellExamples()
-  console.log('ok    the shell examples of docs/security.md')
+  console.log('ok    the shell examples of docs/guides/security.md')
   const ids = '--transactional-id shop --resource-pattern-type prefixed'
   await stratalog(`acl grant Role:shop --operation write ${ids}`)
   for (const login of LOGINS) await checkClients(login)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Builds the cluster of docs/security.md. Then tests Java, librdkafka, KafkaJS, franz-go and aiokafka
-# with SCRAM and with mutual TLS, and Kafka's tools for ACLs, users, quotas and delegation tokens.
-# Needs the tools of the java, go and librdkafka lanes.
-# Java and librdkafka also fetch tokens from an issuer and log in with OAUTHBEARER.
+# Builds the cluster of docs/guides/security.md. Then tests Java, librdkafka, KafkaJS, franz-go and
+# aiokafka with SCRAM and with mutual TLS, and Kafka's tools for ACLs, users, quotas and delegation
+# tokens. Needs the tools of the java, go and librdkafka lanes. Java and librdkafka also fetch
+# tokens from an issuer and log in with OAUTHBEARER.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$lane_dir/../support/clients.sh"

@@ -1,4 +1,4 @@
-"""Compares what a reader shows with the decoded value, by the rules of docs/iceberg.md."""
+"""Compares what a reader shows with the decoded value, by the rules of docs/guides/iceberg.md."""
 import base64
 import datetime
 import json

@@ -1,5 +1,5 @@
-// Tests the variables of docs/security/identity-providers.md: each runtime must reach an issuer and
-// a KMS with a private CA through a proxy. All servers are on loopback.
+// Tests the variables of docs/guides/security/identity-providers.md: each runtime must reach an
+// issuer and a KMS with a private CA through a proxy. All servers are on loopback.
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import * as http from 'node:http'

@@ -79,5 +79,5 @@ test('DuckDB is no dependency, and the advice names the tested version', () => {
     undefined,
     DUCKDB.version,
   ])
-  expect(read('docs/sql.md')).toContain(`${DUCKDB.name}@${DUCKDB.version}`)
+  expect(read('docs/guides/sql.md')).toContain(`${DUCKDB.name}@${DUCKDB.version}`)
 })
