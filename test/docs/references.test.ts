@@ -1,4 +1,5 @@
 // Checks that the manual refers to files, headings and log messages that exist.
+import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
@@ -22,14 +23,33 @@ const anchorsOf = (path: string): string[] =>
       .replaceAll(' ', '-'),
   )
 
+function resolves(link: string): boolean {
+  const [target = '', anchor] = link.split('#')
+  return anchor === undefined ? existsSync(root + target) : anchorsOf(target).includes(anchor)
+}
+
+test('messages, comments, alerts and scripts name existing pages and headings', () => {
+  const pattern = String.raw`(?<![\w.]/)\bdocs/[\w/-]+\.md(#[\w-]+)?`
+  const paths = [':!*.md', ':!test/golden']
+  const found = execFileSync('git', ['grep', '-ohIP', pattern, '--', ...paths], { cwd: root })
+  const links = String(found).trim().split('\n')
+  expect(links.length).toBeGreaterThan(80)
+  expect(links.filter((link) => !resolves(link))).toEqual([])
+})
+
+test('the index leads to every page, directly or through one other', () => {
+  const linked = (page: string): string[] =>
+    captures(pages.get(page) ?? '', /\]\(([^)#]+)/g).map((file) => join(dirname(page), file))
+  const reached = linked('docs/README.md').flatMap((page) => [page, ...linked(page)])
+  const manual = [...pages.keys()].filter((page) => /^docs\/.+\//.test(page))
+  expect(manual.filter((page) => !reached.includes(page))).toEqual([])
+})
+
 describe.each([...pages])('%s', (page, text) => {
   test('links to existing files and headings', () => {
-    const broken = captures(text, /\]\((?!http)([^)]+)\)/g).filter((link) => {
-      const [file = '', anchor] = link.split('#')
-      const target = file === '' ? page : join(dirname(page), file)
-      return anchor === undefined ? !existsSync(root + target) : !anchorsOf(target).includes(anchor)
-    })
-    expect(broken).toEqual([])
+    const links = captures(text, /\]\((?!http)([^)]+)\)/g)
+    const targets = links.map((link) => (link[0] === '#' ? page + link : join(dirname(page), link)))
+    expect(targets.filter((link) => !resolves(link))).toEqual([])
   })
 
   test('names existing source paths', () => {
