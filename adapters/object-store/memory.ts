@@ -1,7 +1,7 @@
 // An in-memory object store for ephemeral brokers and for tests. It is also the simplest reference
 // implementation of the port. Its contents are lost when it closes.
+import { firstAtLeast } from '../../src/base/collections/sorted.ts'
 import { OperatingError } from '../../src/base/errors.ts'
-import { firstAtLeast } from '../../src/base/sorted.ts'
 import type {
   GetOptions,
   ListOptions,

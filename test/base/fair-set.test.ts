@@ -1,7 +1,7 @@
 // Compares FairSet with a plain list.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { FairSet } from '../../src/base/fair-set.ts'
+import { FairSet } from '../../src/base/collections/fair-set.ts'
 
 test('FairSet.victim is the oldest item of an owner with the most items', () => {
   fc.assert(

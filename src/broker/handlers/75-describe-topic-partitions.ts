@@ -1,8 +1,8 @@
 // DescribeTopicPartitions returns paginated topic metadata (KIP-966), sorted by topic name and
 // partition index. The cursor points at the first partition of the next page. The page size is the
 // smaller of the client's and the broker's limit.
+import { firstAtLeast } from '../../base/collections/sorted.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
-import { firstAtLeast } from '../../base/sorted.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { isInternalTopic, validateTopicName } from '../../cluster/topic-name.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
@@ -19,11 +19,11 @@ import {
   describeTopicPartitionsResponse,
 } from '../../wire/messages/75-describe-topic-partitions.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from './shared/handler.ts'
 import { ListenerView } from '../metadata/topic-view.ts'
 import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Dependencies of the DescribeTopicPartitions handler. */
 export interface DescribeTopicPartitionsDeps {

@@ -3,8 +3,8 @@
 // reached, a new connection evicts the longest-idle one. That client reconnects on demand.
 // At either limit, connections that have not completed SASL are evicted first.
 import { must } from '../../base/assert.ts'
+import { FairSet } from '../../base/collections/fair-set.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { FairSet } from '../../base/fair-set.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -13,11 +13,11 @@ import { REFUSED } from '../../ports/network.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { canonicalHost } from '../../security/acl/hosts.ts'
 import type { Identity } from '../../security/identity.ts'
-import type { ConnectionHost, ListenerPolicy, Rejection, RequestSource } from './connection-host.ts'
 import { requestLatency } from '../telemetry/path-metrics.ts'
+import type { ConnectionHost, ListenerPolicy, Rejection, RequestSource } from './connection-host.ts'
+import { KafkaConnection } from './connection.ts'
 import { fetchApi } from './fetch/fetch-path.ts'
 import { produceApi } from './produce-path.ts'
-import { KafkaConnection } from './connection.ts'
 import { UnservedLog } from './unserved-log.ts'
 
 const SWEEP_MS = 1000

@@ -6,7 +6,7 @@
 // handshakes loses its oldest, so one address cannot lock out the others.
 import * as net from 'node:net'
 import * as tls from 'node:tls'
-import { FairSet } from '../../base/fair-set.ts'
+import { FairSet } from '../../base/collections/fair-set.ts'
 import type { Address, Listener } from '../../ports/network.ts'
 import type { RejectionReporter } from '../../ports/tls.ts'
 import { RUNTIME } from '../process/runtime.ts'
