@@ -1,6 +1,9 @@
 // Checks the query and the body of an admin request against its description. It enforces the
 // keywords of `Rules`, and an object with `properties` may have no other members. An error names
 // the member and what it must be, and never echoes the request.
+//
+// zod could read the same descriptions with `fromJSONSchema`, but that adds about 130 kB to the
+// Worker and 0.1 s of CPU to the first request.
 import { badRequest } from '../problems.ts'
 import type { Schema } from '../route.ts'
 

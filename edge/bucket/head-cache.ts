@@ -4,6 +4,7 @@
 //
 // With mirrors it prefers the primary's head, and otherwise takes the most complete copy. A head
 // from before the last restore does not count: it may list records that the cluster has given up.
+import { Cache } from '../../src/base/collections/cache.ts'
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
@@ -55,15 +56,13 @@ export function storeFor(
 /** Caches the manifest head of each partition. */
 export class HeadCache {
   readonly #ports: BucketPorts
-  readonly #bytesMax: number
-  readonly #entries = new Map<string, Entry>()
+  readonly #entries: Cache<string, Entry>
   readonly #holders = new WeakMap<Manifest, Replica>()
-  #bytes = 0
 
   /** Caches at most `bytesMax` bytes, but always keeps the head loaded last. */
   constructor(ports: BucketPorts, bytesMax: number) {
     this.#ports = ports
-    this.#bytesMax = bytesMax
+    this.#entries = new Cache({ sizeMax: bytesMax, sizeOf: (one) => one.bytes, keepsNewest: true })
   }
 
   /**
@@ -82,8 +81,6 @@ export class HeadCache {
     const isOutdated = (head: Manifest | null): boolean =>
       head !== null && head.generation < inUse.restores
     if (cached !== undefined && nowMs - cached.readMs < ageMsMax && !isOutdated(cached.manifest)) {
-      this.#entries.delete(key)
-      this.#entries.set(key, cached)
       return cached.manifest
     }
     const timed = withDefaultDeadline(call, nowMs)
@@ -106,7 +103,7 @@ export class HeadCache {
     if (manifest !== null && isOutdated(manifest)) {
       throw outdatedStore(this.#holders.get(manifest)?.name ?? '')
     }
-    this.#insert(key, { readMs: nowMs, bytes: ENTRY_BYTES + bytes, manifest })
+    this.#entries.set(key, { readMs: nowMs, bytes: ENTRY_BYTES + bytes, manifest })
     return manifest
   }
 
@@ -115,21 +112,6 @@ export class HeadCache {
     const { replicas } = this.#ports
     const holder = manifest && this.#holders.get(manifest)
     return holder ? [holder, ...replicas.filter((replica) => replica !== holder)] : replicas
-  }
-
-  #insert(key: string, head: Entry): void {
-    this.#evict(key)
-    this.#entries.set(key, head)
-    this.#bytes += head.bytes
-    for (const oldest of this.#entries.keys()) {
-      if (this.#bytes <= this.#bytesMax || oldest === key) break
-      this.#evict(oldest)
-    }
-  }
-
-  #evict(key: string): void {
-    this.#bytes -= this.#entries.get(key)?.bytes ?? 0
-    this.#entries.delete(key)
   }
 
   #decode(key: string, bytes: Uint8Array): Manifest {

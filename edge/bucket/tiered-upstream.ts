@@ -5,6 +5,7 @@
 //
 // Topic names are resolved through the brokers every few seconds, because the bucket's snapshot
 // lags when a topic is deleted and recreated.
+import { Cache } from '../../src/base/collections/cache.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -65,8 +66,7 @@ export class TieredUpstream implements Upstream {
   readonly #archived: ArchiveUpstream
   readonly #clock: Clock
   readonly #limits: TieredLimits
-  /** Topic lookups, oldest first. */
-  readonly #names = new Map<string, CachedLookup>()
+  readonly #names: Cache<string, CachedLookup>
   #storeBackoffUntilMs = -Infinity
   /** Whether the latest request to the brokers got no response. */
   #brokersMayBeDown = false
@@ -80,6 +80,7 @@ export class TieredUpstream implements Upstream {
     this.#archived = archived
     this.#clock = clock
     this.#limits = limits
+    this.#names = new Cache({ entriesMax: this.#limits.namesMax })
   }
 
   topics(options: Call = {}): Promise<readonly TopicInfo[]> {
@@ -98,12 +99,7 @@ export class TieredUpstream implements Upstream {
       if (found !== null) return found
       throw cause
     })
-    this.#names.delete(name)
     this.#names.set(name, { readMs, topic, confirmedMs })
-    for (const oldest of this.#names.keys()) {
-      if (this.#names.size <= this.#limits.namesMax) break
-      this.#names.delete(oldest)
-    }
     return topic
   }
 

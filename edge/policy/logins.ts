@@ -2,6 +2,7 @@
 // holds no password hashes. It caches successful logins under a salted hash. A cached login ends
 // with its stamp or its expiry, and otherwise also serves while no broker answers.
 import { hex } from '../../src/base/bytes.ts'
+import { Cache } from '../../src/base/collections/cache.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
@@ -30,7 +31,9 @@ export interface LoginsDeps {
 /** Checks credentials at the brokers. */
 export class Logins {
   readonly #deps: LoginsDeps
-  readonly #cache = new Map<string, { readonly login: Login; readonly checkedMs: number }>()
+  readonly #cache = new Cache<string, { readonly login: Login; readonly checkedMs: number }>({
+    entriesMax: LOGINS_MAX,
+  })
   #salt: string | null = null
 
   constructor(deps: LoginsDeps) {
@@ -59,8 +62,6 @@ export class Logins {
     this.#cache.delete(key)
     if (login === null) return null
     this.#cache.set(key, { login, checkedMs })
-    const [oldest = ''] = this.#cache.keys()
-    if (this.#cache.size > LOGINS_MAX) this.#cache.delete(oldest)
     // The password is newer than this gateway's policy.
     if (!this.#isKnown(login)) await policies.reload()
     return login

@@ -6,6 +6,7 @@
 // therefore gets no request until a probe shows a broker of the same cluster there. Requests never
 // wait for probes, and share only values, as Workers require.
 import { assert } from '../../src/base/assert.ts'
+import { Cache } from '../../src/base/collections/cache.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
 import { advertisedUrl, isConfidential, probe, type Fetch, type Probed } from './discovery.ts'
@@ -21,7 +22,7 @@ const MISSES_MAX_ALONE = 4
 const REFRESH_MS = 5_000
 /** Maximum number of discovered brokers that one request tries, besides the leader. */
 const DISCOVERED_TRIES_MAX = 4
-/** Maximum number of cached leaders. A full cache is cleared. */
+/** Maximum number of cached leaders. */
 const LEADERS_MAX = 100_000
 
 /** How a gateway discovers brokers. */
@@ -65,7 +66,7 @@ export class Topology {
   /** Peers by advertised `host:port`. */
   #advertised = new Map<string, Peer>()
   /** The leader's advertised `host:port`, by route. */
-  readonly #leaders = new Map<string, string>()
+  readonly #leaders = new Cache<string, string>({ entriesMax: LEADERS_MAX })
   /** The peer that last succeeded. */
   #preferred: Peer | undefined
   #refreshedMs = -Infinity
@@ -101,7 +102,6 @@ export class Topology {
     this.#preferred = peer
     if (!headers.has(ROUTING.cluster)) return
     const leader = headers.get(ROUTING.leader)
-    if (this.#leaders.size >= LEADERS_MAX) this.#leaders.clear()
     if (leader !== null) this.#leaders.set(route, leader)
     this.#refreshIfDue()
   }

@@ -157,13 +157,13 @@ describe('IndexCache', () => {
     for (const segment of segments) {
       await segment.load()
       await first.load()
-      expect(cache.bytes).toBeLessThanOrEqual(10_000)
+      expect(cache.size).toBeLessThanOrEqual(10_000)
     }
-    expect(cache.get(first)).not.toBe(null)
-    expect(cache.size).toBeGreaterThan(2)
-    expect(cache.size).toBeLessThan(15)
+    expect(cache.get(first)).toBeDefined()
+    expect(cache.count).toBeGreaterThan(2)
+    expect(cache.count).toBeLessThan(15)
     for (const segment of segments) segment.close()
-    expect(cache.bytes).toBe(0)
+    expect(cache.size).toBe(0)
   })
 })
 

@@ -4,6 +4,7 @@
 // Deletion has two steps. A gateway appends a `deleted` entry, which takes effect at once. The same
 // gateway then deletes the topic. Other gateways do so only after a grace period, because a second
 // deletion by name could hit a recreated topic.
+import { Cache } from '../../../src/base/collections/cache.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { sleep } from '../../../src/flow/backoff.ts'
@@ -31,7 +32,7 @@ const GONE_POLLS_MAX = 250
 /** The streams of a cluster, as one gateway sees them. */
 export class Streams {
   readonly deps: GatewayDeps
-  readonly #cache: Map<string, StreamLog>
+  readonly #cache: Cache<string, StreamLog>
   /** The logs that this request opened. Null if logs are shared between requests. */
   readonly #own: Set<StreamLog> | null
 
@@ -42,7 +43,7 @@ export class Streams {
   /** Shares cached state with `parent`, but no I/O in flight. */
   constructor(deps: GatewayDeps, parent: Streams | null = null) {
     this.deps = deps
-    this.#cache = parent === null ? new Map<string, StreamLog>() : parent.#cache
+    this.#cache = parent === null ? new Cache({ entriesMax: CACHED_MAX }) : parent.#cache
     this.#own = parent === null ? null : new Set()
     this.tails = parent === null ? { open: 0 } : parent.tails
     this.answers = parent?.answers ?? new ResponseMemory()
@@ -203,10 +204,7 @@ export class Streams {
     const isOurs = known !== null && (this.#own === null || this.#own.has(known))
     const log = isOurs ? known : new StreamLog(this.deps, topic, known?.follower.state)
     this.#own?.add(log)
-    this.#cache.delete(topic.name)
     this.#cache.set(topic.name, log)
-    const [oldest] = this.#cache.keys()
-    if (this.#cache.size > CACHED_MAX && oldest !== undefined) this.#cache.delete(oldest)
     return log
   }
 }

@@ -2,6 +2,7 @@
 // costs a single read of the last 4 KiB. The index and the aborted list are loaded on demand into a
 // shared, bounded cache, so 10,000 idle segments cost only 10,000 footers. Lookups return byte
 // ranges, and the caller reads the batches.
+import { Cache } from '../../base/collections/cache.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { alignDown, alignUp, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
@@ -126,52 +127,10 @@ export async function readFooter(crypto: Crypto, file: SegmentSource): Promise<S
   return decodeFooter(crypto, await readRange(file, size - length, length), size)
 }
 
-/** An LRU cache of the indexes of sealed segments. */
-export class IndexCache {
-  readonly #bytesMax: number
-  readonly #loaded = new Map<SealedSegment, LoadedIndex>()
-  #bytes = 0
-
+/** The indexes of sealed segments. An index larger than the limit is not kept. */
+export class IndexCache extends Cache<SealedSegment, LoadedIndex> {
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax
-  }
-
-  /** Estimated memory use of the cached indexes. */
-  get bytes(): number {
-    return this.#bytes
-  }
-
-  /** Number of cached indexes. */
-  get size(): number {
-    return this.#loaded.size
-  }
-
-  /** Returns the cached index of `segment`, or null. A hit marks it most recently used. */
-  get(segment: SealedSegment): LoadedIndex | null {
-    const loaded = this.#loaded.get(segment)
-    if (loaded === undefined) return null
-    this.#loaded.delete(segment)
-    this.#loaded.set(segment, loaded)
-    return loaded
-  }
-
-  /** Adds an index and evicts down to the limit. An index larger than the limit is not kept. */
-  put(segment: SealedSegment, loaded: LoadedIndex): void {
-    this.drop(segment)
-    this.#loaded.set(segment, loaded)
-    this.#bytes += costOf(loaded)
-    for (const oldest of this.#loaded.keys()) {
-      if (this.#bytes <= this.#bytesMax) break
-      this.drop(oldest)
-    }
-  }
-
-  /** Removes the index of a segment from the cache. */
-  drop(segment: SealedSegment): void {
-    const loaded = this.#loaded.get(segment)
-    if (loaded === undefined) return
-    this.#loaded.delete(segment)
-    this.#bytes -= costOf(loaded)
+    super({ sizeMax: bytesMax, sizeOf: costOf })
   }
 }
 
@@ -206,7 +165,7 @@ export class SealedSegment {
   /** Returns the index and the aborted list, loading them if needed. Throws FormatError. */
   async load(): Promise<LoadedIndex> {
     const cached = this.#cache.get(this)
-    if (cached !== null) return cached
+    if (cached !== undefined) return cached
     this.#loading ??= this.#read()
     const loading = this.#loading
     return loading.finally(() => {
@@ -255,7 +214,7 @@ export class SealedSegment {
 
   /** Evicts the segment's index from the cache. */
   close(): void {
-    this.#cache.drop(this)
+    this.#cache.delete(this)
   }
 
   async #read(): Promise<LoadedIndex> {
@@ -265,7 +224,7 @@ export class SealedSegment {
     const aborted = new AbortedList()
     aborted.decode(new Reader(await this.#section(sectionOf(footer, SectionKind.aborted))))
     const loaded = { index, aborted }
-    this.#cache.put(this, loaded)
+    this.#cache.set(this, loaded)
     return loaded
   }
 

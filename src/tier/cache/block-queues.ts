@@ -7,6 +7,7 @@
 //   admit ─▶ small ───reused───▶ main ──┐ one more pass per hit
 //              └──▶ ghost ──admit──▲ ▲──┘
 import { assert } from '../../base/assert.ts'
+import { Cache } from '../../base/collections/cache.ts'
 
 /** The small queue's share of the capacity while the main queue is not empty. */
 const SMALL_SHARE = 1 / 5
@@ -26,15 +27,16 @@ export class BlockQueues {
   #bytesMax: number
   readonly #small = new Map<string, Entry>()
   readonly #main = new Map<string, Entry>()
-  readonly #ghost = new Map<string, number>()
+  /** The sizes of blocks that left the small queue. */
+  readonly #ghost: Cache<string, number>
   #smallBytes = 0
   #mainBytes = 0
-  #ghostBytes = 0
   #admittedBytes = 0
 
   constructor(bytesMax: number) {
     assert(bytesMax > 0, 'A cache has room')
     this.#bytesMax = bytesMax
+    this.#ghost = new Cache({ entriesMax: ENTRIES_MAX, sizeMax: bytesMax, sizeOf: (size) => size })
   }
 
   /** Total size of the cached blocks. */
@@ -54,13 +56,7 @@ export class BlockQueues {
     const evicted = this.makeRoom(size)
     const entry: Entry = { size, uses: 0, seenAt: this.#admittedBytes }
     this.#admittedBytes += size
-    const ghostSize = this.#ghost.get(key)
-    if (ghostSize === undefined) this.#enter('small', key, entry)
-    else {
-      this.#ghost.delete(key)
-      this.#ghostBytes -= ghostSize
-      this.#enter('main', key, entry)
-    }
+    this.#enter(this.#ghost.delete(key) ? 'main' : 'small', key, entry)
     return evicted
   }
 
@@ -124,7 +120,6 @@ export class BlockQueues {
     this.#ghost.clear()
     this.#smallBytes = 0
     this.#mainBytes = 0
-    this.#ghostBytes = 0
   }
 
   /** Promotes or evicts the oldest block of the small queue. Returns its key if evicted. */
@@ -136,7 +131,7 @@ export class BlockQueues {
         this.#enter('main', key, entry)
         return null
       }
-      this.#addGhost(key, entry.size)
+      this.#ghost.set(key, entry.size)
       return key
     }
     return null
@@ -151,17 +146,6 @@ export class BlockQueues {
       return null
     }
     return null
-  }
-
-  #addGhost(key: string, size: number): void {
-    this.#ghost.set(key, size)
-    this.#ghostBytes += size
-    for (const [oldest, bytes] of this.#ghost) {
-      const isWithinCount = this.#ghost.size <= ENTRIES_MAX
-      if (isWithinCount && this.#ghostBytes <= this.#bytesMax) return
-      this.#ghost.delete(oldest)
-      this.#ghostBytes -= bytes
-    }
   }
 
   #enter(queue: 'small' | 'main', key: string, entry: Entry): void {

@@ -4,6 +4,7 @@
 //
 // A marker may be archived later than its transaction's records. The bucket alone decides only the
 // records below `stableEnd`. A broker also knows the markers on its disk.
+import { Cache } from '../../base/collections/cache.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
@@ -35,24 +36,11 @@ export function stableEnd(manifest: Manifest): Offset {
   return offset(Math.max(stable, manifest.logStart))
 }
 
-/** Decoded lists by object key. The oldest is evicted first, and the newest always stays. */
-export class AbortedCache {
-  readonly #lists = new Map<string, AbortedList>()
-  #size = 0
-
-  get(key: string): AbortedList | undefined {
-    return this.#lists.get(key)
-  }
-
-  put(key: string, list: AbortedList): void {
-    if (this.#lists.has(key)) return
-    this.#size += list.length + SPANS_PER_LIST
-    for (const [oldest, { length }] of this.#lists) {
-      if (this.#size <= CACHED_SPANS_MAX) break
-      this.#lists.delete(oldest)
-      this.#size -= length + SPANS_PER_LIST
-    }
-    this.#lists.set(key, list)
+/** Decoded lists by object key. */
+export class AbortedCache extends Cache<string, AbortedList> {
+  constructor() {
+    const sizeOf = (list: AbortedList): number => list.length + SPANS_PER_LIST
+    super({ sizeMax: CACHED_SPANS_MAX, sizeOf, keepsNewest: true })
   }
 }
 
@@ -103,7 +91,7 @@ export class AbortedLists {
     const found = await place.store.get(key, { range })
     if (found === null) throw new OperatingError('absent', `Cannot read ${key}: it is gone`)
     const list = this.#decode(key, place, found.bytes)
-    this.#cache.put(key, list)
+    this.#cache.set(key, list)
     return list
   }
 

@@ -1,5 +1,6 @@
 // An LRU cache of manifest pages, bounded in bytes. Pages are fetched on demand. They are
 // immutable, so the cache needs no invalidation. Concurrent loads of a page share one request.
+import { Cache } from '../../base/collections/cache.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -10,11 +11,9 @@ import { FailoverStore } from '../store/failover.ts'
 /** Loads, verifies and caches manifest pages. */
 export class PageCache {
   readonly #crypto: Crypto
-  readonly #bytesMax: number
   readonly #sharesRequests: boolean
-  readonly #pages = new Map<string, Page>()
+  readonly #pages: Cache<string, Page>
   readonly #inFlight = new Map<string, Promise<Page>>()
-  #bytes = 0
 
   /**
    * Caches at most `bytesMax` bytes. `joins: false` disables request sharing. Workers need that,
@@ -22,24 +21,20 @@ export class PageCache {
    */
   constructor(crypto: Crypto, bytesMax: number, options: { readonly joins?: boolean } = {}) {
     this.#crypto = crypto
-    this.#bytesMax = bytesMax
+    this.#pages = new Cache({ sizeMax: bytesMax, sizeOf: (page) => page.memoryBytes })
     this.#sharesRequests = options.joins ?? true
   }
 
   /** Total size of the cached pages. */
   get bytes(): number {
-    return this.#bytes
+    return this.#pages.size
   }
 
   /** Loads a page. Throws `absent` if it is missing, and `corrupt` if it fails verification. */
   async load(store: ObjectStore, identity: ArchiveIdentity, ref: PageRef): Promise<Page> {
     const key = pageKey(identity, ref)
     const cached = this.#pages.get(key)
-    if (cached !== undefined) {
-      this.#pages.delete(key)
-      this.#pages.set(key, cached)
-      return cached
-    }
+    if (cached !== undefined) return cached
     if (!this.#sharesRequests) return this.#fetch(store, key, ref)
     let request = this.#inFlight.get(key)
     if (request === undefined) {
@@ -53,13 +48,7 @@ export class PageCache {
     const found = await store.get(key)
     if (found === null) throw new OperatingError('absent', `Cannot read ${key}: it is gone`)
     const page = await this.#open(store, key, ref, found.bytes)
-    this.#bytes += page.memoryBytes - (this.#pages.get(key)?.memoryBytes ?? 0)
     this.#pages.set(key, page)
-    for (const [oldest, { memoryBytes }] of this.#pages) {
-      if (this.#bytes <= this.#bytesMax) break
-      this.#pages.delete(oldest)
-      this.#bytes -= memoryBytes
-    }
     return page
   }
 

@@ -2,6 +2,7 @@
 // a call that is repeated after a lost response gets its first result. An administrator's change
 // responds only after the live brokers have applied it, because the client may ask any of them
 // next.
+import { Cache } from '../../../base/collections/cache.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { MiB } from '../../../base/units.ts'
@@ -41,8 +42,11 @@ export class ControllerService {
   readonly #quorum: Quorum
   readonly #controller: ControllerApi
   readonly #pending = new Map<string, Promise<ForwardResponse>>()
-  readonly #results = new Map<string, ForwardResponse>()
-  #resultBytes = 0
+  readonly #results = new Cache<string, ForwardResponse>({
+    entriesMax: RESULTS_MAX,
+    sizeMax: RESULT_BYTES_MAX,
+    sizeOf: (response) => response.body.length,
+  })
 
   constructor(context: MemberContext, quorum: Quorum, controller: ControllerApi) {
     this.#context = context
@@ -95,12 +99,6 @@ export class ControllerService {
     const result = await this.run(name, args)
     const response = { version: this.#quorum.node.image().version, body: encodeValues([result]) }
     this.#results.set(id, response)
-    this.#resultBytes += response.body.length
-    for (const [oldId, old] of this.#results) {
-      if (this.#results.size <= RESULTS_MAX && this.#resultBytes <= RESULT_BYTES_MAX) break
-      this.#results.delete(oldId)
-      this.#resultBytes -= old.body.length
-    }
     return response
   }
 

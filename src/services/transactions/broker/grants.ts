@@ -5,9 +5,10 @@
 // therefore carry the coordinator's stamp, which rises with each decision. A marker voids the
 // confirmations with a lower stamp, even those in flight (KAFKA-14884). A marker whose stamp is not
 // above that of the grant is a late copy, and would end the wrong transaction.
+import { Cache } from '../../../base/collections/cache.ts'
 import type { Session } from './methods.ts'
 
-/** Maximum producers with a grant. The oldest is evicted, and is then verified again. */
+/** Maximum producers with a grant. One that is evicted is verified again. */
 const GRANTS_MAX = 50_000
 
 /** A partition in one leader epoch. */
@@ -44,7 +45,7 @@ const covers = (granted: Claim, claim: Claim): boolean =>
 
 /** The grants of one broker, by producer id. */
 export class Grants {
-  readonly #grants = new Map<number, Grant>()
+  readonly #grants = new Cache<number, Grant>({ entriesMax: GRANTS_MAX })
   /** For each producer with confirmations in flight, their number and its highest marker. */
   readonly #watched = new Map<number, { count: number; stamp: number }>()
 
@@ -76,9 +77,6 @@ export class Grants {
     if (known !== undefined && !isSame && known.stamp > stamp) return
     const partitions = isSame ? known.partitions : new Set<string>()
     for (const partition of led) partitions.add(keyOf(partition))
-    if (known === undefined && this.#grants.size >= GRANTS_MAX) {
-      this.#grants.delete(this.#grants.keys().next().value ?? -1)
-    }
     const newest = Math.max(stamp, known?.stamp ?? stamp)
     this.#grants.set(claim.producerId, {
       claim: isSame ? known.claim : claim,

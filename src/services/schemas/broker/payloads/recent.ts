@@ -1,6 +1,7 @@
 // Remembers the registry's replies about subjects, so that a batch seldom waits for the registry.
 // While the registry is slow or down, the last reply stays in force: its failover stops no producer
 // whose schema this broker has seen.
+import { Cache } from '../../../../base/collections/cache.ts'
 import type { Clock } from '../../../../ports/clock.ts'
 
 /** How long a caller with an old reply waits for a new one. */
@@ -21,7 +22,7 @@ export class Recent<Key, Reply> {
   readonly #clock: Clock
   readonly #freshMs: number
   readonly #ask: (key: Key) => Promise<Reply>
-  readonly #entries = new Map<Key, Entry<Reply>>()
+  readonly #entries = new Cache<Key, Entry<Reply>>({ entriesMax: ENTRIES_MAX })
 
   constructor(clock: Clock, freshMs: number, ask: (key: Key) => Promise<Reply>) {
     this.#clock = clock
@@ -68,12 +69,7 @@ export class Recent<Key, Reply> {
   /** Asks the registry now. A refusal must not rest on an old reply. */
   refresh(key: Key): Promise<Reply> {
     const entry = this.#entries.get(key) ?? { known: null, freshUntilMs: 0, loading: null }
-    this.#entries.delete(key)
     this.#entries.set(key, entry)
-    for (const oldest of this.#entries.keys()) {
-      if (this.#entries.size <= ENTRIES_MAX) break
-      this.#entries.delete(oldest)
-    }
     const loading = this.#ask(key).then((reply) => {
       entry.known = { reply }
       entry.isDown = false

@@ -5,6 +5,7 @@
 // no response. Lookups wait until a read_committed read has passed these offsets.
 //
 // A receipt has the transaction's key, and the JSON [digest, [topic, partition, base, end]…].
+import { Cache } from '../../../../base/collections/cache.ts'
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
@@ -47,9 +48,11 @@ export const recordOf = (key: string, receipt: Receipt, timestampMs: number): Ne
 export class Receipts {
   readonly #deps: Pick<TransactionDeps, 'log' | 'ports'>
   readonly #target: Target
-  /** Values by key, oldest first. */
-  readonly #texts = new Map<string, string>()
-  #chars = 0
+  /** Values by key. A lookup does not renew one, so memory holds the newest. */
+  readonly #texts = new Cache<string, string>({
+    sizeMax: CHARS_MAX,
+    sizeOf: (text, key) => key.length + text.length,
+  })
   /** The offset ranges that may hold receipts that memory lacks. The first end is not known yet. */
   readonly #unread = [{ from: 0, to: Infinity }]
   #reading: Promise<void> | null = null
@@ -61,10 +64,10 @@ export class Receipts {
 
   /** Returns the receipt of a key, or null. Throws while an earlier outcome is still open. */
   async find(key: string): Promise<Receipt | null> {
-    while (this.#unread.length > 0 && !this.#texts.has(key)) {
+    while (this.#unread.length > 0 && this.#texts.peek(key) === undefined) {
       await (this.#reading ??= this.#readNext().finally(() => (this.#reading = null)))
     }
-    const text = this.#texts.get(key)
+    const text = this.#texts.peek(key)
     if (text === undefined) return null
     const [digest, ...ranges] = JSON.parse(text) as Stored
     return {
@@ -89,16 +92,7 @@ export class Receipts {
   }
 
   #remember(key: string, text: string): void {
-    if (this.#texts.has(key)) return
-    this.#texts.set(key, text)
-    this.#chars += key.length + text.length
-    if (this.#chars <= CHARS_MAX) return
-    // Evict many at once, because each walk starts by skipping the holes of the earlier ones.
-    for (const [oldest, { length }] of this.#texts) {
-      if (this.#chars <= CHARS_MAX - CHARS_MAX / 64) break
-      this.#texts.delete(oldest)
-      this.#chars -= oldest.length + length
-    }
+    if (this.#texts.peek(key) === undefined) this.#texts.set(key, text)
   }
 
   async #readNext(): Promise<void> {
