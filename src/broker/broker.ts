@@ -40,8 +40,8 @@ export class Broker {
   readonly partitions: Partitions
   readonly log: Wired['log']
   readonly transactions: Wired['transactions']
-  readonly shareStates: Wired['shareStates']
-  readonly deliveries: Wired['deliveries']
+  readonly queueStates: Wired['queueStates']
+  readonly queueLeader: Wired['queueLeader']
   readonly security: Security
   readonly probes: HealthProbes
   /** The main store and the mirrors. */
@@ -68,8 +68,8 @@ export class Broker {
     this.partitions = parts.partitions
     this.log = parts.log
     this.transactions = parts.transactions
-    this.shareStates = parts.shareStates
-    this.deliveries = parts.deliveries
+    this.queueStates = parts.queueStates
+    this.queueLeader = parts.queueLeader
     this.security = parts.security
     this.probes = parts.probes
     this.stores = parts.tiering?.tier.stores ?? []

@@ -14,8 +14,8 @@ export const OFFSETS_TOPIC = '__consumer_offsets'
 /** The topic that holds the state of transactional ids. */
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 
-/** The topic that holds the state of share partitions. */
-export const SHARE_STATE_TOPIC = '__share_group_state'
+/** The topic that holds the state of queue partitions. */
+export const QUEUE_STATE_TOPIC = '__share_group_state'
 
 /** The topic that holds the idempotency keys of HTTP transactions. */
 export const HTTP_TRANSACTIONS_TOPIC = '__http_transactions'
@@ -53,7 +53,7 @@ export const TOPIC_ROLES: ReadonlyMap<string, TopicRole> = new Map([
   [OFFSETS_TOPIC, 'coordinator'],
   [TRANSACTIONS_TOPIC, 'coordinator'],
   [HTTP_TRANSACTIONS_TOPIC, 'receipts'],
-  [SHARE_STATE_TOPIC, 'coordinator'],
+  [QUEUE_STATE_TOPIC, 'coordinator'],
   [AUDIT_TOPIC, 'audit'],
 ])
 

@@ -69,7 +69,7 @@ export interface BrokerSettings {
   readonly connectionResponseBytesMax: number
   readonly fetchBytesMax: number
   readonly fetchSessionsMax: number
-  readonly shareSessionsMax: number
+  readonly queueSessionsMax: number
   readonly createsDeadLetterTopics: boolean
   readonly deadLetterPrefix: string
   readonly describedPartitionsMax: number
@@ -96,7 +96,7 @@ export interface BrokerSettings {
   readonly groupSessionMinMs: number
   readonly groupSessionMaxMs: number
   readonly groupMembersMax: number
-  readonly shareMembersMax: number
+  readonly queueMembersMax: number
   readonly streamsMembersMax: number
   readonly consumerMembersMax: number
   readonly consumerAssignors: readonly string[]
@@ -261,7 +261,7 @@ export const brokerValues = (
     connectionResponseBytesMax: number('connection.response.max.bytes'),
     fetchBytesMax: number('fetch.max.bytes'),
     fetchSessionsMax: number('max.incremental.fetch.session.cache.slots'),
-    shareSessionsMax: number('group.share.max.share.sessions'),
+    queueSessionsMax: number('group.share.max.share.sessions'),
     createsDeadLetterTopics: boolean('errors.deadletterqueue.auto.create.topics.enable'),
     deadLetterPrefix: text('errors.deadletterqueue.topic.name.prefix'),
     describedPartitionsMax: number('max.request.partition.size.limit'),
@@ -289,7 +289,7 @@ export const brokerValues = (
     groupSessionMaxMs: number('group.max.session.timeout.ms'),
     groupMembersMax: number('group.max.size'),
     streamsMembersMax: number('group.streams.max.size'),
-    shareMembersMax: number('group.share.max.size'),
+    queueMembersMax: number('group.share.max.size'),
     consumerMembersMax: number('group.consumer.max.size'),
     consumerAssignors: listItems(text('group.consumer.assignors')),
     consumerMigrationPolicy: text('group.consumer.migration.policy').trim().toLowerCase(),

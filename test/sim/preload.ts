@@ -8,13 +8,13 @@ import * as httpAdmin from '../../src/broker/http-admin/service.ts'
 import * as tiering from '../../src/broker/tier/tiering.ts'
 import * as consumerGroups from '../../src/services/groups/broker/consumer-groups.ts'
 import * as streamsGroups from '../../src/services/groups/broker/streams-groups.ts'
-import * as shareGroups from '../../src/services/groups/core/share/group.ts'
+import * as queueGroups from '../../src/services/groups/core/queue/group.ts'
 import { ICEBERG } from '../../src/services/iceberg/broker/entrance.ts'
 import * as iceberg from '../../src/services/iceberg/broker/service.ts'
-import * as delivery from '../../src/services/queues/broker/delivery/service.ts'
 import { HTTP_QUEUES } from '../../src/services/queues/broker/http/entrance.ts'
 import * as httpQueues from '../../src/services/queues/broker/http/service.ts'
-import * as shareState from '../../src/services/queues/broker/state/service.ts'
+import * as queueLeader from '../../src/services/queues/broker/leader/service.ts'
+import * as queueState from '../../src/services/queues/broker/state/service.ts'
 import { SCHEMAS } from '../../src/services/schemas/broker/entrance.ts'
 import { PAYLOADS } from '../../src/services/schemas/broker/payloads/entrance.ts'
 import * as payloads from '../../src/services/schemas/broker/payloads/service.ts'
@@ -28,9 +28,9 @@ import * as transactions from '../../src/services/transactions/broker/service.ts
 const LOADED: typeof OPTIONAL = {
   audit: () => Promise.resolve(audit),
   clientMetrics: () => Promise.resolve(clientMetrics),
-  shareGroups: () => Promise.resolve(shareGroups),
-  shareState: () => Promise.resolve(shareState),
-  delivery: () => Promise.resolve(delivery),
+  queueGroups: () => Promise.resolve(queueGroups),
+  queueState: () => Promise.resolve(queueState),
+  queueLeader: () => Promise.resolve(queueLeader),
   consumerGroups: () => Promise.resolve(consumerGroups),
   streamsGroups: () => Promise.resolve(streamsGroups),
   tiering: () => Promise.resolve(tiering),

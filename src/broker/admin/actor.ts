@@ -13,7 +13,7 @@ import { CLUSTER_NAME, ResourceType } from '../../security/acl/acl.ts'
 import type { Denial, Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
 import type { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
-import type { ShareStateService } from '../../services/queues/broker/state/service.ts'
+import type { QueueStateService } from '../../services/queues/broker/state/service.ts'
 import type { TransactionService } from '../../services/transactions/broker/service.ts'
 import type { OverdueReport } from '../../wire/cluster-admin.ts'
 import type { Diagnostics } from '../../wire/diagnostics.ts'
@@ -39,7 +39,7 @@ export interface AdminDeps {
   readonly partitions: Partitions
   readonly leaders: LeaderLookup
   readonly groups: GroupCoordinator
-  readonly shareStates: Readonly<Record<'service' | 'offered', () => Promise<ShareStateService>>>
+  readonly queueStates: Readonly<Record<'service' | 'offered', () => Promise<QueueStateService>>>
   readonly transactions: { service(): Promise<TransactionService> }
   readonly balancer: Pick<Balancer, 'rebalance'>
   readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>

@@ -9,7 +9,7 @@ import { NO_AUDIT } from '../../security/audit/audit-event.ts'
 import { anonymousIdentity } from '../../security/identity.ts'
 import { AnyGroupAdmin } from '../../services/groups/broker/admin/coordinated.ts'
 import { GroupAdmin } from '../../services/groups/broker/admin/groups.ts'
-import { ShareGroupAdmin } from '../../services/queues/broker/admin.ts'
+import { QueueGroupAdmin } from '../../services/queues/broker/admin.ts'
 import { TransactionAdmin } from '../../services/transactions/broker/admin/coordinated.ts'
 import { AclAdmin } from './acls.ts'
 import type { AdminDeps } from './actor.ts'
@@ -27,7 +27,7 @@ export interface Admin {
   readonly partitions: PartitionAdmin
   readonly settings: SettingAdmin
   readonly groups: GroupAdmin
-  readonly shareGroups: ShareGroupAdmin
+  readonly queueGroups: QueueGroupAdmin
   readonly anyGroups: AnyGroupAdmin
   readonly transactions: TransactionAdmin
   readonly users: UserAdmin
@@ -45,7 +45,7 @@ export function adminFor(deps: AdminDeps, access: Rights): Admin {
     partitions: new PartitionAdmin(actor),
     settings: new SettingAdmin(actor),
     groups: new GroupAdmin(actor),
-    shareGroups: new ShareGroupAdmin(actor),
+    queueGroups: new QueueGroupAdmin(actor),
     anyGroups: new AnyGroupAdmin(actor),
     transactions: new TransactionAdmin(actor),
     users: new UserAdmin(actor),

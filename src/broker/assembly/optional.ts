@@ -2,9 +2,9 @@
 // because an import takes real time.
 import type * as consumerGroups from '../../services/groups/broker/consumer-groups.ts'
 import type * as streamsGroups from '../../services/groups/broker/streams-groups.ts'
-import type * as shareGroups from '../../services/groups/core/share/group.ts'
-import type * as delivery from '../../services/queues/broker/delivery/service.ts'
-import type * as shareState from '../../services/queues/broker/state/service.ts'
+import type * as queueGroups from '../../services/groups/core/queue/group.ts'
+import type * as queueLeader from '../../services/queues/broker/leader/service.ts'
+import type * as queueState from '../../services/queues/broker/state/service.ts'
 import type * as transactions from '../../services/transactions/broker/service.ts'
 import type * as audit from '../audit/broker-audit.ts'
 import type * as clientMetrics from '../client-metrics/receiver.ts'
@@ -14,12 +14,12 @@ import type * as tiering from '../tier/tiering.ts'
 export const OPTIONAL = {
   audit: (): Promise<typeof audit> => import('../audit/broker-audit.ts'),
   clientMetrics: (): Promise<typeof clientMetrics> => import('../client-metrics/receiver.ts'),
-  shareGroups: (): Promise<typeof shareGroups> =>
-    import('../../services/groups/core/share/group.ts'),
-  shareState: (): Promise<typeof shareState> =>
+  queueGroups: (): Promise<typeof queueGroups> =>
+    import('../../services/groups/core/queue/group.ts'),
+  queueState: (): Promise<typeof queueState> =>
     import('../../services/queues/broker/state/service.ts'),
-  delivery: (): Promise<typeof delivery> =>
-    import('../../services/queues/broker/delivery/service.ts'),
+  queueLeader: (): Promise<typeof queueLeader> =>
+    import('../../services/queues/broker/leader/service.ts'),
   consumerGroups: (): Promise<typeof consumerGroups> =>
     import('../../services/groups/broker/consumer-groups.ts'),
   streamsGroups: (): Promise<typeof streamsGroups> =>

@@ -10,9 +10,9 @@ import { groupLimits } from '../../services/groups/broker/group-limits.ts'
 import { modernPorts } from '../../services/groups/broker/modern-ports.ts'
 import { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
 import { iceberg } from '../../services/iceberg/broker/entrance.ts'
-import { Deliveries } from '../../services/queues/broker/delivery/deliveries.ts'
 import { httpQueues } from '../../services/queues/broker/http/entrance.ts'
-import { ShareStates } from '../../services/queues/broker/state/states.ts'
+import { QueueLeader } from '../../services/queues/broker/leader/leader.ts'
+import { QueueStates } from '../../services/queues/broker/state/states.ts'
 import type { Queues } from '../../services/queues/ports/queues.ts'
 import { schemaRegistry, type BrokerSchemas } from '../../services/schemas/broker/entrance.ts'
 import { contextRefusal } from '../../services/schemas/broker/payloads/context-guard.ts'
@@ -59,8 +59,8 @@ export interface Wired extends Shared {
   readonly address: Address
   readonly security: Security
   readonly transactions: Transactions
-  readonly shareStates: ShareStates
-  readonly deliveries: Deliveries
+  readonly queueStates: QueueStates
+  readonly queueLeader: QueueLeader
   readonly upstream: BrokerUpstream
   readonly transactor: Transactor
   readonly queues: Queues
@@ -119,12 +119,12 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   })
   const producerIds = new ProducerIds(() => controller.allocateProducerIds(member.identity))
   const transactions = new Transactions({ ...core, log, creator, groups, producerIds })
-  const shareStates = new ShareStates({ ...core, log, creator, groups })
-  const deliveries = new Deliveries({ ...core, log, store: shareStates })
+  const queueStates = new QueueStates({ ...core, log, creator, groups })
+  const queueLeader = new QueueLeader({ ...core, log, store: queueStates })
   const seriesMax = settings.broker.metricsSeriesMax
-  registerStateGauges(telemetry, { partitions, groups, shareStates, seriesMax })
+  registerStateGauges(telemetry, { partitions, groups, queueStates, seriesMax })
   const upstream = new BrokerUpstream({
-    shareStates,
+    queueStates,
     log,
     peers,
     clock,
@@ -166,8 +166,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     clientMetrics: new ClientMetrics({ clock, compression, telemetry, settings, image }),
     authentication,
     transactions,
-    shareStates,
-    deliveries,
+    queueStates,
+    queueLeader,
     producerIds,
     creator,
     balancer,
@@ -198,7 +198,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const dispatch = new Dispatch(servedApis(deps), clock, telemetry)
   const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })
   const transacting = { ...core, log, transactions, producerIds }
-  const transactor = httpTransactions({ ...transacting, creator, groups, shareStates })
+  const transactor = httpTransactions({ ...transacting, creator, groups, queueStates })
   const payloads = payloadEntrance({ ...core, schemas, upstream, isGuarded: guard.isEnabled })
   const tables = tableEntrance({ ...transacting, transactor })
   const tools = { crypto, compression }
@@ -207,12 +207,12 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(payloads)
   services.add(coordinators)
   services.add(transactions)
-  services.add(shareStates)
-  services.add(deliveries)
+  services.add(queueStates)
+  services.add(queueLeader)
   services.add(schemas)
   extend?.({ ...core, log, creator })
   if (tiering !== null) {
-    const sources = { coordinators, shareStates, transactions, log, tables, compression }
+    const sources = { coordinators, queueStates, transactions, log, tables, compression }
     services.add(tiering.service(partitions, { ...sources, security: security.http }))
   }
   services.add(tables)
@@ -221,7 +221,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   services.add(upstream)
   services.add(transactor)
   const lake = services.add(iceberg({ ...core, log, schemas }))
-  const queues = services.add(httpQueues({ ...core, log, deliveries, shareStates }))
+  const queues = services.add(httpQueues({ ...core, log, queueLeader, queueStates }))
   services.add({
     start: () => authentication.start(options.initialCredentials ?? []),
     close: () => authentication.close(),
@@ -234,7 +234,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     new AutoBalancer({ member, settings, clock, telemetry, supervisor, balancer, probes }),
   )
   const traffic = services.add(new TrafficHistory(ports))
-  const administered = { ...core, log, upstream, security, shareStates, traffic, api: deps }
+  const administered = { ...core, log, upstream, security, queueStates, traffic, api: deps }
   const adminRoutes = services.add(httpAdmin(administered))
   // A registered broker that served no load reports would pass for an older release.
   balancer.start()
@@ -262,8 +262,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     address,
     security,
     transactions,
-    shareStates,
-    deliveries,
+    queueStates,
+    queueLeader,
     upstream,
     transactor,
     queues,

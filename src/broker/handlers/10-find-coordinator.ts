@@ -11,12 +11,12 @@ import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
+import { QUEUE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../cluster/topic-name.ts'
 import { partitionFor } from '../../coordinator/hash.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Access, Denial } from '../../security/acl/guard.ts'
 import type { Coordinators } from '../../services/groups/broker/coordinators.ts'
-import type { ShareStates } from '../../services/queues/broker/state/states.ts'
+import type { QueueStates } from '../../services/queues/broker/state/states.ts'
 import { NOT_ENABLED, type Transactions } from '../../services/transactions/broker/transactions.ts'
 import type {
   Coordinator,
@@ -45,7 +45,7 @@ export interface FindCoordinatorDeps {
   readonly creator: Pick<TopicCreator, 'create'>
   readonly coordinators: Pick<Coordinators, 'awaitLoad'>
   readonly transactions: Pick<Transactions, 'level' | 'service'>
-  readonly shareStates: Pick<ShareStates, 'offered'>
+  readonly queueStates: Pick<QueueStates, 'offered'>
   readonly isolation?: () => Isolation | null
 }
 
@@ -98,14 +98,14 @@ const findIn = (
 
 /** Prepares the first use of a coordinator. Returns the error for all keys, if there is one. */
 async function enable(
-  { transactions, shareStates }: FindCoordinatorDeps,
+  { transactions, queueStates }: FindCoordinatorDeps,
   keyType: number,
 ): Promise<{ readonly code: number; readonly message: string } | null> {
   if (keyType === TRANSACTION && transactions.level === 0) return NOT_ENABLED
   const outcome = await orKafkaError(
     keyType === TRANSACTION
       ? transactions.service().then((service) => service.enable())
-      : shareStates.offered().then(({ client }) => client.enable()),
+      : queueStates.offered().then(({ client }) => client.enable()),
   )
   if (!(outcome instanceof KafkaError)) return null
   if (outcome.code === ErrorCode.UNSUPPORTED_VERSION) return outcome
@@ -132,7 +132,7 @@ export const findCoordinator =
       if (denial !== null) return refused(key, denial.errorCode, denial.errorMessage)
       if (failure !== null) return refused(key, failure.code, failure.message)
       if (request.keyType === TRANSACTION) return findIn(TRANSACTIONS_TOPIC, image, view, key)
-      if (keyType === SHARE) return findIn(SHARE_STATE_TOPIC, image, view, key)
+      if (keyType === SHARE) return findIn(QUEUE_STATE_TOPIC, image, view, key)
       if (request.keyType !== GROUP) {
         const message = `There is no coordinator for key type ${request.keyType}`
         return refused(key, ErrorCode.INVALID_REQUEST, message)

@@ -12,7 +12,7 @@ import type { Outcome } from '../../cluster/decision.ts'
 import type { MissingBroker, RouteTypes } from '../../ports/admin/routes.ts'
 import type { Place, Upstream } from '../../ports/upstream.ts'
 import type { Rights } from '../../security/acl/guard.ts'
-import type { ShareStates } from '../../services/queues/broker/state/states.ts'
+import type { QueueStates } from '../../services/queues/broker/state/states.ts'
 import type { Admin } from '../admin/admin.ts'
 import type { Core } from '../assembly/core.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
@@ -25,7 +25,7 @@ export interface HttpAdminDeps extends Core {
   readonly log: ClusterLog
   readonly upstream: Upstream
   readonly security: Security
-  readonly shareStates: ShareStates
+  readonly queueStates: QueueStates
   readonly traffic: TrafficHistory
   /** The parts that the handlers of Kafka's APIs use. */
   readonly api: ApiDeps

@@ -7,7 +7,7 @@ import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
 import {
   HTTP_TRANSACTIONS_TOPIC,
   OFFSETS_TOPIC,
-  SHARE_STATE_TOPIC,
+  QUEUE_STATE_TOPIC,
   TOPIC_ROLES,
   TRANSACTIONS_TOPIC,
 } from '../../cluster/topic-name.ts'
@@ -19,7 +19,7 @@ export { OFFSETS_TOPIC }
 export const CREATIONS_MAX = 100
 
 /** Their services create these topics with `createOne`, once their feature is finalized. */
-const GATED = [TRANSACTIONS_TOPIC, HTTP_TRANSACTIONS_TOPIC, SHARE_STATE_TOPIC]
+const GATED = [TRANSACTIONS_TOPIC, HTTP_TRANSACTIONS_TOPIC, QUEUE_STATE_TOPIC]
 
 /** The number of brokers that can run HTTP transactions at the same time. */
 export const HTTP_TRANSACTIONS_PARTITIONS = 8

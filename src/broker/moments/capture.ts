@@ -35,7 +35,7 @@ export async function capture(
   const { member, coordinators, ports } = deps
   const image = member.image()
   const epochs = coordinatorEpochs(image)
-  const queues = await deps.shareStates.archive(() =>
+  const queues = await deps.queueStates.archive(() =>
     Promise.reject(unavailable('a coordinator of queues is unavailable')),
   )
   const read = async (): Promise<Capture> => {

@@ -18,7 +18,7 @@ import type { SnapshotSources } from '../tier/snapshots.ts'
 /** The services whose state a moment holds. */
 export interface MomentSources {
   readonly coordinators: Pick<Coordinators, 'collect'>
-  readonly shareStates: NonNullable<SnapshotSources['shareStates']>
+  readonly queueStates: NonNullable<SnapshotSources['queueStates']>
   readonly transactions: { service(): Promise<Pick<TransactionService, 'coordinator'>> }
   readonly log: Pick<ClusterLog, 'fresh'>
 }

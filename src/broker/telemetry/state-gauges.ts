@@ -9,7 +9,7 @@ import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Labels, Telemetry } from '../../ports/telemetry.ts'
 import { statusOf } from '../../replication/status.ts'
 import type { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
-import type { ShareStates } from '../../services/queues/broker/state/states.ts'
+import type { QueueStates } from '../../services/queues/broker/state/states.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 
 type Series = Iterable<readonly [Labels, number]>
@@ -18,7 +18,7 @@ type Series = Iterable<readonly [Labels, number]>
 export interface GaugeSources {
   readonly partitions: Partitions
   readonly groups: GroupCoordinator
-  readonly shareStates: Pick<ShareStates, 'starts'>
+  readonly queueStates: Pick<QueueStates, 'starts'>
   /** The most series of one gauge. It bounds the time for which a scrape blocks the broker. */
   readonly seriesMax: number
 }
@@ -115,9 +115,9 @@ function* memberCounts(groups: GroupCoordinator): Series {
   for (const { groupId, group } of groups.entries()) yield [{ group: groupId }, group.memberCount]
 }
 
-/** A share group's start offset counts too, so its lag shows even if all its consumers are gone. */
-function* committedOffsets({ groups, shareStates, partitions }: GaugeSources): Series {
-  for (const [{ groupId: group, topicId, partition }, offset] of shareStates.starts()) {
+/** A queue group's start offset counts too, so its lag shows even if all its consumers are gone. */
+function* committedOffsets({ groups, queueStates, partitions }: GaugeSources): Series {
+  for (const [{ groupId: group, topicId, partition }, offset] of queueStates.starts()) {
     const topic = partitions.image().topicById(topicId)?.name
     if (topic === undefined || isHiddenTopic(topic)) continue
     yield [{ group, topic, partition: String(partition) }, offset]

@@ -1,7 +1,7 @@
 // Writes the metadata of a snapshot as that of a single broker in the cluster's new life.
 import {
   SECURITY_FEATURE,
-  SHARE_FEATURE,
+  QUEUE_FEATURE,
   TRANSACTION_FEATURE,
 } from '../../cluster/decide/features.ts'
 import { icebergMark } from '../../cluster/iceberg-rules.ts'
@@ -16,7 +16,7 @@ import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { isUserNote } from '../../cluster/security/user-notes.ts'
 import { imageRecords } from '../../cluster/snapshot.ts'
 import {
-  SHARE_STATE_TOPIC,
+  QUEUE_STATE_TOPIC,
   isRegistryTopic,
   TRANSACTIONS_TOPIC,
   isHiddenTopic,
@@ -86,7 +86,7 @@ export async function writeMetadata(
   }
   if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
   if (image.topicByName(TRANSACTIONS_TOPIC) !== undefined) records.unshift(TRANSACTION_FEATURE)
-  if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) records.unshift(SHARE_FEATURE)
+  if (image.topicByName(QUEUE_STATE_TOPIC) !== undefined) records.unshift(QUEUE_FEATURE)
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
     const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
     await node.propose(encodeEntry(chunk))

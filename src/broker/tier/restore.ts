@@ -20,7 +20,7 @@ import {
   HTTP_TRANSACTIONS_TOPIC,
   OFFSETS_TOPIC,
   RESTORES_PROPERTY,
-  SHARE_STATE_TOPIC,
+  QUEUE_STATE_TOPIC,
   hasUserRecords,
 } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -166,7 +166,7 @@ export async function restoreCluster(
   for (const message of warningsOf(outcome)) warn(message)
   const hasRecords = (id: string, index: number) => Boolean(found.get(keyOf(id, index))?.records)
   for (const message of await schemaAdvice(given, image, { ...options, hasRecords })) warn(message)
-  if (image.topicByName(SHARE_STATE_TOPIC) !== undefined) warn(SHARE_ADVICE)
+  if (image.topicByName(QUEUE_STATE_TOPIC) !== undefined) warn(SHARE_ADVICE)
   const users = notedUsers(image.security)
   const isSecured = snapshot.policy !== undefined || image.security.acls.size > 0
   for (const message of userAdvice(users, isSecured)) warn(message)
@@ -261,7 +261,7 @@ async function writeDirectory(
         .map((entry) => (plan.cut === null ? entry : withoutMembers(entry, ports.clock.wallMs())))
       const groupRecords = await writeLogs(ports, settings, restored, {
         [OFFSETS_TOPIC]: (count) => groupLogs(groups, settings, count),
-        [SHARE_STATE_TOPIC]: (count) => restoredStates(plan.groups, topics, count),
+        [QUEUE_STATE_TOPIC]: (count) => restoredStates(plan.groups, topics, count),
       })
       isComplete = true
       return { found, groupRecords }

@@ -43,7 +43,7 @@ const FINAL_WAIT_MS = 2_000
 /** The state that a snapshot captures. */
 export interface SnapshotSources {
   readonly coordinators: Pick<Coordinators, 'collect'>
-  readonly shareStates?: {
+  readonly queueStates?: {
     archive(previous: () => Promise<readonly GroupState[]>): Promise<GroupState[]>
   }
   /** The source of the gateways' policy. Null or absent unless the cluster is secured. */
@@ -209,7 +209,7 @@ export class Snapshots {
   }
 
   async #capture(
-    { coordinators, shareStates, security }: SnapshotSources,
+    { coordinators, queueStates, security }: SnapshotSources,
     store: ObjectStore,
   ): Promise<Omit<ClusterSnapshot, 'madeMs'>> {
     const { clusterId, member, crypto } = this.#deps
@@ -219,7 +219,7 @@ export class Snapshots {
     const groups = [
       ...(collected.includes(null) ? unavailable(collected, await previous()) : []),
       ...collected.flatMap((records) => records ?? []),
-      ...((await shareStates?.archive(previous)) ?? []),
+      ...((await queueStates?.archive(previous)) ?? []),
     ]
     const stores = this.#deps.stores.map(({ name }) => name)
     const image = withGatewayFacts(member.image(), { stores, inherited: this.#deps.inherited() })

@@ -40,7 +40,7 @@ export const GROUP_FEATURE: MetadataRecord & FeatureUpdate = {
 }
 
 /** Kafka's feature for share groups (KIP-932). */
-export const SHARE_FEATURE: typeof GROUP_FEATURE = { ...GROUP_FEATURE, name: 'share.version' }
+export const QUEUE_FEATURE: typeof GROUP_FEATURE = { ...GROUP_FEATURE, name: 'share.version' }
 
 /** Kafka's feature for Streams groups (KIP-1071). */
 export const STREAMS_FEATURE: typeof GROUP_FEATURE = { ...GROUP_FEATURE, name: 'streams.version' }
@@ -49,7 +49,7 @@ export const STREAMS_FEATURE: typeof GROUP_FEATURE = { ...GROUP_FEATURE, name: '
 export const OFFERED_FEATURES: readonly FeatureUpdate[] = [
   TRANSACTION_FEATURE,
   GROUP_FEATURE,
-  SHARE_FEATURE,
+  QUEUE_FEATURE,
   STREAMS_FEATURE,
 ]
 

@@ -18,7 +18,7 @@ import type { MetadataRecord } from '../records.ts'
 import {
   REGISTRY_SETTING,
   SCHEMAS_TOPIC,
-  SHARE_STATE_TOPIC,
+  QUEUE_STATE_TOPIC,
   isDeadJobsTopic,
 } from '../topic-name.ts'
 import { TOPIC_ROLES, TRANSACTIONS_TOPIC, isInternalTopic, isRegistryTopic } from '../topic-name.ts'
@@ -47,7 +47,7 @@ export function withPinnedSettings(
     ],
     ...(image.isAlone ? [] : replicated),
     // Under an earlier release, only a client could have created these topics.
-    ...(name === TRANSACTIONS_TOPIC || name === SHARE_STATE_TOPIC
+    ...(name === TRANSACTIONS_TOPIC || name === QUEUE_STATE_TOPIC
       ? [['cleanup.policy', 'compact'] as const]
       : []),
     ...configs,

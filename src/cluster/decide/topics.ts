@@ -15,7 +15,7 @@ import {
   isRegistryTopic,
   METADATA_TOPIC,
   OFFSETS_TOPIC,
-  SHARE_STATE_TOPIC,
+  QUEUE_STATE_TOPIC,
   TRANSACTIONS_TOPIC,
   validateTopicName,
 } from '../topic-name.ts'
@@ -500,7 +500,7 @@ const validateNewPartitions = (
         'groups would lose their committed offsets.',
     )
   }
-  if (topic.name === TRANSACTIONS_TOPIC || topic.name === SHARE_STATE_TOPIC) {
+  if (topic.name === TRANSACTIONS_TOPIC || topic.name === QUEUE_STATE_TOPIC) {
     const users = topic.name === TRANSACTIONS_TOPIC ? 'producers' : 'share groups'
     const message = `Cannot add partitions to ${topic.name}: ${users} would lose their state.`
     return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)

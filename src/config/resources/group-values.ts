@@ -9,18 +9,18 @@ export interface GroupSettings {
   readonly consumerSessionMs: number
   readonly consumerHeartbeatMs: number
   readonly consumerAssignmentIntervalMs: number
-  readonly shareSessionMs: number
-  readonly shareHeartbeatMs: number
-  readonly shareAssignmentIntervalMs: number
-  readonly shareLockMs: number
-  readonly shareDeliveriesMax: number
+  readonly queueSessionMs: number
+  readonly queueHeartbeatMs: number
+  readonly queueAssignmentIntervalMs: number
+  readonly queueLockMs: number
+  readonly queueDeliveriesMax: number
   /** The limit for records that HTTP workers hold. Only its default differs. */
   readonly jobDeliveriesMax: number
-  readonly shareLocksMax: number
+  readonly queueLocksMax: number
   /** A number is the age of the first record, in milliseconds. */
-  readonly shareOffsetReset: 'earliest' | 'latest' | number
-  readonly shareReadsCommitted: boolean
-  readonly shareAllowsRenewal: boolean
+  readonly queueOffsetReset: 'earliest' | 'latest' | number
+  readonly queueReadsCommitted: boolean
+  readonly queueAllowsRenewal: boolean
   /** Empty if the group has none. */
   readonly deadLetterTopic: string
   readonly deadLettersCopy: boolean
@@ -48,16 +48,16 @@ export function groupValues(
     consumerSessionMs: number('consumer.session.timeout.ms'),
     consumerHeartbeatMs: number('consumer.heartbeat.interval.ms'),
     consumerAssignmentIntervalMs: number('consumer.assignment.interval.ms'),
-    shareSessionMs: number('share.session.timeout.ms'),
-    shareHeartbeatMs: number('share.heartbeat.interval.ms'),
-    shareAssignmentIntervalMs: number('share.assignment.interval.ms'),
-    shareLockMs: number('share.record.lock.duration.ms'),
-    shareDeliveriesMax: number(LIMIT),
+    queueSessionMs: number('share.session.timeout.ms'),
+    queueHeartbeatMs: number('share.heartbeat.interval.ms'),
+    queueAssignmentIntervalMs: number('share.assignment.interval.ms'),
+    queueLockMs: number('share.record.lock.duration.ms'),
+    queueDeliveriesMax: number(LIMIT),
     jobDeliveriesMax: isSet(LIMIT) ? number(LIMIT) : JOB_DELIVERIES,
-    shareLocksMax: number('share.partition.max.record.locks'),
-    shareOffsetReset: must(offsetResetOf(text('share.auto.offset.reset')), 'The value is valid'),
-    shareReadsCommitted: text('share.isolation.level') === 'read_committed',
-    shareAllowsRenewal: booleanOf(text('share.renew.acknowledge.enable')),
+    queueLocksMax: number('share.partition.max.record.locks'),
+    queueOffsetReset: must(offsetResetOf(text('share.auto.offset.reset')), 'The value is valid'),
+    queueReadsCommitted: text('share.isolation.level') === 'read_committed',
+    queueAllowsRenewal: booleanOf(text('share.renew.acknowledge.enable')),
     deadLetterTopic: text('errors.deadletterqueue.topic.name'),
     deadLettersCopy: booleanOf(text('errors.deadletterqueue.copy.record.enable')),
     streamsSessionMs: number('streams.session.timeout.ms'),

@@ -131,16 +131,16 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
     'Group:h {"topic":"orders","partitionIndex":0}',
   ],
   'groups.delete': [(a) => a.groups.delete(['g']), GROUP, 'ok', 'Group:g deleted'],
-  'shareGroups.alterOffsets': [
-    (a) => a.shareGroups.alterOffsets('s', first({ index: 0, startOffset: 1 })),
+  'queueGroups.alterOffsets': [
+    (a) => a.queueGroups.alterOffsets('s', first({ index: 0, startOffset: 1 })),
     GROUP,
     'ok',
     'Group:s {"topic":"orders","partitionIndex":0,"startOffset":1}',
   ],
-  'shareGroups.describe': [(a) => a.shareGroups.describe('s'), GROUP, 'ok'],
-  'shareGroups.offsets': [(a) => a.shareGroups.offsets('s', null), GROUP, 'ok'],
-  'shareGroups.deleteOffsets': [
-    (a) => a.shareGroups.deleteOffsets('s', ['orders']),
+  'queueGroups.describe': [(a) => a.queueGroups.describe('s'), GROUP, 'ok'],
+  'queueGroups.offsets': [(a) => a.queueGroups.offsets('s', null), GROUP, 'ok'],
+  'queueGroups.deleteOffsets': [
+    (a) => a.queueGroups.deleteOffsets('s', ['orders']),
     GROUP,
     'ok',
     'Group:s {"topic":"orders"}',

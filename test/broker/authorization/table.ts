@@ -388,7 +388,7 @@ const shareTopics = (f: Fixture) => ({
   groupId: shareGroup(f),
   topics: [{ topicName: f.name, partitions }],
 })
-const shareState = (f: Fixture) => ({
+const queueState = (f: Fixture) => ({
   groupId: shareGroup(f),
   topics: [{ topicId: f.topicId, partitions: [{ partition: 0 }] }],
 })
@@ -407,11 +407,11 @@ const SHARE_GROUPS: readonly Row[] = [
     { changes },
   ),
   row(Api.shareGroupDescribe, 'Group.Describe=30', (f) => ({ groupIds: [shareGroup(f)] })),
-  row(Api.initializeShareGroupState, 'Cluster.ClusterAction=31', shareState, { changes }),
-  row(Api.readShareGroupState, 'Cluster.ClusterAction=31', shareState),
-  row(Api.writeShareGroupState, 'Cluster.ClusterAction=31', shareState),
-  row(Api.deleteShareGroupState, 'Cluster.ClusterAction=31', shareState),
-  row(Api.readShareGroupStateSummary, 'Cluster.ClusterAction=31', shareState),
+  row(Api.initializeShareGroupState, 'Cluster.ClusterAction=31', queueState, { changes }),
+  row(Api.readShareGroupState, 'Cluster.ClusterAction=31', queueState),
+  row(Api.writeShareGroupState, 'Cluster.ClusterAction=31', queueState),
+  row(Api.deleteShareGroupState, 'Cluster.ClusterAction=31', queueState),
+  row(Api.readShareGroupStateSummary, 'Cluster.ClusterAction=31', queueState),
   row(Api.describeShareGroupOffsets, 'Group.Describe=30 Topic.Describe=29', (f) => ({
     groups: [{ groupId: shareGroup(f), topics: [{ topicName: f.name, partitions: [0] }] }],
   })),

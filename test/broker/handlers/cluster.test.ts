@@ -46,7 +46,7 @@ describe('FindCoordinator', () => {
       ...made,
       coordinators,
       transactions,
-      shareStates: {
+      queueStates: {
         offered: () => Promise.reject(new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'off')),
       },
       creator: creation.creator,

@@ -112,7 +112,7 @@ test('Settings.group() types the values and clamps an override to the bounds', (
   expect(settings.group(configs)).toMatchObject({
     consumerSessionMs: 48_000,
     consumerHeartbeatMs: 5000,
-    shareOffsetReset: 86_401_500,
+    queueOffsetReset: 86_401_500,
   })
   expect(settings.groupFault(configs, configs)).toBeNull()
   expect(settings.groupFault(new Map([[SESSION, '5000']]))).toMatch('must be greater than')

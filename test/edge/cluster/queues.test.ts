@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { SHARE_FEATURE } from '../../../src/cluster/decide/features.ts'
+import { QUEUE_FEATURE } from '../../../src/cluster/decide/features.ts'
 import { Api } from '../../broker/requests.ts'
 import { build, utf8 } from '../../record/support.ts'
 import { GROUP, ShareConsumer } from '../../services/queues/consumer.ts'
@@ -23,7 +23,7 @@ const run: typeof Stage.run = (scenario, configs) =>
   Stage.run(async (stage, cluster) => {
     await cluster.until(() =>
       cluster.machines.every(({ broker }) =>
-        broker.member.image().state.features.has(SHARE_FEATURE.name),
+        broker.member.image().state.features.has(QUEUE_FEATURE.name),
       ),
     )
     await scenario(stage, cluster)

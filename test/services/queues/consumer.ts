@@ -36,8 +36,8 @@ export async function configure(
 
 /** Gives the group its state for a topic. */
 export async function subscribe(cluster: SimCluster, { topicId }: TopicRef): Promise<void> {
-  const { shareStates } = cluster.machine(1).broker
-  await cluster.until(async () => (await shareStates.attach(GROUP, topicId)) === 0)
+  const { queueStates } = cluster.machine(1).broker
+  await cluster.until(async () => (await queueStates.attach(GROUP, topicId)) === 0)
 }
 
 /** Returns a partition's records, each with its value and its headers as text. */

@@ -24,7 +24,7 @@ const LOG: original.Offer = {
 }
 
 /** Throws unless each job ends as its kind deserves. A flaky one succeeds at its last delivery. */
-function check({ ShareWindow }: typeof original, seed: number): void {
+function check({ QueueWindow }: typeof original, seed: number): void {
   const prng = new Prng(seed)
   const limit = 2 + prng.below(9)
   const rules = { deliveriesMax: 5, jobDeliveriesMax: limit, locksMax: 20, hasDeadLetters: false }
@@ -34,7 +34,7 @@ function check({ ShareWindow }: typeof original, seed: number): void {
   const counts = new Proxy({}, { get: () => ({ value: 0 }) }) as original.Counts
   const onLoss = (): void => assert(false, 'No job ends without a letter')
   let stored = { ...NO_STATE, startOffset: 0 }
-  let window = new ShareWindow(stored, () => rules, counts, onLoss)
+  let window = new QueueWindow(stored, () => rules, counts, onLoss)
   const dueMs = new Map<number, number>()
   const ended = new Set<number>()
   for (let nowMs = 0, round = 0; stored.startOffset < JOBS; round++) {
@@ -82,7 +82,7 @@ function check({ ShareWindow }: typeof original, seed: number): void {
     }
     stored = merged(stored, { ...NO_STATE, ...window.takeChange(false) })
     assert(stored.stateBatches.length <= 2 * (JOBS - ended.size), 'The state is small')
-    if (prng.chance(0.05)) window = new ShareWindow(stored, () => rules, counts, onLoss)
+    if (prng.chance(0.05)) window = new QueueWindow(stored, () => rules, counts, onLoss)
   }
   assert(ended.size === JOBS, 'No job is lost')
 }

@@ -6,7 +6,7 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { RestoreOptions } from '../../../src/broker/tier/restore-plan.ts'
 import { restoreCluster } from '../../../src/broker/tier/restore.ts'
 import { Release, type Queue, type QueueRecord } from '../../../src/client/client.ts'
-import { CONSISTENCY_LEVEL, SHARE_FEATURE } from '../../../src/cluster/decide/features.ts'
+import { CONSISTENCY_LEVEL, QUEUE_FEATURE } from '../../../src/cluster/decide/features.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { AcknowledgeType } from '../../../src/services/queues/core/delivery.ts'
 import { grant, secured } from '../../broker/authorization/secured.ts'
@@ -197,7 +197,7 @@ test('Until the cluster is upgraded, a delay is refused, and a dead job waits wi
     async (yard, cluster) => {
       const finalize = (name: string, level: number) =>
         cluster.machine(3).broker.member.controller.updateFeatures([{ name, level }], false)
-      await finalize(SHARE_FEATURE.name, 1)
+      await finalize(QUEUE_FEATURE.name, 1)
       const queue = yard.queue()
       await yard.produce(['a', 'b'])
       const [a = ''] = await queue.receive({ limit: 1, waitMs: 5000 })

@@ -6,7 +6,7 @@ import { Prng } from '../../../src/base/prng.ts'
 import { AcknowledgeType, type Acquired } from '../../../src/services/queues/core/delivery.ts'
 import {
   OVERSHOOT_MAX,
-  ShareWindow,
+  QueueWindow,
   UNSETTLED_MAX,
 } from '../../../src/services/queues/core/window.ts'
 import type {
@@ -33,7 +33,7 @@ function windowAt(
 ) {
   const events = 'delivered accepted released rejected timedOut exhausted deleted'.split(' ')
   const counts = Object.fromEntries(events.map((name) => [name, { value: 0 }])) as Counts
-  return new ShareWindow(
+  return new QueueWindow(
     { startOffset, stateBatches },
     () => ({ ...RULES, ...rules }),
     counts,
@@ -59,13 +59,13 @@ const CLAIM: Claim = {
 }
 const text = ({ firstOffset, lastOffset, deliveryCount }: Acquired): string =>
   `${firstOffset}-${lastOffset}#${deliveryCount}`
-const take = (window: ShareWindow, log: Offer, claim: Partial<Claim> = {}): string =>
+const take = (window: QueueWindow, log: Offer, claim: Partial<Claim> = {}): string =>
   window
     .acquire(log, { ...CLAIM, ...claim })
     .acquired.map(text)
     .join(' ')
 const say = (
-  window: ShareWindow,
+  window: QueueWindow,
   type: AcknowledgeType,
   first: number,
   last: number,
@@ -75,7 +75,7 @@ const say = (
     { firstOffset: first, lastOffset: last, type },
   ])
 
-test('ShareWindow.acquire() takes whole batches, unless the claim is exact', () => {
+test('QueueWindow.acquire() takes whole batches, unless the claim is exact', () => {
   const log = logOf([0, 10], [10, 20], [20, 30], [30, 40], [40, 50], [50, 60])
   const window = windowAt(0)
   expect(take(window, log, { recordsMax: 3 })).toBe('0-9#1')
@@ -85,7 +85,7 @@ test('ShareWindow.acquire() takes whole batches, unless the claim is exact', () 
   expect(take(window, log, { rangeRecords: 15 })).toBe('20-39#1 40-59#1')
 })
 
-test('ShareWindow.acquire() archives gaps of any size, also over a released record', () => {
+test('QueueWindow.acquire() archives gaps of any size, also over a released record', () => {
   const window = windowAt(0)
   const far = 2 ** 40
   expect(take(window, logOf([5, 8], [9, 10]))).toBe('5-7#1 9-9#1')
@@ -152,7 +152,7 @@ test('An outage delays a bounded number of jobs, and leaves the rest of the back
   expect(take(window, logOf([0, 1e6]))).toBe(`0-${UNSETTLED_MAX - 1}#2`)
 })
 
-test('ShareWindow.acknowledge() changes nothing if one offset is not held', () => {
+test('QueueWindow.acknowledge() changes nothing if one offset is not held', () => {
   const window = windowAt(0)
   take(window, logOf([0, 5]))
   take(window, logOf([0, 5], [5, 10]), { holder: 'b' })
@@ -207,7 +207,7 @@ class Model {
   #confirmed = new Set<number>()
   /** Offsets that were ever accepted or got a dead letter. */
   readonly #handled = new Set<number>()
-  #window: ShareWindow
+  #window: QueueWindow
   #hasFailed = false
   #nowMs = 0
   #logStart = 0

@@ -5,7 +5,7 @@ import type { Outcome } from '../../../cluster/decision.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { Denial, Guard } from '../../../security/acl/guard.ts'
 import type { Coordinators } from '../../../services/groups/broker/coordinators.ts'
-import type { Deliveries } from '../../../services/queues/broker/delivery/deliveries.ts'
+import type { QueueLeader } from '../../../services/queues/broker/leader/leader.ts'
 import type { Transactions } from '../../../services/transactions/broker/transactions.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
 import type { AdminDeps } from '../../admin/actor.ts'
@@ -28,7 +28,7 @@ export interface ApiDeps extends AdminDeps {
   readonly clientMetrics: ClientMetrics
   readonly coordinators: Coordinators
   readonly transactions: Transactions
-  readonly deliveries: Deliveries
+  readonly queueLeader: QueueLeader
   readonly producerIds: ProducerIds
   readonly failovers: Failovers
   readonly isolation: () => Isolation | null

@@ -70,7 +70,7 @@ function groupsHere({ access, broker }: Scope, range: Range): types.GroupPositio
       }
     }
   }
-  for (const [key, offset] of broker.shareStates.starts())
+  for (const [key, offset] of broker.queueStates.starts())
     if (key.topicId === topicId) note(key.groupId, key.partition, offset)
   return [...found.keys()]
     .filter((group) => access.allows(Operation.DESCRIBE, ResourceType.GROUP, group))
@@ -105,7 +105,7 @@ export async function listPartitions(
       offsets: answers.get(leader)?.offsets[at] ?? null,
     }
   })
-  // The start offsets of a share group are spread over the brokers.
+  // The start offsets of a queue group are spread over the brokers.
   const shares = [...answers.values()].flatMap(({ groups }) => groups)
   const groups = Array.from(
     Map.groupBy(shares, ({ group }) => group),

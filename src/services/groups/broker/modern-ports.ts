@@ -1,4 +1,4 @@
-// Gives consumer, share and streams groups the cluster's topics, their settings and their code.
+// Gives consumer, queue and streams groups the cluster's topics, their settings and their code.
 import { OPTIONAL } from '../../../broker/assembly/optional.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { scopedConfigs } from '../../../cluster/scopes.ts'
@@ -18,7 +18,7 @@ export interface ModernDeps {
 export function modernPorts({ settings, telemetry, image }: ModernDeps): ModernPorts {
   const loaders: Record<ModernType, () => Promise<GroupType>> = {
     consumer: async () => (await OPTIONAL.consumerGroups()).consumerGroups(settings, telemetry),
-    share: async () => (await OPTIONAL.shareGroups()).shareGroupType,
+    share: async () => (await OPTIONAL.queueGroups()).queueGroupType,
     streams: async () => (await OPTIONAL.streamsGroups()).streamsGroups(settings),
   }
   return {

@@ -1,6 +1,6 @@
 // Reads and commits group offsets for the in-process gateway. It calls the group's coordinator, on
 // any broker, as a non-member, like Kafka's admin tools. Calls wait while the coordinator loads.
-// A share group's start offsets can be read like committed ones. A commit to it is refused, because
+// A queue group's start offsets can be read like committed ones. A commit to it is refused, because
 // it would drop records that are in flight.
 import { ErrorCode, errorName } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
@@ -18,7 +18,7 @@ import type { Peers } from '../../../peer/peers.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import { withDefaultDeadline } from '../../../ports/upstream.ts'
 import type { Call, GroupOffset, GroupPosition } from '../../../ports/upstream.ts'
-import type { ShareStateService } from '../../queues/broker/state/service.ts'
+import type { QueueStateService } from '../../queues/broker/state/service.ts'
 import type { GroupCoordinator } from '../core/coordinator.ts'
 import { commitOffsets, fetchOffsets } from '../core/offset-service.ts'
 import type { CommitItem, FetchTopic } from '../core/offset-service.ts'
@@ -32,7 +32,7 @@ const END_LOOKUP_MS = 2_000
 export interface GroupsDeps {
   readonly log: ClusterLog
   readonly groups: GroupCoordinator
-  readonly shareStates: { service(): Promise<ShareStateService> }
+  readonly queueStates: { service(): Promise<QueueStateService> }
   readonly creator: Pick<TopicCreator, 'createOne'>
   readonly peers: Pick<Peers, 'handle'>
   readonly clock: Clock
@@ -51,7 +51,7 @@ const MESSAGES: Readonly<Record<number, string>> = {
 
 const SHARE_GROUP = 'A share group commits no offsets: settle its records, or reset the group'
 
-/** Builds the error for a coordinator's code. Only a share group is not found by a commit. */
+/** Builds the error for a coordinator's code. Only a queue group is not found by a commit. */
 export const groupError = (code: number): KafkaError =>
   code === ErrorCode.GROUP_ID_NOT_FOUND
     ? new KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, SHARE_GROUP)
@@ -157,8 +157,8 @@ export class Groups {
     const requested = topic === null ? null : [allPartitions(this.#topic(topic))]
     await this.awaitCoordinator(group, signal)
     const found = this.#deps.groups.locate(group)
-    const isShare = typeof found !== 'number' && found.shard.get(group)?.group.type === 'share'
-    const positions = await (isShare ? this.#starts(group) : this.#committed(group, requested))
+    const isQueue = typeof found !== 'number' && found.shard.get(group)?.group.type === 'share'
+    const positions = await (isQueue ? this.#starts(group) : this.#committed(group, requested))
     return positions
       .filter(
         (at) => at.offset >= 0 && !isHiddenTopic(at.topic) && at.topic === (topic ?? at.topic),
@@ -177,8 +177,8 @@ export class Groups {
   }
 
   async #starts(groupId: string): Promise<GroupOffset[]> {
-    const { shareStates, image } = this.#deps
-    const service = await shareStates.service()
+    const { queueStates, image } = this.#deps
+    const service = await queueStates.service()
     const ids = await service.groups.with(groupId, 'read', ({ stateTopics }) => [
       ...stateTopics.ids(),
     ])

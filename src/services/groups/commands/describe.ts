@@ -10,7 +10,7 @@ import { check, retrying } from '../../../cli/client/retry.ts'
 import * as consumer from '../../../wire/messages/69-consumer-group-describe.ts'
 import * as share from '../../../wire/messages/77-share-group-describe.ts'
 import * as streams from '../../../wire/messages/89-streams-group-describe.ts'
-import { fromClassic, fromConsumer, fromShare, fromStreams } from '../core/description.ts'
+import { fromClassic, fromConsumer, fromQueue, fromStreams } from '../core/description.ts'
 import type { Group } from '../core/description.ts'
 import { GROUP_TYPES, type GroupType } from '../ports/admin.ts'
 
@@ -43,7 +43,7 @@ const DESCRIBERS: Readonly<Record<GroupType, Describe>> = {
   async share(coordinator, groupId) {
     if (!coordinator.serves(SHARE)) return null
     const group = only(await coordinator.call(SHARE, { groupIds: [groupId] }))
-    return group && fromShare(group)
+    return group && fromQueue(group)
   },
 
   async streams(coordinator, groupId) {

@@ -72,8 +72,8 @@ export function fromConsumer(group: Described<consumer.DescribedGroup>): Group {
   return { ...group, type: 'consumer', members }
 }
 
-/** Converts a share group (KIP-932). */
-export function fromShare(group: Described<share.DescribedGroup>): Group {
+/** Converts a queue group (KIP-932). */
+export function fromQueue(group: Described<share.DescribedGroup>): Group {
   const members = group.members.map((member) => {
     return { ...identityOf(member), ...holding(topicsOf(member.assignment)), target: null }
   })

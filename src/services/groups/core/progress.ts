@@ -1,10 +1,10 @@
 // Computes where a group stands and where a reset moves it, for the command line and the console.
-// A position is a committed offset, or the start offset of a share group. The caller supplies the
+// A position is a committed offset, or the start offset of a queue group. The caller supplies the
 // positions and the offsets of the partitions.
 import type { Group, Member } from './description.ts'
 import type { TopicPartition } from './offsets.ts'
 
-/** A group's position. Only a share group has a `lag`, because it settles records out of order. */
+/** A group's position. Only a queue group has a `lag`, because it settles records out of order. */
 export interface Position extends TopicPartition {
   readonly offset: number
   readonly lag?: number
@@ -30,7 +30,7 @@ export function compareByPartition(a: TopicPartition, b: TopicPartition): number
 export const lagOf = ({ offset, lag }: Position, end: number): number =>
   lag ?? Math.max(0, end - offset)
 
-/** Lists a group's partitions in order. `sizeOf` counts the partitions of a share group's topic. */
+/** Lists a group's partitions in order. `sizeOf` counts the partitions of a queue group's topic. */
 export function standingsOf(
   group: Group,
   positions: readonly Position[],
@@ -41,7 +41,7 @@ export function standingsOf(
   const owners = new Map(held.map((at) => [keyOf(at), at]))
   const places = new Map<string, TopicPartition>([...byKey, ...owners])
   const isShared = group.type === 'share'
-  // A share group takes whole topics, but gets a position only at the first fetch of a partition.
+  // A queue group takes whole topics, but gets a position only at the first fetch of a partition.
   for (const topic of new Set(isShared ? positions.map((at) => at.topic) : [])) {
     for (let partition = sizeOf(topic) - 1; partition >= 0; partition--) {
       places.set(keyOf({ topic, partition }), { topic, partition })

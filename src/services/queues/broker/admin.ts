@@ -1,4 +1,4 @@
-// Describes share groups, and reads, moves and deletes their start offsets. A group that this
+// Describes queue groups, and reads, moves and deletes their start offsets. A group that this
 // broker does not coordinate gets NOT_COORDINATOR. groups.ts lists and deletes groups of all types.
 import { ErrorCode, errorName } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
@@ -15,15 +15,15 @@ import {
 } from '../../groups/broker/group-topics.ts'
 import type { KnownTopic } from '../../groups/broker/group-topics.ts'
 import type { Refusal } from '../../groups/core/modern/types.ts'
-import type { ShareDescription } from '../../groups/core/share/group.ts'
+import type { QueueDescription } from '../../groups/core/queue/group.ts'
 import type { Progress } from './state/progress.ts'
-import type { ShareStateService } from './state/service.ts'
+import type { QueueStateService } from './state/service.ts'
 
 const { GROUP, TOPIC } = ResourceType
 const NO_PROGRESS: Progress = { startOffset: -1, leaderEpoch: 0, lag: -1 }
 
 /** The results of a topic. Its id is zero if it is unknown or hidden. */
-export type ShareTopic<Result> = NamedPartitions<
+export type QueueTopic<Result> = NamedPartitions<
   Result & { readonly index: number; readonly code: number }
 > & { readonly topicId: string }
 
@@ -35,8 +35,8 @@ function orThrow<T extends object>(result: T | Refusal): T {
 const idOf = (known: KnownTopic | number): string =>
   typeof known === 'number' ? ZERO_UUID : known.topicId
 
-/** The operations on share groups. */
-export class ShareGroupAdmin {
+/** The operations on queue groups. */
+export class QueueGroupAdmin {
   readonly #actor: Actor
 
   constructor(actor: Actor) {
@@ -44,7 +44,7 @@ export class ShareGroupAdmin {
   }
 
   /** Returns a group with its members. Needs Describe on the group and on its assigned topics. */
-  async describe(groupId: string): Promise<ShareDescription> {
+  async describe(groupId: string): Promise<QueueDescription> {
     const { groups } = await this.#service(Operation.DESCRIBE, groupId)
     const group = orThrow(await groups.with(groupId, 'read', (found) => found.describe()))
     const assigned = group.members.flatMap(({ assignment }) => assignment.topicPartitions)
@@ -62,7 +62,7 @@ export class ShareGroupAdmin {
   async offsets(
     groupId: string,
     topics: readonly NamedPartitions<number>[] | null,
-  ): Promise<ShareTopic<Progress>[]> {
+  ): Promise<QueueTopic<Progress>[]> {
     const service = await this.#service(Operation.DESCRIBE, groupId)
     const { access, image } = this.#actor
     const lookup = topicLookup(image)
@@ -94,7 +94,7 @@ export class ShareGroupAdmin {
   async alterOffsets(
     groupId: string,
     topics: readonly NamedPartitions<{ readonly index: number; readonly startOffset: number }>[],
-  ): Promise<ShareTopic<{ readonly startOffset: number }>[]> {
+  ): Promise<QueueTopic<{ readonly startOffset: number }>[]> {
     const { groups } = await this.#service(Operation.READ, groupId)
     const asked = topics.map((one) => ({ ...one, known: this.#readable(one.name) }))
     const starts = asked.flatMap(({ partitions, known }) =>
@@ -148,16 +148,16 @@ export class ShareGroupAdmin {
     return results
   }
 
-  #service(operation: number, groupId: string): Promise<ShareStateService> {
+  #service(operation: number, groupId: string): Promise<QueueStateService> {
     demand(this.#actor, operation, GROUP, groupId)
-    return this.#actor.shareStates.offered()
+    return this.#actor.queueStates.offered()
   }
 
   #readable(name: string): KnownTopic | number {
     return readableTopic(topicLookup(this.#actor.image), this.#actor.access, name)
   }
 
-  async #topicsOf(service: ShareStateService, groupId: string): Promise<NamedPartitions<number>[]> {
+  async #topicsOf(service: QueueStateService, groupId: string): Promise<NamedPartitions<number>[]> {
     const { access, image } = this.#actor
     const found = await service.groups.with(groupId, 'read', ({ stateTopics }) =>
       stateTopics.ids().flatMap((id) => {

@@ -1,4 +1,4 @@
-// Adapts the share groups of a snapshot to a restored cluster. Share groups name topics by id, and
+// Adapts the queue groups of a snapshot to a restored cluster. Queue groups name topics by id, and
 // a topic that is recreated empty has a new one.
 import type { KeyValue } from '../../../coordinator/batches.ts'
 import { partitionFor } from '../../../coordinator/hash.ts'
@@ -16,7 +16,7 @@ export interface RestoredTopics {
   rangeOf(topicId: string, partition: number): Parameters<typeof restoredState>[1]
 }
 
-/** Replaces the ids in a share group's record of its topics. Returns other records unchanged. */
+/** Replaces the ids in a queue group's record of its topics. Returns other records unchanged. */
 export function withRestoredIds(stored: KeyValue, topics: RestoredTopics): KeyValue {
   const record = decodeRecord(stored.key, stored.value)
   if (record?.kind !== 'modern' || record.type !== topicsValue.key || !record.value) return stored

@@ -1,4 +1,4 @@
-// The vocabulary of delivery in share groups (KIP-932). Ranges are inclusive, as on the wire.
+// The vocabulary of delivery in queue groups (KIP-932). Ranges are inclusive, as on the wire.
 
 /** A consumer's verdict on a record, numbered as on the wire. */
 export const AcknowledgeType = {

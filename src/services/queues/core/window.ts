@@ -1,4 +1,4 @@
-// The records of one share partition that are in flight (KIP-932). All records below the window are
+// The records of one queue partition that are in flight (KIP-932). All records below the window are
 // done, and none above it has been delivered. The window has no clock, log or storage.
 //
 //   available ──acquire──▶ acquired ──accept──▶ acknowledged
@@ -16,7 +16,7 @@
 // only after that. Locks are not stored, so a reload makes their records available again.
 import { assert } from '../../../base/assert.ts'
 import type { Counter } from '../../../ports/telemetry.ts'
-import { DeliveryState, type ShareState, type StateBatch } from '../ports/state.ts'
+import { DeliveryState, type QueueState, type StateBatch } from '../ports/state.ts'
 import { AcknowledgeType, type Acknowledgement, type Acquired } from './delivery.ts'
 import { FRESH, Spans, isFinal, sizeOf } from './spans.ts'
 import type { Mark, Range, RecordState, Span } from './spans.ts'
@@ -89,7 +89,7 @@ export interface Taken {
 }
 
 /** The part of the durable state that the window decides. Its `dueMs` are monotonic times. */
-export type Progress = Pick<ShareState, 'startOffset' | 'deliveryCompleteCount' | 'stateBatches'>
+export type Progress = Pick<QueueState, 'startOffset' | 'deliveryCompleteCount' | 'stateBatches'>
 
 const STORED: Readonly<Record<RecordState, number>> = {
   available: DeliveryState.AVAILABLE,
@@ -141,8 +141,8 @@ function companyMax(mark: Mark, rules: Rules): number {
   return deliveries >= deliveriesMax - 1 ? 1 : Math.max(1, Math.floor(width / 2))
 }
 
-/** The in-flight records of one share partition. */
-export class ShareWindow {
+/** The in-flight records of one queue partition. */
+export class QueueWindow {
   /** Increases with each change that must be stored. */
   version = 0
   readonly #spans: Spans

@@ -1,8 +1,8 @@
-// The Queues port lets a client without a session use a share group as a queue. A receipt names one
+// The Queues port lets a client without a session use a queue group as a queue. A receipt names one
 // lease on one record, so any broker can settle it. Only a gateway inside a broker has the port.
 // Other gateways forward the request. Errors are those of the Upstream port.
 
-/** A queue is one share group's view of one topic. */
+/** A queue is one queue group's view of one topic. */
 export interface QueueCall {
   readonly topic: string
   readonly group: string

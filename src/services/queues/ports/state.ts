@@ -1,11 +1,11 @@
-// The durable state of share partitions, as their leaders see it (KIP-932). A share partition is
-// one share group's progress in one partition. A share coordinator on any broker keeps its state.
+// The durable state of queue partitions, as their leaders see it (KIP-932). A queue partition is
+// one queue group's progress in one partition. A queue coordinator on any broker keeps its state.
 //
 // Calls of the same turn travel together, and each is repeated through a failover for some seconds.
 // No call rejects: the outcome is a Kafka error code.
 
-/** Names a share partition. */
-export interface SharePartitionKey {
+/** Names a queue partition. */
+export interface QueuePartitionKey {
   readonly groupId: string
   readonly topicId: string
   readonly partition: number
@@ -33,8 +33,8 @@ export interface StateBatch {
   readonly job?: JobState | null
 }
 
-/** The state of a share partition, or a change of it. */
-export interface ShareState {
+/** The state of a queue partition, or a change of it. */
+export interface QueueState {
   /** Changes when the offsets are reset or deleted. A write repeats the epoch that was read. */
   readonly stateEpoch: number
   /** The leader epoch of the data partition. */
@@ -48,24 +48,24 @@ export interface ShareState {
 }
 
 /**
- * The share coordinators of the cluster. These codes are common to `read` and `write`:
+ * The queue coordinators of the cluster. These codes are common to `read` and `write`:
  *
  *   FENCED_LEADER_EPOCH          A newer leader has read the state.
  *   GROUP_ID_NOT_FOUND           The group has no state for the partition. See `attach`.
  *   UNKNOWN_TOPIC_OR_PARTITION   The topic is deleted.
  *   COORDINATOR_NOT_AVAILABLE    Try again later. A write may still have been applied.
  */
-export interface ShareStateStore {
+export interface QueueStateStore {
   /** Returns the state or an error code. It first fences the leaders before `leaderEpoch`. */
-  read(key: SharePartitionKey, leaderEpoch: number): Promise<ShareState | number>
+  read(key: QueuePartitionKey, leaderEpoch: number): Promise<QueueState | number>
   /**
    * Merges a change and resolves to 0 once it is durable. A stale `stateEpoch` gets
    * FENCED_STATE_EPOCH. Writes may overlap and repeat, because the state only moves forward: the
    * higher start offset wins, and for each offset the higher state, then the higher count.
    */
-  write(key: SharePartitionKey, change: ShareState): Promise<number>
+  write(key: QueuePartitionKey, change: QueueState): Promise<number>
   /**
-   * Creates the share group if it is missing, and the state of each partition of a topic that has
+   * Creates the queue group if it is missing, and the state of each partition of a topic that has
    * none. It needs no member, checks no rights, and resolves to 0 once `read` will succeed. The id
    * of a group of another type gets GROUP_ID_NOT_FOUND. The group stays until it is deleted.
    * A new state starts at the log start, unless the group sets `share.auto.offset.reset`.
@@ -75,5 +75,5 @@ export interface ShareStateStore {
    * Sets the function that runs on a partition's leader after its state was reset or deleted. The
    * leader must drop its copy. If the notice is lost, its next write fails instead.
    */
-  onReset(listener: (key: SharePartitionKey) => void): void
+  onReset(listener: (key: QueuePartitionKey) => void): void
 }

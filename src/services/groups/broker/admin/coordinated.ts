@@ -10,12 +10,12 @@ import { replacedTopic, unknownPartition } from '../../../../broker/cluster-log/
 import { isHiddenTopic } from '../../../../cluster/topic-name.ts'
 import { Operation, ResourceType } from '../../../../security/acl/acl.ts'
 import type { ConsumerGroup } from '../../core/consumer/group.ts'
-import { fromClassic, fromConsumer, fromShare, fromStreams } from '../../core/description.ts'
+import { fromClassic, fromConsumer, fromQueue, fromStreams } from '../../core/description.ts'
 import type { Group, Member } from '../../core/description.ts'
 import { commitOffsets, fetchOffsets } from '../../core/offset-service.ts'
 import type { Position } from '../../core/progress.ts'
+import type { QueueGroup } from '../../core/queue/group.ts'
 import type { GroupEntry } from '../../core/shard.ts'
-import type { ShareGroup } from '../../core/share/group.ts'
 import type { StreamsGroup } from '../../core/streams/group.ts'
 import type { GroupFilter, GroupSummary, NewOffset } from '../../ports/admin.ts'
 import { hasPartition, topicLookup } from '../group-topics.ts'
@@ -47,7 +47,7 @@ export function check(code: number): void {
 function describe({ groupId, group }: GroupEntry): Group {
   if (group.type === 'classic') return fromClassic({ ...group.describe(), groupId })
   if (group.type === 'consumer') return fromConsumer((group as ConsumerGroup).describe())
-  if (group.type === 'share') return fromShare((group as ShareGroup).describe())
+  if (group.type === 'share') return fromQueue((group as QueueGroup).describe())
   return fromStreams((group as StreamsGroup).describe())
 }
 
@@ -126,7 +126,7 @@ export class AnyGroupAdmin {
   }
 
   async #move(groupId: string, offsets: readonly NewOffset[]): Promise<void> {
-    const { groups, shareStates, image } = this.#actor
+    const { groups, queueStates, image } = this.#actor
     const { group } = await this.#find(groupId)
     const lookup = topicLookup(image)
     const starts = offsets.map(({ topic: name, topicId, partition, offset: startOffset }) => {
@@ -138,7 +138,7 @@ export class AnyGroupAdmin {
     if (group.memberCount > 0) check(ErrorCode.NON_EMPTY_GROUP)
     const codes =
       group.type === 'share'
-        ? await (await shareStates.service()).groups.reset(groupId, starts)
+        ? await (await queueStates.service()).groups.reset(groupId, starts)
         : await commitOffsets(groups, {
             groupId,
             member: { memberId: '', instanceId: null },
@@ -176,7 +176,7 @@ export class AnyGroupAdmin {
       return [...new Set([...committed, ...(group.topics ?? [])])]
     }
     const image = this.#actor.image()
-    return (group as ShareGroup).stateTopics.ids().flatMap((id) => image.topicById(id)?.name ?? [])
+    return (group as QueueGroup).stateTopics.ids().flatMap((id) => image.topicById(id)?.name ?? [])
   }
 
   async #read(entry: GroupEntry, only: string): Promise<Reading> {
@@ -191,7 +191,7 @@ export class AnyGroupAdmin {
     { groupId, group }: GroupEntry,
     wanted: ReadonlySet<string>,
   ): Promise<Position[]> {
-    const { groups, shareStates, image } = this.#actor
+    const { groups, queueStates, image } = this.#actor
     if (group.type !== 'share') {
       const { code, topics } = await fetchOffsets(groups, groupId, null, false)
       check(code)
@@ -201,14 +201,14 @@ export class AnyGroupAdmin {
         ),
       )
     }
-    const { stateTopics } = group as ShareGroup
+    const { stateTopics } = group as QueueGroup
     const keys = stateTopics.ids().flatMap((topicId) => {
       const topic = image().topicById(topicId)?.name
       if (topic === undefined || !wanted.has(topic)) return []
       const length = stateTopics.readyCount(topicId)
       return Array.from({ length }, (_, partition) => ({ groupId, topicId, topic, partition }))
     })
-    const progress = await (await shareStates.service()).progress(keys)
+    const progress = await (await queueStates.service()).progress(keys)
     return keys.flatMap(({ topic, partition }, at) => {
       const { startOffset: offset = -1, lag = -1 } = progress[at] ?? {}
       return offset < 0 ? [] : { topic, partition, offset, ...(lag >= 0 && { lag }) }

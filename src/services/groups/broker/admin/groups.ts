@@ -78,12 +78,12 @@ export class GroupAdmin {
 
   /** Deletes empty groups and their offsets. Needs Delete on each group. */
   async delete(groupIds: readonly string[]): Promise<{ groupId: string; code: number }[]> {
-    const { access, groups, shareStates } = this.#actor
+    const { access, groups, queueStates } = this.#actor
     const remove = async (groupId: string): Promise<number> => {
       const partition = groups.locate(groupId)
       const group = typeof partition === 'number' ? null : partition.shard.get(groupId)?.group
       if (group?.type !== 'share') return groups.delete(groupId)
-      return (await shareStates.service()).groups.delete(groupId)
+      return (await queueStates.service()).groups.delete(groupId)
     }
     // Start all deletions before awaiting any, so they share one append.
     const results = await Promise.all(

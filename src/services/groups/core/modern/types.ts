@@ -51,9 +51,9 @@ export interface ModernSettings {
   readonly consumerSessionMs: number
   readonly consumerHeartbeatMs: number
   readonly consumerAssignmentIntervalMs: number
-  readonly shareSessionMs: number
-  readonly shareHeartbeatMs: number
-  readonly shareAssignmentIntervalMs: number
+  readonly queueSessionMs: number
+  readonly queueHeartbeatMs: number
+  readonly queueAssignmentIntervalMs: number
   readonly streamsSessionMs: number
   readonly streamsHeartbeatMs: number
   readonly streamsAssignmentIntervalMs: number

@@ -15,10 +15,10 @@ import { GAP_OFFSETS_MIN } from '../../../../tier/bucket/offset-gap.ts'
 import { sizeOf, type Range } from '../../core/spans.ts'
 import { Step } from '../../core/state/shard.ts'
 import type { DeadJob, DeadJobs, QueueCall } from '../../ports/queues.ts'
-import { deadJobOf, deadJobsTopic } from '../delivery/dead-jobs.ts'
+import { deadJobOf, deadJobsTopic } from '../leader/dead-jobs.ts'
 import { requireCoordinator } from '../state/client.ts'
 import { boundsOf } from '../state/progress.ts'
-import type { ShareStates } from '../state/states.ts'
+import type { QueueStates } from '../state/states.ts'
 
 /** Dependencies of DeadJobKeeper. */
 export interface DeadJobKeeperDeps extends Pick<
@@ -26,7 +26,7 @@ export interface DeadJobKeeperDeps extends Pick<
   'ports' | 'member' | 'settings' | 'supervisor'
 > {
   readonly log: ClusterLog
-  readonly shareStates: Pick<ShareStates, 'service'>
+  readonly queueStates: Pick<QueueStates, 'service'>
 }
 
 /** The size of one read, and of the values after which a page ends. */
@@ -170,7 +170,7 @@ export class DeadJobKeeper {
   /** Counts the jobs that were sent back and are not settled. */
   async #retrying({ group: groupId }: QueueCall, { topic, logStart, dead }: Kept): Promise<number> {
     if (logStart === dead.from) return 0
-    const { client } = await this.#deps.shareStates.service()
+    const { client } = await this.#deps.queueStates.service()
     const state = await client.run(Step.SUMMARY, { groupId, topicId: topic.id, partition: 0 })
     requireCoordinator(state.code)
     const open = { from: Math.max(logStart, state.startOffset), to: dead.from }

@@ -12,15 +12,15 @@ import { baseOffset, batchLength, isControl, nextOffset } from '../../../../reco
 import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
 import { AcknowledgeType } from '../../core/delivery.ts'
 import type { QueueOutcome } from '../../ports/queues.ts'
-import type { ShareStateStore } from '../../ports/state.ts'
-import { deadJobOf } from '../delivery/dead-jobs.ts'
-import type { Acquisition, Deliverer, Delivery, Holder } from '../delivery/deliverer.ts'
+import type { QueueStateStore } from '../../ports/state.ts'
+import { deadJobOf } from '../leader/dead-jobs.ts'
+import type { Acquisition, Deliverer, Delivery, Holder } from '../leader/deliverer.ts'
 import type { LeaseRequest, Leased, QueueId, SettleRequest, Settled } from './methods.ts'
 
 /** Dependencies of Leases. */
 export interface LeasesDeps extends Pick<Core, 'ports' | 'member' | 'settings'> {
-  readonly deliveries: Deliverer
-  readonly shareStates: Pick<ShareStateStore, 'attach'>
+  readonly queueLeader: Deliverer
+  readonly queueStates: Pick<QueueStateStore, 'attach'>
 }
 
 const DECOMPRESSED_BYTES_MAX = 64 * MiB
@@ -75,7 +75,7 @@ export class Leases {
 
   /** Serves `LEASE`. Throws a partition's error only if there are no records. */
   async lease(request: LeaseRequest, signal: AbortSignal): Promise<Leased> {
-    const { deliveries } = this.#deps
+    const { queueLeader } = this.#deps
     const { topicId, bytesMax, parksSuspects = false } = request
     const by = holderOf(request, request.holder)
     const partitions = request.partitions.map((partition) => ({ topicId, partition }))
@@ -83,10 +83,10 @@ export class Leases {
     await this.#attach(request, false)
     for (let attempt = 1; ; attempt++) {
       const limits = { recordsMax, bytesMax, waitMs, parksSuspects }
-      const acquired = await deliveries.acquire({ ...by, ...limits, partitions, signal })
+      const acquired = await queueLeader.acquire({ ...by, ...limits, partitions, signal })
       const { locked, bytes, isCut } = this.#decode(acquired, bytesMax)
       const none = { leaseMs: acquired.lockMs, bytes: 0, records: [] }
-      if (isCut || signal.aborted) deliveries.giveBack(by)
+      if (isCut || signal.aborted) queueLeader.giveBack(by)
       if (signal.aborted) return none
       const records = isCut ? [] : this.#deliverable(by, topicId, locked)
       if (records.length > 0) return { ...none, bytes, records }
@@ -100,18 +100,18 @@ export class Leases {
 
   /** Serves `SETTLE`. Throws if this broker leads none of the partitions. */
   async settle({ leases, ...queue }: SettleRequest): Promise<Settled> {
-    const { deliveries, settings, member, ports } = this.#deps
+    const { queueLeader, settings, member, ports } = this.#deps
     const { groupId, topicId } = queue
-    const { shareAllowsRenewal } = settings.group(scopedConfigs(member.image(), 'group', groupId))
+    const { queueAllowsRenewal } = settings.group(scopedConfigs(member.image(), 'group', groupId))
     const nowMs = ports.clock.monotonicMs()
     let moved = 0
     const outcomes = await Promise.all(
       leases.map(async (lease): Promise<QueueOutcome> => {
         const { holder, partition, offset, action, delayMs = 0, error = '' } = lease
         const by = holderOf(queue, holder)
-        if (action === 'extend' && !shareAllowsRenewal) return 'refused'
+        if (action === 'extend' && !queueAllowsRenewal) return 'refused'
         if (action === 'undo') {
-          deliveries.giveBack(by)
+          queueLeader.giveBack(by)
           return 'done'
         }
         const range = { firstOffset: offset, lastOffset: offset, type: TYPES[action] }
@@ -120,7 +120,7 @@ export class Leases {
           starts: action === 'start',
           ...(delayMs > 0 && { dueMs: dueAfter(nowMs, delayMs) }),
         }
-        const { code } = await deliveries.acknowledge(by, { topicId, partition }, [
+        const { code } = await queueLeader.acknowledge(by, { topicId, partition }, [
           { ...range, ...details },
         ])
         if (code === ErrorCode.NOT_LEADER_OR_FOLLOWER) moved++
@@ -143,11 +143,11 @@ export class Leases {
 
   /** Creates the group and its states. Under a backlog, no error would reveal a new partition. */
   async #attach({ groupId, topicId }: QueueId, isMissing: boolean): Promise<void> {
-    const { member, shareStates } = this.#deps
+    const { member, queueStates } = this.#deps
     const key = topicId + groupId
     const partitions = member.image().topicById(topicId)?.partitions.size ?? 0
     if (!isMissing && this.#attached.get(key) === partitions) return
-    const code = await shareStates.attach(groupId, topicId)
+    const code = await queueStates.attach(groupId, topicId)
     if (code !== ErrorCode.NONE) throw failure(code, null)
     if (this.#attached.size >= ATTACHED_MAX) this.#attached.clear()
     this.#attached.set(key, partitions)
@@ -183,7 +183,7 @@ export class Leases {
       const error = record === 'unreadable' ? UNREADABLE : NO_RECORD
       const range = { firstOffset: offset, lastOffset: offset, type, error }
       // If this fails, the lock expires and the offset comes again.
-      void this.#deps.deliveries.acknowledge(by, { topicId, partition }, [range])
+      void this.#deps.queueLeader.acknowledge(by, { topicId, partition }, [range])
       return []
     })
   }

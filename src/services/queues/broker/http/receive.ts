@@ -16,7 +16,7 @@ import type { TopicImage } from '../../../../cluster/image.ts'
 import type { Clock } from '../../../../ports/clock.ts'
 import type { Crypto } from '../../../../ports/crypto.ts'
 import type { LeasedRecord, QueueCall, ReceiveLimits, Received } from '../../ports/queues.ts'
-import { deadJobOf } from '../delivery/dead-jobs.ts'
+import { deadJobOf } from '../leader/dead-jobs.ts'
 import type { LeaseRequest, Leased } from './methods.ts'
 import { RETRY_HOLDER, receiptOf } from './receipt.ts'
 

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import type { Core } from '../../../../broker/assembly/core.ts'
 import { unknownTopic } from '../../../../broker/cluster-log/partition-lookup.ts'
-import { SHARE_FEATURE } from '../../../../cluster/decide/features.ts'
+import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
 import { jobsFault } from '../../../../cluster/decide/internal-topics.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { isHiddenTopic } from '../../../../cluster/topic-name.ts'
@@ -47,7 +47,7 @@ export class HttpQueues implements Queues {
   async receive(queue: QueueCall, limits: ReceiveLimits, signal: AbortSignal): Promise<Received> {
     const { ports, log, gates, member } = this.#deps
     await this.#check(queue)
-    await gates.open(SHARE_FEATURE)
+    await gates.open(QUEUE_FEATURE)
     if (this.#receives === RECEIVES_MAX) {
       throw new OperatingError('retry', 'Too many receives are waiting here: use another broker')
     }

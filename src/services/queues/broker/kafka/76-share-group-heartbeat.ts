@@ -21,17 +21,17 @@ export const shareGroupHeartbeatApi: Api = defineApi({
   response: shareGroupHeartbeatResponse,
   access: onGroup(Operation.READ, (_, denial) => denial),
   handler:
-    ({ shareStates, settings }) =>
+    ({ queueStates, settings }) =>
     async (request, { access, clientId, peer }) => {
       const names = request.subscribedTopicNames ?? []
       if (!names.every((name) => access.check(Operation.DESCRIBE, ResourceType.TOPIC, name))) {
         return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
       }
-      const service = await orKafkaError(shareStates.offered())
+      const service = await orKafkaError(queueStates.offered())
       if (service instanceof KafkaError) {
         return { errorCode: service.code, errorMessage: service.message }
       }
-      const membersMax = settings.broker.shareMembersMax
+      const membersMax = settings.broker.queueMembersMax
       return service.groups.heartbeat({
         ...request,
         clientId,

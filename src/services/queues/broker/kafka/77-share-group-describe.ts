@@ -18,7 +18,7 @@ export const shareGroupDescribeApi: Api = defineAdminApi({
   async handle(admin, { groupIds, includeAuthorizedOperations }, { access }) {
     const groups = []
     for (const groupId of new Set(groupIds)) {
-      const group = await orKafkaError(admin.shareGroups.describe(groupId))
+      const group = await orKafkaError(admin.queueGroups.describe(groupId))
       if (group instanceof KafkaError) {
         groups.push({ groupId, errorCode: group.code, errorMessage: group.message })
       } else if (includeAuthorizedOperations) {

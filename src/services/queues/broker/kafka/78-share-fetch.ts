@@ -1,5 +1,5 @@
 // ShareFetch (KIP-932) acknowledges records and locks new ones. Version 2 adds acquire modes
-// (KIP-1206) and renewals (KIP-1222). broker/delivery/requests.ts checks Read on each topic.
+// (KIP-1206) and renewals (KIP-1222). broker/leader/requests.ts checks Read on each topic.
 import { onGroup } from '../../../../broker/handlers/shared/access-rule.ts'
 import { defineApi, type Api } from '../../../../broker/handlers/shared/api.ts'
 import { Operation } from '../../../../security/acl/acl.ts'
@@ -14,7 +14,7 @@ export const shareFetchApi: Api = defineApi({
   response: shareFetchResponse,
   access: onGroup(Operation.READ, (_, denial) => denial),
   handler:
-    ({ deliveries }) =>
+    ({ queueLeader }) =>
     (request, context) =>
-      deliveries.with(({ requests }) => requests.shareFetch(request, context)),
+      queueLeader.with(({ requests }) => requests.shareFetch(request, context)),
 })

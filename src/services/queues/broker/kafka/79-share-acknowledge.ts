@@ -1,5 +1,5 @@
 // ShareAcknowledge (KIP-932) accepts, releases or rejects locked records. Version 2 also renews
-// their locks (KIP-1222). broker/delivery/requests.ts checks Read on each topic.
+// their locks (KIP-1222). broker/leader/requests.ts checks Read on each topic.
 import { onGroup } from '../../../../broker/handlers/shared/access-rule.ts'
 import { defineApi, type Api } from '../../../../broker/handlers/shared/api.ts'
 import { Operation } from '../../../../security/acl/acl.ts'
@@ -17,7 +17,7 @@ export const shareAcknowledgeApi: Api = defineApi({
   response: shareAcknowledgeResponse,
   access: onGroup(Operation.READ, (_, denial) => denial),
   handler:
-    ({ deliveries }) =>
+    ({ queueLeader }) =>
     (request, context) =>
-      deliveries.with(({ requests }) => requests.shareAcknowledge(request, context)),
+      queueLeader.with(({ requests }) => requests.shareAcknowledge(request, context)),
 })

@@ -21,7 +21,7 @@ export const describeShareGroupOffsetsApi: Api = defineAdminApi({
       request.groups.map((one) => [one.groupId, one]),
     ).values()) {
       const named = asked?.map(({ topicName: name, partitions }) => ({ name, partitions })) ?? null
-      const found = await orKafkaError(admin.shareGroups.offsets(groupId, named))
+      const found = await orKafkaError(admin.queueGroups.offsets(groupId, named))
       if (found instanceof KafkaError) {
         groups.push({ groupId, errorCode: found.code, errorMessage: found.message })
         continue

@@ -17,7 +17,7 @@ export const alterShareGroupOffsetsApi: Api = defineAdminApi({
       name: topicName,
       partitions: partitions.map((one) => ({ ...one, index: one.partitionIndex })),
     }))
-    const results = await admin.shareGroups.alterOffsets(groupId, asked)
+    const results = await admin.queueGroups.alterOffsets(groupId, asked)
     return {
       responses: results.map(({ name, topicId, partitions }) => ({
         topicName: name,

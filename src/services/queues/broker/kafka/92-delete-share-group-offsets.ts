@@ -15,7 +15,7 @@ export const deleteShareGroupOffsetsApi: Api = defineAdminApi({
   response: deleteShareGroupOffsetsResponse,
   async handle(admin, { groupId, topics }) {
     const names = topics.map(({ topicName }) => topicName)
-    const results = await admin.shareGroups.deleteOffsets(groupId, names)
+    const results = await admin.queueGroups.deleteOffsets(groupId, names)
     return {
       responses: results.map((one) => ({ ...one, topicName: one.name, errorCode: one.code })),
     }

@@ -6,13 +6,13 @@ import { defineApi, type Api } from '../../../../broker/handlers/shared/api.ts'
 import { Operation } from '../../../../security/acl/acl.ts'
 import type { Input, Schema } from '../../../../wire/schema.ts'
 import type { Step } from '../../core/state/shard.ts'
-import type { ShareState } from '../../ports/state.ts'
+import type { QueueState } from '../../ports/state.ts'
 
 interface Request {
   readonly groupId: string
   readonly topics: readonly {
     readonly topicId: string
-    readonly partitions: readonly ({ readonly partition: number } & Partial<ShareState>)[]
+    readonly partitions: readonly ({ readonly partition: number } & Partial<QueueState>)[]
   }[]
 }
 
@@ -44,7 +44,7 @@ export function defineShareStateApi(
     response,
     access: onCluster(Operation.CLUSTER_ACTION, (body, denial) => respond(body, () => denial)),
     handler:
-      ({ shareStates }) =>
+      ({ queueStates }) =>
       async (body) => {
         const { groupId, topics } = body
         // Kafka responds to these with no results.
@@ -52,7 +52,7 @@ export function defineShareStateApi(
         const requests = topics.flatMap(({ topicId, partitions }) =>
           partitions.map((fields) => ({ ...fields, groupId, topicId })),
         )
-        const { coordinator } = await shareStates.service()
+        const { coordinator } = await queueStates.service()
         const results = (await coordinator.serve(step, requests)).values()
         return respond(body, () => results.next().value)
       },

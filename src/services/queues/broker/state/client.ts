@@ -1,15 +1,15 @@
-// Sends requests to the share coordinators of the cluster. The requests of one turn share a call
+// Sends requests to the queue coordinators of the cluster. The requests of one turn share a call
 // for each state partition, and a call is repeated through a failover. Every request is safe to
 // repeat. The coordinators' topic is created by the first request that creates a state.
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
-import { SHARE_FEATURE } from '../../../../cluster/decide/features.ts'
-import { SHARE_STATE_TOPIC } from '../../../../cluster/topic-name.ts'
+import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
+import { QUEUE_STATE_TOPIC } from '../../../../cluster/topic-name.ts'
 import { NO_STATE, outcome, Step } from '../../core/state/shard.ts'
 import type { StateRequest, StateResult } from '../../core/state/shard.ts'
-import type { SharePartitionKey, ShareState } from '../../ports/state.ts'
-import type { ShareStateDeps } from './context.ts'
-import type { ShareCoordinator } from './coordinator.ts'
+import type { QueuePartitionKey, QueueState } from '../../ports/state.ts'
+import type { QueueStateDeps } from './context.ts'
+import type { QueueCoordinator } from './coordinator.ts'
 import { RUN } from './methods.ts'
 
 const { NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE } = ErrorCode
@@ -19,7 +19,7 @@ const UNAVAILABLE: readonly number[] = [
   COORDINATOR_NOT_AVAILABLE,
 ]
 
-/** Maximum requests to the share coordinators that one job or query has in flight. */
+/** Maximum requests to the queue coordinators that one job or query has in flight. */
 export const CONCURRENCY = 500
 /** Maximum requests without a result. Further ones get COORDINATOR_NOT_AVAILABLE. */
 const PENDING_MAX = 100_000
@@ -46,15 +46,15 @@ export function failureCode(error: unknown): number {
   return isRefused ? error.code : COORDINATOR_NOT_AVAILABLE
 }
 
-/** Reaches the state of any share partition. */
-export class ShareStateClient {
-  readonly #deps: ShareStateDeps
-  readonly #coordinator: ShareCoordinator
+/** Reaches the state of any queue partition. */
+export class QueueStateClient {
+  readonly #deps: QueueStateDeps
+  readonly #coordinator: QueueCoordinator
   /** The calls that leave at the end of this turn, by state partition. */
   readonly #open = new Map<number, Call>()
   #pending = 0
 
-  constructor(deps: ShareStateDeps, coordinator: ShareCoordinator) {
+  constructor(deps: QueueStateDeps, coordinator: QueueCoordinator) {
     this.#deps = deps
     this.#coordinator = coordinator
   }
@@ -64,16 +64,16 @@ export class ShareStateClient {
     const { gates, creator, log } = this.#deps
     const isReady = (): boolean => this.#coordinator.topic !== undefined
     if (isReady()) return
-    await gates.open(SHARE_FEATURE)
-    const created = await creator.createOne(SHARE_STATE_TOPIC)
+    await gates.open(QUEUE_FEATURE)
+    const created = await creator.createOne(QUEUE_STATE_TOPIC)
     if (!isReady()) await log.fresh.catchUp()
     if (isReady()) return
-    const text = `Cannot create ${SHARE_STATE_TOPIC}: ${created?.message ?? 'try again later'}`
+    const text = `Cannot create ${QUEUE_STATE_TOPIC}: ${created?.message ?? 'try again later'}`
     throw new KafkaError(COORDINATOR_NOT_AVAILABLE, text)
   }
 
   /** Runs one step of shard.ts. A failure to reach the coordinator is a result too. */
-  async run(step: number, key: SharePartitionKey, of?: Partial<ShareState>): Promise<StateResult> {
+  async run(step: number, key: QueuePartitionKey, of?: Partial<QueueState>): Promise<StateResult> {
     if (this.#pending >= PENDING_MAX) return outcome(COORDINATOR_NOT_AVAILABLE)
     const { groupId, topicId, partition } = key
     this.#pending++

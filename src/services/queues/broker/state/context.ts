@@ -1,4 +1,4 @@
-// The parts of a broker that the share coordinator and its client use.
+// The parts of a broker that the queue coordinator and its client use.
 import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
 import type { FeatureGates } from '../../../../broker/metadata/feature-gates.ts'
 import type { TopicCreator } from '../../../../broker/metadata/topic-creator.ts'
@@ -7,8 +7,8 @@ import type { ClusterMember } from '../../../../cluster/member/cluster-member.ts
 import type { Supervisor } from '../../../../flow/supervisor.ts'
 import type { GroupCoordinator } from '../../../groups/core/coordinator.ts'
 
-/** Dependencies of the share state service. */
-export interface ShareStateDeps {
+/** Dependencies of the queue state service. */
+export interface QueueStateDeps {
   readonly ports: BrokerPorts
   readonly member: ClusterMember
   readonly gates: FeatureGates

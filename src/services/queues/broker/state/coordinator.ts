@@ -1,12 +1,12 @@
-// This broker's share coordinator. It runs a shard on each partition of `__share_group_state` that
-// the broker leads, and passes requests to the shard of their share partition. It checks no rights.
+// This broker's queue coordinator. It runs a shard on each partition of `__share_group_state` that
+// the broker leads, and passes requests to the shard of their queue partition. It checks no rights.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { MiB } from '../../../../base/units.ts'
 import { orKafkaError } from '../../../../broker/admin/request-error.ts'
 import { serveMethod, type Caller } from '../../../../broker/cluster-log/serve-method.ts'
-import { SHARE_FEATURE } from '../../../../cluster/decide/features.ts'
+import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
-import { SHARE_STATE_TOPIC } from '../../../../cluster/topic-name.ts'
+import { QUEUE_STATE_TOPIC } from '../../../../cluster/topic-name.ts'
 import type { KeyValue } from '../../../../coordinator/batches.ts'
 import { COORDINATOR_LIMITS } from '../../../../coordinator/options.ts'
 import { CoordinatorRuntime } from '../../../../coordinator/runtime.ts'
@@ -16,8 +16,8 @@ import { fromArchived, toArchived } from '../../core/state/archive.ts'
 import { coordinatorKey } from '../../core/state/records.ts'
 import { NO_STATE, outcome, StateShard, Step } from '../../core/state/shard.ts'
 import type { StateRequest, StateResult } from '../../core/state/shard.ts'
-import type { SharePartitionKey, ShareState } from '../../ports/state.ts'
-import type { ShareStateDeps } from './context.ts'
+import type { QueuePartitionKey, QueueState } from '../../ports/state.ts'
+import type { QueueStateDeps } from './context.ts'
 import { NOTIFY_RESET, READ_STATES } from './methods.ts'
 
 /** The estimated memory of all shards together, above which no state is created. */
@@ -25,19 +25,19 @@ const STATE_BYTES_MAX = 512 * MiB
 /** Maximum wait for a load. */
 const LOAD_WAIT_MS = 1000
 
-/** The coordinator of the share partitions that hash to this broker. */
-export class ShareCoordinator {
+/** The coordinator of the queue partitions that hash to this broker. */
+export class QueueCoordinator {
   readonly runtime: CoordinatorRuntime<StateShard>
-  readonly #deps: ShareStateDeps
-  readonly #notify: Caller<{ readonly keys: readonly SharePartitionKey[] }, object>
+  readonly #deps: QueueStateDeps
+  readonly #notify: Caller<{ readonly keys: readonly QueuePartitionKey[] }, object>
   readonly #read: Caller<{ partition: number }, { readonly records: readonly KeyValue[] | null }>
   #topic: TopicImage | undefined
 
   /** `onReset` runs for the partitions that this broker leads, whichever coordinator reset them. */
-  constructor(deps: ShareStateDeps, onReset: (key: SharePartitionKey) => void) {
+  constructor(deps: QueueStateDeps, onReset: (key: QueuePartitionKey) => void) {
     this.#deps = deps
     this.runtime = new CoordinatorRuntime(
-      { ...deps.ports, log: deps.log.forCoordinator(SHARE_STATE_TOPIC) },
+      { ...deps.ports, log: deps.log.forCoordinator(QUEUE_STATE_TOPIC) },
       COORDINATOR_LIMITS,
       { name: 'share-state', create: (writer) => this.#createShard(writer) },
     )
@@ -59,14 +59,14 @@ export class ShareCoordinator {
   /** Loads and unloads shards to match the metadata. */
   follow(hasDeletedTopics: boolean): void {
     const { member, gates } = this.#deps
-    const isOn = gates.isOpen(SHARE_FEATURE)
-    this.#topic = isOn ? member.image().topicByName(SHARE_STATE_TOPIC) : undefined
+    const isOn = gates.isOpen(QUEUE_FEATURE)
+    this.#topic = isOn ? member.image().topicByName(QUEUE_STATE_TOPIC) : undefined
     this.runtime.follow(this.#topic, member.peers.selfId)
     if (hasDeletedTopics) for (const shard of this.runtime.states()) shard.dropDeletedTopics()
   }
 
-  /** The partition of the coordinators' topic that keeps a share partition. */
-  partitionFor(key: SharePartitionKey): number {
+  /** The partition of the coordinators' topic that keeps a queue partition. */
+  partitionFor(key: QueuePartitionKey): number {
     return this.runtime.partitionFor(coordinatorKey(key))
   }
 
@@ -92,8 +92,8 @@ export class ShareCoordinator {
   /** Like `run`, with the results of Kafka's APIs. Only a read or a write needs a state. */
   async serve(
     name: keyof typeof Step,
-    requests: readonly (SharePartitionKey & Partial<ShareState>)[],
-  ): Promise<(ShareState & { readonly errorCode: number })[]> {
+    requests: readonly (QueuePartitionKey & Partial<QueueState>)[],
+  ): Promise<(QueueState & { readonly errorCode: number })[]> {
     const step = Step[name]
     const needsState = step === Step.READ || step === Step.WRITE
     const results = await this.run(requests.map((fields) => ({ ...NO_STATE, ...fields, step })))
@@ -152,7 +152,7 @@ export class ShareCoordinator {
     return results
   }
 
-  #exists({ topicId, partition }: SharePartitionKey): boolean {
+  #exists({ topicId, partition }: QueuePartitionKey): boolean {
     return this.#deps.member.image().partition(topicId, partition) !== undefined
   }
 

@@ -1,5 +1,5 @@
-// Runs the requests of the share groups that this broker coordinates, and keeps each group and the
-// share coordinators in step. The group records an intent (groups/core/share/topics.ts), this
+// Runs the requests of the queue groups that this broker coordinates, and keeps each group and the
+// queue coordinators in step. The group records an intent (groups/core/queue/topics.ts), this
 // file acts on it, and the group records the result. After a crash, the next request resumes.
 //
 // One job runs per group at a time. This file checks no rights.
@@ -9,13 +9,13 @@ import { forEachConcurrent } from '../../../../flow/for-each.ts'
 import type { Instant } from '../../../groups/core/classic/types.ts'
 import { JOIN_EPOCH, LEAVE_EPOCH, refusal } from '../../../groups/core/modern/members.ts'
 import type { KnownTopic, Refusal } from '../../../groups/core/modern/types.ts'
+import type { QueueGroup, QueueHeartbeat, QueueReply } from '../../../groups/core/queue/group.ts'
+import type { StateWork } from '../../../groups/core/queue/topics.ts'
 import { isStorable } from '../../../groups/core/records.ts'
-import type { ShareGroup, ShareHeartbeat, ShareReply } from '../../../groups/core/share/group.ts'
-import type { StateWork } from '../../../groups/core/share/topics.ts'
 import { Step } from '../../core/state/shard.ts'
-import type { SharePartitionKey, ShareState } from '../../ports/state.ts'
-import { CONCURRENCY, failureCode, type ShareStateClient } from './client.ts'
-import type { ShareStateDeps } from './context.ts'
+import type { QueuePartitionKey, QueueState } from '../../ports/state.ts'
+import { CONCURRENCY, failureCode, type QueueStateClient } from './client.ts'
+import type { QueueStateDeps } from './context.ts'
 import { boundsOf } from './progress.ts'
 
 /** How long a heartbeat waits for new state, so that its response can assign the partitions. */
@@ -48,7 +48,7 @@ export interface NewStart {
 export const isRefusal = (result: object | null): result is Refusal =>
   result !== null && 'errorCode' in result
 
-function faultOf({ groupId, memberId, memberEpoch, ...rest }: ShareHeartbeat): string | null {
+function faultOf({ groupId, memberId, memberEpoch, ...rest }: QueueHeartbeat): string | null {
   const { rackId, clientId, subscribedTopicNames: names } = rest
   if (groupId.trim() === '') return 'The group id is empty.'
   if (memberId.trim() === '') return 'The member id is empty.'
@@ -59,16 +59,16 @@ function faultOf({ groupId, memberId, memberEpoch, ...rest }: ShareHeartbeat): s
   return texts.every((text) => isStorable(text)) ? null : 'An id or a name is too long.'
 }
 
-/** The share groups of one broker. */
-export class ShareGroups {
-  readonly #deps: ShareStateDeps
-  readonly #client: ShareStateClient
+/** The queue groups of one broker. */
+export class QueueGroups {
+  readonly #deps: QueueStateDeps
+  readonly #client: QueueStateClient
   /** The last job of each group that has any. */
   readonly #jobs = new Map<string, Promise<unknown>>()
   /** The groups whose running job needs them to stay empty. */
   readonly #closed = new Set<string>()
 
-  constructor(deps: ShareStateDeps, client: ShareStateClient) {
+  constructor(deps: QueueStateDeps, client: QueueStateClient) {
     this.#deps = deps
     this.#client = client
   }
@@ -77,7 +77,7 @@ export class ShareGroups {
   async with<R>(
     groupId: string,
     mode: Mode,
-    run: (group: ShareGroup, at: Instant) => R,
+    run: (group: QueueGroup, at: Instant) => R,
   ): Promise<R | Refusal> {
     if (groupId === '') return refusal(ErrorCode.INVALID_GROUP_ID, 'The group id is empty.')
     try {
@@ -85,15 +85,15 @@ export class ShareGroups {
     } catch (error) {
       return refusal(failureCode(error), (error as Error).message)
     }
-    return this.#deps.groups.change<ShareGroup, R>({ type: 'share', groupId, mode }, run)
+    return this.#deps.groups.change<QueueGroup, R>({ type: 'share', groupId, mode }, run)
   }
 
-  async heartbeat(request: ShareHeartbeat): Promise<ShareReply | Refusal> {
+  async heartbeat(request: QueueHeartbeat): Promise<QueueReply | Refusal> {
     const { groupId, memberEpoch } = request
     const fault = faultOf(request)
     if (fault !== null) return refusal(ErrorCode.INVALID_REQUEST, fault)
     const mode = memberEpoch === JOIN_EPOCH ? 'join' : 'write'
-    const admit = (group: ShareGroup): Refusal | null =>
+    const admit = (group: QueueGroup): Refusal | null =>
       this.#closed.has(groupId) ? BUSY : group.admit(request)
     const first = await this.with(groupId, mode, (group, at) => {
       const refused = admit(group)
@@ -112,7 +112,7 @@ export class ShareGroups {
     return this.with(groupId, mode, (group, at) => admit(group) ?? group.heartbeat(request, at))
   }
 
-  /** Implements `ShareStateStore.attach`. */
+  /** Implements `QueueStateStore.attach`. */
   attach(groupId: string, topic: KnownTopic): Promise<Refusal | null> {
     return this.#enqueue(groupId, async () => {
       const refused = await this.with(groupId, 'join', (group) => {
@@ -127,7 +127,7 @@ export class ShareGroups {
 
   /** Moves the start offsets of an empty group, which is created if needed. Returns their codes. */
   reset(groupId: string, starts: readonly NewStart[]): Promise<number[] | Refusal> {
-    const claim = (group: ShareGroup): void => group.claim(starts.map(({ topic }) => topic))
+    const claim = (group: QueueGroup): void => group.claim(starts.map(({ topic }) => topic))
     return this.#whileEmpty(groupId, 'join', claim, async () => {
       const codes: number[] = []
       await forEachConcurrent([...starts.entries()], CONCURRENCY, async ([at, start]) => {
@@ -139,7 +139,7 @@ export class ShareGroups {
   }
 
   /** Logs the offsets that the reset skips. As in Kafka, they may lie beyond the end. */
-  async #reset(key: SharePartitionKey, { topic, startOffset }: NewStart): Promise<number> {
+  async #reset(key: QueuePartitionKey, { topic, startOffset }: NewStart): Promise<number> {
     const { startOffset: before } = await this.#client.run(Step.SUMMARY, key)
     const { code } = await this.#client.run(Step.RESET, key, { startOffset })
     if (code === ErrorCode.NONE && before >= 0 && before < startOffset) {
@@ -153,7 +153,7 @@ export class ShareGroups {
   /** Deletes an empty group's state in some topics. Returns the ids of those that had any. */
   deleteTopics(groupId: string, topicIds: readonly string[]): Promise<Set<string> | Refusal> {
     let had = new Set<string>()
-    const release = ({ stateTopics }: ShareGroup): void => {
+    const release = ({ stateTopics }: QueueGroup): void => {
       had = new Set(stateTopics.ids())
       stateTopics.release(topicIds)
     }
@@ -162,7 +162,7 @@ export class ShareGroups {
 
   /** Deletes an empty group after its state. Returns an error code. */
   async delete(groupId: string): Promise<number> {
-    const release = ({ stateTopics }: ShareGroup): void => stateTopics.release(stateTopics.ids())
+    const release = ({ stateTopics }: QueueGroup): void => stateTopics.release(stateTopics.ids())
     const result = await this.#whileEmpty(groupId, 'write', release, async () =>
       this.#deps.groups.delete(groupId),
     )
@@ -181,7 +181,7 @@ export class ShareGroups {
   #whileEmpty<R>(
     groupId: string,
     mode: Mode,
-    intend: (group: ShareGroup) => void,
+    intend: (group: QueueGroup) => void,
     finish: () => Promise<R>,
   ): Promise<R | Refusal> {
     return this.#enqueue(groupId, async () => {
@@ -231,8 +231,8 @@ export class ShareGroups {
     const failures: number[] = []
     const run = async (
       step: number,
-      key: SharePartitionKey,
-      of?: Partial<ShareState>,
+      key: QueuePartitionKey,
+      of?: Partial<QueueState>,
     ): Promise<number> => {
       if (failures.length > 0) return -1
       const result = await this.#client.run(step, key, of)
@@ -256,7 +256,7 @@ export class ShareGroups {
 
   /** Returns the start of a new state, or -1 to leave it to the first fetch. */
   async #startOf(
-    { topicId, partition, ready }: SharePartitionKey & Pick<StateWork, 'ready'>,
+    { topicId, partition, ready }: QueuePartitionKey & Pick<StateWork, 'ready'>,
     queueId: string | null,
   ): Promise<number> {
     if (partition < ready) return -1

@@ -1,11 +1,11 @@
-// The calls between partition leaders, share coordinators and the coordinators of share groups.
+// The calls between partition leaders, queue coordinators and the coordinators of queue groups.
 import type { KeyValue } from '../../../../coordinator/batches.ts'
 import { peerMethod } from '../../../../peer/methods.ts'
 import type { PeerMethod } from '../../../../peer/peers.ts'
 import type { Field } from '../../../../wire/schema.ts'
 import { JOB_FIELD } from '../../core/state/records.ts'
 import type { StateRequest, StateResult } from '../../core/state/shard.ts'
-import type { SharePartitionKey } from '../../ports/state.ts'
+import type { QueuePartitionKey } from '../../ports/state.ts'
 
 const CODE: Field = ['code', 'int16']
 const TOPIC: readonly Field[] = [
@@ -32,7 +32,7 @@ const RECORD: readonly Field[] = [
   ['value', 'bytes'],
 ]
 
-/** Runs requests on their share coordinator. */
+/** Runs requests on their queue coordinator. */
 export const RUN: PeerMethod<
   { readonly requests: readonly StateRequest[] },
   { readonly results: readonly StateResult[] }
@@ -42,14 +42,14 @@ export const RUN: PeerMethod<
   [['results', '[]struct', { fields: [CODE, ...STATE] }]],
 )
 
-/** Forwards `ShareStateStore.attach` to the group's coordinator. */
+/** Forwards `QueueStateStore.attach` to the group's coordinator. */
 export const ATTACH: PeerMethod<
-  Omit<SharePartitionKey, 'partition'>,
+  Omit<QueuePartitionKey, 'partition'>,
   { readonly code: number }
 > = peerMethod('AttachShareGroup', TOPIC, [CODE])
 
-/** Tells a leader that the state of its share partitions was reset or deleted. */
-export const NOTIFY_RESET: PeerMethod<{ readonly keys: readonly SharePartitionKey[] }, object> =
+/** Tells a leader that the state of its queue partitions was reset or deleted. */
+export const NOTIFY_RESET: PeerMethod<{ readonly keys: readonly QueuePartitionKey[] }, object> =
   peerMethod('NotifyShareReset', [['keys', '[]struct', { fields: KEY }]], [])
 
 /** Reads the live records of a state partition. They are null unless the broker has loaded it. */

@@ -1,4 +1,4 @@
-// Reads how far a share group has come in its partitions: the start offset from the share
+// Reads how far a queue group has come in its partitions: the start offset from the share
 // coordinator, and the lag from the partition's leader (KIP-1226).
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
@@ -7,10 +7,10 @@ import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
 import { forEachConcurrent } from '../../../../flow/for-each.ts'
 import { UNCOMMITTED, type Bounds } from '../../../../ports/upstream.ts'
 import { Step } from '../../core/state/shard.ts'
-import type { SharePartitionKey } from '../../ports/state.ts'
-import { CONCURRENCY, requireCoordinator, type ShareStateClient } from './client.ts'
+import type { QueuePartitionKey } from '../../ports/state.ts'
+import { CONCURRENCY, requireCoordinator, type QueueStateClient } from './client.ts'
 
-/** A share partition's progress. The offset and the lag are -1 if they are unknown. */
+/** A queue partition's progress. The offset and the lag are -1 if they are unknown. */
 export interface Progress {
   readonly startOffset: number
   readonly leaderEpoch: number
@@ -25,10 +25,10 @@ export const boundsOf = (log: ClusterLog, { topicId, partition }: Target): Promi
     throw error
   })
 
-/** Returns the progress of each key. Throws a KafkaError if a share coordinator is unavailable. */
+/** Returns the progress of each key. Throws a KafkaError if a queue coordinator is unavailable. */
 export async function readProgress(
-  { client, log }: { readonly client: ShareStateClient; readonly log: ClusterLog },
-  keys: readonly SharePartitionKey[],
+  { client, log }: { readonly client: QueueStateClient; readonly log: ClusterLog },
+  keys: readonly QueuePartitionKey[],
 ): Promise<Progress[]> {
   const found: Progress[] = []
   await forEachConcurrent([...keys.entries()], CONCURRENCY, async ([at, key]) => {

@@ -1,35 +1,35 @@
-// Wires the share coordinator, its client and the share groups.
-// share-states.ts loads this file on first use.
+// Wires the queue coordinator, its client and the queue groups.
+// states.ts loads this file on first use.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { OFFSETS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { partitionFor } from '../../../../coordinator/hash.ts'
 import { topicLookup } from '../../../groups/broker/group-topics.ts'
 import { Step } from '../../core/state/shard.ts'
-import type { SharePartitionKey, ShareStateStore } from '../../ports/state.ts'
-import { failureCode, requireCoordinator, ShareStateClient } from './client.ts'
-import type { ShareStateDeps } from './context.ts'
-import { ShareCoordinator } from './coordinator.ts'
-import { ShareGroups } from './groups.ts'
+import type { QueuePartitionKey, QueueStateStore } from '../../ports/state.ts'
+import { failureCode, requireCoordinator, QueueStateClient } from './client.ts'
+import type { QueueStateDeps } from './context.ts'
+import { QueueCoordinator } from './coordinator.ts'
+import { QueueGroups } from './groups.ts'
 import { ATTACH, RUN } from './methods.ts'
 import { readProgress, type Progress } from './progress.ts'
 
-/** The running share state service of one broker. */
-export interface ShareStateService extends Omit<ShareStateStore, 'onReset'> {
-  readonly coordinator: ShareCoordinator
-  readonly client: ShareStateClient
-  readonly groups: ShareGroups
-  progress(keys: readonly SharePartitionKey[]): Promise<Progress[]>
+/** The running queue state service of one broker. */
+export interface QueueStateService extends Omit<QueueStateStore, 'onReset'> {
+  readonly coordinator: QueueCoordinator
+  readonly client: QueueStateClient
+  readonly groups: QueueGroups
+  progress(keys: readonly QueuePartitionKey[]): Promise<Progress[]>
 }
 
 /** Starts the service. */
-export function startShareState(
-  deps: ShareStateDeps,
-  onReset: (key: SharePartitionKey) => void,
-): ShareStateService {
+export function startQueueState(
+  deps: QueueStateDeps,
+  onReset: (key: QueuePartitionKey) => void,
+): QueueStateService {
   const { member, log, creator } = deps
-  const coordinator = new ShareCoordinator(deps, onReset)
-  const client = new ShareStateClient(deps, coordinator)
-  const groups = new ShareGroups(deps, client)
+  const coordinator = new QueueCoordinator(deps, onReset)
+  const client = new QueueStateClient(deps, coordinator)
+  const groups = new QueueGroups(deps, client)
   const topics = topicLookup(() => member.image())
   const attachHere = async (groupId: string, topicId: string): Promise<{ code: number }> => {
     if (topics.byId(topicId) === undefined) await log.fresh.catchUp()

@@ -1,28 +1,28 @@
-// The entrance to the state of share partitions, and the only part of it that every broker loads.
+// The entrance to the state of queue partitions, and the only part of it that every broker loads.
 // It loads the service once the coordinators' topic exists or a caller needs it.
 import { OPTIONAL } from '../../../../broker/assembly/optional.ts'
-import { SHARE_FEATURE } from '../../../../cluster/decide/features.ts'
+import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
 import type { ImageDelta } from '../../../../cluster/image-delta.ts'
-import { SHARE_STATE_TOPIC } from '../../../../cluster/topic-name.ts'
+import { QUEUE_STATE_TOPIC } from '../../../../cluster/topic-name.ts'
 import type { KeyValue } from '../../../../coordinator/batches.ts'
-import type { SharePartitionKey, ShareState, ShareStateStore } from '../../ports/state.ts'
-import type { ShareStateDeps } from './context.ts'
-import type { ShareStateService } from './service.ts'
+import type { QueuePartitionKey, QueueState, QueueStateStore } from '../../ports/state.ts'
+import type { QueueStateDeps } from './context.ts'
+import type { QueueStateService } from './service.ts'
 
-/** The share coordinators of the cluster, as one broker sees them. */
-export class ShareStates implements ShareStateStore {
-  readonly #deps: ShareStateDeps
-  #onReset: (key: SharePartitionKey) => void = () => undefined
-  #loading: Promise<ShareStateService> | null = null
-  #service: ShareStateService | null = null
+/** The queue coordinators of the cluster, as one broker sees them. */
+export class QueueStates implements QueueStateStore {
+  readonly #deps: QueueStateDeps
+  #onReset: (key: QueuePartitionKey) => void = () => undefined
+  #loading: Promise<QueueStateService> | null = null
+  #service: QueueStateService | null = null
   #isClosed = false
 
-  constructor(deps: ShareStateDeps) {
+  constructor(deps: QueueStateDeps) {
     this.#deps = deps
   }
 
   get #isInUse(): boolean {
-    return this.#deps.member.image().topicByName(SHARE_STATE_TOPIC) !== undefined
+    return this.#deps.member.image().topicByName(QUEUE_STATE_TOPIC) !== undefined
   }
 
   async start(): Promise<void> {
@@ -41,31 +41,31 @@ export class ShareStates implements ShareStateStore {
   }
 
   /** Returns the service. Loading it stores nothing. */
-  service(): Promise<ShareStateService> {
-    return (this.#loading ??= OPTIONAL.shareState().then(({ startShareState }) => {
-      this.#service = startShareState(this.#deps, (key) => this.#onReset(key))
+  service(): Promise<QueueStateService> {
+    return (this.#loading ??= OPTIONAL.queueState().then(({ startQueueState }) => {
+      this.#service = startQueueState(this.#deps, (key) => this.#onReset(key))
       if (this.#isClosed) this.close()
       return this.#service
     }))
   }
 
-  /** Like `service`, but throws UNSUPPORTED_VERSION while the cluster lacks share groups. */
-  async offered(): Promise<ShareStateService> {
+  /** Like `service`, but throws UNSUPPORTED_VERSION while the cluster lacks queue groups. */
+  async offered(): Promise<QueueStateService> {
     const { gates } = this.#deps
-    if (gates.level(SHARE_FEATURE) === 0) await gates.open(SHARE_FEATURE)
+    if (gates.level(QUEUE_FEATURE) === 0) await gates.open(QUEUE_FEATURE)
     return this.service()
   }
 
-  /** Returns the states for a snapshot. See `ShareCoordinator.archive`. */
+  /** Returns the states for a snapshot. See `QueueCoordinator.archive`. */
   async archive(previous: () => Promise<readonly KeyValue[]>): Promise<KeyValue[]> {
     return this.#isInUse ? (await this.service()).coordinator.archive(previous) : []
   }
 
-  async read(key: SharePartitionKey, leaderEpoch: number): Promise<ShareState | number> {
+  async read(key: QueuePartitionKey, leaderEpoch: number): Promise<QueueState | number> {
     return (await this.service()).read(key, leaderEpoch)
   }
 
-  async write(key: SharePartitionKey, change: ShareState): Promise<number> {
+  async write(key: QueuePartitionKey, change: QueueState): Promise<number> {
     return (await this.service()).write(key, change)
   }
 
@@ -74,11 +74,11 @@ export class ShareStates implements ShareStateStore {
   }
 
   /** Yields the start offsets that this broker coordinates. */
-  *starts(): Generator<readonly [SharePartitionKey, number], void, undefined> {
+  *starts(): Generator<readonly [QueuePartitionKey, number], void, undefined> {
     for (const shard of this.#service?.coordinator.runtime.states() ?? []) yield* shard.starts()
   }
 
-  onReset(listener: (key: SharePartitionKey) => void): void {
+  onReset(listener: (key: QueuePartitionKey) => void): void {
     this.#onReset = listener
   }
 }

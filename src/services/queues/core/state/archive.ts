@@ -1,4 +1,4 @@
-// The state of share partitions in bucket snapshots. Its records travel among those of groups,
+// The state of queue partitions in bucket snapshots. Its records travel among those of groups,
 // behind a record type that Kafka does not use. Earlier releases skip unknown types.
 import { concatBytes } from '../../../../base/bytes.ts'
 import type { KeyValue } from '../../../../coordinator/batches.ts'
@@ -17,7 +17,7 @@ export const toArchived = ({ key, value }: KeyValue): KeyValue => ({
   value,
 })
 
-/** Decodes a record of a snapshot. Returns null if it is not the state of a share partition. */
+/** Decodes a record of a snapshot. Returns null if it is not the state of a queue partition. */
 export const fromArchived = ({ key, value }: KeyValue): StateRecord | null =>
   key[0] === TYPE[0] && key[1] === TYPE[1] ? decodeState({ key: key.subarray(2), value }) : null
 

@@ -1,5 +1,5 @@
-// Encodes the keys and values of `__share_group_state` as Kafka's ShareSnapshot records, so that
-// Kafka's tools can read them. Each record holds the whole state of a share partition. Kafka also
+// Encodes the keys and values of `__share_group_state` as Kafka's QueueSnapshot records, so that
+// Kafka's tools can read them. Each record holds the whole state of a queue partition. Kafka also
 // writes ShareUpdate deltas, which compaction would destroy; they are never written here.
 import { toBase64 } from '../../../../base/base64.ts'
 import { uuidBytes } from '../../../../base/bytes.ts'
@@ -14,7 +14,7 @@ import {
   type ShareSnapshotValue,
 } from '../../../../wire/messages/internal/share-state.ts'
 import type { Field, Input, Schema } from '../../../../wire/schema.ts'
-import type { SharePartitionKey } from '../../ports/state.ts'
+import type { QueuePartitionKey } from '../../ports/state.ts'
 
 /** Extends a state batch. Kafka's tools and earlier releases skip the tag. */
 export const JOB_FIELD: Field = [
@@ -40,14 +40,14 @@ const valueSchema: typeof shareSnapshotValue = {
   }),
 }
 
-/** The state of a share partition, or null for a tombstone. */
+/** The state of a queue partition, or null for a tombstone. */
 export interface StateRecord {
-  readonly key: SharePartitionKey
+  readonly key: QueuePartitionKey
   readonly state: ShareSnapshotValue | null
 }
 
-/** The text that hashes to a share partition's coordinator. FindCoordinator takes it as a key. */
-export function coordinatorKey({ groupId, topicId, partition }: SharePartitionKey): string {
+/** The text that hashes to a queue partition's coordinator. FindCoordinator takes it as a key. */
+export function coordinatorKey({ groupId, topicId, partition }: QueuePartitionKey): string {
   const id = toBase64(uuidBytes(topicId)).replaceAll('+', '-').replaceAll('/', '_')
   return `${groupId}:${id.replaceAll('=', '')}:${partition}`
 }

@@ -1,4 +1,4 @@
-// The share partitions whose state is in one partition of `__share_group_state`.
+// The queue partitions whose state is in one partition of `__share_group_state`.
 //
 //   absent ──create or reset──▶ present ──read, write or reset──▶ present ──delete──▶ absent
 //
@@ -10,25 +10,25 @@ import type { KeyValue } from '../../../../coordinator/batches.ts'
 import type { StateMachine } from '../../../../coordinator/options.ts'
 import type { Writer } from '../../../../coordinator/writer.ts'
 import type { ShareSnapshotValue } from '../../../../wire/messages/internal/share-state.ts'
-import type { SharePartitionKey, ShareState, StateBatch } from '../../ports/state.ts'
+import type { QueuePartitionKey, QueueState, StateBatch } from '../../ports/state.ts'
 import { decodeState, encodeState, type StateRecord } from './records.ts'
 import { merged } from './state.ts'
 
 /** The operations. CREATE keeps a present state. RESET with state epoch -1 takes the next one. */
 export const Step = { READ: 0, WRITE: 1, SUMMARY: 2, CREATE: 3, RESET: 4, DELETE: 5 } as const
 
-/** An operation on one share partition. It ignores the fields that it does not need. */
-export interface StateRequest extends SharePartitionKey, ShareState {
+/** An operation on one queue partition. It ignores the fields that it does not need. */
+export interface StateRequest extends QueuePartitionKey, QueueState {
   readonly step: number
 }
 
 /** An error code, or 0 and the state. Only a READ returns the batches. */
-export interface StateResult extends ShareState {
+export interface StateResult extends QueueState {
   readonly code: number
 }
 
-/** The fields of a share partition that has no state. */
-export const NO_STATE: ShareState = {
+/** The fields of a queue partition that has no state. */
+export const NO_STATE: QueueState = {
   stateEpoch: -1,
   leaderEpoch: -1,
   startOffset: -1,
@@ -48,7 +48,7 @@ export interface ShardPorts {
   /** Returns a float in [0, 1). */
   random(): number
   /** Whether the metadata has the partition. */
-  exists(key: SharePartitionKey): boolean
+  exists(key: QueuePartitionKey): boolean
   /** The estimated memory above which no state is created. */
   readonly bytesMax: number
 }
@@ -57,12 +57,12 @@ interface Entry extends StateRecord {
   readonly state: ShareSnapshotValue
 }
 
-const idOf = (key: SharePartitionKey): string => `${key.topicId}${key.partition}:${key.groupId}`
+const idOf = (key: QueuePartitionKey): string => `${key.topicId}${key.partition}:${key.groupId}`
 
 const bytesOf = (entry: Entry | undefined): number =>
   entry ? 400 + 4 * entry.key.groupId.length + 64 * entry.state.stateBatches.length : 0
 
-const isStale = ({ stateEpoch }: ShareState, state: ShareState): boolean =>
+const isStale = ({ stateEpoch }: QueueState, state: QueueState): boolean =>
   stateEpoch !== -1 && stateEpoch !== state.stateEpoch
 
 const isValid = (batch: StateBatch): boolean =>
@@ -95,8 +95,8 @@ export class StateShard implements StateMachine {
     for (const entry of this.#entries.values()) yield encodeState(entry)
   }
 
-  /** Yields the start offset of each share partition that has one. */
-  *starts(): Generator<readonly [SharePartitionKey, number], void, undefined> {
+  /** Yields the start offset of each queue partition that has one. */
+  *starts(): Generator<readonly [QueuePartitionKey, number], void, undefined> {
     for (const { key, state } of this.#entries.values()) {
       if (state.startOffset >= 0) yield [key, state.startOffset]
     }
@@ -153,7 +153,7 @@ export class StateShard implements StateMachine {
     return { ...this.#store(key, state, { ...state, leaderEpoch }), code: 0 }
   }
 
-  #write(key: SharePartitionKey, state: ShareSnapshotValue, change: ShareState): number {
+  #write(key: QueuePartitionKey, state: ShareSnapshotValue, change: QueueState): number {
     if (isStale(change, state)) return ErrorCode.FENCED_STATE_EPOCH
     const { stateBatches } = change
     if (stateBatches.length > BATCHES_MAX || !stateBatches.every(isValid)) {
@@ -165,7 +165,7 @@ export class StateShard implements StateMachine {
     return ErrorCode.NONE
   }
 
-  #reset(key: SharePartitionKey, state: ShareSnapshotValue | undefined, to: ShareState): number {
+  #reset(key: QueuePartitionKey, state: ShareSnapshotValue | undefined, to: QueueState): number {
     const { startOffset } = to
     if (startOffset < -1 || to.stateEpoch < -1) return ErrorCode.INVALID_REQUEST
     if (state === undefined && this.#bytes >= this.#ports.bytesMax) {
@@ -186,10 +186,10 @@ export class StateShard implements StateMachine {
   }
 
   #store(
-    key: SharePartitionKey,
+    key: QueuePartitionKey,
     old: ShareSnapshotValue | undefined,
-    next: ShareState,
-  ): ShareState {
+    next: QueueState,
+  ): QueueState {
     const nowMs = Math.floor(this.#ports.wallMs())
     const snapshotEpoch = successor(old?.snapshotEpoch ?? -1)
     const state = { ...next, snapshotEpoch, createTimestamp: nowMs, writeTimestamp: nowMs }

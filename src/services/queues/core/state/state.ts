@@ -1,12 +1,12 @@
-// The rule by which a change is merged into the state of a share partition. The state only moves
+// The rule by which a change is merged into the state of a queue partition. The state only moves
 // forward, so a write that is repeated or overtaken undoes nothing.
-import type { ShareState, StateBatch } from '../../ports/state.ts'
+import type { QueueState, StateBatch } from '../../ports/state.ts'
 
 /** Maximum characters of all errors in a state, which must fit in one record. */
 const ERRORS_LENGTH_MAX = 32_000
 
 /** Returns `state` after `change`. The caller has checked the epochs. */
-export function merged(state: ShareState, change: ShareState): ShareState {
+export function merged(state: QueueState, change: QueueState): QueueState {
   const startOffset = Math.max(state.startOffset, change.startOffset)
   // A count refers to its own start offset.
   const isOvertaken = change.startOffset !== -1 && change.startOffset < startOffset

@@ -21,7 +21,7 @@ const OUTSIDER = { memberId: '', instanceId: null }
 const { NONE, UNSTABLE_OFFSET_COMMIT } = ErrorCode
 
 /** Dependencies of ConditionalOffsets. */
-export interface ConditionalOffsetsDeps extends TransactionDeps, Pick<GroupsDeps, 'shareStates'> {
+export interface ConditionalOffsetsDeps extends TransactionDeps, Pick<GroupsDeps, 'queueStates'> {
   readonly transactions: Transactions
 }
 

@@ -14,10 +14,10 @@ import type {
 import type * as acknowledge from '../../../../wire/messages/79-share-acknowledge.ts'
 import type { Input } from '../../../../wire/schema.ts'
 import { AcknowledgeType, type Acknowledgement } from '../../core/delivery.ts'
-import { DONE, NOT_LEADER, NO_COORDINATOR, groupSettings, type DeliveryDeps } from './context.ts'
+import { DONE, NOT_LEADER, NO_COORDINATOR, groupSettings, type QueueLeaderDeps } from './context.ts'
 import type { Delivery, Verdict } from './deliverer.ts'
-import { emptyDelivery, nameOf, type SharePartitions } from './partitions.ts'
-import { CLOSING, OPENING, ShareSessions, WRONG_EPOCH, type Session } from './sessions.ts'
+import { emptyDelivery, nameOf, type QueuePartitions } from './partitions.ts'
+import { CLOSING, OPENING, QueueSessions, WRONG_EPOCH, type Session } from './sessions.ts'
 
 /** Kafka's member ids are UUIDs. */
 const MEMBER_ID_LENGTH_MAX = 36
@@ -82,17 +82,17 @@ function fetchFault(request: ShareFetchRequest): Verdict | null {
 }
 
 /** The two Kafka APIs of one broker. */
-export class ShareRequests {
-  readonly sessions: ShareSessions
-  readonly #deps: DeliveryDeps
-  readonly #shares: SharePartitions
+export class QueueRequests {
+  readonly sessions: QueueSessions
+  readonly #deps: QueueLeaderDeps
+  readonly #queues: QueuePartitions
 
-  constructor(deps: DeliveryDeps, shares: SharePartitions) {
+  constructor(deps: QueueLeaderDeps, queues: QueuePartitions) {
     this.#deps = deps
-    this.#shares = shares
+    this.#queues = queues
     // A record may have crashed its consumer, so the delivery counts. Kafka undoes it.
-    this.sessions = new ShareSessions(deps.settings.broker.shareSessionsMax, (session) =>
-      shares.giveBack(session, deps.services.state !== 'stopping'),
+    this.sessions = new QueueSessions(deps.settings.broker.queueSessionsMax, (session) =>
+      queues.giveBack(session, deps.services.state !== 'stopping'),
     )
   }
 
@@ -177,7 +177,7 @@ export class ShareRequests {
     })
   }
 
-  /** An unknown topic id has no ACLs. The share partitions refuse it. */
+  /** An unknown topic id has no ACLs. The queue partitions refuse it. */
   #refusal({ access }: HandlerContext, { topicId }: Target): Verdict | null {
     const topic = access.isEnabled ? this.#deps.member.image().topicById(topicId) : undefined
     const denial = topic && access.denial(Operation.READ, ResourceType.TOPIC, topic.name)
@@ -195,9 +195,9 @@ export class ShareRequests {
     const outcomes = asked.map(async ({ target, batches }) => {
       const runs = this.#refusal(context, target) ?? acknowledgementsOf(batches, request.isRenewAck)
       if ('code' in runs) return { ...target, ...runs }
-      return { ...target, ...(await this.#shares.acknowledge(session, target, runs, false)) }
+      return { ...target, ...(await this.#queues.acknowledge(session, target, runs, false)) }
     })
-    if (request.shareSessionEpoch === CLOSING) this.#shares.giveBack(session)
+    if (request.shareSessionEpoch === CLOSING) this.#queues.giveBack(session)
     return Promise.all(outcomes)
   }
 
@@ -212,7 +212,7 @@ export class ShareRequests {
     const quotaBytes = context.meter?.fetchBytesMax ?? Infinity
     const bytesMax = Math.max(0, Math.min(request.maxBytes, fetchBytesMax, quotaBytes))
     const isExact = request.shareAcquireMode === RECORD_LIMIT
-    const { deliveries } = await this.#shares.acquire({
+    const { deliveries } = await this.#queues.acquire({
       groupId: session.groupId,
       holder: session.holder,
       partitions: [...targets.slice(first), ...targets.slice(0, first)],
@@ -260,7 +260,7 @@ export class ShareRequests {
     const { member } = this.#deps
     const topics = Map.groupBy(rows, ({ topicId }) => topicId)
     return {
-      acquisitionLockTimeoutMs: groupSettings(this.#deps, groupId).shareLockMs,
+      acquisitionLockTimeoutMs: groupSettings(this.#deps, groupId).queueLockMs,
       responses: Array.from(topics, ([topicId, partitions]) => ({ topicId, partitions })),
       nodeEndpoints: leaderEndpoints(
         rows.filter(({ currentLeader }) => currentLeader !== NO_LEADER),

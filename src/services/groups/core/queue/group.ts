@@ -1,4 +1,4 @@
-// The members of a share group (KIP-932). Partitions are shared and records are locked one by one,
+// The members of a queue group (KIP-932). Partitions are shared and records are locked one by one,
 // so a member revokes nothing: it moves to its target assignment with its next heartbeat.
 //
 //   a member or a subscribed topic changes ──▶ new group epoch ──assignment interval──▶ new target
@@ -29,7 +29,7 @@ const PROMPT_HEARTBEAT_MS = 100
 const NOTHING: Assignment = new Map()
 
 /** A ShareGroupHeartbeat with its sender, and the size limit of the group. */
-export interface ShareHeartbeat extends ShareGroupHeartbeatRequest {
+export interface QueueHeartbeat extends ShareGroupHeartbeatRequest {
   readonly clientId: string
   readonly clientHost: string
   readonly membersMax: number
@@ -41,15 +41,15 @@ interface TopicPartitions {
 }
 
 /** The response to a heartbeat that was accepted. */
-export interface ShareReply {
+export interface QueueReply {
   readonly memberId: string
   readonly memberEpoch: number
   readonly heartbeatIntervalMs: number
   readonly assignment: { readonly topicPartitions: readonly TopicPartitions[] } | null
 }
 
-/** A share group as ShareGroupDescribe reports it. */
-export type ShareDescription = Omit<DescribedGroup, keyof Refusal | 'authorizedOperations'>
+/** A queue group as ShareGroupDescribe reports it. */
+export type QueueDescription = Omit<DescribedGroup, keyof Refusal | 'authorizedOperations'>
 
 interface Member {
   metadata: stored.ShareGroupMemberMetadataValue
@@ -65,8 +65,8 @@ const listOf = (assignment: Assignment): TopicPartitions[] =>
 const assignmentOf = (topics: readonly TopicPartitions[]): Assignment =>
   new Map(topics.map(({ topicId, partitions }) => [topicId, partitions]))
 
-/** One share group. */
-export class ShareGroup implements ModernGroup {
+/** One queue group. */
+export class QueueGroup implements ModernGroup {
   readonly type = 'share'
   readonly protocolType = 'share'
   readonly topics: null = null
@@ -101,8 +101,8 @@ export class ShareGroup implements ModernGroup {
       member.previousEpoch = value.previousMemberEpoch
       member.assigned = assignmentOf(value.assignedPartitions)
     }
-    const { shareSessionMs } = host.settings()
-    for (const id of this.#members.keys()) this.deadlines.renewSession(id, shareSessionMs, at)
+    const { queueSessionMs } = host.settings()
+    for (const id of this.#members.keys()) this.deadlines.renewSession(id, queueSessionMs, at)
   }
 
   get state(): string {
@@ -128,7 +128,7 @@ export class ShareGroup implements ModernGroup {
   }
 
   /** Checks a heartbeat, and claims the topics that it needs. Call it before `heartbeat`. */
-  admit(request: ShareHeartbeat): Refusal | null {
+  admit(request: QueueHeartbeat): Refusal | null {
     const { memberId, memberEpoch, membersMax, subscribedTopicNames: names } = request
     const member = this.#members.get(memberId)
     if (member === undefined && memberEpoch !== JOIN_EPOCH) {
@@ -149,33 +149,33 @@ export class ShareGroup implements ModernGroup {
   }
 
   /** Handles a heartbeat that `admit` has accepted in this turn. */
-  heartbeat(request: ShareHeartbeat, at: Instant): ShareReply {
+  heartbeat(request: QueueHeartbeat, at: Instant): QueueReply {
     const { memberId, memberEpoch } = request
     if (memberEpoch === LEAVE_EPOCH) {
       this.#remove([memberId])
       return { memberId, memberEpoch, heartbeatIntervalMs: 0, assignment: null }
     }
-    const { shareSessionMs, shareHeartbeatMs, shareAssignmentIntervalMs } = this.#host.settings()
+    const { queueSessionMs, queueHeartbeatMs, queueAssignmentIntervalMs } = this.#host.settings()
     const member = this.#update(request)
     const isStale = (): boolean => this.#target.assignmentEpoch < this.#group.epoch
     const { assignmentTimestamp } = this.#target
-    if (isStale() && isAssignmentDue(assignmentTimestamp, shareAssignmentIntervalMs, at)) {
+    if (isStale() && isAssignmentDue(assignmentTimestamp, queueAssignmentIntervalMs, at)) {
       this.#assign(at)
     }
     const hasChanged = this.#reconcile(memberId, member, isStale())
-    this.deadlines.renewSession(memberId, shareSessionMs, at)
-    const soonMs = isStale() ? Math.max(shareAssignmentIntervalMs, PROMPT_HEARTBEAT_MS) : Infinity
+    this.deadlines.renewSession(memberId, queueSessionMs, at)
+    const soonMs = isStale() ? Math.max(queueAssignmentIntervalMs, PROMPT_HEARTBEAT_MS) : Infinity
     // An older epoch means that the response with the assignment was lost.
     const sends = hasChanged || request.subscribedTopicNames !== null || memberEpoch < member.epoch
     return {
       memberId,
       memberEpoch: member.epoch,
-      heartbeatIntervalMs: Math.min(shareHeartbeatMs, soonMs),
+      heartbeatIntervalMs: Math.min(queueHeartbeatMs, soonMs),
       assignment: sends ? { topicPartitions: listOf(member.assigned) } : null,
     }
   }
 
-  describe(): ShareDescription {
+  describe(): QueueDescription {
     const named = ({ topicId, partitions }: TopicPartitions) => {
       const topicName = this.#host.topics.byId(topicId)?.topic
       return topicName === undefined ? [] : { topicId, topicName, partitions }
@@ -204,7 +204,7 @@ export class ShareGroup implements ModernGroup {
     this.deadlines.extend(byMs)
   }
 
-  /** A share group has no committed offsets. */
+  /** A queue group has no committed offsets. */
   checkCommit(): number {
     return ErrorCode.GROUP_ID_NOT_FOUND
   }
@@ -251,7 +251,7 @@ export class ShareGroup implements ModernGroup {
   }
 
   /** Applies a heartbeat's fields, and advances the epoch if the assignment may be outdated. */
-  #update(request: ShareHeartbeat): Member {
+  #update(request: QueueHeartbeat): Member {
     const { memberId, clientId, clientHost, subscribedTopicNames: names } = request
     const member = this.#member(memberId)
     const old = member.metadata
@@ -328,5 +328,5 @@ export class ShareGroup implements ModernGroup {
   }
 }
 
-/** The code of share groups. */
-export const shareGroupType: GroupType = { restore: (host, at) => new ShareGroup(host, at) }
+/** The code of queue groups. */
+export const queueGroupType: GroupType = { restore: (host, at) => new QueueGroup(host, at) }

@@ -56,7 +56,7 @@ export interface SessionRequest extends Holder {
 }
 
 /** The sessions of one broker, by holder. */
-export class ShareSessions {
+export class QueueSessions {
   readonly #sessions = new Map<string, Session>()
   readonly #byConnection = new WeakMap<AbortSignal, Set<Session>>()
   readonly #sessionsMax: number

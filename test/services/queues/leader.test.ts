@@ -230,21 +230,21 @@ test(
 test(
   'A holder names one delivery, and cannot settle the next one',
   world(EARLIEST, async ({ cluster, topic: { topicId }, produce }) => {
-    const { deliveries } = cluster.machine(1).broker
+    const { queueLeader } = cluster.machine(1).broker
     const at = { topicId, partition: 0 }
     const by = (holder: string) => ({ groupId: GROUP, holder, lockMs: 1000 })
     const acquire = async (holder: string) => {
       const request = { partitions: [at], recordsMax: 1, bytesMax: 1, waitMs: 5000 }
-      return (await deliveries.acquire({ ...by(holder), ...request })).deliveries[0]?.acquired
+      return (await queueLeader.acquire({ ...by(holder), ...request })).deliveries[0]?.acquired
     }
     const accept = async (holder: string) => {
       const first = { firstOffset: 0, lastOffset: 0, type: ACCEPT }
-      return (await deliveries.acknowledge(by(holder), at, [first])).code
+      return (await queueLeader.acknowledge(by(holder), at, [first])).code
     }
     await produce(1)
     expect(await acquire('slow')).toMatchObject([{ deliveryCount: 1 }])
     expect(await acquire('gone')).toMatchObject([{ deliveryCount: 2 }])
-    deliveries.giveBack(by('gone'))
+    queueLeader.giveBack(by('gone'))
     expect(await acquire('fast')).toMatchObject([{ deliveryCount: 2 }])
     const codes = [await accept('slow'), await accept('fast'), await accept('slow')]
     expect(codes).toEqual([INVALID_RECORD_STATE, 0, INVALID_RECORD_STATE])
@@ -352,12 +352,12 @@ test(
     await produce(5)
     await produce(5)
     expect(await a.poll({ maxRecords: 1 })).toBe('0-4#1')
-    const { shareStates } = cluster.machine(1).broker
-    const write = shareStates.write.bind(shareStates)
-    shareStates.write = () => Promise.resolve(COORDINATOR_NOT_AVAILABLE)
+    const { queueStates } = cluster.machine(1).broker
+    const write = queueStates.write.bind(queueStates)
+    queueStates.write = () => Promise.resolve(COORDINATOR_NOT_AVAILABLE)
     expect(await a.acknowledge([[1, 2, ACCEPT]])).toBe(COORDINATOR_NOT_AVAILABLE)
     expect(await b.poll({ maxWaitMs: 3000 })).toBe('')
-    shareStates.write = write
+    queueStates.write = write
     expect(await b.poll({ maxWaitMs: 3000 })).toBe('5-9#1')
     await restart(cluster, a)
     expect(await a.poll({ maxWaitMs: 5000 })).toBe('0-0#1 3-9#1')

@@ -5,7 +5,7 @@ import { must } from '../../../../src/base/assert.ts'
 import { hex } from '../../../../src/base/bytes.ts'
 import { Reader } from '../../../../src/base/reader.ts'
 import type { Assignment } from '../../../../src/services/groups/core/assignors/assignor.ts'
-import { sharing } from '../../../../src/services/groups/core/share/assignor.ts'
+import { sharing } from '../../../../src/services/groups/core/queue/assignor.ts'
 import {
   coordinatorKey,
   decodeState,
@@ -13,7 +13,7 @@ import {
 } from '../../../../src/services/queues/core/state/records.ts'
 import { NO_STATE } from '../../../../src/services/queues/core/state/shard.ts'
 import { merged } from '../../../../src/services/queues/core/state/state.ts'
-import type { ShareState, StateBatch } from '../../../../src/services/queues/ports/state.ts'
+import type { QueueState, StateBatch } from '../../../../src/services/queues/ports/state.ts'
 import { decode } from '../../../../src/wire/codec.ts'
 import { shareSnapshotValue } from '../../../../src/wire/messages/internal/share-state.ts'
 
@@ -24,7 +24,7 @@ const batch = fc
   })
 const change = fc
   .record({ startOffset: fc.integer({ min: -1, max: 12 }), stateBatches: fc.array(batch) })
-  .map((fields): ShareState => ({ ...NO_STATE, ...fields }))
+  .map((fields): QueueState => ({ ...NO_STATE, ...fields }))
 
 test('merged() keeps the furthest state of each offset in the fewest batches, in any order', () => {
   fc.assert(

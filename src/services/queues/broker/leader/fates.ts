@@ -1,4 +1,4 @@
-// Logs the records that a share partition gives up or loses. The first line is written at once.
+// Logs the records that a queue partition gives up or loses. The first line is written at once.
 // Later ones are summed up, because a consumer can discard thousands of records a second.
 import type { Cancel, Clock } from '../../../../ports/clock.ts'
 import type { Telemetry } from '../../../../ports/telemetry.ts'
@@ -21,14 +21,14 @@ interface Line {
   readonly lastOffset: number
 }
 
-/** The log of one share partition. */
+/** The log of one queue partition. */
 export class FateLog {
   readonly #ports: { readonly telemetry: Telemetry; readonly clock: Clock }
   readonly #fields: Readonly<Record<string, unknown>>
   readonly #lines = new Map<string, Line>()
   #cancel: Cancel | null = null
 
-  /** `fields` name the share partition. */
+  /** `fields` name the queue partition. */
   constructor(
     ports: { readonly telemetry: Telemetry; readonly clock: Clock },
     fields: Readonly<Record<string, unknown>>,

@@ -1,4 +1,4 @@
-// The assignor of share groups. The uniform assignor first gives each partition to one member.
+// The assignor of queue groups. The uniform assignor first gives each partition to one member.
 // Every member that is left without work then shares one partition with others. It stays where it
 // was, unless another partition has two members fewer.
 import { unlessEqual, type Assignment, type Assignor } from '../assignors/assignor.ts'

@@ -1,11 +1,11 @@
-// The metrics of share partitions. They exist from a broker's first share request on.
+// The metrics of queue partitions. They exist from a broker's first queue request on.
 import type { Counter, Labels, Telemetry } from '../../../../ports/telemetry.ts'
 import { isFinal } from '../../core/spans.ts'
-import type { DeliveryDeps } from './context.ts'
-import type { Active, SharePartition, SharePartitionDeps } from './partition.ts'
+import type { QueueLeaderDeps } from './context.ts'
+import type { Active, QueuePartition, QueuePartitionDeps } from './partition.ts'
 
 /** Creates the counters of records. */
-export function recordCounts(telemetry: Telemetry): SharePartitionDeps['counts'] {
+export function recordCounts(telemetry: Telemetry): QueuePartitionDeps['counts'] {
   const counter = (event: string): Counter =>
     telemetry.counter('stratalog_share_records_total', 'Records of share groups, by event.', {
       event,
@@ -23,16 +23,16 @@ export function recordCounts(telemetry: Telemetry): SharePartitionDeps['counts']
   }
 }
 
-/** Registers the gauges of sessions and of the loaded share partitions. */
+/** Registers the gauges of sessions and of the loaded queue partitions. */
 export function registerGauges(
-  { ports: { telemetry }, settings }: DeliveryDeps,
-  shares: () => Iterable<SharePartition>,
+  { ports: { telemetry }, settings }: QueueLeaderDeps,
+  queues: () => Iterable<QueuePartition>,
   sessions: () => number,
 ): void {
   const each = (read: (active: Active, endOffset: number) => number) =>
     function* (): Generator<[Labels, number]> {
       let left = settings.broker.metricsSeriesMax
-      for (const { key, active, endOffset } of shares()) {
+      for (const { key, active, endOffset } of queues()) {
         const value = active === null ? 0 : read(active, endOffset)
         if (active === null || value <= 0 || left-- <= 0) continue
         const partition = String(key.partition)

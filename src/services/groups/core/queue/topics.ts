@@ -1,4 +1,4 @@
-// The topics for which a share group has state in the share coordinators. The group records each
+// The topics for which a queue group has state in the queue coordinators. The group records each
 // intent before the broker acts on it, so a successor can finish the work and no state is orphaned.
 //
 //   absent ──claim──▶ initializing ──created──▶ initialized ──claim of new partitions──▶ …
@@ -17,7 +17,7 @@ interface Entry {
   isDeleting: boolean
 }
 
-/** A step for the share coordinators: to delete or to create the state of partitions [from, to). */
+/** A step for the queue coordinators: to delete or to create the state of partitions [from, to). */
 export interface StateWork {
   readonly topicId: string
   readonly deletes: boolean
@@ -30,7 +30,7 @@ export interface StateWork {
 const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from }, (_, at) => from + at)
 
-/** The topics of one share group. Each change writes the group's record of them. */
+/** The topics of one queue group. Each change writes the group's record of them. */
 export class StateTopics {
   /** Changes with every change. */
   version = 0
@@ -102,7 +102,7 @@ export class StateTopics {
     return work
   }
 
-  /** Records that the share coordinators have made steps durable. */
+  /** Records that the queue coordinators have made steps durable. */
   finish(done: readonly StateWork[]): void {
     for (const { topicId, deletes, from, to } of done) {
       if (from === 0) this.#doubted.delete(topicId)
@@ -130,7 +130,7 @@ export class StateTopics {
   }
 
   #store(): void {
-    // The share coordinators drop the state of a deleted topic by themselves.
+    // The queue coordinators drop the state of a deleted topic by themselves.
     for (const [topicId, { claimed, isDeleting }] of this.#entries) {
       if (this.#isDeleted(topicId) || (claimed === 0 && !isDeleting)) this.#entries.delete(topicId)
     }

@@ -1,4 +1,4 @@
-// Reads the log for one share partition. Consumers take few records at a time, so one read serves
+// Reads the log for one queue partition. Consumers take few records at a time, so one read serves
 // many of them. No request waits inside a read: a slow one from the disk or the bucket finishes in
 // the background and wakes the waiters, while other partitions are served.
 import { ErrorCode } from '../../../../base/error-codes.ts'
@@ -22,7 +22,7 @@ const HOLD_MS = 1000
 export interface ReadAheadDeps {
   readonly clock: Clock
   readonly supervisor: Supervisor
-  /** The budget of the reads that all share partitions hold. */
+  /** The budget of the reads that all queue partitions hold. */
   readonly memory: ResponseMemory
 }
 
@@ -48,7 +48,7 @@ export function offeredBatches({ parts, aborted }: ReadOutcome): OfferedBatch[] 
   return batches
 }
 
-/** Holds the latest read of one share partition. */
+/** Holds the latest read of one queue partition. */
 export class ReadAhead {
   readonly #deps: ReadAheadDeps
   readonly #leader: Partition

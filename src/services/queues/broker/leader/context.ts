@@ -1,4 +1,4 @@
-// The parts of a broker that deliver the records of share groups, and the errors that they share.
+// The parts of a broker that deliver the records of queue groups, and the errors that they share.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import type { Services } from '../../../../broker/assembly/services.ts'
 import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
@@ -9,11 +9,11 @@ import { scopedConfigs } from '../../../../cluster/scopes.ts'
 import type { GroupSettings } from '../../../../config/resources/group-values.ts'
 import type { Settings } from '../../../../config/settings.ts'
 import type { Supervisor } from '../../../../flow/supervisor.ts'
-import type { ShareStateStore } from '../../ports/state.ts'
+import type { QueueStateStore } from '../../ports/state.ts'
 import type { Verdict } from './deliverer.ts'
 
 /** Dependencies of the delivery service. */
-export interface DeliveryDeps {
+export interface QueueLeaderDeps {
   readonly ports: BrokerPorts
   readonly settings: Settings
   readonly member: ClusterMember
@@ -21,23 +21,25 @@ export interface DeliveryDeps {
   readonly supervisor: Supervisor
   readonly services: Pick<Services, 'state'>
   readonly log: ClusterLog
-  readonly store: ShareStateStore
+  readonly store: QueueStateStore
 }
 
 /** Returns the current settings of a group. */
-export const groupSettings = ({ settings, member }: DeliveryDeps, groupId: string): GroupSettings =>
-  settings.group(scopedConfigs(member.image(), 'group', groupId))
+export const groupSettings = (
+  { settings, member }: QueueLeaderDeps,
+  groupId: string,
+): GroupSettings => settings.group(scopedConfigs(member.image(), 'group', groupId))
 
 /**
  * Returns a group's settings for HTTP workers. Two defaults differ from Kafka's, because a queue
  * must deliver what was sent before its first receive, and HTTP reads hide aborted records.
  */
-export function queueSettings(deps: DeliveryDeps, groupId: string): GroupSettings {
+export function queueSettings(deps: QueueLeaderDeps, groupId: string): GroupSettings {
   const own = scopedConfigs(deps.member.image(), 'group', groupId)
   return {
     ...deps.settings.group(own),
-    ...(!own.has('share.auto.offset.reset') && { shareOffsetReset: 'earliest' }),
-    ...(!own.has('share.isolation.level') && { shareReadsCommitted: true }),
+    ...(!own.has('share.auto.offset.reset') && { queueOffsetReset: 'earliest' }),
+    ...(!own.has('share.isolation.level') && { queueReadsCommitted: true }),
   }
 }
 

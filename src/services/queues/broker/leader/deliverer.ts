@@ -1,4 +1,4 @@
-// The interface to the share partitions that this broker leads. ShareFetch and the HTTP queue both
+// The interface to the queue partitions that this broker leads. ShareFetch and the HTTP queue both
 // use it. It checks no rights and forwards nothing, and the error of a partition is a value.
 //
 // A lock belongs to a holder. A Kafka member keeps one holder for all its requests. A caller that

@@ -3,11 +3,11 @@ import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../../../src/base/assert.ts'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { restoreCluster } from '../../../../src/broker/tier/restore.ts'
-import { SHARE_STATE_TOPIC } from '../../../../src/cluster/topic-name.ts'
+import { QUEUE_STATE_TOPIC } from '../../../../src/cluster/topic-name.ts'
 import { Settings } from '../../../../src/config/settings.ts'
 import { COORDINATOR_LIMITS } from '../../../../src/coordinator/options.ts'
 import { coordinatorKey } from '../../../../src/services/queues/core/state/records.ts'
-import type { SharePartitionKey } from '../../../../src/services/queues/ports/state.ts'
+import type { QueuePartitionKey } from '../../../../src/services/queues/ports/state.ts'
 import { Api, type TopicRef } from '../../../broker/requests.ts'
 import { simCrypto } from '../../../sim/crypto.ts'
 import { SimTelemetry } from '../../../sim/telemetry.ts'
@@ -24,7 +24,7 @@ const { NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION } = ErrorCode
 /** Runs a scenario with the topic `jobs`, which has two partitions. `key` names the first. */
 const run = (
   options: SimClusterOptions,
-  scenario: (c: SimCluster, key: SharePartitionKey, topic: TopicRef) => Promise<void>,
+  scenario: (c: SimCluster, key: QueuePartitionKey, topic: TopicRef) => Promise<void>,
 ): Promise<void> =>
   SimCluster.run(options, async (c) => {
     const topic = await c.client.createTopic('jobs', { partitions: 2 })
@@ -39,7 +39,7 @@ const acknowledged = (firstOffset: number, lastOffset = firstOffset) => {
 const partitionsOf = ({ assignment }: Awaited<ReturnType<typeof beat>>) =>
   assignment?.topicPartitions.flatMap(({ partitions }) => partitions)
 
-const shareCoordinatorOf = (c: SimCluster, key: SharePartitionKey): Promise<number> =>
+const shareCoordinatorOf = (c: SimCluster, key: QueuePartitionKey): Promise<number> =>
   c.client.retry(async () => {
     const body = { keyType: 2, coordinatorKeys: [coordinatorKey(key)] }
     const found = await c.client.call(c.client.anyBroker(), Api.findCoordinator, 6, body)
@@ -98,7 +98,7 @@ test('invalid heartbeats create nothing, and the settings of a group apply', () 
     expect((await beat(c, 'a', { memberEpoch: 1 })).errorCode).toBe(GROUP_ID_NOT_FOUND)
     expect((await describe(c)).errorCode).toBe(GROUP_ID_NOT_FOUND)
     expect(await offsets(c)).toEqual([])
-    expect(c.machine(1).broker.member.image().topicByName(SHARE_STATE_TOPIC)).toBeUndefined()
+    expect(c.machine(1).broker.member.image().topicByName(QUEUE_STATE_TOPIC)).toBeUndefined()
 
     const configs = [
       { name: 'share.heartbeat.interval.ms', value: '7000' },
@@ -124,9 +124,9 @@ test('offsets are described with their lag, and changed or deleted only without 
   run({}, async (c, key, topic) => {
     await c.client.produce(topic, ['0', '1', '2', '3', '4', '5'])
     const leader = await c.client.leaderOf(topic)
-    const notices: SharePartitionKey[] = []
+    const notices: QueuePartitionKey[] = []
     await beat(c, 'a')
-    c.machine(leader).broker.shareStates.onReset((reset) => notices.push(reset))
+    c.machine(leader).broker.queueStates.onReset((reset) => notices.push(reset))
     const state = await stateOf(c, key, 0)
     const change = { startOffset: 1, deliveryCompleteCount: 2, stateBatches: [acknowledged(3, 4)] }
     expect(await storeOf(c).write(key, { ...state, ...change })).toBe(0)
@@ -235,7 +235,7 @@ test("the coordinator's APIs initialize, fence, merge and delete a state", () =>
       INVALID_REQUEST,
       INVALID_REQUEST,
     ])
-    const grow = { topics: [{ name: SHARE_STATE_TOPIC, count: 9, assignments: null }] }
+    const grow = { topics: [{ name: QUEUE_STATE_TOPIC, count: 9, assignments: null }] }
     const { results } = await c.client.call(1, Api.createPartitions, 3, {
       ...grow,
       timeoutMs: 5000,
@@ -347,7 +347,7 @@ test('after a restore, a group gets the archived records that were not done, and
     await storeOf(c).write(key, { ...(await stateOf(c, key, 9)), stateBatches })
     await c.sleep(10_000)
     // The next snapshots lack this coordinator, and must keep its states from an earlier one.
-    for (const { broker } of c.running) broker.shareStates.close()
+    for (const { broker } of c.running) broker.queueStates.close()
     await c.client.createTopic('later')
     await c.sleep(3000)
 

@@ -1,4 +1,4 @@
-// The share partitions that this broker leads. Each is loaded by its first request and unloaded
+// The queue partitions that this broker leads. Each is loaded by its first request and unloaded
 // when it is idle. A request for records takes what its partitions have, or waits for a change.
 import { concatBytes } from '../../../../base/bytes.ts'
 import { ErrorCode } from '../../../../base/error-codes.ts'
@@ -8,14 +8,14 @@ import { FailureLog } from '../../../../flow/failure-log.ts'
 import type { Cancel } from '../../../../ports/clock.ts'
 import { AcknowledgeType, type Acknowledgement } from '../../core/delivery.ts'
 import type { Taken } from '../../core/window.ts'
-import type { SharePartitionKey } from '../../ports/state.ts'
-import { DONE, NOT_LEADER, groupSettings, type DeliveryDeps } from './context.ts'
+import type { QueuePartitionKey } from '../../ports/state.ts'
+import { DONE, NOT_LEADER, groupSettings, type QueueLeaderDeps } from './context.ts'
 import type { AcquireRequest, Acquisition, Deliverer, Delivery } from './deliverer.ts'
 import type { Holder, Verdict } from './deliverer.ts'
 import { recordCounts } from './metrics.ts'
-import { SharePartition, type SharePartitionDeps } from './partition.ts'
+import { QueuePartition, type QueuePartitionDeps } from './partition.ts'
 
-/** Maximum share partitions in memory. Further ones wait until others are idle. */
+/** Maximum queue partitions in memory. Further ones wait until others are idle. */
 const LOADED_MAX = 100_000
 /** An idle partition is unloaded after this long. The reload also finds a missed reset. */
 const IDLE_MS = 30_000
@@ -53,10 +53,10 @@ export interface FetchRequest extends AcquireRequest {
   readonly refusal?: (target: Target) => Verdict | null
 }
 
-/** A partition of a request: the share partition that it last used, or its error. */
+/** A partition of a request: the queue partition that it last used, or its error. */
 interface Part {
   readonly target: Target
-  found: SharePartition | Verdict | null
+  found: QueuePartition | Verdict | null
 }
 
 /** Names a partition in a table. */
@@ -67,18 +67,18 @@ export const emptyDelivery = ({ topicId, partition }: Target, why: Verdict): Del
   return { topicId, partition, ...why, acquired: [], records: NO_BYTES }
 }
 
-const sharesOf = (parts: readonly Part[]): SharePartition[] =>
-  parts.map(({ found }) => found).filter((found) => found instanceof SharePartition)
+const queuesOf = (parts: readonly Part[]): QueuePartition[] =>
+  parts.map(({ found }) => found).filter((found) => found instanceof QueuePartition)
 
 /** Implements Deliverer. */
-export class SharePartitions implements Deliverer {
-  readonly #deps: SharePartitionDeps
-  readonly #groups = new Map<string, Map<string, SharePartition>>()
+export class QueuePartitions implements Deliverer {
+  readonly #deps: QueuePartitionDeps
+  readonly #groups = new Map<string, Map<string, QueuePartition>>()
   #size = 0
   #cancelSweep: Cancel | null = null
   #isClosed = false
 
-  constructor(deps: DeliveryDeps) {
+  constructor(deps: QueueLeaderDeps) {
     const { telemetry, clock } = deps.ports
     this.#deps = {
       ...deps,
@@ -97,37 +97,37 @@ export class SharePartitions implements Deliverer {
     }
   }
 
-  /** All loaded share partitions. */
-  *all(): Generator<SharePartition> {
+  /** All loaded queue partitions. */
+  *all(): Generator<QueuePartition> {
     for (const group of this.#groups.values()) yield* group.values()
   }
 
-  /** Drops a share partition whose durable state was replaced. */
-  reset(key: SharePartitionKey): void {
+  /** Drops a queue partition whose durable state was replaced. */
+  reset(key: QueuePartitionKey): void {
     this.#groups.get(key.groupId)?.get(nameOf(key))?.close(NOT_LEADER)
   }
 
   close(): void {
     this.#isClosed = true
     this.#cancelSweep?.()
-    for (const share of this.all()) share.close(NOT_LEADER)
+    for (const queue of this.all()) queue.close(NOT_LEADER)
   }
 
   #sweep(): void {
     const { clock } = this.#deps.ports
-    for (const share of this.all()) {
-      share.refresh()
-      share.dropDone()
-      if (share.isIdle && clock.monotonicMs() - share.usedMs > IDLE_MS) share.close(NOT_LEADER)
+    for (const queue of this.all()) {
+      queue.refresh()
+      queue.dropDone()
+      if (queue.isIdle && clock.monotonicMs() - queue.usedMs > IDLE_MS) queue.close(NOT_LEADER)
     }
     this.#cancelSweep = this.#size === 0 ? null : clock.after(SWEEP_MS, () => this.#sweep())
   }
 
-  /** Returns the share partition, which may still be loading, or why this broker has none. */
+  /** Returns the queue partition, which may still be loading, or why this broker has none. */
   #find(
     { groupId, isQueue = false }: Holder,
     { topicId, partition }: Target,
-  ): SharePartition | Verdict {
+  ): QueuePartition | Verdict {
     const { member, partitions, ports } = this.#deps
     const key = { groupId, topicId, partition }
     const name = nameOf(key)
@@ -139,17 +139,17 @@ export class SharePartitions implements Deliverer {
     if (placed === undefined) return UNKNOWN_PARTITION
     if (placed.leader !== member.peers.selfId || this.#isClosed) return NOT_LEADER
     if (this.#size >= LOADED_MAX) return FULL
-    const share = new SharePartition(this.#deps, key)
-    const group = this.#groups.get(groupId) ?? new Map<string, SharePartition>()
-    this.#groups.set(groupId, group.set(name, share))
+    const queue = new QueuePartition(this.#deps, key)
+    const group = this.#groups.get(groupId) ?? new Map<string, QueuePartition>()
+    this.#groups.set(groupId, group.set(name, queue))
     this.#size++
     this.#cancelSweep ??= ports.clock.after(SWEEP_MS, () => this.#sweep())
-    share.open(isQueue)
-    return share
+    queue.open(isQueue)
+    return queue
   }
 
   #lockMs({ groupId, lockMs }: Holder): number {
-    return lockMs ?? groupSettings(this.#deps, groupId).shareLockMs
+    return lockMs ?? groupSettings(this.#deps, groupId).queueLockMs
   }
 
   async acquire(request: FetchRequest): Promise<Acquisition> {
@@ -168,19 +168,19 @@ export class SharePartitions implements Deliverer {
       const isDue =
         bytesMin <= 1 ||
         nowMs >= deadlineMs ||
-        sharesOf(parts).reduce((sum, share) => sum + share.readableBytes, 0) >= bytesMin
+        queuesOf(parts).reduce((sum, queue) => sum + queue.readableBytes, 0) >= bytesMin
       const granted = memory?.reserve(request.bytesMax) ?? Infinity
       const bytesMax = Math.min(request.bytesMax, granted)
       if (isDue && granted > 0) deliveries = take(parts, { ...request, bytesMax }, nowMs + lockMs)
       memory?.release(deliveries.reduce((left, { records }) => left - records.length, granted))
-      const shares = sharesOf(parts)
-      const untilMs = shares.some(({ isBusy }) => isBusy) ? busyUntilMs : deadlineMs
+      const queues = queuesOf(parts)
+      const untilMs = queues.some(({ isBusy }) => isBusy) ? busyUntilMs : deadlineMs
       const hasMoved = parts.some(({ found }) => found === NOT_LEADER)
-      const hasFailed = shares.length === 0 && parts.length > 0
+      const hasFailed = queues.length === 0 && parts.length > 0
       if (deliveries.length > 0 || hasMoved || hasFailed) break
       if (nowMs >= untilMs || log.waits.isClosed) break
       await log.waits.until(untilMs, signal, (wake) => {
-        const cancels = shares.map((share) => share.watch(wake))
+        const cancels = queues.map((queue) => queue.watch(wake))
         if (granted === 0 && memory !== undefined) cancels.push(memory.onFreed(wake))
         return () => cancels.forEach((cancel) => cancel())
       })
@@ -213,17 +213,17 @@ export class SharePartitions implements Deliverer {
       }
       previous = lastOffset
       const isRenewal = type === AcknowledgeType.RENEW && starts !== true
-      if (isRenewal && !groupSettings(this.#deps, by.groupId).shareAllowsRenewal) return NO_RENEWAL
+      if (isRenewal && !groupSettings(this.#deps, by.groupId).queueAllowsRenewal) return NO_RENEWAL
     }
-    const share = this.#find(by, of)
-    if ('code' in share) return share
+    const queue = this.#find(by, of)
+    if ('code' in queue) return queue
     const expiresMs = this.#deps.ports.clock.monotonicMs() + this.#lockMs(by)
-    return share.acknowledge({ holder: by.holder, expiresMs, isStrict }, acknowledgements)
+    return queue.acknowledge({ holder: by.holder, expiresMs, isStrict }, acknowledgements)
   }
 
   /** With `counts`, the deliveries count as failed ones. */
   giveBack({ groupId, holder }: Holder, counts = false): void {
-    for (const share of this.#groups.get(groupId)?.values() ?? []) share.abandon(holder, counts)
+    for (const queue of this.#groups.get(groupId)?.values() ?? []) queue.abandon(holder, counts)
   }
 }
 
@@ -236,7 +236,7 @@ function take(parts: readonly Part[], request: FetchRequest, expiresMs: number):
   let { recordsMax, bytesMax } = request
   for (const part of parts) {
     const { target, found } = part
-    if (!(found instanceof SharePartition)) continue
+    if (!(found instanceof QueuePartition)) continue
     const reads: Taken[] = []
     while (recordsMax > 0 && (bytesMax > 0 || claim.isFirst)) {
       const taken = found.take({ ...claim, recordsMax, bytesMax })

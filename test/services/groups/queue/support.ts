@@ -1,7 +1,7 @@
 // Requests to share groups and their state, for tests on a simulated cluster.
 import { must } from '../../../../src/base/assert.ts'
-import type { ShareState, ShareStateStore } from '../../../../src/services/queues/ports/state.ts'
-import type { SharePartitionKey } from '../../../../src/services/queues/ports/state.ts'
+import type { QueueState, QueueStateStore } from '../../../../src/services/queues/ports/state.ts'
+import type { QueuePartitionKey } from '../../../../src/services/queues/ports/state.ts'
 import type * as m76 from '../../../../src/wire/messages/76-share-group-heartbeat.ts'
 import type { Input } from '../../../../src/wire/schema.ts'
 import type { Pair } from '../../../broker/harness.ts'
@@ -14,11 +14,11 @@ import { atCoordinator } from '../sim-groups.ts'
 export const GROUP = 'team:jobs:1'
 
 /** The port of a running broker. */
-export const storeOf = (c: SimCluster, at = 0): ShareStateStore =>
-  must(c.running[at], 'The broker runs').broker.shareStates
+export const storeOf = (c: SimCluster, at = 0): QueueStateStore =>
+  must(c.running[at], 'The broker runs').broker.queueStates
 
 /** Reads a state that must exist. */
-export const stateOf = (c: SimCluster, key: SharePartitionKey, epoch = -1): Promise<ShareState> =>
+export const stateOf = (c: SimCluster, key: QueuePartitionKey, epoch = -1): Promise<QueueState> =>
   c.client.retry(async () => {
     const state = await storeOf(c).read(key, epoch)
     if (typeof state === 'number') throw errorOf({ errorCode: state })
@@ -84,8 +84,8 @@ export const deleteGroup = (c: SimCluster): Promise<number> =>
 /** Counts the states in all share coordinators. */
 export const stateCount = (c: SimCluster): Promise<number> =>
   c.client.retry(async () => {
-    const { shareStates } = must(c.running[0], 'A broker runs').broker
-    const collected = await (await shareStates.service()).coordinator.collect()
+    const { queueStates } = must(c.running[0], 'A broker runs').broker
+    const collected = await (await queueStates.service()).coordinator.collect()
     if (collected.includes(null)) throw errorOf({ errorCode: 15 })
     return collected.flat().length
   })

@@ -1,4 +1,4 @@
-// One share partition on its leader, for one leader epoch. It connects the window (core/window.ts)
+// One queue partition on its leader, for one leader epoch. It connects the window (core/window.ts)
 // to the log, the clock, the durable state and the dead-letter topic.
 //
 //   loading ──state read, start offset durable──▶ active
@@ -24,17 +24,17 @@ import type { Isolation, Partition } from '../../../../replication/partition.ts'
 import { Waiters } from '../../../../replication/waiters.ts'
 import { AcknowledgeType, type Acknowledgement } from '../../core/delivery.ts'
 import { sizeOf, type Mark } from '../../core/spans.ts'
-import { ShareWindow, limitOf } from '../../core/window.ts'
+import { QueueWindow, limitOf } from '../../core/window.ts'
 import type { Claim, Counts, Offer, OnLoss, Rules, Taken } from '../../core/window.ts'
 import { DELAY_MS_MAX, type DeadJob } from '../../ports/queues.ts'
-import type { SharePartitionKey, ShareState, StateBatch } from '../../ports/state.ts'
+import type { QueuePartitionKey, QueueState, StateBatch } from '../../ports/state.ts'
 import {
   DONE,
   NOT_LEADER,
   NO_COORDINATOR,
   groupSettings,
   queueSettings,
-  type DeliveryDeps,
+  type QueueLeaderDeps,
 } from './context.ts'
 import { writeDeadLetters } from './dead-letters.ts'
 import type { Verdict } from './deliverer.ts'
@@ -91,26 +91,26 @@ const below = (end: number, offer: Offer): Offer =>
         ),
       }
 
-/** The dependencies that all share partitions of a broker use. */
-export interface SharePartitionDeps extends DeliveryDeps {
+/** The dependencies that all queue partitions of a broker use. */
+export interface QueuePartitionDeps extends QueueLeaderDeps {
   readonly memory: ResponseMemory
   readonly counts: Counts & Readonly<Record<'deadLettered' | 'discarded', Counter>>
   readonly deadLetterFailures: FailureLog
-  readonly onClosed: (share: SharePartition) => void
+  readonly onClosed: (queue: QueuePartition) => void
 }
 
 /** The parts that exist once the state is loaded. */
 export interface Active {
   readonly leader: Partition
   readonly epochs: { readonly leaderEpoch: number; readonly stateEpoch: number }
-  readonly window: ShareWindow
+  readonly window: QueueWindow
   readonly reader: ReadAhead
   readonly fates: FateLog
 }
 
 /** One group's progress in one partition. */
-export class SharePartition {
-  readonly key: SharePartitionKey
+export class QueuePartition {
+  readonly key: QueuePartitionKey
   /** Null while loading. */
   active: Active | null = null
   /** The error that callers get once the partition is closed. */
@@ -119,7 +119,7 @@ export class SharePartition {
   loadFailure: Verdict | null = null
   /** The time of the load, or of the latest delivery or acknowledgement. */
   usedMs: number
-  readonly #deps: SharePartitionDeps
+  readonly #deps: QueuePartitionDeps
   readonly #closing = new AbortController()
   readonly #watchers = new Set<() => void>()
   /** Callers that wait for a version of the window to be durable. */
@@ -133,7 +133,7 @@ export class SharePartition {
   #confirmedMs = -Infinity
   #timer: { readonly atMs: number; readonly cancel: Cancel } | null = null
 
-  constructor(deps: SharePartitionDeps, key: SharePartitionKey) {
+  constructor(deps: QueuePartitionDeps, key: QueuePartitionKey) {
     this.#deps = deps
     this.key = key
     this.usedMs = deps.ports.clock.monotonicMs()
@@ -184,7 +184,7 @@ export class SharePartition {
     // Dead jobs leave their log only once they are done, which a restored state may not know.
     const floor = isDeadJobsTopic(leader.topic) ? leader.offsets.logStart : 0
     const progress = { startOffset: Math.max(stored.startOffset, floor), stateBatches }
-    const window = new ShareWindow(progress, () => this.#rules(), counts, onLoss)
+    const window = new QueueWindow(progress, () => this.#rules(), counts, onLoss)
     if (window.start > leader.offsets.logEnd) {
       const fields = { ...this.#fieldsOf(leader), start: window.start, end: leader.offsets.logEnd }
       ports.telemetry.log('warn', 'share group starts beyond the end and skips new records', fields)
@@ -199,7 +199,7 @@ export class SharePartition {
 
   /** Applies `share.auto.offset.reset`. */
   async #firstOffset(leader: Partition, isQueue: boolean): Promise<number> {
-    const reset = this.#settings(isQueue).shareOffsetReset
+    const reset = this.#settings(isQueue).queueOffsetReset
     if (reset === 'earliest' || isDeadJobsTopic(leader.topic)) return leader.offsets.logStart
     await leader.readable()
     const { highWatermark } = leader.offsets
@@ -213,14 +213,14 @@ export class SharePartition {
   }
 
   #isolation(isQueue = false): Isolation {
-    return this.#settings(isQueue).shareReadsCommitted ? 1 : 0
+    return this.#settings(isQueue).queueReadsCommitted ? 1 : 0
   }
 
   #rules(): Rules {
-    const { shareDeliveriesMax, jobDeliveriesMax, shareLocksMax, deadLetterTopic } =
+    const { queueDeliveriesMax, jobDeliveriesMax, queueLocksMax, deadLetterTopic } =
       this.#settings()
     const hasDeadLetters = deadLetterTopic !== ''
-    const limits = { deliveriesMax: shareDeliveriesMax, jobDeliveriesMax, locksMax: shareLocksMax }
+    const limits = { deliveriesMax: queueDeliveriesMax, jobDeliveriesMax, locksMax: queueLocksMax }
     return { ...limits, hasDeadLetters }
   }
 
@@ -229,7 +229,7 @@ export class SharePartition {
     return topic && this.#deps.settings.topic(topic.configs)
   }
 
-  /** Names the share partition in the log. Jobs that were sent back go by their queue's topic. */
+  /** Names the queue partition in the log. Jobs that were sent back go by their queue's topic. */
   #fieldsOf({ topic, index: partition }: Partition): Readonly<Record<string, unknown>> {
     const queueTopic = this.#topicSettings?.queueTopic ?? ''
     const place = queueTopic === '' ? { topic } : { topic: queueTopic, retriedFrom: topic }
@@ -340,9 +340,9 @@ export class SharePartition {
     return false
   }
 
-  /** Applies acknowledgements as `ShareWindow.acknowledge` does. Resolves once they are durable. */
+  /** Applies acknowledgements as `QueueWindow.acknowledge` does. Resolves once they are durable. */
   async acknowledge(
-    by: Parameters<ShareWindow['acknowledge']>[0],
+    by: Parameters<QueueWindow['acknowledge']>[0],
     acknowledgements: readonly Acknowledgement[],
   ): Promise<Verdict> {
     if (this.active === null) await this.#loading
@@ -447,7 +447,7 @@ export class SharePartition {
   }
 
   /** The state must not outlast its records, or it would settle new ones at the same offsets. */
-  async #store(leader: Partition, change: ShareState): Promise<number> {
+  async #store(leader: Partition, change: QueueState): Promise<number> {
     const end = Math.max(change.startOffset, (change.stateBatches.at(-1)?.lastOffset ?? -1) + 1)
     if ((await leader.pinOffsets(end)) === false) return NO_COORDINATOR.code
     return this.#deps.store.write(this.key, change)

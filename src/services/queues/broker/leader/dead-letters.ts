@@ -18,7 +18,7 @@ import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import type { Mark, Span } from '../../core/spans.ts'
 import type { DeadJob } from '../../ports/queues.ts'
-import { groupSettings, type DeliveryDeps } from './context.ts'
+import { groupSettings, type QueueLeaderDeps } from './context.ts'
 import { deadJobOf, deadJobsTopic, letterOf } from './dead-jobs.ts'
 import { READ_BYTES, offeredBatches } from './read-ahead.ts'
 
@@ -38,7 +38,7 @@ const DECOMPRESSED_MAX = 512 * MiB
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** The share partition whose records are discarded. */
+/** The queue partition whose records are discarded. */
 export interface Source {
   readonly groupId: string
   readonly leader: Partition
@@ -76,7 +76,7 @@ interface Discard {
  * tells the operator what to change.
  */
 export async function writeDeadLetters(
-  deps: DeliveryDeps,
+  deps: QueueLeaderDeps,
   source: Source,
   due: readonly Span[],
   keeps: boolean,
@@ -147,7 +147,7 @@ function jobLetter({ leader, reasonOf }: Source, discard: Discard): NewRecord {
 
 /** Returns the topic if it accepts dead letters. Creates it first if the cluster allows that. */
 async function usableTopic(
-  deps: DeliveryDeps,
+  deps: QueueLeaderDeps,
   { leader }: Source,
   name: string,
 ): Promise<TopicImage> {
@@ -174,7 +174,10 @@ async function usableTopic(
 }
 
 /** Returns the topic of dead jobs of a queue, which the first call creates. */
-async function keepingTopic(deps: DeliveryDeps, { groupId, leader }: Source): Promise<TopicImage> {
+async function keepingTopic(
+  deps: QueueLeaderDeps,
+  { groupId, leader }: Source,
+): Promise<TopicImage> {
   const { member, ports } = deps
   const name = isDeadJobsTopic(leader.topic)
     ? leader.topic
@@ -193,7 +196,7 @@ async function keepingTopic(deps: DeliveryDeps, { groupId, leader }: Source): Pr
 
 /** Creates a topic, unless it exists. Returns the reason of a refusal. */
 async function create(
-  { member, log }: DeliveryDeps,
+  { member, log }: QueueLeaderDeps,
   size: Pick<NewTopic, 'name' | 'partitions' | 'replicas'>,
   settings: Readonly<Record<string, string>>,
 ): Promise<string | null> {
@@ -207,7 +210,7 @@ async function create(
 
 /** Reads the log at `from`. A record that is deleted or cannot be decoded is not found. */
 async function readOriginals(
-  { ports: { compression } }: DeliveryDeps,
+  { ports: { compression } }: QueueLeaderDeps,
   { leader, signal }: Source,
   from: number,
 ): Promise<Originals> {
