@@ -1,6 +1,6 @@
 // The clients that run beside the registers of a simulated table. Each repeats one step through a
 // random broker, and makes its last checks once the faults are over.
-import { expect } from 'vitest'
+import assert from 'node:assert/strict'
 import { problemOf } from '../../../edge/problems.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
@@ -33,6 +33,12 @@ export function outcomeOf<T>(c: SimCluster, call: Promise<T>): Promise<T | 'fail
 export function counters(t: SimTable): Workload {
   const other = ['b', 'c', 'd', 'e'].find((key) => t.partitionOf(key) !== t.partitionOf('a'))
   const tallies = [['a', other ?? ''], ['alone']].map((keys) => ({ keys, least: 0, most: 0 }))
+  const check = (sums: ReadonlySet<number>, least: number, most: number): number => {
+    const [sum = 0] = sums
+    const text = `Counters are ${[...sums].join()} after ${least} to ${most} increments`
+    assert(sums.size === 1 && sum >= least && sum <= most, text)
+    return sum
+  }
   return {
     async step(via) {
       for (const tally of tallies) {
@@ -41,17 +47,15 @@ export function counters(t: SimTable): Workload {
         if (written !== 'failed') tally.most++
         if (typeof written === 'string') continue
         const sums = new Set(written.results.map(({ value }) => Number(value)))
-        const [sum = 0] = sums
-        expect([sums.size, sum > tally.least, sum <= tally.most]).toEqual([1, true, true])
-        tally.least = sum
+        tally.least = check(sums, tally.least + 1, tally.most)
         if (t.cluster.machine(via).state !== 'running') return
       }
     },
     async finish() {
       for (const { keys, least, most } of tallies) {
         const sums = new Set(await Promise.all(keys.map(async (key) => Number(await t.get(key)))))
-        const [sum = 0] = sums
-        expect([sums.size, least > 0, sum >= least, sum <= most]).toEqual([1, true, true, true])
+        assert(least > 0, 'An increment has succeeded')
+        check(sums, least, most)
       }
     },
   }
@@ -81,8 +85,9 @@ export function sets(t: SimTable): Workload {
     },
     async finish() {
       const kept = new Set(elementsOf(await t.entry('set')))
-      expect([...outcomes].filter(([one, is]) => is !== null && is !== kept.has(one))).toEqual([])
-      expect(kept.size).toBeGreaterThan(0)
+      const wrong = [...outcomes].filter(([one, is]) => is !== null && is !== kept.has(one))
+      assert.deepEqual(wrong, [], `A set has only its accepted elements: ${wrong.join(' ')}`)
+      assert(kept.size > 0, 'A set has an element')
     },
   }
 }
@@ -93,7 +98,7 @@ export function transactions(t: SimTable): Workload {
   let producer: Producer | null = null
   let [next, committed] = [1, 0]
   const check = (value: string | null): void =>
-    expect([Number(value) % 2, Number(value) >= committed]).toEqual([0, true])
+    assert(Number(value) % 2 === 0 && Number(value) >= committed, `${value} after ${committed}`)
   const transact = async (): Promise<boolean> => {
     if (producer === null) await (producer = new Producer(cluster, 'app', 2)).init(5000)
     const number = next++
@@ -114,7 +119,7 @@ export function transactions(t: SimTable): Workload {
     },
     async finish() {
       check(await t.get('k'))
-      expect(committed).toBeGreaterThan(0)
+      assert(committed > 0, 'A transaction has committed')
     },
   }
 }
@@ -144,7 +149,7 @@ export function watcher(t: SimTable): Workload {
         return false
       }
       for (const entry of next.entries) {
-        expect(entry.revision).toBeGreaterThan(copy.get(text(entry.key))?.revision ?? -1)
+        assert(entry.revision > (copy.get(text(entry.key))?.revision ?? -1), 'A watch goes forward')
         copy.set(text(entry.key), entry)
       }
     }
@@ -164,8 +169,8 @@ export function watcher(t: SimTable): Workload {
     async finish() {
       await cluster.until(() => step(1, Infinity))
       const table = await scan(1, 'linearizable')
-      expect(versionsOf(copy.values())).toEqual(table)
-      for (const { id } of cluster.machines) expect(await scan(id, 'any')).toEqual(table)
+      assert.deepEqual(versionsOf(copy.values()), table)
+      for (const { id } of cluster.machines) assert.deepEqual(await scan(id, 'any'), table)
     },
   }
 }
