@@ -1,0 +1,32 @@
+// The simulations that a soak runs. A seed decides everything in each of them.
+import { asError } from '../../../src/base/errors.ts'
+import { simulateMembership } from '../../cluster/member/faults.ts'
+import { simulate as simulateRaft } from '../../raft/simulation.ts'
+import { noChaosCounts } from '../../tier/chaos/counts.ts'
+import { simulate as simulateTier } from '../../tier/chaos/simulation.ts'
+import { simulateRestore } from '../restore/simulated.ts'
+import { simulate } from '../simulation.ts'
+import { simulateTables } from '../tables/simulation.ts'
+import type { Kind } from './schedule.ts'
+
+type Simulation = (seed: number) => Promise<string | null>
+
+const throwing =
+  (run: (seed: number) => unknown): Simulation =>
+  async (seed) => {
+    await run(seed)
+    return null
+  }
+
+const SIMULATIONS: Record<Kind, Simulation> = {
+  cluster: async (seed) => (await simulate(seed)).violation,
+  restore: throwing(simulateRestore),
+  tables: async (seed) => (await simulateTables(seed, 'linearizable', 7))[0] ?? null,
+  membership: throwing(simulateMembership),
+  tier: throwing((seed) => simulateTier(seed, noChaosCounts())),
+  raft: throwing(simulateRaft),
+}
+
+/** Runs one seed, and returns its failure or null. */
+export const runSeed = (kind: Kind, seed: number): Promise<string | null> =>
+  SIMULATIONS[kind](seed).catch((error: unknown) => String(asError(error).stack))
