@@ -100,7 +100,7 @@ function copyRequest(
 }
 
 /** Names the user, with only the grants that can matter. Headers have a size limit. */
-export function assertionOf(context: Context, pattern?: string): Record<string, string> {
+function assertionOf(context: Context, pattern?: string): Record<string, string> {
   const caller = callerOf(context)
   if (!caller?.policy) return {}
   const { principal, identity, clientId } = caller

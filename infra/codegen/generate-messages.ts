@@ -52,9 +52,9 @@ const MEMBERSHIP = [
   'CurrentMemberAssignment',
 ]
 
-/** Returns the key and the value of each record. */
-const records = (prefix: string, names: readonly string[]): string[] =>
-  names.flatMap((name) => [`${prefix}${name}Key`, `${prefix}${name}Value`])
+/** Returns the value of each record. The groups' code writes their keys itself. */
+const values = (prefix: string, names: readonly string[]): string[] =>
+  names.map((name) => `${prefix}${name}Value`)
 
 const INTERNAL: readonly { file: string; messages: readonly string[] }[] = [
   {
@@ -63,26 +63,17 @@ const INTERNAL: readonly { file: string; messages: readonly string[] }[] = [
   },
   { file: 'end-txn-marker', messages: ['EndTxnMarker'] },
   { file: 'group-metadata', messages: ['GroupMetadataKey', 'GroupMetadataValue'] },
-  {
-    file: 'offset-commit',
-    messages: [
-      'OffsetCommitKey',
-      'OffsetCommitValue',
-      'LegacyOffsetCommitKey',
-      'LegacyOffsetCommitValue',
-    ],
-  },
-  { file: 'producer-snapshot', messages: ['ProducerSnapshot'] },
+  { file: 'offset-commit', messages: ['OffsetCommitKey', 'OffsetCommitValue'] },
   {
     file: 'consumer-group',
-    messages: records('ConsumerGroup', [...MEMBERSHIP, 'RegularExpression']),
+    messages: values('ConsumerGroup', [...MEMBERSHIP, 'RegularExpression']),
   },
   {
     file: 'share-group',
-    messages: records('ShareGroup', [...MEMBERSHIP, 'StatePartitionMetadata']),
+    messages: values('ShareGroup', [...MEMBERSHIP, 'StatePartitionMetadata']),
   },
-  { file: 'share-state', messages: records('Share', ['Snapshot', 'Update']) },
-  { file: 'streams-group', messages: records('StreamsGroup', [...MEMBERSHIP, 'Topology']) },
+  { file: 'share-state', messages: ['ShareSnapshotKey', 'ShareSnapshotValue'] },
+  { file: 'streams-group', messages: values('StreamsGroup', [...MEMBERSHIP, 'Topology']) },
   { file: 'transaction-log', messages: ['TransactionLogKey', 'TransactionLogValue'] },
 ]
 

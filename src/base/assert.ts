@@ -34,8 +34,3 @@ export function must<T>(value: T | null | undefined, message: string): T {
   if (value === null || value === undefined) throw new AssertionError(message)
   return value
 }
-
-/** Marks a branch that the type checker has proved unreachable. */
-export function unreachable(value: never): never {
-  throw new AssertionError(`Unreachable branch was reached with ${String(value)}`)
-}

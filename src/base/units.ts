@@ -21,9 +21,6 @@ export const leaderEpoch = (value: number): LeaderEpoch => value as LeaderEpoch
 /** Casts a number already known to be a Raft term. */
 export const term = (value: number): Term => value as Term
 
-/** The offset `count` records later. */
-export const advance = (from: Offset, count: number): Offset => (from + count) as Offset
-
 /** Bytes in a KiB, a MiB and a GiB. */
 export const KiB = 1024
 export const MiB: number = 1024 * 1024

@@ -51,11 +51,6 @@ export class Progress {
     return true
   }
 
-  /** Number of appends in flight. */
-  get inflight(): number {
-    return this.#inflight.length
-  }
-
   /** Restarts probing just after the match index. */
   becomeProbe(): void {
     this.next = this.match + 1

@@ -8,6 +8,7 @@ import { BATCH_BYTES_MAX, checkBatch } from '../../src/log/segment/batch-check.t
 import { scanBytes } from '../../src/log/segment/batch-scan.ts'
 import * as header from '../../src/record/header.ts'
 import { IndexCache, SealedSegment, sealTrailer } from '../../src/log/segment/sealed-segment.ts'
+import type { SparseIndex } from '../../src/log/segment/sparse-index.ts'
 import { SegmentBuilder } from '../../src/log/segment/segment-builder.ts'
 import {
   FOOTER_BYTES,
@@ -22,6 +23,16 @@ import { LIMITS, buildSegment, emptyParts, sealedBytes } from './segments.ts'
 
 const open = (bytes: Uint8Array, cache = new IndexCache(1e6)): Promise<SealedSegment> =>
   SealedSegment.open(crypto, new MemoryFile(bytes), cache)
+
+const NO_INTERVAL = { from: 0, to: 0 }
+
+/** The bytes of the index interval that `find` chooses. */
+async function intervalOf(segment: SealedSegment, find: (index: SparseIndex) => number) {
+  const { index } = await segment.load()
+  const i = find(index)
+  if (i < 0) return NO_INTERVAL
+  return { from: index.positionAt(i), to: index.endOf(i, segment.footer.dataLength) }
+}
 
 describe('SealedSegment', () => {
   const built = buildSegment({ base: 700, count: 60, size: 900, interval: 4096 })
@@ -63,7 +74,9 @@ describe('SealedSegment', () => {
       return batches
     }
     for (const batch of built.batches) {
-      const range = await segment.positionOf(header.uncheckedBaseOffset(batch, 0))
+      const range = await intervalOf(segment, (index) =>
+        index.floor(header.uncheckedBaseOffset(batch, 0)),
+      )
       expect(inside(range).map((one) => header.uncheckedBaseOffset(one, 0))).toContain(
         header.uncheckedBaseOffset(batch, 0),
       )
@@ -71,12 +84,10 @@ describe('SealedSegment', () => {
     }
     for (let time = 9_999; time <= 10_100; time++) {
       const first = built.batches.find((batch) => header.uncheckedMaxTimestamp(batch, 0) >= time)
-      const range = await segment.positionOfTimestamp(time)
-      if (first === undefined) expect(range).toBe(null)
+      const range = await intervalOf(segment, (index) => index.firstReaching(time))
+      if (first === undefined) expect(range).toEqual(NO_INTERVAL)
       else {
-        const hit = inside(range as { from: number; to: number }).find(
-          (batch) => header.uncheckedMaxTimestamp(batch, 0) >= time,
-        )
+        const hit = inside(range).find((batch) => header.uncheckedMaxTimestamp(batch, 0) >= time)
         expect(hit).toEqual(first)
       }
     }
@@ -85,7 +96,7 @@ describe('SealedSegment', () => {
   it('loads its index once for concurrent callers, and again after eviction', async () => {
     const file = new MemoryFile(bytes)
     const segment = await SealedSegment.open(crypto, file, new IndexCache(1e6))
-    await Promise.all([segment.load(), segment.load(), segment.positionOf(offset(701))])
+    await Promise.all([segment.load(), segment.load(), segment.load()])
     expect(file.reads).toBe(3)
     await segment.load()
     expect(file.reads).toBe(3)
@@ -133,8 +144,8 @@ describe('SealedSegment', () => {
     const nothing = sealTrailer(crypto, { ...empty, compacted: range20 })
     expect(await verifySegment(crypto, new MemoryFile(nothing))).toEqual([])
     const segment = await open(nothing)
-    expect(await segment.positionOf(offset(12))).toEqual({ from: 0, to: 0 })
-    expect(await segment.positionOfTimestamp(0)).toBe(null)
+    expect(await intervalOf(segment, (index) => index.floor(offset(12)))).toEqual(NO_INTERVAL)
+    expect(await intervalOf(segment, (index) => index.firstReaching(0))).toEqual(NO_INTERVAL)
 
     const parts = emptyParts(9)
     const batches = [makeBatch({ base: 11, count: 2, delta: 5 }), makeBatch({ base: 30 })]
@@ -143,7 +154,7 @@ describe('SealedSegment', () => {
     const seal = sealTrailer(crypto, { ...parts, compacted: range40 })
     const file = new MemoryFile(joined([...batches, seal]))
     expect(await verifySegment(crypto, file)).toEqual([])
-    const range = await (await open(file.bytes)).positionOf(offset(9))
+    const range = await intervalOf(await open(file.bytes), (index) => index.floor(offset(9)))
     expect(range.from).toBe(0)
   })
 })

@@ -15,12 +15,9 @@ import {
   groupMetadataValue,
 } from '../../src/wire/messages/internal/group-metadata.ts'
 import {
-  legacyOffsetCommitKey,
-  legacyOffsetCommitValue,
   offsetCommitKey,
   offsetCommitValue,
 } from '../../src/wire/messages/internal/offset-commit.ts'
-import { producerSnapshot } from '../../src/wire/messages/internal/producer-snapshot.ts'
 import {
   transactionLogKey,
   transactionLogValue,
@@ -38,9 +35,6 @@ const internal: readonly Schema<unknown>[] = [
   groupMetadataValue,
   offsetCommitKey,
   offsetCommitValue,
-  legacyOffsetCommitKey,
-  legacyOffsetCommitValue,
-  producerSnapshot,
   transactionLogKey,
   transactionLogValue,
 ]
@@ -199,18 +193,19 @@ describe('decode()', () => {
   })
 
   test('checks a list length against the minimum element size first', () => {
-    const producers = new Writer()
-    producers.uint32(0)
-    producers.int32(3)
-    producers.raw(new Uint8Array(3 * 43 - 1))
-    // An entry takes 43 bytes, so only two of the three declared entries fit.
-    expect(() => decodeBytes(producerSnapshot, 1, producers.bytes())).toThrow('A list is longer')
+    const state = new Writer()
+    state.raw(new Uint8Array(15))
+    state.int32(3)
+    state.raw(new Uint8Array(3 * 6 - 1))
+    // An entry takes at least 6 bytes, so only two of the three declared entries fit.
+    expect(() => decodeBytes(transactionLogValue, 0, state.bytes())).toThrow('A list is longer')
   })
 
   test('rejects an int64 outside ±2^53 and an illegal null', () => {
     const far = new Writer()
     far.bigInt64(2n ** 53n)
-    expect(() => decodeBytes(legacyOffsetCommitValue, 0, far.bytes())).toThrow(FormatError)
+    far.raw(new Uint8Array(27))
+    expect(() => decodeBytes(transactionLogValue, 0, far.bytes())).toThrow(FormatError)
     const none = new Writer()
     none.int16(-1)
     expect(() => decodeBytes(groupMetadataKey, 0, none.bytes())).toThrow(FormatError)

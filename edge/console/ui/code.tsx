@@ -8,7 +8,7 @@ import { toast } from './toast.tsx'
 const SHOWN_LENGTH_MAX = 50_000
 
 /** Copies text. Pages on plain HTTP have no clipboard API, so they use the older command. */
-export async function copyText(text: string): Promise<void> {
+async function copyText(text: string): Promise<void> {
   if (isSecureContext) return navigator.clipboard.writeText(text)
   const fill = (event: ClipboardEvent): void => {
     event.clipboardData?.setData('text/plain', text)

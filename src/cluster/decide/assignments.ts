@@ -179,10 +179,7 @@ export const grown = (
 }
 
 /** Moves the eligible replica with the fewest preferred leaderships to the front. */
-export const withLightestLeader = (
-  placer: Placer,
-  replicas: readonly number[],
-): readonly number[] => {
+const withLightestLeader = (placer: Placer, replicas: readonly number[]): readonly number[] => {
   const eligible = replicas.filter((id) => isEligible(placer.image.broker(id)))
   const first = leastBy(eligible, (id) => placer.leadersOn(id))
   return first === undefined ? replicas : [first, ...replicas.filter((id) => id !== first)]

@@ -38,7 +38,7 @@ export interface ProducerIdBlock {
 export const PRODUCER_ID_BLOCK = 1000
 
 /** Throws unless `epoch` is the broker's current registration. */
-export const requireBroker = (image: ClusterImage, { id, epoch }: BrokerIdentity): BrokerImage => {
+const requireBroker = (image: ClusterImage, { id, epoch }: BrokerIdentity): BrokerImage => {
   const broker = image.broker(id)
   if (broker === undefined) {
     throw new KafkaError(ErrorCode.BROKER_ID_NOT_REGISTERED, `Broker ${id} is not registered`)

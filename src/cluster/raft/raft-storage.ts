@@ -150,12 +150,6 @@ export class RaftStorage {
     return { storage, recovered: { nodeId, diskId, hardState, snapshot, entries } }
   }
 
-  /** Bytes of all log files, for metrics. */
-  get logBytes(): number {
-    const closed = this.#files.slice(0, -1).reduce((sum, file) => sum + file.bytes, 0)
-    return closed + this.#activeBytes
-  }
-
   /** Makes one Ready durable. When it resolves, everything in it survives a power cut. */
   async persist(write: RaftWrite): Promise<void> {
     await this.#guard(async () => {

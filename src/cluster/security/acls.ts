@@ -11,7 +11,7 @@ import type { ClusterImage } from '../image.ts'
 import { memberKey } from './security-image.ts'
 
 /** Maximum ACLs in a cluster, and also the maximum role memberships. */
-export const RULES_MAX = 200_000
+const RULES_MAX = 200_000
 /** Maximum changes per request, as in Kafka. */
 export const CHANGES_MAX = 10_000
 /** Maximum characters in the changes of one request. It bounds the size of the entry. */

@@ -9,7 +9,7 @@ import type { ClusterImage } from '../image.ts'
 import type { SecurityRecord } from './security-records.ts'
 
 /** Maximum quotas in a cluster. */
-export const QUOTAS_MAX = 100_000
+const QUOTAS_MAX = 100_000
 const NAME_LENGTH_MAX = 1024
 const ENFORCED: readonly string[] = Object.values(QUOTA_KEYS)
 

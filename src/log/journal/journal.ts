@@ -211,11 +211,6 @@ export class Journal {
     return this.#current.basePosition + this.#current.at
   }
 
-  /** Everything below this journal position is on the device. */
-  get durablePosition(): number {
-    return this.#durable
-  }
-
   /** Completed files that still wait for a checkpoint, oldest first. */
   get full(): readonly JournalFile[] {
     return this.#full

@@ -9,7 +9,7 @@ import { alignDown, alignUp, offset, type LeaderEpoch, type Offset } from '../..
 import { Writer } from '../../base/writer.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { DIRECT_ALIGNMENT, pageAlignedPiece, type DiskFile } from '../../ports/disk.ts'
-import { AbortedList, type AbortedSpan } from '../state/aborted.ts'
+import { AbortedList } from '../state/aborted.ts'
 import { Lineage } from '../state/lineage.ts'
 import { decodeProducers, encodeProducers } from '../state/producer-snapshot.ts'
 import type { ProducerLimits, Producers } from '../state/producers.ts'
@@ -171,32 +171,6 @@ export class SealedSegment {
     return loading.finally(() => {
       if (this.#loading === loading) this.#loading = null
     })
-  }
-
-  /** Returns the byte range of the index interval that contains `target`. */
-  async positionOf(target: Offset): Promise<ByteRange> {
-    const { index } = await this.load()
-    const i = index.floor(target)
-    if (i < 0) return { from: 0, to: 0 }
-    return { from: index.positionAt(i), to: index.endOf(i, this.footer.dataLength) }
-  }
-
-  /**
-   * Returns the byte range with the first batch whose timestamp is at or after `timestampMs`, or
-   * null. If compaction removed the matching record, the caller must search on past the range.
-   */
-  async positionOfTimestamp(timestampMs: number): Promise<ByteRange | null> {
-    if (this.footer.batchCount === 0 || this.footer.maxTimestamp < timestampMs) return null
-    const { index } = await this.load()
-    const i = index.firstReaching(timestampMs)
-    if (i < 0) return null
-    return { from: index.positionAt(i), to: index.endOf(i, this.footer.dataLength) }
-  }
-
-  /** Adds aborted transactions in `[from, to)` to `into`; true when later segments have none. */
-  async collectAborted(from: Offset, to: Offset, into: AbortedSpan[]): Promise<boolean> {
-    const { aborted } = await this.load()
-    return aborted.collect(from, to, into)
   }
 
   /** The leader epochs of the segment's offsets. */

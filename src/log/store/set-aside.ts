@@ -12,7 +12,7 @@ import type { Disk, FileRange } from '../../ports/disk.ts'
 /** The folder in the data directory. */
 export const ASIDE_DIRECTORY = 'damaged'
 /** Maximum size of the folder. */
-export const ASIDE_BYTES_MAX: number = 1024 * MiB
+const ASIDE_BYTES_MAX: number = 1024 * MiB
 const ASIDE_FILES_MAX = 256
 /** Maximum size of one copy, so that one file cannot displace all others. */
 const COPY_BYTES_MAX = ASIDE_BYTES_MAX / 8

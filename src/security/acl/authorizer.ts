@@ -83,8 +83,7 @@ const APPLICABLE: ReadonlyMap<number, number> = new Map([
 ])
 
 /** Returns the bit set of the operations that apply to a resource type. */
-export const applicableOperations = (resourceType: number): number =>
-  APPLICABLE.get(resourceType) ?? 0
+const applicableOperations = (resourceType: number): number => APPLICABLE.get(resourceType) ?? 0
 
 /** Kafka probes this name first when it asks for any resource of a type. */
 const PROBE_NAME = 'hardcode'

@@ -46,7 +46,7 @@ function argument(text: string, placeholder: string): string {
 }
 
 /** Returns the command that allows an operation. */
-export function grantCommand(principal: string, attempt: Attempt): string {
+function grantCommand(principal: string, attempt: Attempt): string {
   return `stratalog acl grant ${argument(principal, 'PRINCIPAL')} ${attemptFlags(attempt)}`
 }
 

@@ -17,7 +17,7 @@ import type { Codes } from './names.ts'
 import { nameOf } from './names.ts'
 
 /** Maximum length of a resource name, a principal or a host. */
-export const ACL_TEXT_LENGTH_MAX = 1024
+const ACL_TEXT_LENGTH_MAX = 1024
 
 const ROLE_NAME = /^[\w.-]{1,249}$/
 const ROLE_NAME_RULE = "A role's name has 1 to 249 ASCII letters, digits, '.', '_' or '-'."

@@ -27,8 +27,7 @@ export interface Quota {
 }
 
 /** Returns a string that is equal for equal entities, and only for those. */
-export const entityKey = ({ user, clientId }: QuotaEntity): string =>
-  JSON.stringify({ user, clientId })
+const entityKey = ({ user, clientId }: QuotaEntity): string => JSON.stringify({ user, clientId })
 
 /** Sorts the components of an entity as Kafka lists them: the client id before the user. */
 export const sortedEntity = <Part extends { readonly entityType?: string | undefined }>(

@@ -24,7 +24,7 @@ export const scramMechanism = (key: string | number): ScramMechanism | undefined
 /** Kafka's minimum and default iteration count. */
 export const ITERATIONS_MIN = 4096
 /** Kafka's maximum iteration count. */
-export const ITERATIONS_MAX = 16_384
+const ITERATIONS_MAX = 16_384
 /** The size of the salts that Stratalog generates. */
 export const SALT_BYTES = 32
 const SALT_BYTES_MAX = 256

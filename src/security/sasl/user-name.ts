@@ -4,7 +4,7 @@
 import { ANONYMOUS, userPrincipal } from '../identity.ts'
 
 /** The maximum length of a user name in UTF-16 code units. */
-export const USER_NAME_LENGTH_MAX = 255
+const USER_NAME_LENGTH_MAX = 255
 
 /** U+FFFD stands for invalid UTF-8, and U+2800 is a blank symbol. */
 const UNPRINTABLE =

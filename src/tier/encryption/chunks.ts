@@ -26,7 +26,7 @@ const WRAP_CONTEXT = 'bucket object'
 /** The size of a chunk's header. */
 export const CHUNK_HEADER_BYTES = 112
 /** The bytes that a chunk adds to its block. */
-export const CHUNK_OVERHEAD_BYTES: number = CHUNK_HEADER_BYTES + TAG_BYTES
+const CHUNK_OVERHEAD_BYTES: number = CHUNK_HEADER_BYTES + TAG_BYTES
 /** The size of every chunk but the last. */
 export const CHUNK_BYTES: number = BLOCK_BYTES + CHUNK_OVERHEAD_BYTES
 

@@ -18,7 +18,7 @@ import type { Row } from '../ports/table-index.ts'
 /** The longest key. Percent-encoded, it still fits the header limit of HTTP servers. */
 export const KEY_BYTES_MAX = 4096
 /** The longest media type. */
-export const CONTENT_TYPE_BYTES_MAX = 255
+const CONTENT_TYPE_BYTES_MAX = 255
 /** The most keys of one read or one atomic batch. */
 export const KEYS_PER_CALL_MAX = 1000
 /** The expiry of a key that outlives its table's time to live. */

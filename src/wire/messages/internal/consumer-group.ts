@@ -3,21 +3,6 @@
 // Decoded byte fields are borrowed views of the input buffer.
 import type { Field, Schema } from '../../schema.ts'
 
-/** A decoded ConsumerGroupMetadataKey. */
-export interface ConsumerGroupMetadataKey {
-  readonly groupId: string
-}
-
-/** ConsumerGroupMetadataKey, version 0. */
-export const consumerGroupMetadataKey: Schema<ConsumerGroupMetadataKey> = {
-  name: 'ConsumerGroupMetadataKey',
-  key: 3,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [['groupId', 'string']],
-}
-
 /** A decoded ConsumerGroupMetadataValue. */
 export interface ConsumerGroupMetadataValue {
   readonly epoch: number
@@ -34,25 +19,6 @@ export const consumerGroupMetadataValue: Schema<ConsumerGroupMetadataValue> = {
   fields: [
     ['epoch', 'int32'],
     ['metadataHash', 'int64', { tag: 0 }],
-  ],
-}
-
-/** A decoded ConsumerGroupMemberMetadataKey. */
-export interface ConsumerGroupMemberMetadataKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** ConsumerGroupMemberMetadataKey, version 0. */
-export const consumerGroupMemberMetadataKey: Schema<ConsumerGroupMemberMetadataKey> = {
-  name: 'ConsumerGroupMemberMetadataKey',
-  key: 5,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [
-    ['groupId', 'string'],
-    ['memberId', 'string'],
   ],
 }
 
@@ -114,22 +80,6 @@ export const consumerGroupMemberMetadataValue: Schema<ConsumerGroupMemberMetadat
   ],
 }
 
-/** A decoded ConsumerGroupTargetAssignmentMetadataKey. */
-export interface ConsumerGroupTargetAssignmentMetadataKey {
-  readonly groupId: string
-}
-
-/** ConsumerGroupTargetAssignmentMetadataKey, version 0. */
-export const consumerGroupTargetAssignmentMetadataKey: Schema<ConsumerGroupTargetAssignmentMetadataKey> =
-  {
-    name: 'ConsumerGroupTargetAssignmentMetadataKey',
-    key: 6,
-    min: 0,
-    max: 0,
-    flexibleFrom: null,
-    fields: [['groupId', 'string']],
-  }
-
 /** A decoded ConsumerGroupTargetAssignmentMetadataValue. */
 export interface ConsumerGroupTargetAssignmentMetadataValue {
   readonly assignmentEpoch: number
@@ -147,26 +97,6 @@ export const consumerGroupTargetAssignmentMetadataValue: Schema<ConsumerGroupTar
     fields: [
       ['assignmentEpoch', 'int32'],
       ['assignmentTimestamp', 'int64', { tag: 0 }],
-    ],
-  }
-
-/** A decoded ConsumerGroupTargetAssignmentMemberKey. */
-export interface ConsumerGroupTargetAssignmentMemberKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** ConsumerGroupTargetAssignmentMemberKey, version 0. */
-export const consumerGroupTargetAssignmentMemberKey: Schema<ConsumerGroupTargetAssignmentMemberKey> =
-  {
-    name: 'ConsumerGroupTargetAssignmentMemberKey',
-    key: 7,
-    min: 0,
-    max: 0,
-    flexibleFrom: null,
-    fields: [
-      ['groupId', 'string'],
-      ['memberId', 'string'],
     ],
   }
 
@@ -195,26 +125,6 @@ export const consumerGroupTargetAssignmentMemberValue: Schema<ConsumerGroupTarge
     max: 0,
     flexibleFrom: 0,
     fields: [['topicPartitions', '[]struct', { fields: topicPartitionFields }]],
-  }
-
-/** A decoded ConsumerGroupCurrentMemberAssignmentKey. */
-export interface ConsumerGroupCurrentMemberAssignmentKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** ConsumerGroupCurrentMemberAssignmentKey, version 0. */
-export const consumerGroupCurrentMemberAssignmentKey: Schema<ConsumerGroupCurrentMemberAssignmentKey> =
-  {
-    name: 'ConsumerGroupCurrentMemberAssignmentKey',
-    key: 8,
-    min: 0,
-    max: 0,
-    flexibleFrom: null,
-    fields: [
-      ['groupId', 'string'],
-      ['memberId', 'string'],
-    ],
   }
 
 /** A decoded ConsumerGroupCurrentMemberAssignmentValue. */
@@ -255,25 +165,6 @@ export const consumerGroupCurrentMemberAssignmentValue: Schema<ConsumerGroupCurr
       ['partitionsPendingRevocation', '[]struct', { fields: topicPartitionsFields }],
     ],
   }
-
-/** A decoded ConsumerGroupRegularExpressionKey. */
-export interface ConsumerGroupRegularExpressionKey {
-  readonly groupId: string
-  readonly regularExpression: string
-}
-
-/** ConsumerGroupRegularExpressionKey, version 0. */
-export const consumerGroupRegularExpressionKey: Schema<ConsumerGroupRegularExpressionKey> = {
-  name: 'ConsumerGroupRegularExpressionKey',
-  key: 16,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [
-    ['groupId', 'string'],
-    ['regularExpression', 'string'],
-  ],
-}
 
 /** A decoded ConsumerGroupRegularExpressionValue. */
 export interface ConsumerGroupRegularExpressionValue {

@@ -3,21 +3,6 @@
 // Decoded byte fields are borrowed views of the input buffer.
 import type { Field, Schema } from '../../schema.ts'
 
-/** A decoded ShareGroupMetadataKey. */
-export interface ShareGroupMetadataKey {
-  readonly groupId: string
-}
-
-/** ShareGroupMetadataKey, version 0. */
-export const shareGroupMetadataKey: Schema<ShareGroupMetadataKey> = {
-  name: 'ShareGroupMetadataKey',
-  key: 11,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [['groupId', 'string']],
-}
-
 /** A decoded ShareGroupMetadataValue. */
 export interface ShareGroupMetadataValue {
   readonly epoch: number
@@ -34,25 +19,6 @@ export const shareGroupMetadataValue: Schema<ShareGroupMetadataValue> = {
   fields: [
     ['epoch', 'int32'],
     ['metadataHash', 'int64'],
-  ],
-}
-
-/** A decoded ShareGroupMemberMetadataKey. */
-export interface ShareGroupMemberMetadataKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** ShareGroupMemberMetadataKey, version 0. */
-export const shareGroupMemberMetadataKey: Schema<ShareGroupMemberMetadataKey> = {
-  name: 'ShareGroupMemberMetadataKey',
-  key: 10,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [
-    ['groupId', 'string'],
-    ['memberId', 'string'],
   ],
 }
 
@@ -79,22 +45,6 @@ export const shareGroupMemberMetadataValue: Schema<ShareGroupMemberMetadataValue
   ],
 }
 
-/** A decoded ShareGroupTargetAssignmentMetadataKey. */
-export interface ShareGroupTargetAssignmentMetadataKey {
-  readonly groupId: string
-}
-
-/** ShareGroupTargetAssignmentMetadataKey, version 0. */
-export const shareGroupTargetAssignmentMetadataKey: Schema<ShareGroupTargetAssignmentMetadataKey> =
-  {
-    name: 'ShareGroupTargetAssignmentMetadataKey',
-    key: 12,
-    min: 0,
-    max: 0,
-    flexibleFrom: null,
-    fields: [['groupId', 'string']],
-  }
-
 /** A decoded ShareGroupTargetAssignmentMetadataValue. */
 export interface ShareGroupTargetAssignmentMetadataValue {
   readonly assignmentEpoch: number
@@ -114,25 +64,6 @@ export const shareGroupTargetAssignmentMetadataValue: Schema<ShareGroupTargetAss
       ['assignmentTimestamp', 'int64', { tag: 0 }],
     ],
   }
-
-/** A decoded ShareGroupTargetAssignmentMemberKey. */
-export interface ShareGroupTargetAssignmentMemberKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** ShareGroupTargetAssignmentMemberKey, version 0. */
-export const shareGroupTargetAssignmentMemberKey: Schema<ShareGroupTargetAssignmentMemberKey> = {
-  name: 'ShareGroupTargetAssignmentMemberKey',
-  key: 13,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [
-    ['groupId', 'string'],
-    ['memberId', 'string'],
-  ],
-}
 
 /** A decoded ShareGroupTargetAssignmentMemberValue. */
 export interface ShareGroupTargetAssignmentMemberValue {
@@ -160,25 +91,6 @@ export const shareGroupTargetAssignmentMemberValue: Schema<ShareGroupTargetAssig
     flexibleFrom: 0,
     fields: [['topicPartitions', '[]struct', { fields: topicPartitionFields }]],
   }
-
-/** A decoded ShareGroupCurrentMemberAssignmentKey. */
-export interface ShareGroupCurrentMemberAssignmentKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** ShareGroupCurrentMemberAssignmentKey, version 0. */
-export const shareGroupCurrentMemberAssignmentKey: Schema<ShareGroupCurrentMemberAssignmentKey> = {
-  name: 'ShareGroupCurrentMemberAssignmentKey',
-  key: 14,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [
-    ['groupId', 'string'],
-    ['memberId', 'string'],
-  ],
-}
 
 /** A decoded ShareGroupCurrentMemberAssignmentValue. */
 export interface ShareGroupCurrentMemberAssignmentValue {
@@ -214,21 +126,6 @@ export const shareGroupCurrentMemberAssignmentValue: Schema<ShareGroupCurrentMem
       ['assignedPartitions', '[]struct', { fields: topicPartitionsFields }],
     ],
   }
-
-/** A decoded ShareGroupStatePartitionMetadataKey. */
-export interface ShareGroupStatePartitionMetadataKey {
-  readonly groupId: string
-}
-
-/** ShareGroupStatePartitionMetadataKey, version 0. */
-export const shareGroupStatePartitionMetadataKey: Schema<ShareGroupStatePartitionMetadataKey> = {
-  name: 'ShareGroupStatePartitionMetadataKey',
-  key: 15,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [['groupId', 'string']],
-}
 
 /** A decoded ShareGroupStatePartitionMetadataValue. */
 export interface ShareGroupStatePartitionMetadataValue {

@@ -33,18 +33,18 @@ export interface ShareSnapshotValue {
   readonly deliveryCompleteCount: number
   readonly createTimestamp: number
   readonly writeTimestamp: number
-  readonly stateBatches: readonly ShareSnapshotValueStateBatch[]
+  readonly stateBatches: readonly StateBatch[]
 }
 
 /** Part of ShareSnapshotValue. */
-export interface ShareSnapshotValueStateBatch {
+export interface StateBatch {
   readonly firstOffset: number
   readonly lastOffset: number
   readonly deliveryState: number
   readonly deliveryCount: number
 }
 
-const shareSnapshotValueStateBatchFields: readonly Field[] = [
+const stateBatchFields: readonly Field[] = [
   ['firstOffset', 'int64'],
   ['lastOffset', 'int64'],
   ['deliveryState', 'int8'],
@@ -66,67 +66,6 @@ export const shareSnapshotValue: Schema<ShareSnapshotValue> = {
     ['deliveryCompleteCount', 'int32', { tag: 0, default: -1 }],
     ['createTimestamp', 'int64'],
     ['writeTimestamp', 'int64'],
-    ['stateBatches', '[]struct', { fields: shareSnapshotValueStateBatchFields }],
-  ],
-}
-
-/** A decoded ShareUpdateKey. */
-export interface ShareUpdateKey {
-  readonly groupId: string
-  readonly topicId: string
-  readonly partition: number
-}
-
-/** ShareUpdateKey, version 0. */
-export const shareUpdateKey: Schema<ShareUpdateKey> = {
-  name: 'ShareUpdateKey',
-  key: 1,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [
-    ['groupId', 'string'],
-    ['topicId', 'uuid'],
-    ['partition', 'int32'],
-  ],
-}
-
-/** A decoded ShareUpdateValue. */
-export interface ShareUpdateValue {
-  readonly snapshotEpoch: number
-  readonly leaderEpoch: number
-  readonly startOffset: number
-  readonly deliveryCompleteCount: number
-  readonly stateBatches: readonly ShareUpdateValueStateBatch[]
-}
-
-/** Part of ShareUpdateValue. */
-export interface ShareUpdateValueStateBatch {
-  readonly firstOffset: number
-  readonly lastOffset: number
-  readonly deliveryState: number
-  readonly deliveryCount: number
-}
-
-const shareUpdateValueStateBatchFields: readonly Field[] = [
-  ['firstOffset', 'int64'],
-  ['lastOffset', 'int64'],
-  ['deliveryState', 'int8'],
-  ['deliveryCount', 'int16'],
-]
-
-/** ShareUpdateValue, version 0, flexible from 0. */
-export const shareUpdateValue: Schema<ShareUpdateValue> = {
-  name: 'ShareUpdateValue',
-  key: 1,
-  min: 0,
-  max: 0,
-  flexibleFrom: 0,
-  fields: [
-    ['snapshotEpoch', 'int32'],
-    ['leaderEpoch', 'int32'],
-    ['startOffset', 'int64'],
-    ['deliveryCompleteCount', 'int32', { tag: 0, default: -1 }],
-    ['stateBatches', '[]struct', { fields: shareUpdateValueStateBatchFields }],
+    ['stateBatches', '[]struct', { fields: stateBatchFields }],
   ],
 }

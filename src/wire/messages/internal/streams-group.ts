@@ -3,21 +3,6 @@
 // Decoded byte fields are borrowed views of the input buffer.
 import type { Field, Schema } from '../../schema.ts'
 
-/** A decoded StreamsGroupMetadataKey. */
-export interface StreamsGroupMetadataKey {
-  readonly groupId: string
-}
-
-/** StreamsGroupMetadataKey, version 0. */
-export const streamsGroupMetadataKey: Schema<StreamsGroupMetadataKey> = {
-  name: 'StreamsGroupMetadataKey',
-  key: 17,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [['groupId', 'string']],
-}
-
 /** A decoded StreamsGroupMetadataValue. */
 export interface StreamsGroupMetadataValue {
   readonly epoch: number
@@ -57,25 +42,6 @@ export const streamsGroupMetadataValue: Schema<StreamsGroupMetadataValue> = {
     ],
     ['storedDescriptionTopologyEpoch', 'int32', { tag: 2, default: -1 }],
     ['failedDescriptionTopologyEpoch', 'int32', { tag: 3, default: -1 }],
-  ],
-}
-
-/** A decoded StreamsGroupMemberMetadataKey. */
-export interface StreamsGroupMemberMetadataKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** StreamsGroupMemberMetadataKey, version 0. */
-export const streamsGroupMemberMetadataKey: Schema<StreamsGroupMemberMetadataKey> = {
-  name: 'StreamsGroupMemberMetadataKey',
-  key: 19,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [
-    ['groupId', 'string'],
-    ['memberId', 'string'],
   ],
 }
 
@@ -133,22 +99,6 @@ export const streamsGroupMemberMetadataValue: Schema<StreamsGroupMemberMetadataV
   ],
 }
 
-/** A decoded StreamsGroupTargetAssignmentMetadataKey. */
-export interface StreamsGroupTargetAssignmentMetadataKey {
-  readonly groupId: string
-}
-
-/** StreamsGroupTargetAssignmentMetadataKey, version 0. */
-export const streamsGroupTargetAssignmentMetadataKey: Schema<StreamsGroupTargetAssignmentMetadataKey> =
-  {
-    name: 'StreamsGroupTargetAssignmentMetadataKey',
-    key: 20,
-    min: 0,
-    max: 0,
-    flexibleFrom: null,
-    fields: [['groupId', 'string']],
-  }
-
 /** A decoded StreamsGroupTargetAssignmentMetadataValue. */
 export interface StreamsGroupTargetAssignmentMetadataValue {
   readonly assignmentEpoch: number
@@ -166,26 +116,6 @@ export const streamsGroupTargetAssignmentMetadataValue: Schema<StreamsGroupTarge
     fields: [
       ['assignmentEpoch', 'int32'],
       ['assignmentTimestamp', 'int64', { tag: 0 }],
-    ],
-  }
-
-/** A decoded StreamsGroupTargetAssignmentMemberKey. */
-export interface StreamsGroupTargetAssignmentMemberKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** StreamsGroupTargetAssignmentMemberKey, version 0. */
-export const streamsGroupTargetAssignmentMemberKey: Schema<StreamsGroupTargetAssignmentMemberKey> =
-  {
-    name: 'StreamsGroupTargetAssignmentMemberKey',
-    key: 21,
-    min: 0,
-    max: 0,
-    flexibleFrom: null,
-    fields: [
-      ['groupId', 'string'],
-      ['memberId', 'string'],
     ],
   }
 
@@ -223,26 +153,6 @@ export const streamsGroupTargetAssignmentMemberValue: Schema<StreamsGroupTargetA
         { fields: streamsGroupTargetAssignmentMemberValueTaskIdsFields },
       ],
       ['warmupTasks', '[]struct', { fields: streamsGroupTargetAssignmentMemberValueTaskIdsFields }],
-    ],
-  }
-
-/** A decoded StreamsGroupCurrentMemberAssignmentKey. */
-export interface StreamsGroupCurrentMemberAssignmentKey {
-  readonly groupId: string
-  readonly memberId: string
-}
-
-/** StreamsGroupCurrentMemberAssignmentKey, version 0. */
-export const streamsGroupCurrentMemberAssignmentKey: Schema<StreamsGroupCurrentMemberAssignmentKey> =
-  {
-    name: 'StreamsGroupCurrentMemberAssignmentKey',
-    key: 22,
-    min: 0,
-    max: 0,
-    flexibleFrom: null,
-    fields: [
-      ['groupId', 'string'],
-      ['memberId', 'string'],
     ],
   }
 
@@ -316,21 +226,6 @@ export const streamsGroupCurrentMemberAssignmentValue: Schema<StreamsGroupCurren
       ],
     ],
   }
-
-/** A decoded StreamsGroupTopologyKey. */
-export interface StreamsGroupTopologyKey {
-  readonly groupId: string
-}
-
-/** StreamsGroupTopologyKey, version 0. */
-export const streamsGroupTopologyKey: Schema<StreamsGroupTopologyKey> = {
-  name: 'StreamsGroupTopologyKey',
-  key: 23,
-  min: 0,
-  max: 0,
-  flexibleFrom: null,
-  fields: [['groupId', 'string']],
-}
 
 /** A decoded StreamsGroupTopologyValue. */
 export interface StreamsGroupTopologyValue {

@@ -21,7 +21,7 @@ export const StatusCode = {
 } as const
 
 /** Maximum tasks of a group. One member's assignment then fits in a record. */
-export const TASKS_MAX = 50_000
+const TASKS_MAX = 50_000
 const SUBTOPOLOGIES_MAX = 1000
 const SUBTOPOLOGY_ID_LENGTH_MAX = 32
 const TOPICS_MAX = 10_000

@@ -18,9 +18,9 @@ import { UNWRITTEN, covers, isSameWriter, prune, write, type Causal } from './ve
 /** The media type of a record with several values. */
 export const SIBLINGS_TYPE = 'application/vnd.stratalog.siblings'
 /** The most siblings that a put may leave, unless it adds none. */
-export const SIBLINGS_MAX = 100
+const SIBLINGS_MAX = 100
 /** The same for a put from the intake, which has been acknowledged. */
-export const DRAINED_SIBLINGS_MAX = 1000
+const DRAINED_SIBLINGS_MAX = 1000
 const FORMAT = 1
 
 /** The fields of a row that hold its siblings. */

@@ -7,9 +7,9 @@ import { successorOf } from './order.ts'
 import { STRING_BYTES_MAX, encodeTerm } from './terms.ts'
 
 /** The most operators and comparisons of a filter. */
-export const FILTER_NODES_MAX = 64
+const FILTER_NODES_MAX = 64
 /** The deepest nesting of a filter. */
-export const FILTER_DEPTH_MAX = 8
+const FILTER_DEPTH_MAX = 8
 
 /** The terms `[from, to)` of one index. */
 export interface TermRange {
