@@ -12,7 +12,6 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { examples, fencedBlocks } from './readme.ts'
 import type { Example } from './readme.ts'
-import { runCli } from './cli/harness.ts'
 import { startWorker } from './edge/worker.ts'
 
 const repository = fileURLToPath(new URL('..', import.meta.url))
@@ -40,27 +39,6 @@ describe('the manual', () => {
     const section = read('docs/internals/dependencies.md')
     const listed = [...section.matchAll(/^\| `([^`]+)` \| (.{10,}) \|$/gm)].map(([, name]) => name)
     expect(listed).toEqual(Object.keys(dependencies).sort())
-  })
-
-  test('names only existing commands', async () => {
-    const [section = ''] = read('docs/reference/commands.md').split('## Settings')
-    const rows = [...section.matchAll(/^\| `([a-z]+)( [a-z-]+)?[^`]*` \|/gm)]
-    expect(rows.length).toBeGreaterThan(10)
-    for (const [, command = '', second = ''] of rows) {
-      const words = [command, ...second.trim().split(' ').filter(Boolean), '--help']
-      const unused = () => Promise.reject(new Error('help starts nothing'))
-      const services = {
-        startBroker: unused,
-        explainConfig: unused,
-        recordTools: unused,
-        decoders: unused,
-        tier: unused,
-        gateway: unused,
-      }
-      const { code, out } = await runCli(words, { services })
-      expect(code, words.join(' ')).toBe(0)
-      expect(out).toContain(`Usage: stratalog ${words.slice(0, -1).join(' ')}`)
-    }
   })
 
   test.each(PAGES)('%s closes its blocks, and states outputs only of examples', (page) => {

@@ -98,7 +98,7 @@ const loaders: Readonly<Record<string, Loader>> = {
 }
 
 /** Builds a program with only the command `name`, or with all commands if `name` is unknown. */
-async function buildProgram(name: string, io: Io, services: Services): Promise<Command> {
+export async function buildProgram(name: string, io: Io, services: Services): Promise<Command> {
   const program = new Command('stratalog')
     .description('A cloud-tiered distributed log that speaks the Apache Kafka protocol.')
     .version(VERSION, '-V, --version', 'output the version')

@@ -44,8 +44,14 @@ export interface TopicTraffic {
 function topicTraffic(telemetry: Telemetry, topic: string): TopicTraffic {
   const counter = (name: string, help: string): Counter => telemetry.counter(name, help, { topic })
   return {
-    producedBytes: counter('stratalog_topic_produced_bytes_total', 'Batch bytes appended.'),
-    producedRecords: counter('stratalog_topic_produced_records_total', 'Records appended.'),
-    fetchedBytes: counter('stratalog_topic_fetched_bytes_total', 'Batch bytes sent to clients.'),
+    producedBytes: counter(
+      'stratalog_topic_produced_bytes_total',
+      'Batch bytes appended, by topic.',
+    ),
+    producedRecords: counter(
+      'stratalog_topic_produced_records_total',
+      'Records appended, by topic.',
+    ),
+    fetchedBytes: counter('stratalog_topic_fetched_bytes_total', 'Batch bytes read, by topic.'),
   }
 }

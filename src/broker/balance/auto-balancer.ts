@@ -69,8 +69,10 @@ export class AutoBalancer implements Service {
 
   start(): void {
     const { telemetry } = this.#deps
-    telemetry.gauge('stratalog_balance_state', '1 for the state of automatic balancing.', () =>
-      STATES.map((state) => [{ state }, Number(state === this.#state)]),
+    telemetry.gauge(
+      'stratalog_balance_state',
+      '1 for the state of automatic balancing. All are 0 except on the controller.',
+      () => STATES.map((state) => [{ state }, Number(state === this.#state)]),
     )
     for (const kind of ['leader', 'replica'] as const) this.#counter(kind)
     this.#schedule()
@@ -187,7 +189,10 @@ export class AutoBalancer implements Service {
   }
 
   #counter(kind: 'leader' | 'replica'): Counter {
-    const help = 'Partitions that automatic balancing has given a new leader or replica.'
-    return this.#deps.telemetry.counter('stratalog_balance_moves_total', help, { kind })
+    return this.#deps.telemetry.counter(
+      'stratalog_balance_moves_total',
+      'Partitions to which automatic balancing gave a new replica or leader.',
+      { kind },
+    )
   }
 }

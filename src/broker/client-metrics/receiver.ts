@@ -86,10 +86,14 @@ export class Receiver {
       'stratalog_client_metrics_dropped_total',
       'Pushed values that exceeded a limit on series.',
     )
-    telemetry.gauge('stratalog_client_metric', 'The latest value that a client pushed.', () => {
-      this.#sweep()
-      return [...this.#pushes.values()].flatMap(({ series }) => series)
-    })
+    telemetry.gauge(
+      'stratalog_client_metric',
+      'Latest pushed value, by metric, client_id, client_instance_id and principal.',
+      () => {
+        this.#sweep()
+        return [...this.#pushes.values()].flatMap(({ series }) => series)
+      },
+    )
   }
 
   /** Merges the subscriptions that match a client. The shortest interval applies. */

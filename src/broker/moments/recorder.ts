@@ -46,7 +46,7 @@ export class Recorder {
   start(): void {
     this.#deps.ports.telemetry.gauge(
       'stratalog_tier_cut_age_seconds',
-      'Age of the moment to which a restore would return transactions. Only the controller has it.',
+      'Age of the cut to which a restore would return, by store. Only the controller has it.',
       () => this.#ages(),
     )
     this.#schedule(STANDBY_MS)

@@ -23,7 +23,7 @@ export function brokerQuotas(
   const metricsOf = (kind: QuotaKind) => ({
     requests: telemetry.counter(
       'stratalog_quota_throttled_total',
-      'Requests that exceeded a quota.',
+      'Requests that exceeded a produce, fetch or request quota.',
       { kind },
     ),
     seconds: telemetry.counter(

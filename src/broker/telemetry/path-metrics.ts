@@ -11,8 +11,8 @@ export interface PathMetrics {
 
 /** Returns a path's counters. Repeated calls return the same counters. */
 export const pathMetrics = (telemetry: Telemetry, path: 'produce' | 'fetch'): PathMetrics => ({
-  requests: telemetry.counter('stratalog_requests_total', 'Requests by path.', { path }),
-  bytes: telemetry.counter('stratalog_bytes_total', 'Bytes by path.', { path }),
+  requests: telemetry.counter('stratalog_requests_total', 'Produce and fetch requests.', { path }),
+  bytes: telemetry.counter('stratalog_bytes_total', 'Batch bytes produced and fetched.', { path }),
 })
 
 /** Returns the produce counters, including requests with a rejected partition. */
@@ -30,7 +30,7 @@ export const produceMetrics = (
 export const requestLatency = (telemetry: Telemetry, apiKey: number): Histogram =>
   telemetry.histogram(
     'stratalog_request_seconds',
-    'Request latency by API key.',
+    'Request latency by API key. Produce (0) omits acks=0; Fetch (1) includes its wait.',
     LATENCY_BUCKETS_S,
     { api: String(apiKey) },
   )

@@ -30,7 +30,11 @@ export function registerBrokerGauges(
   isReady: () => boolean,
 ): void {
   const labels = { node_id: String(nodeId), version: VERSION }
-  telemetry.gauge('stratalog_broker_info', "The broker's id and version.", () => [[labels, 1]])
+  telemetry.gauge(
+    'stratalog_broker_info',
+    "Always 1, with the broker's node_id and version.",
+    () => [[labels, 1]],
+  )
   telemetry.gauge('stratalog_broker_ready', '1 while the broker serves clients.', () =>
     Number(isReady()),
   )
@@ -75,15 +79,19 @@ function registerLabelled(telemetry: Telemetry, sources: GaugeSources): void {
         yield series
       }
     })
-  gauge('stratalog_topic_size_bytes', 'Size of the local replicas of a topic.', () =>
+  gauge('stratalog_topic_size_bytes', 'Size of the local replicas, by topic.', () =>
     topicSizes(partitions),
   )
-  gauge('stratalog_partition_high_watermark', 'High watermark of a partition led here.', () =>
-    highWatermarks(partitions),
+  gauge(
+    'stratalog_partition_high_watermark',
+    'High watermark at the leader, by topic and partition.',
+    () => highWatermarks(partitions),
   )
-  gauge('stratalog_group_members', 'Members of a group.', () => memberCounts(groups))
-  gauge('stratalog_group_committed_offset', "A group's committed offset in a partition.", () =>
-    committedOffsets(sources),
+  gauge('stratalog_group_members', 'Members, by group.', () => memberCounts(groups))
+  gauge(
+    'stratalog_group_committed_offset',
+    'Committed offset, or start offset of a share group, by group, topic and partition.',
+    () => committedOffsets(sources),
   )
 }
 

@@ -35,7 +35,7 @@ export function registerCosts(telemetry: Telemetry, sources: CostSources): void 
   if (priced.length === 0) return
   telemetry.gauge(
     'stratalog_tier_storage_dollars_per_month',
-    'Monthly archive storage cost at list prices, by topic and store.',
+    'Monthly storage cost in a cloud store at list prices.',
     () => {
       const rows: (readonly [Labels, number])[] = []
       for (const { store, prices } of priced) {
@@ -48,7 +48,7 @@ export function registerCosts(telemetry: Telemetry, sources: CostSources): void 
   )
   telemetry.gauge(
     'stratalog_tier_request_dollars',
-    'Cost of object store requests since startup, at list prices.',
+    'Cost of store requests since startup, at list prices and without egress.',
     () => {
       const rows: (readonly [Labels, number])[] = []
       for (const { store, meter, prices } of priced) {

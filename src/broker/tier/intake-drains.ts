@@ -64,9 +64,8 @@ export class IntakeDrains {
     this.#deps = deps
     this.#options = options
     this.#router = new IntakeRouter(deps)
-    const help = 'Requests drained from the intake, by outcome.'
     const counter = (outcome: string): Counter =>
-      telemetry.counter('stratalog_intake_total', help, { outcome })
+      telemetry.counter('stratalog_intake_total', 'Requests drained from the intake.', { outcome })
     this.#committed = counter('committed')
     this.#rejected = counter('rejected')
     this.#rounds = deps.stores.map((bucket) => {

@@ -51,7 +51,7 @@ export class Steward {
     const fencings = (cause: string): Counter =>
       context.telemetry.counter(
         'stratalog_broker_fencings_total',
-        'Failed brokers that this controller has fenced.',
+        'Brokers that this controller has fenced because they were down or silent.',
         { cause },
       )
     this.#fencings = { down: fencings('down'), silent: fencings('silent') }

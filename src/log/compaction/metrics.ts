@@ -56,7 +56,7 @@ export class CompactionMetrics {
     )
     gauge(
       'stratalog_compaction_uncleanable_partitions',
-      'Partitions that could not be compacted.',
+      'Partitions that compaction skips after a full disk or damage.',
       () => gauges.uncleanable(),
     )
     gauge(

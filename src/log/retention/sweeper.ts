@@ -93,7 +93,7 @@ export class RetentionSweeper {
     }
     this.#deletedSegments = byReason(
       'stratalog_retention_segments_deleted_total',
-      'Segments deleted by retention, by reason.',
+      'Segments deleted by retention, by reason: time, size or start.',
     )
     this.#deletedBytes = byReason(
       'stratalog_retention_bytes_deleted_total',

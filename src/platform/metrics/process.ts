@@ -61,7 +61,7 @@ function watchResources(telemetry: ScrapedTelemetry): void {
 function watchEventLoop(telemetry: Telemetry): () => void {
   const delay = telemetry.histogram(
     'stratalog_event_loop_delay_seconds',
-    `Event-loop delay, sampled every ${TICK_MS} ms.`,
+    'Delay of a short timer, which shows how long the thread was blocked.',
     DELAY_BUCKETS_S,
   )
   let last = performance.now()
@@ -89,7 +89,7 @@ function watchCollections(telemetry: Telemetry): () => void {
   const histogramOf = (kind: string): { observe(value: number): void } =>
     telemetry.histogram(
       'stratalog_gc_seconds',
-      'Garbage collection pauses, by kind.',
+      'Garbage collection pauses. Node only.',
       [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1],
       { kind },
     )

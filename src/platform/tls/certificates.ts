@@ -106,7 +106,7 @@ export class ServerCertificates {
     this.#clock = clock
     telemetry.gauge(
       'stratalog_tls_certificate_expiry_timestamp_seconds',
-      'Unix time at which the first certificate of a keystore or truststore expires.',
+      'Unix time of the first expiry of a certificate, by listener and store.',
       () => this.#expiries(),
     )
   }

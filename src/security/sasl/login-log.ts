@@ -57,8 +57,11 @@ export class LoginLog {
   }
 
   #count({ listener, mechanism }: Identity, outcome: string): void {
-    const help = 'Authentication attempts by outcome.'
     const labels = { listener, mechanism, outcome }
-    this.#deps.telemetry.counter('stratalog_authentications_total', help, labels).value++
+    this.#deps.telemetry.counter(
+      'stratalog_authentications_total',
+      'Logins by listener, mechanism and outcome. HTTP counts only failures.',
+      labels,
+    ).value++
   }
 }

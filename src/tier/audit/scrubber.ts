@@ -105,7 +105,7 @@ export class Scrubber {
     )
     telemetry.gauge(
       'stratalog_tier_scrub_findings',
-      'Findings of the last scrub round, by fault.',
+      'Missing, mismatched, orphaned and overlapping objects in the last scrub.',
       () => FAULTS.map((fault) => [{ fault }, this.#faultCounts.get(fault) ?? 0] as const),
     )
   }

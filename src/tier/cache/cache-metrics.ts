@@ -37,17 +37,23 @@ export class CacheMetrics {
     const counter = (name: string, help: string): Counter =>
       this.#telemetry.counter(name, help, labels)
     return {
-      hits: counter('stratalog_block_cache_hits_total', 'Blocks that were found.'),
-      misses: counter('stratalog_block_cache_misses_total', 'Blocks that were not found.'),
-      hitBytes: counter('stratalog_block_cache_hit_bytes_total', 'Bytes of blocks found.'),
-      evictions: counter('stratalog_block_cache_evictions_total', 'Blocks evicted to make room.'),
+      hits: counter('stratalog_block_cache_hits_total', 'Blocks that were found, by cache.'),
+      misses: counter(
+        'stratalog_block_cache_misses_total',
+        'Blocks that were not found, by cache.',
+      ),
+      hitBytes: counter(
+        'stratalog_block_cache_hit_bytes_total',
+        'Bytes of blocks found, by cache.',
+      ),
+      evictions: counter('stratalog_block_cache_evictions_total', 'Blocks evicted, by cache.'),
       refused: counter(
         'stratalog_block_cache_refused_total',
-        'Blocks that were not cached because the disk write queue was full.',
+        'Blocks that were not cached because the disk was busy, by cache.',
       ),
       torn: counter(
         'stratalog_block_cache_torn_total',
-        'Cached blocks that failed their checksum when read from disk.',
+        'Cached blocks that failed their checksum, by cache.',
       ),
     }
   }

@@ -133,15 +133,15 @@ class Retrier {
     this.#options = options
     this.#storeName = storeName
     this.counts = {
-      retries: counter('stratalog_store_retries_total', 'Retries of failed object store requests.'),
-      timeouts: counter('stratalog_store_timeouts_total', 'Object store requests that timed out.'),
+      retries: counter('stratalog_store_retries_total', 'Retries of failed requests, by store.'),
+      timeouts: counter('stratalog_store_timeouts_total', 'Requests that timed out, by store.'),
       hedges: counter(
         'stratalog_store_hedges_total',
-        'Hedge requests sent for slow object store reads.',
+        'Hedge requests for slow reads, by store. At most one read in twenty has one.',
       ),
       hedgesWon: counter(
         'stratalog_store_hedges_won_total',
-        'Hedge requests that finished before the original request.',
+        'Hedge requests that finished first, by store.',
       ),
     }
     this.hedging =

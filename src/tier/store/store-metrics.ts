@@ -38,7 +38,7 @@ export class StoreMetrics {
       requests: (operation, outcome) =>
         telemetry.counter(
           'stratalog_store_requests_total',
-          'Object store requests, by operation and outcome.',
+          'Object store requests: ok, absent, exists, conflict or a kind of error.',
           { store, operation, outcome },
         ),
       seconds: (operation) =>
@@ -56,13 +56,13 @@ export class StoreMetrics {
       scopeRequests: (scope, operation) =>
         telemetry.counter(
           'stratalog_store_scope_requests_total',
-          'Object store requests, by topic.',
+          'Object store requests, by topic id.',
           { store, scope, operation },
         ),
       scopeBytes: (scope, direction) =>
         telemetry.counter(
           'stratalog_store_scope_bytes_total',
-          'Bytes of objects sent and received, by topic.',
+          'Bytes of objects sent and received, by topic id.',
           { store, scope, direction },
         ),
     }

@@ -12,7 +12,7 @@ const GRACE_MS = 10_000
 /** Counts the events of all shards. */
 export function eventReporter(telemetry: Telemetry): ShardPorts['report'] {
   const ended = (outcome: string) =>
-    telemetry.counter('stratalog_transactions_total', 'Completed transactions.', { outcome })
+    telemetry.counter('stratalog_transactions_total', 'Commits and aborts.', { outcome })
   const counters = {
     commit: ended('commit'),
     abort: ended('abort'),
@@ -68,7 +68,7 @@ export function registerGauges(
   )
   telemetry.gauge(
     'stratalog_partition_last_stable_offset_lag',
-    'Offsets that open transactions hide in a partition led here. Absent while 0.',
+    'Offsets that open transactions hide, by topic and partition. Absent while 0.',
     function* () {
       let left = settings.broker.metricsSeriesMax
       for (const { topic, index, isOpen, offsets } of partitions.open()) {

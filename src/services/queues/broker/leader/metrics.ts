@@ -42,7 +42,7 @@ export function registerGauges(
   telemetry.gauge('stratalog_share_sessions', 'Open share sessions.', sessions)
   telemetry.gauge(
     'stratalog_share_lag',
-    'Offsets that a share group has not settled in a partition led here. Absent while 0.',
+    'Unsettled offsets of a share group, by group, topic and partition. Absent while 0.',
     each(
       ({ leader, window }, endOffset) =>
         Math.min(leader.offsets.highWatermark, endOffset) - window.start - window.count(isFinal),
@@ -50,17 +50,17 @@ export function registerGauges(
   )
   telemetry.gauge(
     'stratalog_share_locked_records',
-    'Records that consumers hold in a partition led here. Absent while 0.',
+    'Records that consumers hold, by group, topic and partition. Absent while 0.',
     each(({ window }) => window.count(({ state }) => state === 'acquired')),
   )
   telemetry.gauge(
     'stratalog_share_delayed_records',
-    'Released jobs that wait for their next delivery in a partition led here. Absent while 0.',
+    'Jobs that wait for their next delivery, by group, topic and partition. Absent while 0.',
     each(({ window }) => window.count(({ state }) => state === 'delayed')),
   )
   telemetry.gauge(
     'stratalog_share_dead_letters_waiting',
-    'Discarded records that the dead-letter topic does not have yet. Absent while 0.',
+    'Dead jobs and letters not yet written, by group, topic and partition. Absent while 0.',
     each(({ window }) => window.count(({ state }) => state === 'archiving')),
   )
 }
