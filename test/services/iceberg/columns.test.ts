@@ -5,7 +5,11 @@ import {
   column,
   stateText,
 } from '../../../src/services/iceberg/core/format/columns.ts'
-import type { Column, Columns } from '../../../src/services/iceberg/core/format/columns.ts'
+import type {
+  Column,
+  ColumnType,
+  Columns,
+} from '../../../src/services/iceberg/core/format/columns.ts'
 import { FIRST_COLUMNS } from '../../../src/services/iceberg/core/format/columns.ts'
 import {
   columnsOf,
@@ -92,6 +96,44 @@ test('Fields that swap their names keep their columns', async () => {
       after,
     ],
   ])
+})
+
+test('A rename inside a record applies to each column that holds the record', () => {
+  const paths = (type: ColumnType, at: string): string[] => {
+    if (typeof type === 'string') return [at]
+    if (type.type !== 'struct') return paths(type.type === 'list' ? type.element : type.value, at)
+    return type.fields.flatMap((field) => paths(field.type, `${at}.${field.name}`))
+  }
+  const inner = (...fields: object[]) => ({ type: 'record', name: 'N', fields })
+  const [a, b] = [
+    { name: 'a', type: 'int' },
+    { name: 'b', type: 'int', aliases: ['a'] },
+  ]
+  const message = (label: string, fields: string): SchemaSource =>
+    proto(`message M { ${label} N x = 1; } message N { ${fields} }`)
+  const chains = [
+    {
+      schemas: [
+        message('', 'int32 a = 1;'),
+        message('repeated', 'int32 a = 1;'),
+        message('repeated', 'int32 b = 1; int32 a = 2;'),
+      ],
+      values: [{ a: 1 }, [{ a: 2 }], [{ a: 3, b: 4 }]],
+      names: ['.x__struct.b', '.x__list_struct.b', '.x__list_struct.a'],
+    },
+    {
+      schemas: [x(inner(a)), x([inner(a), 'int']), x([inner(b, a), 'int'])],
+      values: [{ a: 1 }, { N: { a: 2 } }, { N: { a: 3, b: 4 } }],
+      names: ['.x__struct.b', '.x__union.N.b', '.x__union.N.a', '.x__union.int'],
+    },
+  ]
+  for (const { schemas, values, names } of chains) {
+    for (const later of orders([1, 2, 3])) {
+      const sent = [1, ...later].map((id): Sent => [id, { x: values[id - 1] }])
+      const own = new Filled(schemas, sent).columns.schema.fields.slice(RECORD_COLUMNS.length)
+      expect(paths({ type: 'struct', fields: own }, ''), later.join()).toEqual(names)
+    }
+  }
 })
 
 test('A Protobuf name goes to the number that has it in the newest schema', () =>

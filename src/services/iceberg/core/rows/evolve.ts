@@ -17,7 +17,7 @@ import { PARTITION_FIELD } from '../format/metadata.ts'
 import { adopted, asFirstRules } from './first-rules.ts'
 import { conversionOf, formOf, holding, isSame, labelOf, meaningOf } from './forms.ts'
 import { itemOf, primitiveOf, type Form } from './forms.ts'
-import { columnName, isStranded, isText, match, namesOf, updated } from './identity.ts'
+import { columnName, isStranded, isText, match, namesOf, renamer, updated } from './identity.ts'
 import { COLUMNS_MAX, asBranch, tooWide, type Member, type Row, type Source } from './source.ts'
 
 /** How a writer's values reach a column. It stays valid as the table evolves. */
@@ -121,6 +121,7 @@ class Evolution {
       const columns = this.#place(field.columns, member.source, types, (at, feed) =>
         feeds.set(at, { pick: member.pick, feed }),
       )
+      if (columns.length > 1) this.#shareNames(columns, types)
       const isLate = before !== undefined && id > 0 && id < before.lastId && !before.isAdopted
       const isMixed =
         isLate && before.name !== field.name && members.some((m) => m.name === before.name)
@@ -143,6 +144,30 @@ class Evolution {
     )
     this.fields[parentId] = fields
     return { columns, feed: { members: feeds } }
+  }
+
+  /** The columns of a field can hold the same record. A rename in one applies to all. */
+  #shareNames(columns: readonly FieldColumn[], types: Map<number, ColumnType>): void {
+    const inside = ({ id }: FieldColumn): Identity[] =>
+      [id, ...idsOf(types.get(id) as ColumnType)].flatMap((at) => this.fields[at] ?? [])
+    for (const { id } of columns) {
+      const rename = renamer(columns.filter((other) => other.id !== id).flatMap(inside))
+      types.set(id, this.#renamed(types.get(id) as ColumnType, id, rename))
+    }
+  }
+
+  #renamed(type: ColumnType, id: number, rename: (field: Identity) => Identity): ColumnType {
+    if (typeof type === 'string') return type
+    if (type.type === 'list') {
+      return { ...type, element: this.#renamed(type.element, type['element-id'], rename) }
+    }
+    if (type.type === 'map') {
+      return { ...type, value: this.#renamed(type.value, type['value-id'], rename) }
+    }
+    const fields = adopted({ ...this.#columns, fields: this.fields }, type.fields, id).map(rename)
+    const types = new Map(type.fields.map((c) => [c.id, this.#renamed(c.type, c.id, rename)]))
+    this.fields[id] = fields
+    return { ...type, fields: named(fields, types, false) }
   }
 
   /** Finds or adds the column of a field that takes a source. Returns the field's columns. */

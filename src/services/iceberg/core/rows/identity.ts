@@ -138,6 +138,32 @@ export function updated(known: Identity | undefined, member: Member, id: number)
   }
 }
 
+/** Returns a function that gives a field its newest name among `others`, from other structs. */
+export function renamer(others: readonly Identity[]): (field: Identity) => Identity {
+  const keysOf = ({ owners }: Identity, names: readonly string[]): string[] =>
+    owners.flatMap((owner) => (isNumbered(owner) ? owner : names.map((name) => `${owner} ${name}`)))
+  const index = new Map<string, Identity[]>()
+  for (const other of others.toSorted((a, b) => b.lastId - a.lastId)) {
+    const former = other.former.map(([name]) => name)
+    for (const key of keysOf(other, former)) {
+      if (index.get(key)?.push(other) === undefined) index.set(key, [other])
+    }
+  }
+  return (field) => {
+    const isLater = (other: Identity): boolean =>
+      other.lastId > field.lastId &&
+      (isNumbered(field.owners[0]) || field.lastId < (endOf(other, field.name) ?? 0))
+    const twin = keysOf(field, [field.name])
+      .flatMap((key) => index.get(key) ?? [])
+      .find(isLater)
+    if (twin === undefined || twin.name === field.name || field.isAdopted) return field
+    const former = new Map([...field.former, [field.name, twin.lastId], ...twin.former])
+    former.delete(twin.name)
+    const { name, lastId } = twin
+    return { ...field, name, lastId, former: [...former].slice(0, NAMES_MAX) }
+  }
+}
+
 /** Whether an alias shows, too late, that `other` has the older values of the member's `field`. */
 export const isStranded = (other: Identity, field: Identity, member: Member, id: number): boolean =>
   other !== field &&
