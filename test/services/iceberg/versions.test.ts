@@ -43,6 +43,15 @@ test.each([
   }),
 )
 
+test('A decimal that may have a length is a row with both readings, and the table says so', () =>
+  withLake(async (lake) => {
+    const text = '{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}'
+    await lake.add(Buffer.of(0, 0, 0, 0, await lake.register({ ...avro(), text }), 4, 2, 5))
+    const both = expect.stringMatching(/^2626.61, or 5.17/) as string
+    expect(await lake.rows()).toMatchObject([{ value: null, value_raw: both }])
+    expect(await notesOf(lake)).toEqual(['value lacks some values, so value_raw has their text'])
+  }))
+
 test('Plain JSON finds a version that is old or soft-deleted', () =>
   withLake(async (lake) => {
     await lake.register(avro(['first', 'int']))

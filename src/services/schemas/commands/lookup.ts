@@ -8,7 +8,7 @@ import { wholeNumber } from '../../../cli/values.ts'
 import { StratalogError } from '../../../client/error.ts'
 import type { BatchRecord } from '../../../record/reader.ts'
 import type { Version } from '../../iceberg/core/rows/versions.ts'
-import { PayloadError, type Codecs } from '../core/codec/codec.ts'
+import { PayloadError, orRefusal, type Codecs } from '../core/codec/codec.ts'
 import { compileCodecs } from '../core/codec/compile.ts'
 import type { Part, SchemaKey } from '../core/codec/framing.ts'
 import { JsonEncoder, PARTS, decodeRecord } from '../core/codec/records.ts'
@@ -133,11 +133,6 @@ export class RegistryClient {
 
   async #load(key: SchemaKey, topic: string): Promise<void> {
     const source = await this.source(key, topic)
-    try {
-      this.#codecs.set(key, source === null ? unknownSchema(key) : compileCodecs(source))
-    } catch (error) {
-      if (!(error instanceof SchemaError)) throw error
-      this.#codecs.set(key, new PayloadError(`has a schema that cannot be used: ${error.message}`))
-    }
+    this.#codecs.set(key, source ? orRefusal(() => compileCodecs(source)) : unknownSchema(key))
   }
 }

@@ -301,8 +301,23 @@ test('all sources agree about stray records and a move between encodings', async
 
 test('a query of fields is warned of rows that an older release has written', () => {
   const old = { ...FIRST_COLUMNS, rules: 1 }
-  expect(doubtsOf(old, ['a'])).toEqual([expect.stringMatching(/older release.*rebuild/)])
+  for (const rules of [1, 2]) {
+    expect(doubtsOf({ ...old, rules }, ['a'])).toEqual([expect.stringMatching(/older.*rebuild/)])
+  }
   expect([doubtsOf(old, []), doubtsOf(FIRST_COLUMNS, ['a'])]).toEqual([[], []])
+})
+
+test('a decimal that may have a length is null, and the query says so', async () => {
+  const topic = await topicOf([])
+  const id = await register(http, `${topic}-value`, decimal(2), 'AVRO')
+  const records = [
+    [4, 2, 5],
+    [4, 0xd2],
+  ].map((bytes) => ({ value: { base64: Buffer.of(0, 0, 0, 0, id, ...bytes).toString('base64') } }))
+  await send(http, `/v1/topics/${topic}/records`, records)
+  const { out, err } = await query(ordered('value, value_raw[:16] AS raw', topic))
+  expect(out).toBe('{"value":null,"raw":"2626.61, or 5.17"}\n{"value":12.34,"raw":null}\n')
+  expect(err).toMatch(/value is .*null in 1 record.*see value_raw/)
 })
 
 describe('a format', () => {

@@ -14,16 +14,46 @@ describe('Avro', () => {
   const decimal = { type: 'bytes', logicalType: 'decimal', precision: 10, scale: 2 }
 
   test.each([
-    [decimal, [0x02, 0x05], '5.17'],
     [decimal, [0x04, 0xd2], '12.34'],
-    [decimal, [0x04, 0x00, 0x39], '2622.01'],
+    [{ ...decimal, precision: 20 }, [0x06, 0x00, 0x39], '3932.73'],
+    [decimal, [0x00, 0x02, 0x05], '5.17'],
     [decimal, [0x00], '0.00'],
-    [{ type: 'bytes', logicalType: 'other' }, [0x02, 0x05], '"AgU="'],
+    [{ type: 'bytes', logicalType: 'other' }, [0x04, 0x05], '"BAU="'],
   ])('bytes as the whole schema have no length: %j %j', (schema, bytes, json) => {
     const [codec, payload] = [codecOf('AVRO', schema), Uint8Array.from(bytes)]
     codec.check(payload)
     expect([rowOf(codec, payload), codec.toJson(payload)]).toEqual([json, json])
     expect(codec.fromJson(json)).toEqual(payload)
+  })
+
+  test('a decimal with a length, as 0.3.0 encoded it, is read if only that fits', () => {
+    const [codec, payload] = [codecOf('AVRO', { ...decimal, precision: 5 }), Uint8Array.of(4, 2, 5)]
+    codec.check(payload)
+    expect([rowOf(codec, payload), codec.toJson(payload)]).toEqual(['5.17', '5.17'])
+  })
+
+  test.each([
+    [decimal, [0x04, 0x02, 0x05], '2626.61', '5.17'],
+    [decimal, [0x02, 0x05], '5.17', '0.05'],
+    [{ type: 'bytes', logicalType: 'other' }, [0x02, 0x05], '"AgU="', '"BQ=="'],
+  ])('bytes that fit with and without a length show both: %j %j', (schema, bytes, bare, sized) => {
+    const [codec, payload] = [codecOf('AVRO', schema), Uint8Array.from(bytes)]
+    const both = `${bare}, or ${sized} if it starts with a length, as release 0.3.0 encoded it`
+    codec.check(payload)
+    expect(JSON.parse(rowOf(codec, payload))).toEqual({ value: null, value_raw: both })
+    expect(faultOf(() => codec.toJson(payload))).toBe(`is ${both}`)
+  })
+
+  test.each([4, 10])('no decimal of %i digits is misread, whoever encoded it', (precision) => {
+    const codec = codecOf('AVRO', { ...decimal, precision, scale: 0 })
+    const sized = codecOf('AVRO', record({ ...decimal, precision, scale: 0 }))
+    for (let value = -9999; value <= 9999; value += 7) {
+      expect(codec.toJson(codec.fromJson(`${value}`))).toBe(`${value}`)
+      const released = sized.fromJson(`{"v":${value}}`)
+      for (const payload of [released, released.subarray(1)]) {
+        expect(rowOf(codec, payload)).toMatch(new RegExp(`^${value}$|null.*[" ]${value}[, ]`))
+      }
+    }
   })
 
   test("Connect's decimal as the whole schema needs no logical type", () => {

@@ -104,8 +104,11 @@ export interface Columns {
   readonly rules: number
 }
 
-/** The version of the rules in rows/. Tables without one have version 1. */
-export const RULES = 2
+/**
+ * The version of the rules in rows/ and of the codecs. Tables without one have version 1. Raise it
+ * when a record gets another value, so that older tables get the advice to rebuild.
+ */
+export const RULES = 3
 /** The alias which shows that a table has taken values without a schema. */
 export const HAS_TEXT = 'text'
 /** The alias that holds the highest registry id which the first rules have seen. */

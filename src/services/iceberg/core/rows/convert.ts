@@ -9,14 +9,13 @@ import * as header from '../../../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
 import type { RecordTools } from '../../../../record/section.ts'
 import { stepsSpent } from '../../../schemas/core/codec/budget.ts'
-import { PayloadError, type Codecs } from '../../../schemas/core/codec/codec.ts'
+import { PayloadError, orRefusal, type Codecs } from '../../../schemas/core/codec/codec.ts'
 import {
   SCHEMA_HEADERS,
   schemaKeyOf,
   unframe,
   type SchemaKey,
 } from '../../../schemas/core/codec/framing.ts'
-import { SchemaError } from '../../../schemas/core/limits.ts'
 import type { Shape, Value } from '../../../schemas/core/shape.ts'
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, HAS_TEXT, type Columns } from '../format/columns.ts'
@@ -159,16 +158,6 @@ class Rows {
     const aliases = { ...columns.aliases, ...(shape === TEXT && { [HAS_TEXT]: 1 }) }
     this.columns = { ...columns, aliases }
     return feed
-  }
-}
-
-function orRefusal<T>(attempt: () => T): T | PayloadError {
-  try {
-    return attempt()
-  } catch (error) {
-    if (error instanceof SchemaError) return new PayloadError(`has a bad schema: ${error.message}`)
-    if (error instanceof PayloadError) return error
-    throw error
   }
 }
 

@@ -5,7 +5,12 @@
 // rounds no more and gives a field another value, that field is in doubt.
 import { must } from '../../../../base/assert.ts'
 import { budgeted } from '../../../schemas/core/codec/budget.ts'
-import { PayloadError, type Codec, type Typed } from '../../../schemas/core/codec/codec.ts'
+import {
+  PayloadError,
+  orRefusal,
+  type Codec,
+  type Typed,
+} from '../../../schemas/core/codec/codec.ts'
 import { utf8Bytes } from '../../../schemas/core/codec/cursor.ts'
 import { parseDigits, stringify } from '../../../schemas/core/codec/exact-json.ts'
 import { CHANGED, withLoss } from '../../../schemas/core/codec/json-in.ts'
@@ -76,15 +81,6 @@ function addTypes(paths: Paths, shape: Shape, path: string, seen: Map<Shape, str
 
 const differing = (a: Paths, b: Paths): string[] =>
   [...a].flatMap(([path, text]) => ((b.get(path) ?? text) === text ? [] : path))
-
-function orRefusal<T>(attempt: () => T): T | PayloadError {
-  try {
-    return attempt()
-  } catch (error) {
-    if (error instanceof PayloadError) return error
-    throw error
-  }
-}
 
 /** Reads the plain JSON of one conversion. */
 export class PlainJson {

@@ -1,5 +1,5 @@
 // Judges a table by its stored columns, and says how a rebuild from the log begins.
-import { HAS_TEXT, RECORD_COLUMNS, RULES, holdsText } from '../format/columns.ts'
+import { HAS_TEXT, NEWEST, RECORD_COLUMNS, RULES, holdsText } from '../format/columns.ts'
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
@@ -89,7 +89,8 @@ export const splitFields = (columns: Columns, names: Names = null, onlyNested = 
 
 /** Returns a clause if the first rules have written values. */
 export function olderRows(columns: Columns): string[] {
-  const isText = holdsText(columns) && columns.schema.fields.length === RECORD_COLUMNS.length + 1
+  const hasOne = columns.schema.fields.length === RECORD_COLUMNS.length + 1
+  const isText = hasOne && holdsText(columns) && !(NEWEST in columns.aliases)
   const old = 'an older release has written rows, which may have wrong values or be dead letters'
   return columns.rules >= RULES || isText ? [] : [old]
 }
@@ -138,6 +139,11 @@ export const columnNotes = (columns: Columns, names: Names = null): string[] =>
           ? []
           : `${nameOf(id)} cannot hold some values exactly, so ${nameOf(exactId)} has their text`,
       )
+      if (field.spillOf) {
+        notes.push(
+          `${printable(field.spillOf)} lacks some values, so ${listed(seen)} has their text`,
+        )
+      }
       if (field.columns.length === 1 || isJoinable) return notes
       return [...notes, `no type holds all values of ${path}, so they are in ${listed(seen)}`]
     }),

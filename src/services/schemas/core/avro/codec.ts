@@ -18,6 +18,7 @@ import {
 import { UUID, notOneOf } from '../codec/json-in.ts'
 import { meaning, type Meaning } from '../codec/meaning.ts'
 import { optional, type Field, type Shape, type TimeUnit, type Value } from '../shape.ts'
+import { bareOrSized } from './bare.ts'
 import { branchName, fits } from './parse.ts'
 import type { AvroRecord, AvroType, Logical } from './types.ts'
 
@@ -405,5 +406,9 @@ const BARE_BYTES: Wire = {
 }
 
 /** Returns the codec of a parsed schema. */
-export const avroCodec = (type: AvroType): Codec =>
-  binaryCodec(type.kind === 'bytes' ? scalarWire(BARE_BYTES, type) : new Compiler().wire(type))
+export function avroCodec(type: AvroType): Codec {
+  const usual = binaryCodec(new Compiler().wire(type))
+  if (type.kind !== 'bytes') return usual
+  const bare = binaryCodec(scalarWire(BARE_BYTES, type))
+  return type.logicalType === undefined ? bare : bareOrSized(bare, usual)
+}

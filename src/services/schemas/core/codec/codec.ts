@@ -1,6 +1,7 @@
 // The contract of the three codecs, and their errors.
 // Payloads are hostile: a codec's work and memory are bounded by the payload's size, and it throws
 // only PayloadError.
+import { SchemaError } from '../limits.ts'
 import type { Shape, Value } from '../shape.ts'
 
 /** The deepest nesting of records, lists and maps in a payload. Protobuf's parsers allow 100. */
@@ -28,6 +29,17 @@ export function within(error: unknown, step: string | number): unknown {
   error.field = `${head}${isJoined ? '' : '.'}${error.field}`
   error.message = `field ${error.field} ${error.reason}`
   return error
+}
+
+/** Returns the result of an attempt, or why the payload or its schema was refused. */
+export function orRefusal<T>(attempt: () => T): T | PayloadError {
+  try {
+    return attempt()
+  } catch (error) {
+    if (error instanceof PayloadError) return error
+    if (!(error instanceof SchemaError)) throw error
+    return new PayloadError(`has a schema that cannot be used: ${error.message}`)
+  }
 }
 
 /** A value and its shape. */

@@ -57,6 +57,16 @@ export function unusedName(name: string, fields: readonly Field[]): string {
   return isTaken ? unusedName(`${name}_`, fields) : name
 }
 
+/** Returns the shape of a payload that is odd as a whole: its nearest value, and its text. */
+export function oddRoot(shape: Shape): Shape {
+  const isRecord = (shape.kind === 'optional' ? shape.of : shape).kind === 'record'
+  const fields: Field[] = [
+    { name: 'value', shape: isRecord ? { kind: 'null' } : optional(shape) },
+    { name: 'value_raw', shape: RAW, spillOf: 'value' },
+  ]
+  return { kind: 'record', name: '', fields }
+}
+
 /** The natural shape of a plain one, with room for the odd values at some places. */
 class Plan {
   /** The fields and meanings that had an odd value, but no room for it. */
@@ -95,12 +105,7 @@ class Plan {
     const value = convert(plain)
     const raw = this.#raw(this.#plain, plain)
     if (raw === null) return { shape, value }
-    const isRecord = (shape.kind === 'optional' ? shape.of : shape).kind === 'record'
-    const fields: Field[] = [
-      { name: 'value', shape: isRecord ? { kind: 'null' } : optional(shape) },
-      { name: 'value_raw', shape: RAW, spillOf: 'value' },
-    ]
-    return { shape: (this.#oddRoot ??= { kind: 'record', name: '', fields }), value: [value, raw] }
+    return { shape: (this.#oddRoot ??= oddRoot(shape)), value: [value, raw] }
   }
 
   /** Returns the exact text of a value that was just converted, or null unless it was odd. */
