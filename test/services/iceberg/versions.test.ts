@@ -1,7 +1,8 @@
 // A table reads old records as before when its subject gets versions, or its topic another context.
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
-import { columnNotes } from '../../../src/services/iceberg/core/rows/review.ts'
+import { columnNotes, rebuildReasons } from '../../../src/services/iceberg/core/rows/review.ts'
+import type { SchemaSource } from '../../../src/services/schemas/ports/schemas.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { EAGER, Lake } from './lake.ts'
 import { avro, serializer } from './support.ts'
@@ -71,6 +72,32 @@ test('The versions of the subject give the order of schemas, not their ids', () 
     await lake.add(serializer(await lake.register(second), second)({ billing: 'b2', address: 'a' }))
     const fields = (await lake.table())?.columns.schema.fields.slice(5)
     expect(fields?.map(({ name }) => name)).toEqual(['billing', 'address'])
+  }))
+
+test.each([
+  [0, 2],
+  [2, 0],
+])('A table follows a rename through a version without records: %i, %i', (...order) =>
+  withLake(async (lake) => {
+    const unused = avro(['b', 'int', { aliases: ['a'] }], ['unused', 'int', { default: 0 }])
+    const versions = [avro(['a', 'int']), unused, avro(['c', 'int', { aliases: ['b'] }])]
+    for (const version of versions) await lake.register(version)
+    for (const at of order) {
+      await lake.add(serializer(at + 1, versions[at] as SchemaSource)({ ['abc'.charAt(at)]: 1 }))
+    }
+    const { columns } = must(await lake.table(), 'The table exists')
+    const names = columns.schema.fields.slice(5).map(({ name }) => name)
+    expect([names, rebuildReasons(columns)]).toEqual([['c'], []])
+  }),
+)
+
+test('A column keeps its name if a rename is undone before it has records', () =>
+  withLake(async (lake) => {
+    const [first, last] = [avro(['a', 'int']), avro(['a', 'int', { default: 0 }])]
+    await lake.add(serializer(await lake.register(first), first)({ a: 1 }))
+    await lake.register(avro(['b', 'int', { aliases: ['a'] }]))
+    await lake.add(serializer(await lake.register(last), last)({ a: 2 }))
+    expect((await lake.table())?.schema.fields.slice(5)).toMatchObject([{ name: 'a' }])
   }))
 
 test('A topic with records takes another context only if its ids keep their schemas', () =>

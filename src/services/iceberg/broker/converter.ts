@@ -8,6 +8,7 @@ import type { SchemaSource } from '../../schemas/ports/schemas.ts'
 import { FIRST_COLUMNS, type Columns } from '../core/format/columns.ts'
 import { REQUESTS_MAX } from '../core/reader.ts'
 import type { Converted } from '../core/rows/convert.ts'
+import { hasAliases } from '../core/rows/unread.ts'
 import { VERSIONS, lastVersions, lengthOf, ranksOf, type Version } from '../core/rows/versions.ts'
 import type { IcebergDeps } from './context.ts'
 import type { Read } from './records.ts'
@@ -57,8 +58,8 @@ export class Converter {
     const views = reads.map(({ batches }) => batches)
     const run = () => {
       const versions = this.#hasPlainJson ? this.#versions : undefined
-      const ranks = ranksOf(this.#versions)
-      return ports.icebergJobs.run({ ...job, listsRefusals, versions, ranks }, views)
+      const [ranks, renames] = [ranksOf(this.#versions), this.#versions.filter(hasAliases)]
+      return ports.icebergJobs.run({ ...job, listsRefusals, versions, ranks, renames }, views)
     }
     try {
       if (this.#hasPlainJson) await this.#fetchVersions()

@@ -223,6 +223,66 @@ describe('a field that changes', () => {
   })
 })
 
+describe('a version whose records are not read', () => {
+  const proto = (body: string): string => `syntax = "proto3"; ${body}`
+  const event = (...fields: [string, string, ...string[]][]) => ({
+    ...record({}, 'Row'),
+    fields: fields.map(([name, type, ...aliases]) => ({ name, type, aliases })),
+  })
+
+  /** Sends one value of each version that has one. Returns the rows of the first `count`. */
+  async function rowsOf(count: number, ...versions: [string | object, object?, string?][]) {
+    const topic = await topicOf([])
+    for (const [schema, value, message] of versions) {
+      const type = typeof schema === 'string' ? 'PROTOBUF' : 'AVRO'
+      const id = await register(http, `${topic}-value`, schema, type)
+      const path = `/v1/topics/${topic}/records?schema=${id}${message ? `&message=${message}` : ''}`
+      if (value) expect(await send(http, path, [{ value }])).toMatchObject({ status: 200 })
+    }
+    const times = await lines(ordered('epoch_ms(kafka_timestamp)', topic), 'csv')
+    const own = "COLUMNS(lambda c: c NOT LIKE 'kafka%')"
+    const where = `epoch_ms(kafka_timestamp) <= ${times[count]} AND kafka_offset < ${count}`
+    return lines(ordered(own, `${topic} WHERE ${where}`))
+  }
+
+  test('gives a reused Protobuf name to its new field', async () => {
+    const rows = await rowsOf(
+      1,
+      [
+        proto('message A { int32 amount = 1; } message M { int32 amount = 1; }'),
+        { amount: 12 },
+        'M',
+      ],
+      [
+        proto('message A { int32 amount = 1; } message M { int32 euros = 1; int32 amount = 2; }'),
+        { euros: 7, amount: 700 },
+        'M',
+      ],
+    )
+    expect(rows).toEqual(['{"euros":12,"amount":null}'])
+  })
+
+  test('renames a field inside a message that it repeats', async () => {
+    const rows = await rowsOf(
+      1,
+      [proto('message M { N n = 1; } message N { int32 a = 1; }'), { n: { a: 1 } }],
+      [proto('message M { repeated N n = 1; } message N { int32 b = 1; int32 a = 2; }')],
+    )
+    expect(rows).toEqual(['{"n":[{"b":1,"a":null}]}'])
+  })
+
+  test('joins the names of an Avro field, and changes no type', async () => {
+    const rows = await rowsOf(
+      2,
+      [event(['a', 'int']), { a: 1 }],
+      [event(['b', 'string', 'a'])],
+      [record({ c: 'int' }, 'Other')],
+      [event(['c', 'int', 'b']), { c: 3 }],
+    )
+    expect(rows).toEqual(['{"c":1}', '{"c":3}'])
+  })
+})
+
 describe('a value of a JSON Schema that is not in its column', () => {
   const integers = (...names: string[]) => {
     const properties = Object.fromEntries(names.map((name) => [name, { type: 'integer' }]))

@@ -2,7 +2,7 @@
 // such as `amount__double` for a new one. SQL can, so a query has all values under `amount`.
 import { RECORD_COLUMNS, holdsText } from '../../core/format/columns.ts'
 import type { Column, ColumnType, Columns, Identity } from '../../core/format/columns.ts'
-import { isText, namesOf } from '../../core/rows/identity.ts'
+import { isNumbered, isText, namesOf } from '../../core/rows/identity.ts'
 import { literal } from './engine.ts'
 import { anyOf, eachOf, memberOf, structOf, typeOf, united, type Typed } from './types.ts'
 
@@ -126,7 +126,7 @@ function fieldsOf(
       taken.add(name.toLowerCase())
       const former = identity?.former.map(([old]) => old) ?? []
       // Protobuf's JSON is in camel case.
-      const isProto = identity?.owners.some((owner) => owner.startsWith('protobuf:')) === true
+      const isProto = identity?.owners.some(isNumbered) === true
       const camel = isProto ? [field.name, ...former].map((each) => each.replaceAll('_', '')) : []
       const values = (mode: Mode): Typed[] =>
         (identity?.columns ?? [{ id: (own[0] as Column).id, exactId: undefined }]).map((each) => {

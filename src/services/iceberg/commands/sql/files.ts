@@ -20,6 +20,7 @@ import { convert, type Slice } from '../../core/rows/convert.ts'
 import { DAY_MS } from '../../core/rows/day-files.ts'
 import { evolve } from '../../core/rows/evolve.ts'
 import { membersOf } from '../../core/rows/source.ts'
+import { hasAliases, withAllVersions } from '../../core/rows/unread.ts'
 import { VERSIONS, lastVersions, ranksOf, type Version } from '../../core/rows/versions.ts'
 import type { Logs, Piece, Registry, Topic } from './logs.ts'
 import type { Times } from './statement.ts'
@@ -144,18 +145,30 @@ class Gatherer implements TopicFiles {
   async addLatestColumns(): Promise<void> {
     const source = await this.#sources.registry.version(`${this.#name}-value`)
     if (source === null) return
-    const { compileCodecs } = await import('../../../schemas/core/codec/compile.ts')
-    this.columns = evolve(this.columns, membersOf(compileCodecs(source).codec().shape), 0).columns
+    const { shape } = (await this.#compiler())(source).codec()
+    this.columns = evolve(this.columns, membersOf(shape), 0).columns
   }
 
-  async flush(): Promise<void> {
-    if (this.#slices.length === 0) return
+  /** Gives the fields the names of the whole subject, whichever of its records were read. */
+  async addVersions(): Promise<void> {
+    const versions = this.#versions ?? []
+    if (versions.length === 0) return
+    const history = { versions, ranks: ranksOf(versions), compile: await this.#compiler() }
+    this.columns = withAllVersions(history, this.columns)
+  }
+
+  async #compiler(): Promise<(source: SchemaSource) => Codecs> {
     const { compileCodecs } = await import('../../../schemas/core/codec/compile.ts')
-    const compile = (source: SchemaSource): Codecs => {
+    return (source) => {
       const codecs = this.#codecs.get(source) ?? compileCodecs(source)
       this.#codecs.set(source, codecs)
       return codecs
     }
+  }
+
+  async flush(): Promise<void> {
+    if (this.#slices.length === 0) return
+    const compile = await this.#compiler()
     while (this.#slices.length > 0) {
       const slices = this.#slices
       const job = {
@@ -167,6 +180,7 @@ class Gatherer implements TopicFiles {
         takesText: this.takesText,
         versions: this.#versions,
         ranks: ranksOf(this.#versions ?? []),
+        renames: this.#versions?.filter(hasAliases) ?? [],
       } as const
       const views = slices.map(({ batch }) => batch)
       const { columns, stop, wanted, ...made } = convert(job, views, {
@@ -235,6 +249,8 @@ export async function gatherFiles(
   // Columns are found in rows. The query's own condition removes these again.
   if (times !== null && gatherer.files.length === 0)
     await read(null, SAMPLE_RECORDS, (ms) => !isSelected(ms))
+  // A table has seen all its records, and its readers must find the same names here.
+  if (usesFields && tables === null) await gatherer.addVersions()
   // Without rows the topic may have no schema, so the query must also work without a registry.
   if (usesFields && gatherer.files.length === 0)
     await gatherer.addLatestColumns().catch(() => undefined)

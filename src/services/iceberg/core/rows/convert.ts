@@ -26,7 +26,8 @@ import { PlainJson } from './plain.ts'
 import { withDoubt } from './review.ts'
 import { shredderOf, type Shredder } from './shred.ts'
 import { TEXT, membersOf } from './source.ts'
-import { VERSIONS } from './versions.ts'
+import { withRenamesUpTo, type History } from './unread.ts'
+import { VERSIONS, type Version } from './versions.ts'
 
 /** The output of one job before compression. Small batches can expand to far more. */
 const RAW_BYTES_MAX = 64 * MiB
@@ -86,6 +87,8 @@ export interface ConvertJob {
   readonly versions?: readonly SchemaSource[] | undefined
   /** The result of `ranksOf`. Any other id is its own rank. */
   readonly ranks?: ReadonlyMap<number, number>
+  /** The versions for which `hasAliases` holds. */
+  readonly renames?: readonly Version[]
   readonly listsRefusals?: boolean
 }
 
@@ -120,8 +123,10 @@ class Rows {
   readonly files: DayFiles
   readonly #fits = new Map<Shape, Feed | PayloadError>()
   readonly #shredders = new Map<Shape, Shredder>()
+  readonly #history: History
 
-  constructor(columns: Columns, tools: RecordTools) {
+  constructor(columns: Columns, tools: RecordTools, history: History) {
+    this.#history = history
     this.columns = columns
     this.files = new DayFiles(columns.schema, tools)
   }
@@ -150,7 +155,9 @@ class Rows {
   }
 
   #fit(shape: Shape, id: number, inexactId?: number): Feed {
-    const { columns, feed } = evolve(this.columns, membersOf(shape), id, inexactId)
+    const row = membersOf(shape)
+    const renamed = withRenamesUpTo(this.#history, this.columns, row, id)
+    const { columns, feed } = evolve(renamed, row, id, inexactId)
     if (columns.schema !== this.columns.schema) {
       this.files.change(columns.schema)
       this.#shredders.clear()
@@ -176,8 +183,10 @@ class Conversion {
     this.#job = job
     this.#tools = tools
     this.#plain = new PlainJson(job.versions ?? [], (source) => this.#codecsOf(source).codec())
-    this.rows = new Rows(job.columns, tools)
-    this.deadLetters = new Rows(DEAD_LETTER_COLUMNS, tools)
+    const { renames: versions = [], ranks = new Map<number, number>() } = job
+    const history = { versions, ranks, compile: (source: SchemaSource) => this.#codecsOf(source) }
+    this.rows = new Rows(job.columns, tools, history)
+    this.deadLetters = new Rows(DEAD_LETTER_COLUMNS, tools, history)
   }
 
   get isFull(): boolean {

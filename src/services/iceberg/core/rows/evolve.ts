@@ -30,6 +30,12 @@ export interface Feed {
   readonly of?: Feed
 }
 
+/** The columns after a change, and the way into them. */
+export interface Evolved {
+  readonly columns: Columns
+  readonly feed: Feed
+}
+
 /** A value needs a column for its exact text. */
 export class Inexact extends Error {
   readonly columnId: number
@@ -39,6 +45,9 @@ export class Inexact extends Error {
     this.columnId = columnId
   }
 }
+
+/** What a schema without values gives: its renames, or also its new fields. */
+export type Lesson = 'names' | 'fields'
 
 /** Every commit rewrites the fields. */
 const FIELDS_LENGTH_MAX = 2_000_000
@@ -96,8 +105,9 @@ class Evolution {
   readonly #columns: Columns
   readonly #registryId: number
   readonly #inexactId: number
+  readonly #lesson: Lesson | undefined
 
-  constructor(columns: Columns, registryId: number, inexactId: number) {
+  constructor(columns: Columns, registryId: number, inexactId: number, lesson?: Lesson) {
     this.fields = { ...columns.fields }
     this.lastId = columns.lastId
     this.isFenced = columns.isFenced
@@ -105,6 +115,7 @@ class Evolution {
     this.#columns = columns
     this.#registryId = registryId
     this.#inexactId = inexactId
+    this.#lesson = lesson
   }
 
   /** Returns the columns of the struct `parentId` with `members` in them. */
@@ -117,7 +128,8 @@ class Evolution {
     const feeds = new Map<number, { pick: Member['pick']; feed: Feed }>()
     for (const member of members) {
       const before = found.get(member)
-      const field = updated(before, member, id)
+      if (before === undefined && this.#lesson === 'names') continue
+      const field = updated(before, member, id, this.#lesson !== undefined)
       const columns = this.#place(field.columns, member.source, types, (at, feed) =>
         feeds.set(at, { pick: member.pick, feed }),
       )
@@ -184,6 +196,9 @@ class Evolution {
       return form === null ? [] : { ...seen, form }
     })
     const fit = fits.find(({ form, source }) => isSame(form, source.form)) ?? fits[0]
+    // A record needs a column, because that holds the names of its fields.
+    const isRecord = this.#lesson === 'fields' && /^(struct|union)$/.test(itemOf(given.form))
+    if (this.#lesson && columns.length > 0 && !fit && !isRecord) return [...columns]
     const { form, source } = fit ?? { form: given.form, source: given }
     const meaning = meaningOf(form)
     let own = fit?.column ?? { id: this.#newId(), ...(meaning && { meaning }) }
@@ -289,17 +304,7 @@ function topMembers({ fields }: Columns, { members, whole }: Row): readonly Memb
   return match(branches, [asBranch(whole.source)], 0).size > 0 ? [whole] : members
 }
 
-/**
- * Fits `row` into `columns`. The schema may be the same object. `registryId` is the rank of the
- * writer's schema, or 0 if it is unknown. `inexactId` comes from an Inexact. Throws PayloadError.
- */
-export function evolve(
-  columns: Columns,
-  row: Row,
-  registryId: number,
-  inexactId = 0,
-): { readonly columns: Columns; readonly feed: Feed } {
-  const evolution = new Evolution(columns, registryId, inexactId)
+function run(evolution: Evolution, columns: Columns, row: Row): Evolved {
   const old = columns.schema
   const own = old.fields.slice(RECORD_COLUMNS.length)
   const { columns: next, feed } = evolution.struct(own, topMembers(columns, row), 0)
@@ -313,3 +318,14 @@ export function evolve(
       : { ...old, 'schema-id': old['schema-id'] + 1, fields: [...RECORD_COLUMNS, ...next] }
   return { columns: { ...columns, schema, lastId, fields, isFenced }, feed }
 }
+
+/**
+ * Fits `row` into `columns`. The schema may be the same object. `registryId` is the rank of the
+ * writer's schema, or 0 if it is unknown. `inexactId` comes from an Inexact. Throws PayloadError.
+ */
+export const evolve = (columns: Columns, row: Row, registryId: number, inexactId = 0): Evolved =>
+  run(new Evolution(columns, registryId, inexactId), columns, row)
+
+/** Like `evolve`, for a schema without values. It splits no column of single values. */
+export const informed = (columns: Columns, row: Row, rank: number, lesson: Lesson): Columns =>
+  run(new Evolution(columns, rank, 0, lesson), columns, row).columns

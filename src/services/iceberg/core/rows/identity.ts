@@ -10,8 +10,10 @@ import { TEXT_OWNER, shortened, simpleName, type Member } from './source.ts'
 const NAMES_MAX = 64
 
 const formatOf = (owner = ''): string => owner.slice(0, owner.indexOf(':'))
-const isNumbered = (owner = ''): boolean => formatOf(owner) === 'protobuf'
-const holderOf = (owner = ''): string =>
+/** Whether an owner is a Protobuf message with a number. */
+export const isNumbered = (owner = ''): boolean => formatOf(owner) === 'protobuf'
+/** Returns the name of an owner's record or message. */
+export const holderOf = (owner = ''): string =>
   owner.slice(owner.indexOf(':') + 1, isNumbered(owner) ? owner.lastIndexOf('.') : undefined)
 
 /** Iceberg joins nested names with dots, and Parquet readers refuse an empty name. */
@@ -106,14 +108,22 @@ export function match(
   return found
 }
 
-/** Returns a field after it has met a member. An older schema undoes no rename. */
-export function updated(known: Identity | undefined, member: Member, id: number): Identity {
+/**
+ * Returns a field after it has met a member. An older schema undoes no rename, and a newer one
+ * undoes that of an alias only with `mayUndo`.
+ */
+export function updated(
+  known: Identity | undefined,
+  member: Member,
+  id: number,
+  mayUndo: boolean,
+): Identity {
   const { name, aliases } = member
   const field = known ?? { name, former: [], owners: [], firstId: id, lastId: id, columns: [] }
   const [isFormer, isNewer] = [wasCalled(field, name), id > field.lastId]
   let isRenamed = !isFormer && (isNewer || id === 0)
   if (aliases.includes(field.name)) isRenamed = !isFormer || isNewer
-  else if (isNumbered(member.owners[0])) isRenamed ||= isNewer
+  else if (mayUndo || isNumbered(member.owners[0])) isRenamed ||= isNewer
   const former = new Map(field.former)
   for (const alias of [...aliases, ...(isRenamed ? [field.name] : [])]) {
     const end = former.get(alias) ?? 0

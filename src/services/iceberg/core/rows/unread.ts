@@ -1,0 +1,71 @@
+// Lets columns learn from versions of the subject whose records they have not seen. Such a version
+// can be the only one with an alias, or give a name to another field. It changes no column's type.
+import { orRefusal, type Codecs } from '../../../schemas/core/codec/codec.ts'
+import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
+import type { Columns } from '../format/columns.ts'
+import { informed, type Lesson } from './evolve.ts'
+import { holderOf } from './identity.ts'
+import { membersOf, type Row } from './source.ts'
+import type { Version } from './versions.ts'
+
+/** Versions with their ranks. `compile` may throw PayloadError and SchemaError. */
+export interface History {
+  readonly versions: readonly Version[]
+  readonly ranks: ReadonlyMap<number, number>
+  readonly compile: (source: SchemaSource) => Codecs
+}
+
+/** Whether a version can rename a field that has no number. */
+export const hasAliases = ({ type, text, references }: SchemaSource): boolean =>
+  type === 'AVRO' && [{ text }, ...references].some((each) => each.text.includes('"aliases"'))
+
+const rankOf = ({ ranks }: History, { id = 0 }: Version): number => ranks.get(id) ?? id
+
+/** Only the records and messages that the columns hold count. A bad version is passed over. */
+function learn(history: History, first: Columns, versions: Version[], lesson: Lesson): Columns {
+  const top = (first.fields[0] ?? []).filter(({ lastId }) => lastId > 0)
+  const holders = new Set(top.flatMap(({ owners }) => (owners[0] ? owners.map(holderOf) : '')))
+  let columns = first
+  for (const version of versions) {
+    orRefusal(() => {
+      const codecs = history.compile(version)
+      const places = codecs.hasIndexes ? [...holders].map((name) => codecs.indexesOf(name)) : [[0]]
+      for (const indexes of places.filter((each) => each !== null)) {
+        const row = membersOf(codecs.codec(indexes).shape)
+        const owners = row.members[0]?.owners ?? []
+        if (!(owners[0] ? owners.map(holderOf) : ['']).some((name) => holders.has(name))) continue
+        columns = informed(columns, row, rankOf(history, version), lesson)
+      }
+    })
+  }
+  return columns
+}
+
+/** Applies the renames of the versions that lie between the columns' own and `row`. */
+export function withRenamesUpTo(
+  history: History,
+  columns: Columns,
+  row: Row,
+  rank: number,
+): Columns {
+  const seen = (columns.fields[0] ?? []).flatMap(({ firstId, lastId }) => [firstId, lastId])
+  const [low, high] = [Math.min(...seen.filter(Boolean)), Math.max(0, ...seen)]
+  if (rank === 0 || high === 0) return columns
+  const distance = (version: Version): number => Math.abs(rankOf(history, version) - rank)
+  const between = history.versions.filter((version) => {
+    const own = rankOf(history, version)
+    return (high < own && own < rank) || (rank < own && own < low)
+  })
+  if (between.length === 0) return columns
+  between.sort((a, b) => distance(b) - distance(a))
+  // The row may undo one of them.
+  return informed(learn(history, columns, between, 'names'), row, rank, 'names')
+}
+
+/** Applies the renames, and adds the fields, of all versions up to the latest. */
+export function withAllVersions(history: History, columns: Columns): Columns {
+  const latest = history.versions[0]?.version ?? 0
+  const versions = history.versions.filter(({ version }) => version <= latest)
+  versions.sort((a, b) => a.version - b.version)
+  return learn(history, columns, versions, 'fields')
+}
