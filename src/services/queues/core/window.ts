@@ -18,6 +18,7 @@ import { assert } from '../../../base/assert.ts'
 import type { Counter } from '../../../ports/telemetry.ts'
 import { DeliveryState, type QueueState, type StateBatch } from '../ports/state.ts'
 import { AcknowledgeType, type Acknowledgement, type Acquired } from './delivery.ts'
+import { checkChange } from './invariants.ts'
 import { FRESH, Spans, isFinal, sizeOf } from './spans.ts'
 import type { Mark, Range, RecordState, Span } from './spans.ts'
 
@@ -217,7 +218,7 @@ export class QueueWindow {
     const taken = this.#choose(offer, claim)
     this.#hasJobs ||= isQueue
     for (const range of taken.acquired) {
-      this.#spans.update(rangeOf(range), (mark) => {
+      this.#update(rangeOf(range), (mark) => {
         assert(mark.state === 'available', 'A record has one holder')
         const deliveries = range.deliveryCount
         const job = { isJob: mark.isJob || isQueue, isParked: parksSuspects && isSuspect(mark) }
@@ -284,7 +285,7 @@ export class QueueWindow {
 
   /** Archives available offsets that have no record, or a marker or an aborted one. */
   #skip(range: Range): void {
-    this.#spans.update(range, (mark, run) => {
+    this.#update(range, (mark, run) => {
       if (mark.state !== 'available') return mark
       // Compaction has removed a record between two of its deliveries.
       return mark.deliveries > 0 ? this.#deleted(mark, run) : this.#moved(mark, 'archived')
@@ -312,7 +313,7 @@ export class QueueWindow {
     assert(holder !== '', 'A holder has a name')
     if (!held.every(isHeld)) return false
     for (const { verdict, ...range } of held) {
-      this.#spans.update(range, (mark, run) => {
+      this.#update(range, (mark, run) => {
         assert(mark.state === 'acquired', 'Acknowledgements do not overlap')
         if (verdict.type !== AcknowledgeType.RENEW) return this.#settled(mark, run, verdict)
         return verdict.starts === true ? { ...mark, isParked: false } : { ...mark, expiresMs }
@@ -353,7 +354,7 @@ export class QueueWindow {
 
   /** Archives a range whose dead letters are durable. */
   archive(range: Range): void {
-    this.#spans.update(range, (mark) => {
+    this.#update(range, (mark) => {
       assert(mark.state === 'archiving', 'Only a discarded record has a dead letter')
       return this.#moved(mark, 'archived')
     })
@@ -363,7 +364,7 @@ export class QueueWindow {
   trim(logStart: number): void {
     if (logStart <= this.#logStart) return
     this.#logStart = logStart
-    this.#spans.update({ from: 0, to: logStart }, (mark, run) => {
+    this.#update({ from: 0, to: logStart }, (mark, run) => {
       if (isFinal(mark) || mark.state === 'archiving') return mark
       return this.#deleted(mark, run)
     })
@@ -389,8 +390,16 @@ export class QueueWindow {
     return { startOffset: this.start, deliveryCompleteCount, stateBatches }
   }
 
+  #update(range: Range, change: (mark: Mark, run: Range) => Mark): void {
+    this.#spans.update(range, (mark, run) => {
+      const next = change(mark, run)
+      checkChange(mark, next)
+      return next
+    })
+  }
+
   #updateAll(change: (mark: Mark, run: Range) => Mark): void {
-    this.#spans.update({ from: 0, to: this.#spans.end }, change)
+    this.#update({ from: 0, to: this.#spans.end }, change)
   }
 
   /** Ends a lock whose holder may have crashed. */

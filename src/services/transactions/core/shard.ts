@@ -12,6 +12,7 @@ import type { KeyValue } from '../../../coordinator/batches.ts'
 import type { StateMachine } from '../../../coordinator/options.ts'
 import type { Writer } from '../../../coordinator/writer.ts'
 import type { Cancel, Clock } from '../../../ports/clock.ts'
+import { checkChange } from './invariants.ts'
 import { decodeRecord, encodeRecord } from './records.ts'
 import * as transitions from './state.ts'
 import { isIdle, isPrepared } from './state.ts'
@@ -275,6 +276,7 @@ export class Shard implements StateMachine {
 
   /** Applies and logs a transition. Returns an error code if it does not fit. */
   #store(id: string, state: Transaction): number {
+    checkChange(this.get(id), state)
     if (this.#writer.isFull) return COORDINATOR_NOT_AVAILABLE
     const record = encodeRecord(id, state)
     const bytes = bytesOf(record)
@@ -329,6 +331,7 @@ export class Shard implements StateMachine {
     if ((await written) === NONE) await this.#ports.writeMarkers(state, isOver)
     if (isOver()) return
     const next = transitions.complete(state)
+    checkChange(this.get(id), next)
     this.#set(id, { state: next, bytes: bytesOf(encodeRecord(id, next)), written: NONE })
     this.#active.delete(id)
     this.#unlogged.add(id)

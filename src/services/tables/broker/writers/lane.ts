@@ -22,6 +22,7 @@ import type { Partition } from '../../../../replication/partition.ts'
 import type { Replica } from '../../../../replication/replica.ts'
 import { expiryTombstoneOf, type Decision, type Situation } from '../../core/decide.ts'
 import type { Table } from '../../core/entry.ts'
+import { checkSituation } from '../../core/invariants.ts'
 import { expiryOf, keyId, recordOf, type NewRow } from '../../core/record.ts'
 import { RECORD_OVERHEAD_BYTES, roomOf, sizeOf } from '../../core/sizes.ts'
 import type { Row } from '../../ports/table-index.ts'
@@ -318,8 +319,11 @@ function outcomeOf(
   write: Write,
   situation: Situation,
 ): { readonly rows: readonly NewRow[]; readonly answer: () => void } {
+  const { isBlind, keys } = write.proposal
+  checkSituation(situation, isBlind ? 0 : keys.length)
   try {
     const { rows, result } = write.proposal.decide(situation)
+    assert(rows.length <= keys.length, 'A decision writes at most one row for each key')
     return { rows, answer: () => write.resolve(result) }
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error
