@@ -29,7 +29,7 @@ import { committedBatches, touchesTransaction, type Aborted } from '../../src/re
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { entryKey, type SegmentEntry } from '../../src/tier/manifest/entry.ts'
 import { archiveEnd, type Manifest } from '../../src/tier/manifest/manifest.ts'
-import { AbortedCache, AbortedLists, stableEnd } from '../../src/tier/read/aborted.ts'
+import { abortedCache, AbortedLists, stableEnd } from '../../src/tier/read/aborted.ts'
 import { BlockReader, type BlockCache } from '../../src/tier/read/block-reader.ts'
 import { ColdReader } from '../../src/tier/read/cold-reader.ts'
 import { locateOffset } from '../../src/tier/read/locate.ts'
@@ -102,7 +102,7 @@ export class Archive {
   readonly #others: OtherStores
   readonly #heads: HeadCache
   readonly #pages: PageCache
-  readonly #abortedLists = new AbortedCache()
+  readonly #abortedLists = abortedCache()
 
   constructor(ports: ArchivePorts, limits: ArchiveLimits = ARCHIVE_LIMITS) {
     this.#ports = ports

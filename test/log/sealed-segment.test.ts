@@ -7,7 +7,7 @@ import { leaderEpoch, offset } from '../../src/base/units.ts'
 import { BATCH_BYTES_MAX, checkBatch } from '../../src/log/segment/batch-check.ts'
 import { scanBytes } from '../../src/log/segment/batch-scan.ts'
 import * as header from '../../src/record/header.ts'
-import { IndexCache, SealedSegment, sealTrailer } from '../../src/log/segment/sealed-segment.ts'
+import { indexCache, SealedSegment, sealTrailer } from '../../src/log/segment/sealed-segment.ts'
 import type { SparseIndex } from '../../src/log/segment/sparse-index.ts'
 import { SegmentBuilder } from '../../src/log/segment/segment-builder.ts'
 import {
@@ -21,7 +21,7 @@ import { verifySegment } from '../../src/log/segment/segment-verify.ts'
 import { crypto, flipped, joined, makeBatch, MemoryFile } from './batches.ts'
 import { LIMITS, buildSegment, emptyParts, sealedBytes } from './segments.ts'
 
-const open = (bytes: Uint8Array, cache = new IndexCache(1e6)): Promise<SealedSegment> =>
+const open = (bytes: Uint8Array, cache = indexCache(1e6)): Promise<SealedSegment> =>
   SealedSegment.open(crypto, new MemoryFile(bytes), cache)
 
 const NO_INTERVAL = { from: 0, to: 0 }
@@ -42,7 +42,7 @@ describe('SealedSegment', () => {
     'opens with one read and returns the sealed data (direct: %s)',
     async (direct) => {
       const file = new MemoryFile(bytes, direct)
-      const segment = await SealedSegment.open(crypto, file, new IndexCache(1e6))
+      const segment = await SealedSegment.open(crypto, file, indexCache(1e6))
       expect(file.reads).toBe(1)
       expect(segment.footer).toMatchObject({
         baseOffset: 700,
@@ -95,7 +95,7 @@ describe('SealedSegment', () => {
 
   it('loads its index once for concurrent callers, and again after eviction', async () => {
     const file = new MemoryFile(bytes)
-    const segment = await SealedSegment.open(crypto, file, new IndexCache(1e6))
+    const segment = await SealedSegment.open(crypto, file, indexCache(1e6))
     await Promise.all([segment.load(), segment.load(), segment.load()])
     expect(file.reads).toBe(3)
     await segment.load()
@@ -113,7 +113,7 @@ describe('SealedSegment', () => {
 
   it('names a truncated file', async () => {
     const file = new MemoryFile(bytes)
-    const segment = await SealedSegment.open(crypto, file, new IndexCache(1e6))
+    const segment = await SealedSegment.open(crypto, file, indexCache(1e6))
     file.bytes = bytes.subarray(0, 100)
     await expect(segment.load()).rejects.toThrow(OperatingError)
   })
@@ -161,7 +161,7 @@ describe('SealedSegment', () => {
 
 describe('IndexCache', () => {
   it('evicts the least recently used index to stay within its limit', async () => {
-    const cache = new IndexCache(10_000)
+    const cache = indexCache(10_000)
     const bytes = sealedBytes(buildSegment({ base: 0, count: 20, size: 900, interval: 512 }))
     const segments = await Promise.all(Array.from({ length: 30 }, () => open(bytes, cache)))
     const first = segments[0] as SealedSegment

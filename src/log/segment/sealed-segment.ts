@@ -127,12 +127,12 @@ export async function readFooter(crypto: Crypto, file: SegmentSource): Promise<S
   return decodeFooter(crypto, await readRange(file, size - length, length), size)
 }
 
-/** The indexes of sealed segments. An index larger than the limit is not kept. */
-export class IndexCache extends Cache<SealedSegment, LoadedIndex> {
-  constructor(bytesMax: number) {
-    super({ sizeMax: bytesMax, sizeOf: costOf })
-  }
-}
+/** The indexes of sealed segments. */
+export type IndexCache = Cache<SealedSegment, LoadedIndex>
+
+/** Creates a cache of indexes. An index larger than the limit is not kept. */
+export const indexCache = (bytesMax: number): IndexCache =>
+  new Cache({ sizeMax: bytesMax, sizeOf: costOf })
 
 /** Memory of a loaded index: its entries, about 100 bytes per aborted span, 500 for the objects. */
 const costOf = ({ index, aborted }: LoadedIndex): number =>

@@ -45,7 +45,7 @@ import { removeLog, shortenLog } from '../recovery/salvage.ts'
 import { loadLedger, openStopFile, readWitness } from '../recovery/store-loss.ts'
 import type { RetryableWriter } from './free-space.ts'
 import { FreeSpace, ignoreTransient, isTransient } from './free-space.ts'
-import { IndexCache } from '../segment/sealed-segment.ts'
+import { indexCache, type IndexCache } from '../segment/sealed-segment.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
 
 /** Maximum number of logs closed concurrently. */
@@ -151,7 +151,7 @@ export class LogStore implements LogHost {
     this.#onFailure = onFailure
     this.arena = new Arena(options.cacheBytes)
     this.chunkSizes = new ChunkSizes(this.arena, deps.clock)
-    this.indexes = new IndexCache(options.indexCacheBytes)
+    this.indexes = indexCache(options.indexCacheBytes)
     this.diskReader = new DiskReader(deps.crypto, options.readCacheBytes)
     this.#readErrors = deps.telemetry.counter(
       'stratalog_log_read_errors_total',

@@ -37,12 +37,15 @@ export function stableEnd(manifest: Manifest): Offset {
 }
 
 /** Decoded lists by object key. */
-export class AbortedCache extends Cache<string, AbortedList> {
-  constructor() {
-    const sizeOf = (list: AbortedList): number => list.length + SPANS_PER_LIST
-    super({ sizeMax: CACHED_SPANS_MAX, sizeOf, keepsNewest: true })
-  }
-}
+type AbortedCache = Cache<string, AbortedList>
+
+/** Creates a cache of lists. */
+export const abortedCache = (): AbortedCache =>
+  new Cache({
+    sizeMax: CACHED_SPANS_MAX,
+    sizeOf: (list) => list.length + SPANS_PER_LIST,
+    keepsNewest: true,
+  })
 
 /** Lists of aborted transactions of one partition's archive. */
 export class AbortedLists {
@@ -51,7 +54,7 @@ export class AbortedLists {
   readonly #cache: AbortedCache
 
   /** Partitions and short-lived readers may share a `cache`. */
-  constructor(crypto: Crypto, reader: Locator, cache: AbortedCache = new AbortedCache()) {
+  constructor(crypto: Crypto, reader: Locator, cache: AbortedCache = abortedCache()) {
     this.#crypto = crypto
     this.#reader = reader
     this.#cache = cache

@@ -8,7 +8,7 @@ import { Reader } from '../../base/reader.ts'
 import { MiB } from '../../base/units.ts'
 import { SEGMENT_OFFSETS_MAX } from '../../log/segment/sparse-index.ts'
 import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
-import { IndexCache, SealedSegment, sealTrailer } from '../../log/segment/sealed-segment.ts'
+import { indexCache, SealedSegment, sealTrailer } from '../../log/segment/sealed-segment.ts'
 import {
   SectionKind,
   checkSection,
@@ -147,7 +147,7 @@ async function mergedParts(crypto: Crypto, fetched: readonly Fetched[]): Promise
   const producers = await new SealedSegment(
     crypto,
     new SplicedFile('a merged segment', [last.bytes]),
-    new IndexCache(MiB),
+    indexCache(MiB),
     last.footer,
   ).producers({ producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 })
   const trailer = new Uint8Array(sealTrailer(crypto, { builder, aborted, lineage, producers }))

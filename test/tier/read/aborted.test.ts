@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { asError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import type { AbortedSpan } from '../../../src/log/state/aborted.ts'
-import { AbortedCache, AbortedLists, stableEnd } from '../../../src/tier/read/aborted.ts'
+import { abortedCache, AbortedLists, stableEnd } from '../../../src/tier/read/aborted.ts'
 import { crypto, makeBatch } from '../../log/batches.ts'
 import { sealedFileOf } from '../upload/segments.ts'
 import { ArchiveBed } from './archive.ts'
@@ -58,7 +58,7 @@ describe('AbortedLists.collect()', () => {
 
   it('reads no list beyond the last marker that matters, and shares a cache', async () => {
     const bed = await filled()
-    const cache = new AbortedCache()
+    const cache = abortedCache()
     for (let i = 0; i < 2; i++) {
       const lists = new AbortedLists(crypto, bed.reader, cache)
       expect(await bed.run(lists.collect(bed.manifest, offset(10), offset(20)))).toEqual(SPANS[2])
