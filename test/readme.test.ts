@@ -20,8 +20,17 @@ const read = (path: string): string => readFileSync(join(repository, path), 'utf
 const PAGES = [
   'README.md',
   'docs/guides/usage.md',
-  'docs/guides/queues.md',
-  'docs/guides/tables.md',
+  ...[
+    'groups',
+    'gateway',
+    'queues',
+    'transactions',
+    'tables',
+    'schemas',
+    'tier',
+    'sql',
+    'iceberg',
+  ].map((name) => `docs/guides/${name}.md`),
 ]
 const full = process.env['STRATALOG_README'] === 'full'
 const hasCurl = spawnSync('curl', ['--version']).status === 0
@@ -80,7 +89,7 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
     const path = process.env['PATH'] ?? ''
     const outside = path.split(':').filter((place) => !place.includes('node_modules'))
     return {
-      PATH: [join(folder, 'bin'), ...outside].join(':'),
+      PATH: [join(folder, 'bin'), join(clone, 'bin'), ...outside].join(':'),
       HOME: process.env['HOME'] ?? folder,
       ...(broker === null
         ? {}

@@ -12,12 +12,12 @@ import { run, sweep } from './process.ts'
 import { markdown } from './report.ts'
 import type { RowReport } from './report.ts'
 import { ROWS } from './rows.ts'
-import { readmeTable, resultsTable, TABLE_ROWS } from './table.ts'
+import { resultsTable, TABLE_ROWS } from './table.ts'
 import { ROOT, SYSTEMS } from './targets/target.ts'
 
 const HELP = `npm run bench -- [options]
   --row NAME     run only rows with this name prefix (repeatable); --list prints the names
-  --table        run the rows of docs/reference/benchmarks.md, and print its table and the README's
+  --table        run the rows of docs/reference/benchmarks.md, and print its table
   --quick        smoke test: run each row once for 3 seconds
   --sustained    measure for 20 seconds, to write more than the caches and journal hold
   --rounds N     report the median of N measurements (default: 5)
@@ -89,7 +89,6 @@ async function main(): Promise<number> {
   }
   const results = flags.table === true ? resultsTable(reports) : markdown(reports)
   process.stdout.write(`${setting}\n\n${results}\n`)
-  if (flags.table === true) process.stdout.write(`\nFor the README:\n\n${readmeTable(results)}\n`)
   if (flags.json !== undefined) {
     const all = { machine: setting, plan: bench.plan, reports }
     writeFileSync(flags.json, `${JSON.stringify(all, null, 2)}\n`)

@@ -1,6 +1,5 @@
 // Selects and formats the published results. `npm run bench -- --table` prints the table of
-// docs/reference/benchmarks.md and its excerpt in the README. Neither shows targets, which rows.ts
-// and the measures define.
+// docs/reference/benchmarks.md. It shows no targets, which rows.ts and the measures define.
 import { formatNumber, type Figures, type RowReport } from './report.ts'
 
 interface TableRow {
@@ -8,38 +7,31 @@ interface TableRow {
   readonly load: string
   /** A row at a fixed rate compares only latencies. */
   readonly isPaced?: true
-  readonly isInReadme?: true
-  /** The README joins the rows that have the same one. Defaults to `load`. */
-  readonly readmeLoad?: string
 }
 
 const CODECS = ['lz4', 'snappy', 'zstd', 'gzip']
 
 /** The published rows, in the order in which they run. */
 export const TABLE_ROWS: readonly TableRow[] = [
-  { name: 'one-fsync', load: '16 KiB batches, 1 connection, fsync', isInReadme: true },
-  { name: 'sixteen-fsync', load: '16 KiB batches, 16 connections, fsync', isInReadme: true },
-  { name: 'one-write', load: '16 KiB batches, 1 connection, no fsync', isInReadme: true },
-  { name: 'sixteen-write', load: '16 KiB batches, 16 connections, no fsync', isInReadme: true },
-  { name: 'large-write', load: '1 MiB batches, 4 connections, no fsync', isInReadme: true },
+  { name: 'one-fsync', load: '16 KiB batches, 1 connection, fsync' },
+  { name: 'sixteen-fsync', load: '16 KiB batches, 16 connections, fsync' },
+  { name: 'one-write', load: '16 KiB batches, 1 connection, no fsync' },
+  { name: 'sixteen-write', load: '16 KiB batches, 16 connections, no fsync' },
+  { name: 'large-write', load: '1 MiB batches, 4 connections, no fsync' },
   { name: 'single-write', load: 'One 1 KiB record per request, 16 connections, no fsync' },
   ...CODECS.map((codec): TableRow => ({
     name: `${codec}-write`,
     load: `JSON batches in ${codec}, 16 connections, no fsync`,
-    isInReadme: true,
-    readmeLoad: `JSON batches in ${CODECS.join(' · ')}, 16 connections, no fsync`,
   })),
-  { name: 'fetch-cache', load: 'Fetch of the newest 64 MiB', isInReadme: true },
+  { name: 'fetch-cache', load: 'Fetch of the newest 64 MiB' },
   { name: 'delivery-write', load: 'Send to delivery at 1,000 records/s', isPaced: true },
   {
     name: 'cluster-sixteen-fsync',
     load: 'Three brokers, 16 KiB batches, 16 connections, fsync',
-    isInReadme: true,
   },
   {
     name: 'cluster-sixteen-write',
     load: 'Three brokers, 16 KiB batches, 16 connections, no fsync',
-    isInReadme: true,
   },
 ]
 
@@ -53,7 +45,6 @@ const HEAD = [
   'p99 / Kafka',
   'CPU ms/MiB: bare · Stratalog · Kafka',
 ]
-const README_COLUMNS = ['Load', 'Throughput / Kafka', 'p99 / Kafka']
 
 const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
 
@@ -86,22 +77,4 @@ export function resultsTable(reports: readonly RowReport[]): string {
     reports.filter(({ name }) => name === row.name).map(({ figures }) => cells(row, figures)),
   )
   return table(HEAD, rows)
-}
-
-/** Returns the README's excerpt of `results`, which is a text that contains the results table. */
-export function readmeTable(results: string): string {
-  const found = TABLE_ROWS.flatMap(({ name, load, isInReadme, readmeLoad = load }) => {
-    const text = results.split('\n').find((one) => one.startsWith(`| \`${name}\` |`))
-    return isInReadme && text ? [{ readmeLoad, all: text.slice(2, -2).split(' | ') }] : []
-  })
-  const rows = Array.from(
-    Map.groupBy(found, ({ readmeLoad }) => readmeLoad),
-    ([load, group]) => [
-      load,
-      ...README_COLUMNS.slice(1).map((title) =>
-        group.map(({ all }) => all[HEAD.indexOf(title)]).join(' · '),
-      ),
-    ],
-  )
-  return table(README_COLUMNS, rows)
 }

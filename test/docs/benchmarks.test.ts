@@ -3,11 +3,16 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import type { Figures } from '../bench/report.ts'
 import { ROWS } from '../bench/rows.ts'
-import { readmeTable, resultsTable, TABLE_ROWS } from '../bench/table.ts'
+import { resultsTable, TABLE_ROWS } from '../bench/table.ts'
 
 const read = (path: string): string =>
   readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 const page = read('docs/reference/benchmarks.md')
+
+const tableUnder = (heading: string): string[] =>
+  (page.split(`\n## ${heading}\n`)[1]?.split('\n## ')[0] ?? '')
+    .split('\n')
+    .filter((line) => line.startsWith('|'))
 
 const figures = (mibPerS: number, p99Us: number, cpuMsPerMib: number): Figures => ({
   perSecond: mibPerS * 64,
@@ -37,24 +42,13 @@ test('resultsTable() rounds ratios, and marks figures that a row lacks', () => {
   ])
 })
 
-test('readmeTable() joins the codecs in one line', () => {
-  const reports = ['lz4', 'snappy', 'zstd', 'gzip'].map((codec, index) => {
-    const both = { ours: figures(index + 1, 1, 1), kafka: figures(1, 2, 1) }
-    return { name: `${codec}-write`, title: '', checks: [], figures: both }
-  })
-  expect(readmeTable(resultsTable(reports)).split('\n').slice(2)).toEqual([
-    '| JSON batches in lz4 · snappy · zstd · gzip, 16 connections, no fsync | 1 · 2 · 3 · 4 | ' +
-      '0.5 · 0.5 · 0.5 · 0.5 |',
-  ])
-})
-
 test('every published row exists', () => {
   const names = ROWS.map(({ name }) => name)
   expect(TABLE_ROWS.filter(({ name }) => !names.includes(name))).toEqual([])
 })
 
-test('docs/reference/benchmarks.md has one table, with the columns and loads of --table', () => {
-  const [title, rule, ...rows] = page.split('\n').filter((line) => line.startsWith('|'))
+test('docs/reference/benchmarks.md has the columns and loads of --table', () => {
+  const [title, rule, ...rows] = tableUnder('Equal durability')
   expect(`${title}\n${rule}`).toBe(resultsTable([]))
   const starts = TABLE_ROWS.map(({ name, load }) => `| \`${name}\` | ${load} |`)
   expect(rows.length).toBeGreaterThan(5)
@@ -62,5 +56,7 @@ test('docs/reference/benchmarks.md has one table, with the columns and loads of 
 })
 
 test('the README repeats the figures of docs/reference/benchmarks.md', () => {
-  expect(read('README.md')).toContain(`\n\n${readmeTable(page)}\n\n`)
+  const table = tableUnder('Defaults against defaults')
+  expect(table.length).toBeGreaterThan(2)
+  expect(read('README.md')).toContain(`\n\n${table.join('\n')}\n\n`)
 })

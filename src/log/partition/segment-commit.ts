@@ -1,6 +1,6 @@
 // Commits the appends of a busy log straight to its segment, so that the device writes them once.
 // Each round writes what has accumulated, syncs it if the topic requires that, and acknowledges it.
-// docs/guides/damage.md has the recovery rules. This file keeps the order that they rely on:
+// Recovery relies on this order:
 //
 //   enter   Sync the journaled bytes. Save the ledger with `skipsJournal` and a new generation, so
 //           that no old frame is replayed over the bytes that follow.
@@ -8,7 +8,11 @@
 //   leave   Finish the rounds, sync, and cut off the old bytes of a recycled file. Only then may a
 //           journal frame continue the log.
 //
-// Appends wait in the write cache while the log enters or leaves.
+// Appends wait in the write cache while the log enters or leaves. It leaves before a truncation.
+//
+// Recovery takes bad bytes below the proven end for damage, and drops those beyond it as torn.
+// After a crash of the process, the last mark is that end. Marks are not synced, so after a power
+// cut it is the ledger's synced end, and a replica that drops bytes is unproven.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, type Offset } from '../../base/units.ts'

@@ -1,6 +1,10 @@
 // The messages that the replicas of one partition exchange. Every message carries the leader epoch
 // in the sender's metadata. A link delivers messages in order or closes.
 // docs/internals/replication.md describes the protocol.
+//
+// A replica acts only on messages of the epoch in its own metadata. It responds to older ones with
+// `fenced` and drops newer ones. Both sides send their first message unasked when they learn of an
+// epoch, so nothing is buffered or retransmitted.
 
 /** A leader epoch and the offset at which its records start. */
 export interface EpochStart {

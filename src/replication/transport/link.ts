@@ -5,6 +5,9 @@
 // granted. The window shrinks with the room in the peer's write cache, so a slow disk paces the
 // stream instead of stopping it. Neither side stops reading, so acknowledgements and seals still
 // pass. Unsent records wait in the log, not in a queue.
+//
+// A follower with a full disk grants no credit, but still gets the log start. It also gets a few
+// records if an epoch cannot open without it, because retention runs only in an open epoch.
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { KiB, MiB } from '../../base/units.ts'

@@ -6,7 +6,10 @@
 //   replace    one head write swaps all segments for the leader's (replacer.ts)
 //   purge      a tombstone goes only after its value has been out of the archive for a while
 //
-// All functions are pure. docs/guides/tier.md gives the reasons.
+// A leader appends only if it has every record after the archive's end, and a new one also those
+// of the transactions that are open there. A mirror shows a replacement only when it has all of it.
+// The purge waits for `delete.retention.ms`, so that a reader misses no deletion across
+// replacements. All functions are pure.
 import type { Offset } from '../../base/units.ts'
 import { GAP_OFFSETS_MIN } from '../bucket/offset-gap.ts'
 import { trimmed } from '../manifest/change.ts'
