@@ -1,5 +1,4 @@
 // Configuration of the main test suite. Tests that need tools from outside npm are in test/lanes.
-// Vitest starts projects in the order of their names, so the short unit tests come last.
 import { defineConfig } from 'vitest/config'
 import { COMPILE_CACHE, REUSED_MEMORY, THROUGHPUT_FLAGS } from './test/node-flags.ts'
 import { projectFiles } from './test/projects.ts'
@@ -9,17 +8,17 @@ export default defineConfig({
   test: {
     maxWorkers: 2,
     globalSetup: ['infra/console/build.ts'],
-    ...('TEST_TOTALS' in process.env && { reporters: ['default', new Totals()] }),
+    ...('TEST_TOTALS' in process.env && { reporters: [new Totals()] }),
     projects: Object.entries(projectFiles()).map(([name, include]) => ({
       test: {
         name,
         include,
         // Short files share a process, which then loads the source only once. A long search runs
         // faster in a fresh one.
-        isolate: name !== 'simulation' && name !== 'unit',
+        isolate: !/simulation|unit/.test(name),
         pool: 'forks',
-        execArgv: name === 'memory' ? [] : THROUGHPUT_FLAGS,
-        env: { ...COMPILE_CACHE, ...(name !== 'memory' && name !== 'system' && REUSED_MEMORY) },
+        execArgv: name === 'long-memory' ? [] : THROUGHPUT_FLAGS,
+        env: { ...COMPILE_CACHE, ...(/search|simulation|unit/.test(name) && REUSED_MEMORY) },
         setupFiles: ['test/equal-bytes.ts'],
         testTimeout: 120_000,
         hookTimeout: 60_000,

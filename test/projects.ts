@@ -1,4 +1,6 @@
 // Sorts the test files into Vitest projects by what they import, so a new file needs no entry.
+// `npm test` runs the quick projects: the tests that need neither real time nor many seeds, and a
+// few smoke tests. `npm run test:all` adds the long projects.
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 
@@ -15,14 +17,29 @@ const SIMULATION = /\bSimCluster\b/
 const MUTANTS = /\bloadMutant\b/
 /** Files that explore many seeds or states without a whole cluster. */
 const SEARCH = /\b(simulation|crash|model|chaos|fuzz|million|scale|agreement)\b/
+/** A variable such as TABLE_SEEDS marks a file that runs a cluster for each of many seeds. */
+const SEEDS = /\b[A-Z]+_SEEDS\b/
 /** Other files that take several seconds each. */
 const SLOW = [
   ...['archived-prefix', 'cold-reader', 'damaged-files', 'directed', 'disk-cache', 'eviction'],
   ...['no-effect', 'restart-scenarios', 'skip'],
 ]
+/** The files that are quick although they need their own process. */
+export const SMOKE: readonly string[] = [
+  'test/adapters/local.test.ts',
+  'test/broker/produce.test.ts',
+  'test/cli/produce-consume.test.ts',
+  'test/client/client.test.ts',
+  'test/client/queue.test.ts',
+  'test/golden/release/release.test.ts',
+  'test/interop/kafkajs.test.ts',
+  'test/platform/disk.test.ts',
+  'test/services/queues/leader.test.ts',
+  'test/tidy.test.ts',
+]
 const IMPORT = /^(?:import|export) (?!type )[^'=]*'(\.[^']+)'/gm
 
-type Project = 'memory' | 'search' | 'simulation' | 'system' | 'unit'
+type Project = `long-${'memory' | 'search' | 'system'}` | `quick-${'simulation' | 'smoke' | 'unit'}`
 
 const texts = new Map<string, string>()
 
@@ -42,23 +59,27 @@ function sourcesOf(file: string): string[] {
   return sources
 }
 
+function projectOf(file: string): Project {
+  const sources = sourcesOf(file)
+  const uses = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text))
+  if (uses(MEMORY)) return 'long-memory'
+  if (SMOKE.includes(file)) return 'quick-smoke'
+  if ([PROCESSES, GLOBAL_MOCKS, MEASURES, MUTANTS].some(uses)) return 'long-system'
+  if (SEARCH.test(file) || SLOW.includes(basename(file, '.test.ts'))) return 'long-search'
+  if (!uses(SIMULATION)) return 'quick-unit'
+  return SEEDS.test(sources[0] ?? '') ? 'long-search' : 'quick-simulation'
+}
+
 /** Returns the test files of each project. Every file outside the lanes is in exactly one. */
-export function projectFiles(): Record<Project, string[]> {
-  const files: Record<Project, string[]> = {
-    memory: [],
-    search: [],
-    simulation: [],
-    system: [],
-    unit: [],
-  }
+export function projectFiles(): Partial<Record<Project, string[]>> {
+  const projects: Partial<Record<Project, string[]>> = {}
   for (const file of globSync('test/**/*.test.ts', { cwd: ROOT })) {
-    if (file.startsWith('test/lanes/')) continue
-    const sources = sourcesOf(file)
-    const uses = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text))
-    if (uses(MEMORY)) files.memory.push(file)
-    else if ([PROCESSES, GLOBAL_MOCKS, MEASURES, MUTANTS].some(uses)) files.system.push(file)
-    else if (SEARCH.test(file) || SLOW.includes(basename(file, '.test.ts'))) files.search.push(file)
-    else files[uses(SIMULATION) ? 'simulation' : 'unit'].push(file)
+    if (!file.startsWith('test/lanes/')) (projects[projectOf(file)] ??= []).push(file)
   }
-  return files
+  return projects
+}
+
+/** Returns the part of the product that a test file mirrors, such as `log` or `services/tables`. */
+export function partOf(file: string): string {
+  return /^test\/((services\/)?[^/]+)\//.exec(file)?.[1] ?? 'other'
 }
