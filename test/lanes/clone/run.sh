@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Runs every README example in a clean clone after `npm ci`. Takes about two minutes and needs the
-# npm registry.
+# Runs every README example in a clean clone after `npm ci`. It needs the npm registry.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 [ -f src/main.ts ] || exit 77

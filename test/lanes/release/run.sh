@@ -136,7 +136,11 @@ step 'checksums, contents and modes' unpack
 step 'the bill is valid and lists exactly the packages of the archive' validate_bill
 step 'every module and dependency loads' import_modules
 step 'two cores serve the console, produce, consume and archive' use
-step 'an upgrade from 0.1.0, and back' upgrade_and_roll_back
+if git -C "$root" cat-file -e 7e9ea9d 2>/dev/null; then
+  step 'an upgrade from 0.1.0, and back' upgrade_and_roll_back
+else
+  skip 'an upgrade from 0.1.0, and back' 'needs commit 7e9ea9d'
+fi
 if [ "${1:-}" = --all ]; then
   step 'a second build has the same bytes' rebuild
   if command -v qemu-aarch64 >/dev/null && [ -e /usr/aarch64-linux-gnu/lib/libstdc++.so.6 ]; then

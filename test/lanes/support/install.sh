@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the tools of the lanes that CI always runs. Each lane can install its own tools, but
+# Installs the tools that most runs of CI need. Each lane can install its own tools, but
 # lanes that run at the same time would compete for apt's lock and for the caches.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"

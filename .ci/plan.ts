@@ -1,0 +1,145 @@
+// Chooses the lanes of a CI run, because all of them together take longer than CI may.
+// `node .ci/plan.ts SECONDS [LANE...]` prints a line for each lane, the most urgent first:
+//
+//   LANE <tab> QUEUE <tab> SECONDS <tab> chosen or spare <tab> REASON <tab> COMMAND
+//
+// The chosen lanes fit into SECONDS. .ci/run starts a spare lane only if time is left.
+import { spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { globSync, readFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+
+const ROOT = join(import.meta.dirname, '..')
+/** The lanes that run at once in each queue. The background takes no time from the budget. */
+const WIDTHS = { background: Infinity, shared: 3, alone: 1 }
+/** A lane whose files have changed ranks like one that is this many times shorter. */
+const CHANGE_WEIGHT = 2
+/** A push has many commits, and a checkout does not tell which. Those of this period count. */
+const PUSH_SECONDS = 12 * 3600
+
+/** A row of .ci/lanes. */
+export interface Lane {
+  readonly name: string
+  readonly queue: keyof typeof WIDTHS
+  readonly seconds: number
+  readonly words: readonly string[]
+  readonly paths: readonly string[]
+}
+
+/** The decision on one lane. */
+export interface Choice {
+  readonly lane: Lane
+  readonly isChosen: boolean
+  readonly reason: string
+}
+
+/** Returns the lanes with these names, as `table` describes them. Throws on a malformed row. */
+export function parseLanes(table: string, names: readonly string[]): Lane[] {
+  const text = table.replace(/^#.*/gm, '').trim()
+  const lanes = new Map<string, Lane>()
+  for (const row of [...names.map((name) => `${name} shared 120`), ...text.split(/\n+(?=\S)/)]) {
+    const [head = [], ...rest] = row.split(/\n+/).map((line) => line.trim().split(/ +/))
+    const [name = '', queue = '', seconds, ...words] = head
+    if (!names.includes(name) || !(queue in WIDTHS) || !(Number(seconds) > 0)) {
+      throw new Error(`Cannot read this row of .ci/lanes: ${row}`)
+    }
+    const paths = [`test/lanes/${name}`, ...rest.flat()]
+    lanes.set(name, { name, queue: queue as Lane['queue'], seconds: Number(seconds), words, paths })
+  }
+  return [...lanes.values()]
+}
+
+function owns({ paths }: Lane, file: string): boolean {
+  return paths.some((path) => file.startsWith(path) && (file[path.length] ?? '/') === '/')
+}
+
+/** Returns the seconds for which the lanes occupy the whole machine. */
+function costOf(...lanes: readonly Lane[]): number {
+  return lanes.reduce((sum, { seconds, queue }) => sum + seconds / WIDTHS[queue], 0)
+}
+
+/** Returns the most that the lanes take in any order: the longest shared lane may start last. */
+function secondsOf(lanes: readonly Lane[]): number {
+  const shared = lanes.filter(({ queue }) => queue === 'shared').map(({ seconds }) => seconds)
+  return costOf(...lanes) + Math.max(0, ...shared) * (1 - 1 / WIDTHS.shared)
+}
+
+/**
+ * Fills the budget in three steps:
+ *
+ * 1. The lanes whose files have changed, if they all fit.
+ * 2. The lane whose turn it is. `turn` in [0, 1) selects it. A lane's share of the turns is its
+ *    share of the cost, because long lanes rarely fit in the last step.
+ * 3. The other lanes, the shortest first.
+ */
+export function choose(
+  lanes: readonly Lane[],
+  { changed, turn, budgetSeconds }: { changed: string[]; turn: number; budgetSeconds: number },
+): Choice[] {
+  const changes = new Map(lanes.map((lane) => [lane, changed.find((file) => owns(lane, file))]))
+  const changeOf = (lane: Lane): string | undefined => changes.get(lane)
+  const rank = (lane: Lane): number => costOf(lane) / (changeOf(lane) ? CHANGE_WEIGHT : 1)
+  const ranked = lanes.toSorted((a, b) => rank(a) - rank(b))
+  const touched = ranked.filter(changeOf)
+  let point = turn * costOf(...lanes)
+  const due = lanes.filter((lane) => (point -= costOf(lane)) < 0).slice(0, 1)
+  const first = secondsOf(touched) <= budgetSeconds ? touched : []
+
+  const chosen: Lane[] = []
+  return [...new Set([...first, ...due, ...ranked])].map((lane) => {
+    const isAlways = lane.queue === 'background'
+    const isChosen = isAlways || secondsOf([...chosen, lane]) <= budgetSeconds
+    if (isChosen) chosen.push(lane)
+    const change = changeOf(lane)
+    const reasons = [
+      isAlways && 'always',
+      due.includes(lane) && 'its turn',
+      change && `${change} changed`,
+      !isChosen && 'it does not fit',
+    ]
+    const reason = reasons.filter(Boolean).join(', ') || 'it fits'
+    return { lane, isChosen, reason }
+  })
+}
+
+function git(folder: string, ...words: string[]): string {
+  const done = spawnSync('git', words, { cwd: folder, encoding: 'utf8', maxBuffer: 1 << 28 })
+  return done.status === 0 ? done.stdout.trim() : ''
+}
+
+/** Returns the files that differ from `base`, except Markdown. Without history it returns none. */
+export function changedFiles(folder: string, base?: string): string[] {
+  const before = Number(git(folder, 'log', '-1', '--format=%ct')) - PUSH_SECONDS
+  const from =
+    base ?? git(folder, 'rev-list', '-1', '--first-parent', `--min-age=${before}`, 'HEAD')
+  const files = git(folder, 'diff', '--name-only', '--no-renames', from || 'HEAD', '--')
+  return files.split('\n').filter((file) => file !== '' && !file.endsWith('.md'))
+}
+
+/** Returns all lanes of this checkout. */
+export function readLanes(): Lane[] {
+  const scripts = globSync('test/lanes/*/run.sh', { cwd: ROOT }).sort()
+  const names = scripts.map((script) => basename(dirname(script)))
+  return parseLanes(readFileSync(join(ROOT, '.ci/lanes'), 'utf8'), names)
+}
+
+if (import.meta.main) {
+  const [seconds, ...names] = process.argv.slice(2)
+  // The same commit has the same turn, so a failure can be repeated.
+  const seed = git(ROOT, 'rev-parse', 'HEAD') || String(Date.now())
+  const choices = choose(
+    readLanes().filter(({ name }) => names.length === 0 || names.includes(name)),
+    {
+      changed: changedFiles(ROOT, process.env['CI_BASE']),
+      turn: createHash('sha256').update(seed).digest().readUInt32BE() / 2 ** 32,
+      budgetSeconds: Number(seconds),
+    },
+  )
+  for (const { lane, isChosen, reason } of choices) {
+    const variables = lane.words.filter((word) => /^[A-Z_]+=/.test(word))
+    const script = `test/lanes/${lane.name}/run.sh`
+    const command = ['env', ...variables, 'bash', script, ...lane.words.slice(variables.length)]
+    const state = isChosen ? 'chosen' : 'spare'
+    console.log([lane.name, lane.queue, lane.seconds, state, reason, command.join(' ')].join('\t'))
+  }
+}

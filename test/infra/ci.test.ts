@@ -1,0 +1,144 @@
+// Tests the choice of lanes, and .ci/run on a repository of small stand-in lanes.
+import { execFileSync, spawnSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { changedFiles, choose, parseLanes, readLanes } from '../../.ci/plan.ts'
+import type { Lane } from '../../.ci/plan.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+const LANES = readLanes()
+const EVERYTHING = LANES.flatMap(({ paths }) => paths)
+const TURNS = Array.from({ length: 400 }, (_, index) => index / 400)
+/** The time that a slow machine has left after the tests. */
+const SLOW_BUDGET_SECONDS = 1_200
+
+const chosen = (changed: string[], turn: number, budgetSeconds = SLOW_BUDGET_SECONDS): Lane[] =>
+  choose(LANES, { changed, turn, budgetSeconds }).flatMap(({ lane, isChosen }) =>
+    isChosen ? [lane] : [],
+  )
+const names = (lanes: readonly Lane[]): string[] => lanes.map(({ name }) => name)
+
+/** Plays the queues as .ci/run does, and returns the time at which the last lane ends. */
+function play(lanes: readonly Lane[]): number {
+  const workers = [0, 0, 0]
+  let alone = 0
+  for (const { queue, seconds } of lanes) {
+    const free = Math.min(...workers)
+    if (queue === 'shared') workers[workers.indexOf(free)] = free + seconds
+    if (queue === 'alone') alone += seconds
+  }
+  return Math.max(...workers) + alone
+}
+
+/** Returns a temporary folder with these files. */
+function folderOf(files: Record<string, string>): string {
+  const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-ci-'))
+  onTestFinished(() => fs.rmSync(folder, { recursive: true }))
+  for (const [path, text] of Object.entries(files)) {
+    fs.mkdirSync(dirname(join(folder, path)), { recursive: true })
+    fs.writeFileSync(join(folder, path), text, { mode: 0o755 })
+  }
+  return folder
+}
+
+describe('.ci/lanes', () => {
+  test('names only paths that exist', () => {
+    expect(EVERYTHING.filter((path) => !fs.existsSync(join(ROOT, path)))).toEqual([])
+  })
+
+  test('needs no row for a new lane', () => {
+    expect(parseLanes('# Note\na alone 9 N=1 x\n  b c\n  d\n', ['a', 'new'])).toMatchObject([
+      { queue: 'alone', seconds: 9, words: ['N=1', 'x'], paths: ['test/lanes/a', 'b', 'c', 'd'] },
+      { name: 'new', queue: 'shared' },
+    ])
+  })
+
+  test.each(['gone shared 1', 'a other 1', 'a shared --flag'])('refuses the row %s', (row) => {
+    expect(() => parseLanes(row, ['a'])).toThrow(row)
+  })
+})
+
+describe.each([
+  ['the broker', ['src/broker/broker.ts']],
+  ['everything', EVERYTHING],
+])('choose() after a change of %s', (_, changed) => {
+  test.each([300, 1_200, 3_000])('uses most of %i seconds, and never more', (budget) => {
+    const ends = TURNS.map((turn) => play(chosen(changed, turn, budget)))
+    expect(Math.max(...ends)).toBeLessThanOrEqual(budget)
+    expect(Math.min(...ends)).toBeGreaterThanOrEqual(budget / 2)
+  })
+
+  test('gives every lane a turn on a slow machine', () => {
+    const reached = new Set(TURNS.flatMap((turn) => names(chosen(changed, turn))))
+    expect([...reached].sort()).toEqual(names(LANES).sort())
+  })
+
+  test('runs the simulations without any time', () => {
+    expect(names(chosen(changed, 0.5, -100))).toContain('simulator')
+  })
+})
+
+test('choose() runs the lane of a changed file, whatever the turn', () => {
+  const changed = ['infra/helm/values.yaml', 'terraform/aws-notes']
+  for (const turn of TURNS) expect(names(chosen(changed, turn))).toContain('helm')
+  expect(choose(LANES, { changed, turn: 0, budgetSeconds: 1_200 }).slice(0, 2)).toMatchObject([
+    { lane: { name: 'helm' }, reason: 'infra/helm/values.yaml changed' },
+    { reason: expect.stringContaining('its turn') },
+  ])
+})
+
+test('changedFiles() covers the commits of a push, and needs no history', () => {
+  const folder = folderOf({ old: '', pushed: '', 'pushed.md': '', last: '' })
+  const git = (hour: string, ...words: string[]) =>
+    execFileSync('git', ['-c', 'user.name=a', '-c', 'user.email=a@b.test', ...words], {
+      cwd: folder,
+      env: { PATH: process.env['PATH'], GIT_COMMITTER_DATE: `2026-01-01T${hour}:00:00Z` },
+      stdio: 'ignore',
+    })
+  const commit = (hour: string, ...files: string[]) => {
+    git(hour, 'add', ...files)
+    git(hour, 'commit', '-m', hour)
+  }
+  expect(changedFiles(folder)).toEqual([])
+  git('00', 'init')
+  commit('01', 'old')
+  expect(changedFiles(folder)).toEqual([])
+  commit('20', 'pushed', 'pushed.md')
+  commit('22', 'last')
+  expect(changedFiles(folder)).toEqual(['last', 'pushed'])
+  expect(changedFiles(folder, 'HEAD~')).toEqual(['last'])
+})
+
+test.runIf(process.platform === 'linux')('.ci/run starts only the lanes that can end', () => {
+  const lanes = { quick: 'echo "$N passed, 0 failed, $1 skipped"', idle: '', broken: 'exit 3' }
+  const scripts = Object.entries({ ...lanes, virtual: '', long: '', longer: '' })
+  const folder = folderOf({
+    ...Object.fromEntries(scripts.map(([name, text]) => [`test/lanes/${name}/run.sh`, text])),
+    'test/lanes/support/install.sh': '',
+    'bin/npm': '#!/bin/sh\n',
+    'bin/git': '#!/bin/sh\necho always-the-same-turn\n',
+    'node_modules/.bin/node': `#!/bin/sh\nexec '${process.execPath}' "$@"\n`,
+    '.ci/run': fs.readFileSync(join(ROOT, '.ci/run'), 'utf8'),
+    '.ci/plan.ts': fs.readFileSync(join(ROOT, '.ci/plan.ts'), 'utf8'),
+    '.ci/lanes': `quick shared 9 N=100 10\nidle alone 290\nvirtual background 9000
+long shared 950\nlonger alone 900000\n`,
+  })
+  const env = { PATH: `${folder}/bin:${process.env['PATH'] ?? ''}`, CI_BUDGET_SECONDS: '1200' }
+  const run = (...words: string[]) =>
+    spawnSync('bash', ['.ci/run', ...words], { cwd: folder, env, encoding: 'utf8' })
+
+  const { stdout, status } = run()
+  expect(status).toBe(1)
+  expect(stdout).toMatch(/^broken .* FAILED with exit code 3$/m)
+  expect(stdout).toMatch(/^longer .* no time/m)
+  // This lane would fit, but for the time that is reserved for the chosen one.
+  expect(stdout).toMatch(/^chosen +idle /m)
+  expect(stdout).toMatch(/^long .* no time/m)
+  expect(stdout).toMatch(/\n1\d\d passed, 1 failed, 12 skipped\n$/)
+  expect(run('longer')).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(/\n1 passed, 0 failed, 0 skipped\n$/),
+  })
+})
