@@ -1,6 +1,6 @@
 // The admin routes and their OpenAPI description. The first request loads the handler.
+import { lazy } from '../../src/flow/lazy.ts'
 import type { GatewayDeps } from '../deps.ts'
-import { LAZY } from '../lazy.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import type { Route } from '../route.ts'
 import { CLUSTER } from './cluster.ts'
@@ -8,6 +8,8 @@ import type { Description } from './description.ts'
 import { GROUPS, TRANSACTIONS } from './groups.ts'
 import { SECURITY } from './security.ts'
 import { TOPICS } from './topics.ts'
+
+const code = lazy(() => import('./handler.ts'))
 
 const DESCRIPTIONS: Readonly<Record<string, Description>> = {
   ...CLUSTER,
@@ -34,6 +36,6 @@ export const adminRoutes = (deps: GatewayDeps): Route[] =>
       responses: response
         ? { 200: { description: 'The result', content: { [JSON_TYPE]: response } } }
         : { 204: { description: 'The change is committed' } },
-      handle: async (context) => (await LAZY.admin()).handle(deps, context, route, description),
+      handle: async (context) => (await code()).handle(deps, context, route, description),
     }
   })

@@ -1,7 +1,7 @@
 // The routes that describe the bucket. They need no broker, and the first request loads them.
+import { lazy } from '../../src/flow/lazy.ts'
 import { FLAG, INTEGER, TEXT, list, nullable, object } from '../admin/description.ts'
 import type { GatewayDeps } from '../deps.ts'
-import { LAZY } from '../lazy.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import { query, type Parameter, type Route, type Schema } from '../route.ts'
 import type * as Handlers from './handlers.ts'
@@ -65,6 +65,8 @@ const INTAKE = object<IntakeReport>({
   isCut: FLAG,
 })
 
+const code = lazy(() => import('./handlers.ts'))
+
 /** Returns the bucket's routes. */
 export function inventoryRoutes(deps: GatewayDeps): Route[] {
   const route = (
@@ -83,7 +85,7 @@ export function inventoryRoutes(deps: GatewayDeps): Route[] {
       501: { description: 'The gateway has no store' },
     },
     handle: async (context) => {
-      const body = await (await LAZY.inventory())[name](context, deps)
+      const body = await (await code())[name](context, deps)
       return context.json(body, 200, { 'cache-control': 'no-store' })
     },
   })

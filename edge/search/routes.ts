@@ -1,6 +1,6 @@
 // The route that searches a topic next to its data, and its OpenAPI description.
+import { lazy } from '../../src/flow/lazy.ts'
 import type { GatewayDeps } from '../deps.ts'
-import { LAZY } from '../lazy.ts'
 import { LINES_TYPE } from '../media-types.ts'
 import { withDecoding } from '../read/decoding.ts'
 import { ISOLATION } from '../read/isolation.ts'
@@ -45,11 +45,13 @@ const LINES =
   'isArchiveEnd}. `skipped` is {partition, from, to, reason}. The last line is `end`, whose ' +
   '`next` is null if the search is complete, or `problem`.'
 
+const code = lazy(() => import('./searches.ts'))
+
 /** Returns the search route. */
 export function searchRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
   let shared: Searches | undefined
   const searches = async (): Promise<Searches> => {
-    const { Searches } = await LAZY.search()
+    const { Searches } = await code()
     // Workers are not notified of disconnects, so shared slots would leak.
     return deps.isolated === true ? new Searches(topics) : (shared ??= new Searches(topics))
   }

@@ -8,8 +8,10 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import { newClusterId } from '../../cluster/member/discovery.ts'
 import type { Settings } from '../../config/settings.ts'
+import { lazy } from '../../flow/lazy.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
 import { LogStore } from '../../log/store/log-store.ts'
+import { Prevalidator } from '../append/prevalidator.ts'
 import type { BrokerAudit } from '../audit/broker-audit.ts'
 import { logStoreOptions } from '../components.ts'
 import { DataDirectory } from '../data-directory.ts'
@@ -18,14 +20,15 @@ import { warnInvalidSettings } from '../metadata/config-view.ts'
 import { FeatureGates } from '../metadata/feature-gates.ts'
 import type { BrokerOptions, BrokerPorts } from '../options.ts'
 import { FreshPartitions } from '../partitions/fresh-partitions.ts'
-import { Prevalidator } from '../append/prevalidator.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { RestartMarks, removeOrphans } from '../partitions/startup.ts'
 import { openingSettings } from '../partitions/topic-rules.ts'
 import { sharedFileChecks } from '../scrub/shared-files.ts'
 import type { Tiering } from '../tier/tiering.ts'
-import { OPTIONAL } from './optional.ts'
 import type { Services } from './services.ts'
+
+const auditCode = lazy(() => import('../audit/broker-audit.ts'))
+const tierCode = lazy(() => import('../tier/tiering.ts'))
 
 /** A broker that has opened nothing yet. */
 export interface Boot {
@@ -69,7 +72,7 @@ export async function openCore(boot: Boot): Promise<Core> {
   const ports = { ...boot.ports, disk: directory.disk }
 
   const audit = settings.read.boolean('audit.log.enable')
-    ? services.add(await (await OPTIONAL.audit()).openAudit(ports, settings))
+    ? services.add(await (await auditCode()).openAudit(ports, settings))
     : null
   const { member, fresh } = await openMember({ ...boot, ports }, directory)
 
@@ -88,7 +91,7 @@ export async function openCore(boot: Boot): Promise<Core> {
     stores.length === 0
       ? null
       : await (
-          await OPTIONAL.tiering()
+          await tierCode()
         ).Tiering.open({ ...ports, stores, member }, settings, directory.clusterId, supervisor)
   // The tier closes before the partitions. A start may also fail before they exist.
   let closing: Promise<void> | undefined

@@ -11,8 +11,14 @@ import { modernPorts } from '../../services/groups/broker/modern-ports.ts'
 import { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
 import { iceberg } from '../../services/iceberg/broker/entrance.ts'
 import { httpQueues } from '../../services/queues/broker/http/entrance.ts'
-import { QueueLeader } from '../../services/queues/broker/leader/leader.ts'
-import { QueueStates } from '../../services/queues/broker/state/states.ts'
+import {
+  queueLeader as newLeader,
+  type QueueLeader,
+} from '../../services/queues/broker/leader/leader.ts'
+import {
+  queueStates as newStates,
+  type QueueStates,
+} from '../../services/queues/broker/state/states.ts'
 import type { Queues } from '../../services/queues/ports/queues.ts'
 import { schemaRegistry, type BrokerSchemas } from '../../services/schemas/broker/entrance.ts'
 import { contextRefusal } from '../../services/schemas/broker/payloads/context-guard.ts'
@@ -119,8 +125,8 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   })
   const producerIds = new ProducerIds(() => controller.allocateProducerIds(member.identity))
   const transactions = new Transactions({ ...core, log, creator, groups, producerIds })
-  const queueStates = new QueueStates({ ...core, log, creator, groups })
-  const queueLeader = new QueueLeader({ ...core, log, store: queueStates })
+  const queueStates = newStates({ ...core, log, creator, groups })
+  const queueLeader = newLeader({ ...core, log, store: queueStates })
   const seriesMax = settings.broker.metricsSeriesMax
   registerStateGauges(telemetry, { partitions, groups, queueStates, seriesMax })
   const upstream = new BrokerUpstream({
@@ -143,7 +149,7 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     peers,
     supervisor,
     fileChecks,
-    compareIndexes: (replica, plan) => tables.service?.comparisons.compare(replica, plan),
+    compareIndexes: (replica, plan) => tables.loaded()?.comparisons.compare(replica, plan),
   })
   const overdue = (): OverdueReport | null => transactions.overdue()
   const stuck = (): OverdueReport | null => tables.stuck()

@@ -3,8 +3,8 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { scopedNames } from '../../cluster/scopes.ts'
 import { PUSH_INTERVAL_MS } from '../../config/resources/subscriptions.ts'
+import { lazy } from '../../flow/lazy.ts'
 import type { PushTelemetryRequest } from '../../wire/messages/72-push-telemetry.ts'
-import { OPTIONAL } from '../assembly/optional.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
 import type { Receiver, ReceiverDeps, Subscription } from './receiver.ts'
 
@@ -12,6 +12,8 @@ import type { Receiver, ReceiverDeps, Subscription } from './receiver.ts'
 export const NO_INSTANCE_ID = '00000000-0000-0000-0000-000000000000'
 
 const NO_SUBSCRIPTION: Subscription = { id: 0, metrics: [], intervalMs: PUSH_INTERVAL_MS }
+
+const code = lazy(() => import('./receiver.ts'))
 
 /** Serves the two APIs of client metrics. */
 export class ClientMetrics {
@@ -36,8 +38,6 @@ export class ClientMetrics {
 
   #load(): Promise<Receiver> | undefined {
     if (scopedNames(this.#deps.image(), 'client-metrics').length === 0) return undefined
-    return (this.#receiver ??= OPTIONAL.clientMetrics().then(
-      ({ Receiver }) => new Receiver(this.#deps),
-    ))
+    return (this.#receiver ??= code().then(({ Receiver }) => new Receiver(this.#deps)))
   }
 }

@@ -3,7 +3,6 @@
 import type { Hono } from 'hono'
 import { expect } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
-import { LAZY } from '../../../edge/lazy.ts'
 import { standaloneDeps, type StandaloneOptions } from '../../../edge/standalone-gateway.ts'
 import type { Fetch } from '../../../edge/upstream/discovery.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
@@ -15,12 +14,6 @@ import { SimCluster } from '../../simulator/cluster.ts'
 import type { Machine } from '../../simulator/machine.ts'
 
 const CRYPTO = createCrypto()
-
-// Virtual time would race ahead of a later import.
-for (const [name, load] of Object.entries(LAZY)) {
-  const loaded = await load()
-  Object.assign(LAZY, { [name]: () => Promise.resolve(loaded) })
-}
 
 /** Sends a request to one gateway. */
 export type Http = (path: string, init?: RequestInit) => Promise<Response>

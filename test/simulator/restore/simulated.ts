@@ -1,13 +1,11 @@
 // Runs a restore drill on a simulated cluster. Half of the seeds have faults before the disaster,
 // and some restores crash and are repeated. Requests call the gateways' routes directly.
 import { GATEWAY_LIMITS, createGateway, type Gateway } from '../../../edge/gateway.ts'
-import { LAZY } from '../../../edge/lazy.ts'
 import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 import { restoreCluster } from '../../../src/broker/tier/restore.ts'
 import { Settings } from '../../../src/config/settings.ts'
-import * as tableHandlers from '../../../src/services/tables/routes/handlers.ts'
 import { SimClock } from '../../sim/clock.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
@@ -19,9 +17,6 @@ import { drill, type Summary } from './drill.ts'
 import { startProducer } from './kafka.ts'
 import { drawLayout, type Scale } from './layout.ts'
 import { Violation, type Http, type KafkaProducer, type Restore, type Site } from './site.ts'
-
-// A later import would take real time, in which the simulated requests time out.
-LAZY.tables = () => Promise.resolve(tableHandlers)
 
 const SCALE: Scale = {
   recordBytes: [0, 100, 1000],

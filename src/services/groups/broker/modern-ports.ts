@@ -1,11 +1,15 @@
 // Gives consumer, queue and streams groups the cluster's topics, their settings and their code.
-import { OPTIONAL } from '../../../broker/assembly/optional.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { scopedConfigs } from '../../../cluster/scopes.ts'
 import type { Settings } from '../../../config/settings.ts'
+import { lazy } from '../../../flow/lazy.ts'
 import type { Telemetry } from '../../../ports/telemetry.ts'
 import type { GroupType, ModernPorts, ModernType, TopicCatalog } from '../core/modern/types.ts'
 import { topicLookup } from './group-topics.ts'
+
+const consumerCode = lazy(() => import('./consumer-groups.ts'))
+const queueCode = lazy(() => import('../core/queue/group.ts'))
+const streamsCode = lazy(() => import('./streams-groups.ts'))
 
 /** Dependencies of the ports. */
 export interface ModernDeps {
@@ -17,9 +21,9 @@ export interface ModernDeps {
 /** Creates the ports of one broker. */
 export function modernPorts({ settings, telemetry, image }: ModernDeps): ModernPorts {
   const loaders: Record<ModernType, () => Promise<GroupType>> = {
-    consumer: async () => (await OPTIONAL.consumerGroups()).consumerGroups(settings, telemetry),
-    share: async () => (await OPTIONAL.queueGroups()).queueGroupType,
-    streams: async () => (await OPTIONAL.streamsGroups()).streamsGroups(settings),
+    consumer: async () => (await consumerCode()).consumerGroups(settings, telemetry),
+    share: async () => (await queueCode()).queueGroupType,
+    streams: async () => (await streamsCode()).streamsGroups(settings),
   }
   return {
     topics: topicCatalog(image),

@@ -1,10 +1,18 @@
 // The parts of a broker that its Iceberg service uses.
 import type { Core } from '../../../broker/assembly/core.ts'
 import type { ClusterLog } from '../../../broker/cluster-log/cluster-log.ts'
+import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import type { Schemas } from '../../schemas/ports/schemas.ts'
 
 /** Dependencies of the Iceberg service. */
 export interface IcebergDeps extends Core {
   readonly log: ClusterLog
   readonly schemas: Schemas
+}
+
+/** Returns the topics whose settings or first leader may have changed. Without a delta, all. */
+export function changedTopics({ member }: IcebergDeps, delta: ImageDelta | null): string[] {
+  if (delta === null) return Array.from(member.image().allTopics(), ({ id }) => id)
+  const firsts = delta.partitions.flatMap(({ topicId, index }) => (index === 0 ? topicId : []))
+  return [...delta.topicConfigs, ...firsts, ...delta.removedTopics.map(({ id }) => id)]
 }

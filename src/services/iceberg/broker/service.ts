@@ -1,11 +1,12 @@
 // Runs one TableTask for each topic with an Iceberg table whose first partition this broker leads.
 // The tasks share the worker threads, and only a few of them hold records in memory at a time.
 import { icebergMark } from '../../../cluster/iceberg-rules.ts'
+import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import { FailureLog } from '../../../flow/failure-log.ts'
 import { Semaphore } from '../../../flow/semaphore.ts'
 import type { Labels } from '../../../ports/telemetry.ts'
 import { sumOf } from '../core/format/manifest.ts'
-import type { IcebergDeps } from './context.ts'
+import { changedTopics, type IcebergDeps } from './context.ts'
 import { TableTask, type TaskDeps } from './task.ts'
 
 /** The conversions and rewrites that run at once. */
@@ -52,11 +53,15 @@ export class IcebergService {
       })
   }
 
+  start(): void {
+    this.onMetadata(null)
+  }
+
   /** Starts, wakes or stops the tasks of topics whose settings or first leader may have changed. */
-  follow(topicIds: readonly string[]): void {
+  onMetadata(delta: ImageDelta | null): void {
     const { member, settings, supervisor } = this.#deps
     const image = member.image()
-    for (const id of this.#isClosed ? [] : topicIds) {
+    for (const id of this.#isClosed ? [] : changedTopics(this.#deps, delta)) {
       const topic = image.topicById(id)
       const isOwn =
         topic?.partitions.get(0)?.leader === member.peers.selfId &&

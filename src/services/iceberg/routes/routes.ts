@@ -1,10 +1,10 @@
 // The routes of the Iceberg REST catalog, which is read-only. The first request loads the handlers.
 import type { Context } from 'hono'
 import type { GatewayDeps } from '../../../../edge/deps.ts'
-import { LAZY } from '../../../../edge/lazy.ts'
 import { JSON_TYPE } from '../../../../edge/media-types.ts'
 import type { Problem } from '../../../../edge/problems.ts'
 import type { Route } from '../../../../edge/route.ts'
+import { lazy } from '../../../flow/lazy.ts'
 import type * as Handlers from './catalog.ts'
 
 const ROUTES: readonly (readonly [keyof typeof Handlers, path: string, summary: string])[] = [
@@ -34,6 +34,8 @@ export function forCatalog({ req }: Context, given: Problem): Problem {
   return { ...problem, extensions: { ...problem.extensions, error } }
 }
 
+const code = lazy(() => import('./catalog.ts'))
+
 /** Returns the catalog's routes. */
 export const icebergRoutes = (deps: GatewayDeps): Route[] =>
   ROUTES.map(([name, path, summary]) => ({
@@ -44,5 +46,5 @@ export const icebergRoutes = (deps: GatewayDeps): Route[] =>
     ...(name === 'table' && { quota: 'fetch' }),
     summary,
     responses: { 200: { description: "As in Iceberg's REST specification", content } },
-    handle: async (context) => (await LAZY.catalog())[name](context, deps),
+    handle: async (context) => (await code())[name](context, deps),
   }))

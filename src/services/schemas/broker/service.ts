@@ -80,8 +80,11 @@ export class SchemaService {
     )
   }
 
-  /** Follows the metadata. */
-  follow(): void {
+  start(): void {
+    this.onMetadata()
+  }
+
+  onMetadata(): void {
     const { member } = this.#deps
     const topic = member.image().topicByName(SCHEMAS_TOPIC)
     this.#runtime.follow(isRegistryTopic(topic) ? topic : undefined, member.peers.selfId)

@@ -2,10 +2,10 @@
 // runs in the brokers.
 import type { Context } from 'hono'
 import type { GatewayDeps } from '../../../../edge/deps.ts'
-import { LAZY } from '../../../../edge/lazy.ts'
 import { REGISTRY_TYPE } from '../../../../edge/media-types.ts'
 import type { Problem } from '../../../../edge/problems.ts'
 import type { Parameter, Route, Schema } from '../../../../edge/route.ts'
+import { lazy } from '../../../flow/lazy.ts'
 import { SCHEMA_TYPES } from '../ports/schemas.ts'
 
 const SUBJECT = '/subjects/{subject}'
@@ -95,6 +95,8 @@ export function forRegistry({ req }: Context, problem: Problem): Problem {
   return { ...problem, extensions: { error_code: code, message, ...extensions } }
 }
 
+const code = lazy(() => import('./handler.ts'))
+
 /** Returns the routes of the schema registry. */
 export const schemaRoutes = (deps: GatewayDeps): Route[] =>
   OPERATIONS.map(([route, summary, parameters = '']) => {
@@ -111,6 +113,6 @@ export const schemaRoutes = (deps: GatewayDeps): Route[] =>
       responses: {
         200: { description: "As in Confluent's API", content: { [REGISTRY_TYPE]: {} } },
       },
-      handle: async (context) => (await LAZY.schemas()).handleRegistry(deps, context, route),
+      handle: async (context) => (await code()).handleRegistry(deps, context, route),
     }
   })

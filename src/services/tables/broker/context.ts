@@ -1,11 +1,12 @@
 // The types and kinds of errors that the parts of the table service share.
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import type { Core } from '../../../broker/assembly/core.ts'
+import type { OnDemand } from '../../../broker/assembly/on-demand.ts'
 import type { ClusterLog } from '../../../broker/cluster-log/cluster-log.ts'
 import type { ProducerIds } from '../../../broker/metadata/producer-ids.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { Settings } from '../../../config/settings.ts'
-import type { TransactorService } from '../../transactions/broker/http/entrance.ts'
+import type { HttpTransactions } from '../../transactions/broker/http/service.ts'
 import type { Transactions } from '../../transactions/broker/transactions.ts'
 import type { Table } from '../core/entry.ts'
 import type { Consistency } from '../ports/tables.ts'
@@ -14,7 +15,7 @@ import type { Consistency } from '../ports/tables.ts'
 export interface TablesDeps extends Core {
   readonly log: ClusterLog
   readonly transactions: Transactions
-  readonly transactor: TransactorService
+  readonly transactor: OnDemand<HttpTransactions>
   readonly producerIds: ProducerIds
 }
 

@@ -1,7 +1,6 @@
 // The table routes and their OpenAPI description. The first request loads handlers.ts.
 import type { Context } from 'hono'
 import type { GatewayDeps } from '../../../../edge/deps.ts'
-import { LAZY } from '../../../../edge/lazy.ts'
 import { EVENTS_TYPE, JSON_TYPE } from '../../../../edge/media-types.ts'
 import { badRequest } from '../../../../edge/problems.ts'
 import {
@@ -14,6 +13,7 @@ import {
 import { INTAKE_ACCEPTED } from '../../../../edge/schemas.ts'
 import type { Tail } from '../../../../edge/tail/tail.ts'
 import type { TopicCache } from '../../../../edge/topic-cache.ts'
+import { lazy } from '../../../flow/lazy.ts'
 import type * as Handlers from './handlers.ts'
 import { TABLE_SCHEMAS, type TableSchema } from './schemas.ts'
 
@@ -263,6 +263,8 @@ function checkParameters({ req }: Context, { parameters = [] }: Described): void
   throw badRequest(`Unknown parameter '${other}'. This route takes: ${known.join(', ') || 'none'}.`)
 }
 
+const code = lazy(() => import('./handlers.ts'))
+
 /** Returns the table routes. Watches count as streams of `tail`. */
 export function tableRoutes(deps: GatewayDeps, topics: TopicCache, tail: Tail): Route[] {
   const services = { deps, topics, tail }
@@ -270,7 +272,7 @@ export function tableRoutes(deps: GatewayDeps, topics: TopicCache, tail: Tail): 
   return Object.entries(ROUTES).map(([name, route]) => ({
     ...route,
     handle: async (context: Context): Promise<Response> => {
-      handlers ??= await LAZY.tables()
+      handlers ??= await code()
       try {
         if (route.method !== 'GET') checkParameters(context, route)
         return await handlers[name as Name](services, context)

@@ -28,6 +28,7 @@ export interface TransactionService {
   enable(): Promise<void>
   /** Names the transactions that have outlasted their timeout. */
   overdue(): string[]
+  onMetadata(): void
   close(): void
 }
 
@@ -74,5 +75,6 @@ export function startTransactions(deps: TransactionDeps): TransactionService {
     hanging.close()
     coordinator.runtime.close()
   }
-  return { coordinator, verifier, markers, client, enable, overdue, close }
+  const onMetadata = (): void => coordinator.follow()
+  return { coordinator, verifier, markers, client, enable, overdue, onMetadata, close }
 }

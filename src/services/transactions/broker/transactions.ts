@@ -4,9 +4,11 @@
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { NO_TRANSACTION, type TransactionCheck } from '../../../broker/append/admission.ts'
-import { OPTIONAL } from '../../../broker/assembly/optional.ts'
+import { onDemand, type OnDemand } from '../../../broker/assembly/on-demand.ts'
 import { TRANSACTION_FEATURE } from '../../../cluster/decide/features.ts'
+import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
+import { lazy } from '../../../flow/lazy.ts'
 import type { Partition, Refusal } from '../../../replication/partition.ts'
 import type { OverdueReport } from '../../../wire/cluster-admin.ts'
 import type { CommitTransaction } from '../../groups/core/offset-service.ts'
@@ -14,6 +16,8 @@ import type { TransactionClient } from './client.ts'
 import type { TransactionDeps } from './context.ts'
 import type { Session } from './methods.ts'
 import type { TransactionService } from './service.ts'
+
+const code = lazy(() => import('./service.ts'))
 
 /** Maximum names in a report of overdue transactions. */
 const EXAMPLES_MAX = 5
@@ -29,12 +33,16 @@ export const NOT_ENABLED: { readonly code: number; readonly message: string } = 
 /** The transactions of one broker. */
 export class Transactions implements TransactionCheck {
   readonly #deps: TransactionDeps
-  #loading: Promise<TransactionService> | null = null
-  #service: TransactionService | null = null
-  #isClosed = false
+  readonly #part: OnDemand<TransactionService>
 
   constructor(deps: TransactionDeps) {
     this.#deps = deps
+    this.#part = onDemand(deps.supervisor, {
+      name: 'transactions',
+      code,
+      open: ({ startTransactions }) => startTransactions(deps),
+      isNeeded: () => this.#isInUse,
+    })
   }
 
   /** The level of `transaction.version` that clients see. At 0, transactions are refused. */
@@ -47,20 +55,17 @@ export class Transactions implements TransactionCheck {
     if (this.#isInUse) await this.service()
   }
 
-  onMetadata(): void {
-    this.#service?.coordinator.follow()
-    if (this.#loading !== null || !this.#isInUse) return
-    this.#deps.supervisor.watch('load transactions', this.service())
+  onMetadata(delta: ImageDelta): void {
+    this.#part.onMetadata(delta)
   }
 
-  close(): void {
-    this.#isClosed = true
-    this.#service?.close()
+  close(isClean: boolean): Promise<void> | void {
+    return this.#part.close(isClean)
   }
 
   /** Describes the transactions that have outlasted their timeout, or returns null. */
   overdue(): OverdueReport | null {
-    const names = this.#service?.overdue() ?? []
+    const names = this.#part.loaded()?.overdue() ?? []
     return names.length === 0
       ? null
       : { count: names.length, examples: names.slice(0, EXAMPLES_MAX) }
@@ -77,11 +82,7 @@ export class Transactions implements TransactionCheck {
 
   /** Returns the service. Loading it stores nothing. */
   service(): Promise<TransactionService> {
-    return (this.#loading ??= OPTIONAL.transactions().then(({ startTransactions }) => {
-      this.#service = startTransactions(this.#deps)
-      if (this.#isClosed) this.#service.close()
-      return this.#service
-    }))
+    return this.#part.service()
   }
 
   /** Returns the broker's own transactional producer. Throws a KafkaError before the gate opens. */
@@ -112,12 +113,14 @@ export class Transactions implements TransactionCheck {
 
   prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null {
     if (this.#hasNoCoordinator) return null
-    if (this.#service !== null) return this.#service.verifier.prepare(to, batch, id, version)
+    const service = this.#part.loaded()
+    if (service !== null) return service.verifier.prepare(to, batch, id, version)
     return this.service().then(({ verifier }) => verifier.prepare(to, batch, id, version))
   }
 
   refusal(to: Partition, batch: Uint8Array, id: string, version: number): Refusal | null {
-    if (this.#hasNoCoordinator || this.#service === null) return NO_TRANSACTION
-    return this.#service.verifier.refusal(to, batch, id, version)
+    const service = this.#part.loaded()
+    if (this.#hasNoCoordinator || service === null) return NO_TRANSACTION
+    return service.verifier.refusal(to, batch, id, version)
   }
 }

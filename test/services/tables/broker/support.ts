@@ -80,7 +80,7 @@ export class SimTable {
 
   /** The open replica on a broker, if there is one. */
   replica(id: number, partition = 0): TableReplica | undefined {
-    const { service } = this.cluster.machine(id).broker.tables
+    const service = this.cluster.machine(id).broker.tables.loaded()
     return service?.replicas.find({ topicId: this.topic.topicId, partition })
   }
 

@@ -1,15 +1,17 @@
 // ConsumerGroupHeartbeat joins, keeps or leaves a consumer group, and carries the member's
 // assignment (KIP-848). broker/consumer-groups.ts handles it.
 // v1 patterns, and member ids that the client chooses (KIP-1082).
-import { OPTIONAL } from '../../../../broker/assembly/optional.ts'
 import { onGroup } from '../../../../broker/handlers/shared/access-rule.ts'
 import { defineApi, type Api } from '../../../../broker/handlers/shared/api.ts'
+import { lazy } from '../../../../flow/lazy.ts'
 import { Operation } from '../../../../security/acl/acl.ts'
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
 } from '../../../../wire/messages/68-consumer-group-heartbeat.ts'
 import type { heartbeatHandler } from '../consumer-groups.ts'
+
+const code = lazy(() => import('../consumer-groups.ts'))
 
 /** The ConsumerGroupHeartbeat API. */
 export const consumerGroupHeartbeatApi: Api = defineApi({
@@ -22,7 +24,7 @@ export const consumerGroupHeartbeatApi: Api = defineApi({
   handler(deps) {
     let handler: Promise<ReturnType<typeof heartbeatHandler>> | undefined
     return async (request, context) => {
-      handler ??= OPTIONAL.consumerGroups().then((code) => code.heartbeatHandler(deps))
+      handler ??= code().then((loaded) => loaded.heartbeatHandler(deps))
       return (await handler)(request, context)
     }
   },

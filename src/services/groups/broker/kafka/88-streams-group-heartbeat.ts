@@ -1,16 +1,18 @@
 // StreamsGroupHeartbeat joins, keeps or leaves a streams group, and carries the member's tasks
 // (KIP-1071). broker/streams-groups.ts handles it.
 import { adminFor } from '../../../../broker/admin/admin.ts'
-import { OPTIONAL } from '../../../../broker/assembly/optional.ts'
 import { onGroup } from '../../../../broker/handlers/shared/access-rule.ts'
 import { defineApi, type Api } from '../../../../broker/handlers/shared/api.ts'
 import { hostOf } from '../../../../broker/handlers/shared/handler.ts'
+import { lazy } from '../../../../flow/lazy.ts'
 import { Operation } from '../../../../security/acl/acl.ts'
 import {
   streamsGroupHeartbeatRequest,
   streamsGroupHeartbeatResponse,
 } from '../../../../wire/messages/88-streams-group-heartbeat.ts'
 import type { Caller } from '../streams-groups.ts'
+
+const code = lazy(() => import('../streams-groups.ts'))
 
 /** The StreamsGroupHeartbeat API. */
 export const streamsGroupHeartbeatApi: Api = defineApi({
@@ -22,9 +24,8 @@ export const streamsGroupHeartbeatApi: Api = defineApi({
   access: onGroup(Operation.READ, (_, denial) => denial),
   handler(deps) {
     const { clock, groups, gates, background } = deps
-    let code: ReturnType<typeof OPTIONAL.streamsGroups> | undefined
     return async (request, { access, clientId, peer }) => {
-      const { heartbeat } = await (code ??= OPTIONAL.streamsGroups())
+      const { heartbeat } = await code()
       const createTopics: Caller['createTopics'] = (topics) =>
         adminFor(deps, access).topics.create(topics)
       const caller = { access, clock, groups, gates, background, createTopics }

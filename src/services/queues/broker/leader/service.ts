@@ -8,6 +8,7 @@ import { QueueRequests } from './requests.ts'
 export interface QueueLeaderService {
   readonly queues: QueuePartitions
   readonly requests: QueueRequests
+  close(): void
 }
 
 /** Starts the service. */
@@ -20,5 +21,5 @@ export function startQueueLeader(deps: QueueLeaderDeps): QueueLeaderService {
     () => queues.all(),
     () => requests.sessions.size,
   )
-  return { queues, requests }
+  return { queues, requests, close: () => queues.close() }
 }

@@ -1,6 +1,7 @@
 // Wires the queue coordinator, its client and the queue groups.
 // states.ts loads this file on first use.
 import { ErrorCode } from '../../../../base/error-codes.ts'
+import type { Service } from '../../../../broker/assembly/services.ts'
 import { OFFSETS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { partitionFor } from '../../../../coordinator/hash.ts'
 import { topicLookup } from '../../../groups/broker/group-topics.ts'
@@ -14,7 +15,7 @@ import { ATTACH, RUN } from './methods.ts'
 import { readProgress, type Progress } from './progress.ts'
 
 /** The running queue state service of one broker. */
-export interface QueueStateService extends Omit<QueueStateStore, 'onReset'> {
+export interface QueueStateService extends Omit<QueueStateStore, 'onReset'>, Service {
   readonly coordinator: QueueCoordinator
   readonly client: QueueStateClient
   readonly groups: QueueGroups
@@ -70,6 +71,8 @@ export function startQueueState(
     coordinator,
     client,
     groups,
+    onMetadata: ({ removedTopics }) => coordinator.follow(removedTopics.length > 0),
+    close: () => coordinator.runtime.close(),
     progress: (keys) => readProgress({ client, log }, keys),
     async read(key, leaderEpoch) {
       const result = await client.run(Step.READ, key, { leaderEpoch })

@@ -1,84 +1,52 @@
 // The entrance to the state of queue partitions, and the only part of it that every broker loads.
 // It loads the service once the coordinators' topic exists or a caller needs it.
-import { OPTIONAL } from '../../../../broker/assembly/optional.ts'
+import { onDemand, type OnDemand } from '../../../../broker/assembly/on-demand.ts'
 import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
-import type { ImageDelta } from '../../../../cluster/image-delta.ts'
 import { QUEUE_STATE_TOPIC } from '../../../../cluster/topic-name.ts'
 import type { KeyValue } from '../../../../coordinator/batches.ts'
-import type { QueuePartitionKey, QueueState, QueueStateStore } from '../../ports/state.ts'
+import { lazy } from '../../../../flow/lazy.ts'
+import type { QueuePartitionKey, QueueStateStore } from '../../ports/state.ts'
 import type { QueueStateDeps } from './context.ts'
 import type { QueueStateService } from './service.ts'
 
+const code = lazy(() => import('./service.ts'))
+
 /** The queue coordinators of the cluster, as one broker sees them. */
-export class QueueStates implements QueueStateStore {
-  readonly #deps: QueueStateDeps
-  #onReset: (key: QueuePartitionKey) => void = () => undefined
-  #loading: Promise<QueueStateService> | null = null
-  #service: QueueStateService | null = null
-  #isClosed = false
-
-  constructor(deps: QueueStateDeps) {
-    this.#deps = deps
-  }
-
-  get #isInUse(): boolean {
-    return this.#deps.member.image().topicByName(QUEUE_STATE_TOPIC) !== undefined
-  }
-
-  async start(): Promise<void> {
-    if (this.#isInUse) await this.service()
-  }
-
-  onMetadata({ removedTopics }: ImageDelta): void {
-    this.#service?.coordinator.follow(removedTopics.length > 0)
-    if (this.#loading !== null || !this.#isInUse) return
-    this.#deps.supervisor.watch('load the share coordinator', this.service())
-  }
-
-  close(): void {
-    this.#isClosed = true
-    this.#service?.coordinator.runtime.close()
-  }
-
-  /** Returns the service. Loading it stores nothing. */
-  service(): Promise<QueueStateService> {
-    return (this.#loading ??= OPTIONAL.queueState().then(({ startQueueState }) => {
-      this.#service = startQueueState(this.#deps, (key) => this.#onReset(key))
-      if (this.#isClosed) this.close()
-      return this.#service
-    }))
-  }
-
+export interface QueueStates extends QueueStateStore, OnDemand<QueueStateService> {
   /** Like `service`, but throws UNSUPPORTED_VERSION while the cluster lacks queue groups. */
-  async offered(): Promise<QueueStateService> {
-    const { gates } = this.#deps
-    if (gates.level(QUEUE_FEATURE) === 0) await gates.open(QUEUE_FEATURE)
-    return this.service()
-  }
-
+  offered(): Promise<QueueStateService>
   /** Returns the states for a snapshot. See `QueueCoordinator.archive`. */
-  async archive(previous: () => Promise<readonly KeyValue[]>): Promise<KeyValue[]> {
-    return this.#isInUse ? (await this.service()).coordinator.archive(previous) : []
-  }
-
-  async read(key: QueuePartitionKey, leaderEpoch: number): Promise<QueueState | number> {
-    return (await this.service()).read(key, leaderEpoch)
-  }
-
-  async write(key: QueuePartitionKey, change: QueueState): Promise<number> {
-    return (await this.service()).write(key, change)
-  }
-
-  async attach(groupId: string, topicId: string): Promise<number> {
-    return (await this.service()).attach(groupId, topicId)
-  }
-
+  archive(previous: () => Promise<readonly KeyValue[]>): Promise<KeyValue[]>
   /** Yields the start offsets that this broker coordinates. */
-  *starts(): Generator<readonly [QueuePartitionKey, number], void, undefined> {
-    for (const shard of this.#service?.coordinator.runtime.states() ?? []) yield* shard.starts()
-  }
+  starts(): Iterable<readonly [QueuePartitionKey, number]>
+}
 
-  onReset(listener: (key: QueuePartitionKey) => void): void {
-    this.#onReset = listener
+/** Returns the entrance of one broker. Loading the service stores nothing. */
+export function queueStates(deps: QueueStateDeps): QueueStates {
+  const { member, gates, supervisor } = deps
+  let onReset: (key: QueuePartitionKey) => void = () => undefined
+  const isNeeded = (): boolean => member.image().topicByName(QUEUE_STATE_TOPIC) !== undefined
+  const states = onDemand(supervisor, {
+    name: 'the share coordinator',
+    code,
+    open: ({ startQueueState }) => startQueueState(deps, (key) => onReset(key)),
+    isNeeded,
+  })
+  return {
+    ...states,
+    ...states.methods('read', 'write', 'attach'),
+    async start() {
+      if (isNeeded()) await states.service()
+    },
+    async offered() {
+      if (gates.level(QUEUE_FEATURE) === 0) await gates.open(QUEUE_FEATURE)
+      return states.service()
+    },
+    archive: async (previous) =>
+      isNeeded() ? (await states.service()).coordinator.archive(previous) : [],
+    *starts() {
+      for (const shard of states.loaded()?.coordinator.runtime.states() ?? []) yield* shard.starts()
+    },
+    onReset: (listener) => void (onReset = listener),
   }
 }

@@ -5,10 +5,12 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import type { AppendCheck } from '../../../../broker/append/admission.ts'
 import type { Core } from '../../../../broker/assembly/core.ts'
+import { onDemand } from '../../../../broker/assembly/on-demand.ts'
 import type { Service } from '../../../../broker/assembly/services.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { NO_SCHEMA_RULES } from '../../../../config/resources/schema-rules.ts'
+import { lazy } from '../../../../flow/lazy.ts'
 import type { Upstream } from '../../../../ports/upstream.ts'
 import { buildBatch } from '../../../../record/builder.ts'
 import { readBatch } from '../../../../record/reader.ts'
@@ -19,10 +21,7 @@ import type { Encoding, Incoming, Payloads } from '../../ports/payloads.ts'
 import type { Schemas } from '../../ports/schemas.ts'
 import type * as loaded from './service.ts'
 
-/** Like `OPTIONAL`. Tests replace the loader. */
-export const PAYLOADS = {
-  load: (): Promise<typeof loaded> => import('./service.ts'),
-}
+const code = lazy(() => import('./service.ts'))
 
 const LOADING = { code: ErrorCode.NOT_ENOUGH_REPLICAS, message: 'Validation is starting: retry' }
 
@@ -36,14 +35,11 @@ export interface PayloadsDeps extends Core {
 /** Returns the service behind validation and the gateway's JSON conversions. */
 export function payloads(deps: PayloadsDeps): Service & Payloads {
   const { member, settings, supervisor, partitions, ports } = deps
-  let parts: { service: loaded.PayloadService; verdicts: loaded.Verdicts } | null = null
   const refused = ports.telemetry.counter(
     'stratalog_schema_refusals_total',
     'Batches and requests that were refused because a record does not fit its schema.',
   )
-  const load = async (): Promise<NonNullable<typeof parts>> => {
-    if (parts !== null) return parts
-    const { PayloadService, Verdicts } = await PAYLOADS.load()
+  const open = ({ PayloadService, Verdicts }: typeof loaded) => {
     const run = ports.payloadTasks?.run ?? (() => null)
     const background = (work: Promise<void>): void => supervisor.watch('schema tasks', work)
     const registryId = (): string | undefined => member.image().topicByName(SCHEMAS_TOPIC)?.id
@@ -53,8 +49,9 @@ export function payloads(deps: PayloadsDeps): Service & Payloads {
     }
     const { clock } = ports
     const service = new PayloadService({ ...deps, clock, run, background, registryId, prefixOf })
-    return (parts ??= { service, verdicts: new Verdicts(ports) })
+    return { service, verdicts: new Verdicts(ports) }
   }
+  const { service: load, loaded: opened } = onDemand(supervisor, { name: 'payloads', code, open })
   const ruled = (topic: TopicImage | undefined): loaded.Ruled | null => {
     const rules = topic && settings.topic(topic.configs).schemaRules
     return topic && rules ? { name: topic.name, rules } : null
@@ -90,6 +87,7 @@ export function payloads(deps: PayloadsDeps): Service & Payloads {
     prepare(to, batchView) {
       const topic = topicOf(to, batchView)
       if (topic === null) return null
+      const parts = opened()
       if (parts === null) {
         const copy = new Uint8Array(batchView)
         return load().then(() => check.prepare(to, copy))
@@ -100,6 +98,7 @@ export function payloads(deps: PayloadsDeps): Service & Payloads {
     refusal(to, batchView) {
       const topic = topicOf(to, batchView)
       if (topic === null) return null
+      const parts = opened()
       return parts === null ? LOADING : parts.verdicts.refusal(scopeOf(to, topic), batchView)
     },
     judge(image, draft) {

@@ -30,14 +30,14 @@ export class HttpTransactions implements Transactor {
   }
 
   /** Accepts the calls of other brokers. */
-  start(): this {
+  start(): void {
     this.#offsets.start()
     this.#deps.member.peers.handle(TRANSACT, (transaction) => this.#runHere(transaction))
-    return this
+    this.onMetadata()
   }
 
   /** Replaces the runners whose leader epoch has ended. */
-  follow(): void {
+  onMetadata(): void {
     const { member, transactions, log } = this.#deps
     const topic = transactions.level === 0 || log.waits.isClosed ? undefined : this.#topic
     for (let partition = 0; partition < HTTP_TRANSACTIONS_PARTITIONS; partition++) {
@@ -69,7 +69,7 @@ export class HttpTransactions implements Transactor {
   /** Picks the partition of a runner for a transaction without a key. It prefers this broker's. */
   async anyTarget(): Promise<Target> {
     const { id, partitions } = await this.#enable()
-    this.follow()
+    this.onMetadata()
     const all = this.#runners.size > 0 ? [...this.#runners.keys()] : [...partitions.keys()]
     const count = Math.min(all.length, HTTP_TRANSACTIONS_PARTITIONS)
     return {
@@ -80,7 +80,7 @@ export class HttpTransactions implements Transactor {
 
   /** Returns the runner of a partition. Throws NOT_COORDINATOR unless this broker leads it. */
   runnerOf(partition: number): Runner {
-    this.follow()
+    this.onMetadata()
     const runner = this.#runners.get(partition)
     if (runner !== undefined) return runner
     throw new KafkaError(ErrorCode.NOT_COORDINATOR, 'Another broker runs this transaction: retry')

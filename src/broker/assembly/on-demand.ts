@@ -1,0 +1,72 @@
+// Opens the heavy part of a service with its first request, or once the metadata shows that the
+// cluster uses it. From then on the part follows the broker's life cycle. A cluster pays nothing
+// for a service that it does not use.
+import { OperatingError } from '../../base/errors.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
+import type { Supervisor } from '../../flow/supervisor.ts'
+import type { Service } from './services.ts'
+
+/** How and when a part opens. */
+interface Plan<Code, Part> {
+  /** Names the part in the log. */
+  readonly name: string
+  /** A loader from `lazy`. */
+  readonly code: () => Promise<Code>
+  readonly open: (code: Code) => Part & Omit<Service, 'start'> & { start?(): void }
+  /** Whether the metadata calls for the part. `delta` is null when the broker starts. */
+  readonly isNeeded?: (delta: ImageDelta | null) => boolean
+}
+
+/** A part that may not be open yet. */
+export interface OnDemand<Part> extends Required<Omit<Service, 'leave'>> {
+  /** Returns the part, or null until it is open. */
+  readonly loaded: () => Part | null
+  /** Opens the part if necessary. Throws `closed` if the broker stops first. */
+  readonly service: () => Promise<Part>
+  /** Calls `use` with the part, synchronously once it is open. */
+  readonly with: <T>(use: (part: Part) => Promise<T>) => Promise<T>
+  /** Returns functions that call these asynchronous methods of the part. */
+  readonly methods: <Name extends keyof Part>(...names: Name[]) => Pick<Part, Name>
+}
+
+/** Returns a part that opens on demand. Add it to the broker's services. */
+export function onDemand<Code, Part>(
+  supervisor: Supervisor,
+  plan: Plan<Code, Part>,
+): OnDemand<Part> {
+  let part: ReturnType<typeof plan.open> | null = null
+  let opening: Promise<Part> | null = null
+  let isClosed = false
+  const service = (): Promise<Part> =>
+    (opening ??= plan.code().then((code) => {
+      if (isClosed) throw new OperatingError('closed', 'The broker is stopping: retry later')
+      part = plan.open(code)
+      part.start?.()
+      return part
+    }))
+  const follow = (delta: ImageDelta | null): void => {
+    if (delta !== null) part?.onMetadata?.(delta)
+    if (opening !== null || plan.isNeeded?.(delta) !== true) return
+    const opened = service().catch((error: unknown) => {
+      if (!isClosed) throw error
+    })
+    supervisor.watch(`load ${plan.name}`, opened)
+  }
+  const using: OnDemand<Part>['with'] = (use) => (part === null ? service().then(use) : use(part))
+  const method =
+    (name: keyof Part) =>
+    (...call: unknown[]): Promise<unknown> =>
+      using((open) => (open[name] as (...call: unknown[]) => Promise<unknown>)(...call))
+  return {
+    loaded: () => part,
+    service,
+    with: using,
+    methods: (...names) => Object.fromEntries(names.map((name) => [name, method(name)])) as never,
+    start: () => follow(null),
+    onMetadata: follow,
+    close(isClean) {
+      isClosed = true
+      return part?.close?.(isClean)
+    },
+  }
+}
