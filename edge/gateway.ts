@@ -117,6 +117,7 @@ export function createGateway(deps: GatewayDeps): Gateway {
     ...withDecoding(deps, (source) => readRoutes(new ReadHandler(source, topics))),
     ...withDecoding(fallbackDeps, (source) => archiveRoutes(source, topics)),
     ...searchRoutes(fallbackDeps, topics),
+    // One line for each service. Their declarations would bring the broker into a Worker's bundle.
     ...groupRoutes(deps),
     ...transactionRoutes(deps, topics),
     ...queueRoutes(deps),

@@ -424,16 +424,13 @@ function servingApp(
   const limits = GATEWAY_LIMITS
   const [main, ...mirrors] = stores
   const archive = main && new Archive({ ...ports, store: main.store, mirrors, cache: null })
-  const { upstream, transactor, queues, tables, schemas: registry, payloads } = broker
+  const { upstream, parts: ofServices } = broker
   const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
   const services = {
-    transactor,
-    queues,
-    tables,
-    registry,
+    ...ofServices,
+    registry: ofServices.schemas,
     admin: broker.adminRoutes,
-    payloads,
-    readDecoded: payloads.read,
+    readDecoded: ofServices.payloads.read,
     openParquet,
   }
   const gateway = createGateway({ ...gatewayDeps, ...services, ...guard?.gateway })

@@ -1,44 +1,9 @@
-// The Kafka APIs that this broker supports, in key order. ApiVersions advertises exactly this list,
-// so a handler must fully implement every version that it declares. To add an API, export a
-// `defineApi` result from handlers/NN-name.ts and list it here.
+// The Kafka APIs of the broker itself, in key order. Services declare their own. ApiVersions
+// advertises them all, so a handler must fully implement every version that it declares. To add an
+// API, export a `defineApi` result from handlers/NN-name.ts and list it here.
 //
 // An unlisted API closes the connection, which looks like a broker failure to tools that skip
 // ApiVersions.
-import { offsetCommitApi } from '../services/groups/broker/kafka/08-offset-commit.ts'
-import { offsetFetchApi } from '../services/groups/broker/kafka/09-offset-fetch.ts'
-import { joinGroupApi } from '../services/groups/broker/kafka/11-join-group.ts'
-import { heartbeatApi } from '../services/groups/broker/kafka/12-heartbeat.ts'
-import { leaveGroupApi } from '../services/groups/broker/kafka/13-leave-group.ts'
-import { syncGroupApi } from '../services/groups/broker/kafka/14-sync-group.ts'
-import { describeGroupsApi } from '../services/groups/broker/kafka/15-describe-groups.ts'
-import { listGroupsApi } from '../services/groups/broker/kafka/16-list-groups.ts'
-import { deleteGroupsApi } from '../services/groups/broker/kafka/42-delete-groups.ts'
-import { offsetDeleteApi } from '../services/groups/broker/kafka/47-offset-delete.ts'
-import { consumerGroupHeartbeatApi } from '../services/groups/broker/kafka/68-consumer-group-heartbeat.ts'
-import { consumerGroupDescribeApi } from '../services/groups/broker/kafka/69-consumer-group-describe.ts'
-import { streamsGroupHeartbeatApi } from '../services/groups/broker/kafka/88-streams-group-heartbeat.ts'
-import { streamsGroupDescribeApi } from '../services/groups/broker/kafka/89-streams-group-describe.ts'
-import { shareGroupHeartbeatApi } from '../services/queues/broker/kafka/76-share-group-heartbeat.ts'
-import { shareGroupDescribeApi } from '../services/queues/broker/kafka/77-share-group-describe.ts'
-import { shareFetchApi } from '../services/queues/broker/kafka/78-share-fetch.ts'
-import { shareAcknowledgeApi } from '../services/queues/broker/kafka/79-share-acknowledge.ts'
-import { initializeShareGroupStateApi } from '../services/queues/broker/kafka/83-initialize-share-group-state.ts'
-import { readShareGroupStateApi } from '../services/queues/broker/kafka/84-read-share-group-state.ts'
-import { writeShareGroupStateApi } from '../services/queues/broker/kafka/85-write-share-group-state.ts'
-import { deleteShareGroupStateApi } from '../services/queues/broker/kafka/86-delete-share-group-state.ts'
-import { readShareGroupStateSummaryApi } from '../services/queues/broker/kafka/87-read-share-group-state-summary.ts'
-import { describeShareGroupOffsetsApi } from '../services/queues/broker/kafka/90-describe-share-group-offsets.ts'
-import { alterShareGroupOffsetsApi } from '../services/queues/broker/kafka/91-alter-share-group-offsets.ts'
-import { deleteShareGroupOffsetsApi } from '../services/queues/broker/kafka/92-delete-share-group-offsets.ts'
-import { initProducerIdApi } from '../services/transactions/broker/kafka/22-init-producer-id.ts'
-import { addPartitionsToTxnApi } from '../services/transactions/broker/kafka/24-add-partitions-to-txn.ts'
-import { addOffsetsToTxnApi } from '../services/transactions/broker/kafka/25-add-offsets-to-txn.ts'
-import { endTxnApi } from '../services/transactions/broker/kafka/26-end-txn.ts'
-import { writeTxnMarkersApi } from '../services/transactions/broker/kafka/27-write-txn-markers.ts'
-import { txnOffsetCommitApi } from '../services/transactions/broker/kafka/28-txn-offset-commit.ts'
-import { describeProducersApi } from '../services/transactions/broker/kafka/61-describe-producers.ts'
-import { describeTransactionsApi } from '../services/transactions/broker/kafka/65-describe-transactions.ts'
-import { listTransactionsApi } from '../services/transactions/broker/kafka/66-list-transactions.ts'
 import { listOffsetsApi } from './handlers/02-list-offsets.ts'
 import { metadataApi } from './handlers/03-metadata.ts'
 import { findCoordinatorApi } from './handlers/10-find-coordinator.ts'
@@ -95,27 +60,13 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   fetchApi,
   listOffsetsApi,
   metadataApi,
-  offsetCommitApi,
-  offsetFetchApi,
   findCoordinatorApi,
-  joinGroupApi,
-  heartbeatApi,
-  leaveGroupApi,
-  syncGroupApi,
-  describeGroupsApi,
-  listGroupsApi,
   saslHandshakeApi,
   apiVersionsApi,
   createTopicsApi,
   deleteTopicsApi,
   deleteRecordsApi,
-  initProducerIdApi,
   offsetForLeaderEpochApi,
-  addPartitionsToTxnApi,
-  addOffsetsToTxnApi,
-  endTxnApi,
-  writeTxnMarkersApi,
-  txnOffsetCommitApi,
   describeAclsApi,
   createAclsApi,
   deleteAclsApi,
@@ -129,12 +80,10 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   renewDelegationTokenApi,
   expireDelegationTokenApi,
   describeDelegationTokenApi,
-  deleteGroupsApi,
   electLeadersApi,
   incrementalAlterConfigsApi,
   alterPartitionReassignmentsApi,
   listPartitionReassignmentsApi,
-  offsetDeleteApi,
   describeClientQuotasApi,
   alterClientQuotasApi,
   describeUserScramCredentialsApi,
@@ -142,32 +91,13 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   describeQuorumApi,
   updateFeaturesApi,
   describeClusterApi,
-  describeProducersApi,
   unregisterBrokerApi,
-  describeTransactionsApi,
-  listTransactionsApi,
-  consumerGroupHeartbeatApi,
-  consumerGroupDescribeApi,
   getTelemetrySubscriptionsApi,
   pushTelemetryApi,
   listConfigResourcesApi,
   describeTopicPartitionsApi,
-  shareGroupHeartbeatApi,
-  shareGroupDescribeApi,
-  shareFetchApi,
-  shareAcknowledgeApi,
   addRaftVoterApi,
   removeRaftVoterApi,
-  initializeShareGroupStateApi,
-  readShareGroupStateApi,
-  writeShareGroupStateApi,
-  deleteShareGroupStateApi,
-  readShareGroupStateSummaryApi,
-  streamsGroupHeartbeatApi,
-  streamsGroupDescribeApi,
-  describeShareGroupOffsetsApi,
-  alterShareGroupOffsetsApi,
-  deleteShareGroupOffsetsApi,
 ]
 
 /** Stratalog's own APIs. They are served but not advertised. */
@@ -180,5 +110,8 @@ const OWN_APIS: readonly Api[] = [
 ]
 
 /** Binds the APIs to a broker. Omits Produce and Fetch, which connections call directly. */
-export const servedApis = (deps: ApiDeps): readonly ServedApi[] =>
-  APIS.concat(OWN_APIS).flatMap((api) => ('bind' in api ? [api.bind(deps, APIS)] : []))
+export function servedApis(deps: ApiDeps, ofServices: readonly Api[]): readonly ServedApi[] {
+  const advertised = APIS.concat(ofServices).sort((a, b) => a.key - b.key)
+  const all = advertised.concat(OWN_APIS)
+  return all.flatMap((api) => ('bind' in api ? [api.bind(deps, advertised)] : []))
+}

@@ -1,5 +1,5 @@
-// One broker: a list of services under one supervisor. services/core.ts opens the metadata and the
-// log, and services/wiring.ts adds the rest. All I/O goes through ports, which main.ts supplies.
+// One broker: a list of services under one supervisor. assembly/core.ts opens the metadata and the
+// log, and assembly/wiring.ts adds the rest. All I/O goes through ports, which main.ts supplies.
 // A bug halts the broker, which cuts off the network, the disk and the bucket at once.
 import { watchAssertions } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
@@ -9,9 +9,10 @@ import type { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
 import { openCore } from './assembly/core.ts'
+import type { Assembly } from './assembly/declaration.ts'
 import { Services } from './assembly/services.ts'
 import { createSupervisor, supervisedPorts } from './assembly/supervision.ts'
-import { wire, type Shared, type Wired } from './assembly/wiring.ts'
+import { wire, type Parts, type Wired } from './assembly/wiring.ts'
 import type { HealthProbes } from './health/probes.ts'
 import type { BrokerOptions, BrokerPorts } from './options.ts'
 import type { Partitions } from './partitions/partitions.ts'
@@ -38,58 +39,62 @@ export class Broker {
   readonly member: ClusterMember
   readonly store: LogStore
   readonly partitions: Partitions
+  /** The parts of all services. A gateway in the same process takes its ports from them. */
+  readonly parts: Parts
   readonly log: Wired['log']
-  readonly transactions: Wired['transactions']
-  readonly queueStates: Wired['queueStates']
-  readonly queueLeader: Wired['queueLeader']
+  readonly transactions: Parts['transactions']
+  readonly queueStates: Parts['queueStates']
+  readonly queueLeader: Parts['queueLeader']
   readonly security: Security
   readonly probes: HealthProbes
   /** The main store and the mirrors. */
   readonly stores: readonly { readonly name: string; readonly claimed: boolean }[]
   /** The upstream for a gateway in the same process. */
   readonly upstream: Upstream
-  readonly transactor: Wired['transactor']
-  readonly queues: Wired['queues']
-  readonly tables: Wired['tables']
-  readonly schemas: Wired['schemas']
-  readonly payloads: Wired['payloads']
+  readonly transactor: Parts['transactor']
+  readonly queues: Parts['queues']
+  readonly tables: Parts['tables']
+  readonly schemas: Parts['schemas']
+  readonly payloads: Parts['payloads']
   /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: Wired['admin']
   readonly adminRoutes: Wired['adminRoutes']
   readonly traffic: Wired['traffic']
   readonly #services: Services
 
-  private constructor(parts: Wired) {
-    this.supervisor = parts.supervisor
-    this.address = parts.address
-    this.clusterId = parts.directory.clusterId
-    this.member = parts.member
-    this.store = parts.partitions.store
-    this.partitions = parts.partitions
-    this.log = parts.log
+  private constructor(wired: Wired) {
+    const { parts } = wired
+    this.parts = parts
+    this.supervisor = wired.supervisor
+    this.address = wired.address
+    this.clusterId = wired.directory.clusterId
+    this.member = wired.member
+    this.store = wired.partitions.store
+    this.partitions = wired.partitions
+    this.log = wired.log
     this.transactions = parts.transactions
     this.queueStates = parts.queueStates
     this.queueLeader = parts.queueLeader
-    this.security = parts.security
-    this.probes = parts.probes
-    this.stores = parts.tiering?.tier.stores ?? []
-    this.upstream = parts.upstream
+    this.security = wired.security
+    this.probes = wired.probes
+    this.stores = wired.tiering?.tier.stores ?? []
+    this.upstream = wired.upstream
     this.transactor = parts.transactor
     this.queues = parts.queues
     this.tables = parts.tables
     this.schemas = parts.schemas
     this.payloads = parts.payloads
-    this.admin = parts.admin
-    this.traffic = parts.traffic
-    this.adminRoutes = parts.adminRoutes
-    this.#services = parts.services
+    this.admin = wired.admin
+    this.traffic = wired.traffic
+    this.adminRoutes = wired.adminRoutes
+    this.#services = wired.services
   }
 
   /** Starts a broker and resolves once it serves clients. Cleans up and throws on failure. */
   static async open(
     given: BrokerPorts,
     options: BrokerOptions,
-    extend?: (shared: Shared) => void,
+    extend?: (assembly: Assembly<Parts>) => void,
   ): Promise<Broker> {
     let member: ClusterMember | undefined
     const telemetry = withTopicNames(given.telemetry, (id) => member?.image().topicById(id)?.name)
@@ -109,9 +114,9 @@ export class Broker {
     try {
       const onMember = (opening: ClusterMember): void => void (member = opening)
       const core = await openCore({ ports, options, supervisor, services, onMember })
-      const parts = await wire(core, extend)
+      const wired = await wire(core, extend)
       if (supervisor.bug !== null) throw supervisor.bug
-      return new Broker(parts)
+      return new Broker(wired)
     } catch (error) {
       const cause = supervisor.bug ?? error
       await services.close(new OperatingError('closed', 'The broker did not start', error))

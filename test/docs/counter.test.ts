@@ -5,7 +5,7 @@ import { must } from '../../src/base/assert.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import { TOPIC_ROLES } from '../../src/cluster/topic-name.ts'
 import { SimCluster } from '../simulator/cluster.ts'
-import { counters, type Counters } from './counter.ts'
+import { counterService, type CounterParts } from './counter.ts'
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8')
 
@@ -20,13 +20,13 @@ test('a counter keeps its count through a kill, a network partition and a power 
   roles.set('__counters', 'coordinator')
   onTestFinished(() => void roles.delete('__counters'))
   return SimCluster.run({ start: false }, async (c) => {
-    const services = new Map<number, Counters>()
+    const parts = new Map<number, CounterParts>()
     for (const machine of c.machines) {
-      machine.extend = (shared) => services.set(machine.id, shared.services.add(counters(shared)))
+      machine.extend = (assembly) => parts.set(machine.id, assembly.with(counterService).parts)
     }
     await c.startAll()
     const incrementAt = (id: number): Promise<number | null> =>
-      must(services.get(id), 'The broker has started')
+      must(parts.get(id), 'The broker has started')
         .increment('visits')
         .catch((error: unknown) => {
           if (error instanceof KafkaError) return null

@@ -1,8 +1,7 @@
 // Named counters that survive the loss of a broker.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
-import type { Service } from '../../src/broker/assembly/services.ts'
-import type { Shared } from '../../src/broker/assembly/wiring.ts'
+import type { Declaration } from '../../src/broker/assembly/declaration.ts'
 import type { KeyValue } from '../../src/coordinator/batches.ts'
 import { COORDINATOR_LIMITS, type StateMachine } from '../../src/coordinator/options.ts'
 import { CoordinatorRuntime } from '../../src/coordinator/runtime.ts'
@@ -48,28 +47,29 @@ class Counts implements StateMachine {
   }
 }
 
-/** The service. `increment` resolves to the new count once it is durable. */
-export interface Counters extends Service {
-  increment(name: string): Promise<number>
+/** The parts of the service. `increment` resolves to the new count once it is durable. */
+export interface CounterParts {
+  readonly increment: (name: string) => Promise<number>
 }
 
-/** Creates the service of one broker. */
-export function counters({ ports, member, log, creator }: Shared): Counters {
-  const runtime = new CoordinatorRuntime(
-    { ...ports, log: log.forCoordinator(TOPIC) },
-    COORDINATOR_LIMITS,
-    { name: 'counter', create: (writer) => new Counts(writer) },
-  )
-  const follow = (): void => runtime.follow(member.image().topicByName(TOPIC), member.peers.selfId)
-  return {
-    start: follow,
-    onMetadata: follow,
-    close: () => runtime.close(),
-    async increment(name) {
-      if (member.image().topicByName(TOPIC) === undefined) creator.create([TOPIC])
-      const counts = runtime.locate(name)
-      if (typeof counts === 'number') throw unavailable(counts)
-      return counts.increment(name)
-    },
-  }
+/** The declaration. */
+export const counterService: Declaration<CounterParts> = {
+  topics: [{ name: TOPIC }],
+  open({ ports, member, log, creator, services }) {
+    const runtime = new CoordinatorRuntime(
+      { ...ports, log: log.forCoordinator(TOPIC) },
+      COORDINATOR_LIMITS,
+      { name: 'counter', create: (writer) => new Counts(writer) },
+    )
+    const follow = () => runtime.follow(member.image().topicByName(TOPIC), member.peers.selfId)
+    services.add({ start: follow, onMetadata: follow, close: () => runtime.close() })
+    return {
+      async increment(name) {
+        if (member.image().topicByName(TOPIC) === undefined) creator.create([TOPIC])
+        const counts = runtime.locate(name)
+        if (typeof counts === 'number') throw unavailable(counts)
+        return counts.increment(name)
+      },
+    }
+  },
 }

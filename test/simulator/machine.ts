@@ -8,7 +8,6 @@ import { asError } from '../../src/base/errors.ts'
 import type { Prng } from '../../src/base/prng.ts'
 import { Broker } from '../../src/broker/broker.ts'
 import '../sim/preload.ts'
-import type { Shared } from '../../src/broker/assembly/wiring.ts'
 import type { BrokerOptions, BrokerPorts } from '../../src/broker/broker.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { memoryFiles } from '../../src/platform/tables/sqlite.ts'
@@ -84,7 +83,7 @@ export class Machine {
   clockOptions: SimClockOptions = {}
   brokerOptions: Partial<BrokerOptions> = {}
   /** Adds services to the broker. */
-  extend: (shared: Shared) => void = () => undefined
+  extend: Parameters<typeof Broker.open>[2]
   /** The error that ended the last process, if any. */
   failure: Error | null = null
   readonly #world: World

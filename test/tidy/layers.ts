@@ -33,6 +33,7 @@ const LAYERS: Readonly<Record<string, number>> = {
 /** Each service has these folders beside its `core`. They follow the rules of the named part. */
 const SERVICE_SIDES: Readonly<Record<string, string>> = {
   ports: 'src/ports',
+  'declaration.ts': 'src/broker',
   broker: 'src/broker',
   routes: 'edge',
   commands: 'src/cli',

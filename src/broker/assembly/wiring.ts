@@ -1,37 +1,21 @@
 // Wires the services above a broker's core, and registers the broker. The order of the `add` calls
-// is the order of the start. To add a service, put it after all that it uses.
+// is the order of the start. To add a service, put it into a `with` chain after all that it uses.
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { AdminRoutes } from '../../ports/admin/routes.ts'
 import type { Address } from '../../ports/network.ts'
 import type { Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../security/audit/audit-event.ts'
-import { Coordinators, isDeletedTopic } from '../../services/groups/broker/coordinators.ts'
-import { groupLimits } from '../../services/groups/broker/group-limits.ts'
-import { modernPorts } from '../../services/groups/broker/modern-ports.ts'
-import { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
-import { iceberg } from '../../services/iceberg/broker/entrance.ts'
-import { httpQueues } from '../../services/queues/broker/http/entrance.ts'
-import {
-  queueLeader as newLeader,
-  type QueueLeader,
-} from '../../services/queues/broker/leader/leader.ts'
-import {
-  queueStates as newStates,
-  type QueueStates,
-} from '../../services/queues/broker/state/states.ts'
-import type { Queues } from '../../services/queues/ports/queues.ts'
-import { schemaRegistry, type BrokerSchemas } from '../../services/schemas/broker/entrance.ts'
+import { groupService, type GroupParts } from '../../services/groups/declaration.ts'
+import { icebergService } from '../../services/iceberg/declaration.ts'
+import { queueService, type QueueParts } from '../../services/queues/declaration.ts'
 import { contextRefusal } from '../../services/schemas/broker/payloads/context-guard.ts'
-import { payloads as payloadEntrance } from '../../services/schemas/broker/payloads/entrance.ts'
-import type { Payloads } from '../../services/schemas/ports/payloads.ts'
-import {
-  tables as tableEntrance,
-  type BrokerTables,
-} from '../../services/tables/broker/entrance.ts'
+import { schemaService, type SchemaParts } from '../../services/schemas/declaration.ts'
 import { guardedController } from '../../services/tables/broker/guard.ts'
-import { httpTransactions } from '../../services/transactions/broker/http/entrance.ts'
-import { Transactions } from '../../services/transactions/broker/transactions.ts'
-import type { Transactor } from '../../services/transactions/ports/transactor.ts'
+import { tableService, type BrokerTables } from '../../services/tables/declaration.ts'
+import {
+  transactionService,
+  type TransactionParts,
+} from '../../services/transactions/declaration.ts'
 import type { OverdueReport } from '../../wire/cluster-admin.ts'
 import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
 import { servedApis } from '../apis.ts'
@@ -48,7 +32,7 @@ import { watchAddresses } from '../metadata/address-conflicts.ts'
 import { watchFailovers } from '../metadata/failovers.ts'
 import { isolationOf } from '../metadata/isolation.ts'
 import { ProducerIds } from '../metadata/producer-ids.ts'
-import { OFFSETS_TOPIC, TopicCreator } from '../metadata/topic-creator.ts'
+import { TopicCreator } from '../metadata/topic-creator.ts'
 import { leaderLookup } from '../partitions/leader-lookup.ts'
 import { Maintenance } from '../partitions/maintenance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
@@ -58,35 +42,31 @@ import { registerStateGauges } from '../telemetry/state-gauges.ts'
 import { TrafficHistory } from '../telemetry/traffic-history.ts'
 import { BrokerUpstream } from '../upstream/broker-upstream.ts'
 import type { Core } from './core.ts'
+import { Assembly, type Shared } from './declaration.ts'
+
+/** The parts of the services. */
+export interface Parts extends SchemaParts, GroupParts, QueueParts, TransactionParts {
+  readonly tables: BrokerTables
+}
 
 /** The parts of a running broker. */
 export interface Wired extends Shared {
   /** The bound address of the Kafka listener. */
   readonly address: Address
   readonly security: Security
-  readonly transactions: Transactions
-  readonly queueStates: QueueStates
-  readonly queueLeader: QueueLeader
+  readonly parts: Parts
   readonly upstream: BrokerUpstream
-  readonly transactor: Transactor
-  readonly queues: Queues
-  readonly tables: BrokerTables
-  readonly schemas: BrokerSchemas
-  readonly payloads: Payloads
   readonly probes: HealthProbes
   readonly admin: (access: Rights) => Admin
   readonly adminRoutes: AdminRoutes
   readonly traffic: TrafficHistory
 }
 
-/** The parts on which a new service builds. */
-export interface Shared extends Core {
-  readonly log: ClusterLog
-  readonly creator: TopicCreator
-}
-
 /** Resolves once the broker serves clients. `extend` may add further services. */
-export async function wire(core: Core, extend?: (shared: Shared) => void): Promise<Wired> {
+export async function wire(
+  core: Core,
+  extend?: (assembly: Assembly<Parts>) => void,
+): Promise<Wired> {
   const { ports, options, settings, services, supervisor } = core
   const { member, partitions, tiering, audit, fileChecks } = core
   const { clock, crypto, compression, telemetry } = ports
@@ -106,17 +86,6 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const { authentication, guard, quotas } = security
   const mayBeBehind = (): boolean => tiering?.mayBeBehind ?? false
   const log = new ClusterLog({ member, partitions, settings, clock, telemetry, mayBeBehind })
-  const schemas = schemaRegistry({ ...core, log })
-  const groups = new GroupCoordinator(groupLimits(settings), {
-    clock,
-    crypto,
-    compression,
-    telemetry,
-    isDeleted: (topic, topicId) => isDeletedTopic(image(), topic, topicId),
-    log: log.forCoordinator(OFFSETS_TOPIC),
-    modern: modernPorts({ settings, telemetry, image }),
-  })
-  const coordinators = new Coordinators({ groups, peers, clock, image })
   const creator = new TopicCreator({
     controller,
     settings: () => settings.broker,
@@ -124,9 +93,33 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     background,
   })
   const producerIds = new ProducerIds(() => controller.allocateProducerIds(member.identity))
-  const transactions = new Transactions({ ...core, log, creator, groups, producerIds })
-  const queueStates = newStates({ ...core, log, creator, groups })
-  const queueLeader = newLeader({ ...core, log, store: queueStates })
+  const shared: Shared = {
+    ...core,
+    log,
+    creator,
+    producerIds,
+    upstream: { read: (...call) => upstream.read(...call) },
+    isGuarded: guard.isEnabled,
+  }
+  const tools = { crypto, compression }
+  services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
+
+  // The tier's last snapshot reads these services, so they stop after it.
+  const archived = new Assembly(shared)
+    .with(schemaService)
+    .with(groupService)
+    .with(queueService)
+    .with(transactionService)
+  if (tiering !== null) {
+    const drain: BrokerTables['drain'] = (...call) => tables.drain(...call)
+    const sources = { ...archived.parts, log, tables: { drain }, compression }
+    services.add(tiering.service(partitions, { ...sources, security: security.http }))
+  }
+  const assembly = archived.with(tableService).with(icebergService)
+  extend?.(assembly)
+
+  const { parts } = assembly
+  const { schemas, groups, queueStates, transactions, tables, iceberg } = parts
   const seriesMax = settings.broker.metricsSeriesMax
   registerStateGauges(telemetry, { partitions, groups, queueStates, seriesMax })
   const upstream = new BrokerUpstream({
@@ -157,13 +150,12 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
   const failovers = watchFailovers(clock, member)
   const deps: ApiDeps = {
+    ...parts,
     clock,
     selfId: settings.broker.nodeId,
     settings,
     controller,
     partitions,
-    groups,
-    coordinators,
     guard,
     audit: security.audit,
     telemetry,
@@ -171,9 +163,6 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
     crypto,
     clientMetrics: new ClientMetrics({ clock, compression, telemetry, settings, image }),
     authentication,
-    transactions,
-    queueStates,
-    queueLeader,
     producerIds,
     creator,
     balancer,
@@ -198,36 +187,16 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
       unarchivableTopics: () => tiering?.failingTopics(partitions) ?? [],
     }),
     volume: async () => ({ totalBytes: -1, usableBytes: await ports.disk.freeBytes() }),
-    archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? lake.errorOf(topic),
-    icebergStatus: (topic) => lake.statusOf(topic),
+    archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? iceberg.errorOf(topic),
+    icebergStatus: (topic) => iceberg.statusOf(topic),
   }
-  const dispatch = new Dispatch(servedApis(deps), clock, telemetry)
+  const dispatch = new Dispatch(servedApis(deps, assembly.apis), clock, telemetry)
   const listener = kafkaListener(ports, options, { partitions, quotas, guard, dispatch })
-  const transacting = { ...core, log, transactions, producerIds }
-  const transactor = httpTransactions({ ...transacting, creator, groups, queueStates })
-  const payloads = payloadEntrance({ ...core, schemas, upstream, isGuarded: guard.isEnabled })
-  const tables = tableEntrance({ ...transacting, transactor })
-  const tools = { crypto, compression }
 
-  services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
-  services.add(payloads)
-  services.add(coordinators)
-  services.add(transactions)
-  services.add(queueStates)
-  services.add(queueLeader)
-  services.add(schemas)
-  extend?.({ ...core, log, creator })
-  if (tiering !== null) {
-    const sources = { coordinators, queueStates, transactions, log, tables, compression }
-    services.add(tiering.service(partitions, { ...sources, security: security.http }))
-  }
-  services.add(tables)
   services.add(listener)
   services.add(log)
   services.add(upstream)
-  services.add(transactor)
-  const lake = services.add(iceberg({ ...core, log, schemas }))
-  const queues = services.add(httpQueues({ ...core, log, queueLeader, queueStates }))
+  services.add(assembly)
   services.add({
     start: () => authentication.start(options.initialCredentials ?? []),
     close: () => authentication.close(),
@@ -261,24 +230,5 @@ export async function wire(core: Core, extend?: (shared: Shared) => void): Promi
   await services.start()
   listener.serve()
   const admin = (access: Rights): Admin => adminFor(deps, access)
-  return {
-    ...core,
-    log,
-    creator,
-    address,
-    security,
-    transactions,
-    queueStates,
-    queueLeader,
-    upstream,
-    transactor,
-    queues,
-    tables,
-    schemas,
-    payloads,
-    probes,
-    admin,
-    adminRoutes,
-    traffic,
-  }
+  return { ...shared, address, security, parts, upstream, probes, admin, adminRoutes, traffic }
 }

@@ -1,35 +1,28 @@
 // Auto-creates user topics and coordinators' topics in the background. Kafka clients get a
 // retriable error in the meantime, while gateways await the result. Concurrent requests for a topic
 // share one creation, and the number in flight is bounded.
-import { MiB } from '../../base/units.ts'
+import { assert } from '../../base/assert.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
-import {
-  HTTP_TRANSACTIONS_TOPIC,
-  OFFSETS_TOPIC,
-  QUEUE_STATE_TOPIC,
-  TOPIC_ROLES,
-  TRANSACTIONS_TOPIC,
-} from '../../cluster/topic-name.ts'
+import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
-
-export { OFFSETS_TOPIC }
 
 /** Maximum creations in flight. Further topics are skipped until the client retries. */
 export const CREATIONS_MAX = 100
 
-/** Their services create these topics with `createOne`, once their feature is finalized. */
-const GATED = [TRANSACTIONS_TOPIC, HTTP_TRANSACTIONS_TOPIC, QUEUE_STATE_TOPIC]
-
-/** The number of brokers that can run HTTP transactions at the same time. */
-export const HTTP_TRANSACTIONS_PARTITIONS = 8
-const RECEIPTS_SETTINGS = Object.entries({
-  'cleanup.policy': 'delete',
-  'retention.ms': 86_400_000,
-  'retention.bytes': 32 * MiB,
-  'segment.bytes': 8 * MiB,
-  'remote.storage.enable': false,
-}).map(([name, value]) => ({ name, value: String(value) }))
+/** A hidden topic that holds a service's state. */
+export interface InternalTopic {
+  /** It needs a row in TOPIC_ROLES, because controllers and gateways must know it too. */
+  readonly name: string
+  /** Only its service creates it, with `createOne`, once its feature is finalized. */
+  readonly isGated?: boolean
+  /** The differences from the size that `offsets.topic.*` gives. */
+  readonly size?: (
+    settings: BrokerSettings,
+  ) => Partial<Record<'partitions' | 'replicas' | 'segmentBytes' | 'quorum', number>>
+  /** Replaces the settings of a compacted topic. */
+  readonly configs?: NewTopic['configs']
+}
 
 /** Dependencies of TopicCreator. */
 export interface TopicCreatorDeps {
@@ -43,15 +36,24 @@ export interface TopicCreatorDeps {
 /** Creates topics in the background. */
 export class TopicCreator {
   readonly #deps: TopicCreatorDeps
+  readonly #internal = new Map<string, InternalTopic>()
   readonly #pending = new Map<string, Promise<readonly CreatedTopic[]>>()
 
   constructor(deps: TopicCreatorDeps) {
     this.#deps = deps
   }
 
+  /** Adds the topics of a service. */
+  declare(topics: readonly InternalTopic[]): void {
+    for (const topic of topics) {
+      assert(isHiddenTopic(topic.name), "Clients cannot write a service's topic")
+      this.#internal.set(topic.name, topic)
+    }
+  }
+
   /** Starts creating the topics that are neither pending nor gated. Names must be valid. */
   create(names: readonly string[]): void {
-    this.#start(names.filter((name) => !GATED.includes(name)))
+    this.#start(names.filter((name) => this.#internal.get(name)?.isGated !== true))
   }
 
   #start(names: readonly string[]): void {
@@ -75,28 +77,22 @@ export class TopicCreator {
 
   #spec(name: string): NewTopic {
     const defaults = { name, partitions: -1, replicas: -1, assignments: [], configs: [] }
-    if (name === HTTP_TRANSACTIONS_TOPIC) {
-      const partitions = HTTP_TRANSACTIONS_PARTITIONS
-      return { ...this.#spec(TRANSACTIONS_TOPIC), name, partitions, configs: RECEIPTS_SETTINGS }
-    }
-    if (TOPIC_ROLES.get(name) !== 'coordinator') return defaults
+    const topic = this.#internal.get(name)
+    if (topic === undefined) return defaults
     const settings = this.#deps.settings()
-    const [partitions, factor, segmentBytes, quorum] =
-      name === TRANSACTIONS_TOPIC
-        ? [
-            settings.transactionsPartitions,
-            settings.transactionsReplicas,
-            settings.transactionsSegmentBytes,
-            settings.transactionsQuorum,
-          ]
-        : [settings.offsetsPartitions, settings.offsetsReplicas, settings.offsetsSegmentBytes, 1]
+    const {
+      partitions = settings.offsetsPartitions,
+      replicas: factor = settings.offsetsReplicas,
+      segmentBytes = settings.offsetsSegmentBytes,
+      quorum = 1,
+    } = topic.size?.(settings) ?? {}
     const replicas = Math.max(1, Math.min(factor, this.#deps.brokerCount()))
     const isAboveMajority = quorum <= replicas && quorum > Math.floor(replicas / 2) + 1
     return {
       ...defaults,
       partitions,
       replicas,
-      configs: [
+      configs: topic.configs ?? [
         { name: 'cleanup.policy', value: 'compact' },
         { name: 'compression.type', value: 'producer' },
         { name: 'segment.bytes', value: String(segmentBytes) },

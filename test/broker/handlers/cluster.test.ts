@@ -7,14 +7,14 @@ import { describeLogDirsApi } from '../../../src/broker/handlers/35-describe-log
 import { describeCluster } from '../../../src/broker/handlers/60-describe-cluster.ts'
 import * as h75 from '../../../src/broker/handlers/75-describe-topic-partitions.ts'
 import { ProducerIds } from '../../../src/broker/metadata/producer-ids.ts'
-import {
-  CREATIONS_MAX,
-  OFFSETS_TOPIC,
-  TopicCreator,
-} from '../../../src/broker/metadata/topic-creator.ts'
+import { CREATIONS_MAX, TopicCreator } from '../../../src/broker/metadata/topic-creator.ts'
 import type { Partitions } from '../../../src/broker/partitions/partitions.ts'
+import { OFFSETS_TOPIC } from '../../../src/cluster/topic-name.ts'
 import { partitionFor } from '../../../src/coordinator/hash.ts'
+import { groupService } from '../../../src/services/groups/declaration.ts'
+import { queueService } from '../../../src/services/queues/declaration.ts'
 import { initProducerId } from '../../../src/services/transactions/broker/kafka/22-init-producer-id.ts'
+import { transactionService } from '../../../src/services/transactions/declaration.ts'
 import * as m10 from '../../../src/wire/messages/10-find-coordinator.ts'
 import * as m22 from '../../../src/wire/messages/22-init-producer-id.ts'
 import * as m35 from '../../../src/wire/messages/35-describe-log-dirs.ts'
@@ -34,6 +34,8 @@ const creatorOf = (made: ReturnType<typeof world>) => {
     brokerCount: () => made.image().liveBrokers().length,
     background: (_, promise) => void work.push(promise),
   })
+  for (const { topics = [] } of [groupService, queueService, transactionService])
+    creator.declare(topics)
   return { creator, work, settled: () => Promise.all(work) }
 }
 

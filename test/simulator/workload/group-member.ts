@@ -2,7 +2,7 @@
 // also commits with its previous generation, which every coordinator must reject.
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
-import { OFFSETS_TOPIC } from '../../../src/broker/metadata/topic-creator.ts'
+import { OFFSETS_TOPIC } from '../../../src/cluster/topic-name.ts'
 import { Api } from '../../broker/requests.ts'
 import { succeeded } from '../client.ts'
 import { Violation } from '../run.ts'

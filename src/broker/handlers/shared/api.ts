@@ -1,5 +1,5 @@
 // Declares a Kafka API: its key, versions, schemas, access rule and handler. Each
-// handlers/NN-name.ts file exports one declaration, and apis.ts lists them.
+// handlers/NN-name.ts file exports one declaration, and apis.ts or its service lists it.
 import { KafkaError } from '../../../base/errors.ts'
 import type { Outcome } from '../../../cluster/decision.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
@@ -38,12 +38,12 @@ export interface ApiDeps extends AdminDeps {
   readonly background: (name: string, work: Promise<unknown>) => void
 }
 
-/** A Kafka API that is not yet bound to a broker. */
-export interface Api extends DeclaredApi {
+/** A Kafka API that is not yet bound to a broker. `Parts` are those of its service. */
+export interface Api<Parts = unknown> extends DeclaredApi {
   /** Creates the handler alone, without the access rule and the schemas. */
-  readonly handler?: (deps: ApiDeps) => Handler<never, unknown>
+  readonly handler?: (deps: ApiDeps & Parts) => Handler<never, unknown>
   /** Creates the handler for one broker. `apis` lists every advertised API. */
-  bind(deps: ApiDeps, apis: readonly ApiRange[]): ServedApi
+  bind(deps: ApiDeps & Parts, apis: readonly ApiRange[]): ServedApi
 }
 
 interface Messages<Request, Response> extends ApiRange {
@@ -51,17 +51,19 @@ interface Messages<Request, Response> extends ApiRange {
   readonly response: Schema<Response>
 }
 
-interface ApiDefinition<Request, Response> extends Messages<Request, Response> {
+interface ApiDefinition<Request, Response, Parts> extends Messages<Request, Response> {
   readonly access: NoInfer<AccessRule<Request, Input<Response>>>
   /** Creates the handler. Called once per broker. */
-  readonly handler: (deps: ApiDeps) => Handler<Request, Input<Response>>
+  readonly handler: (deps: ApiDeps & NoInfer<Parts>) => Handler<Request, Input<Response>>
 }
 
 /** Declares an API whose requests and responses are coded by schemas. */
-export function defineApi<Request, Response>(definition: ApiDefinition<Request, Response>): Api {
+export function defineApi<Request, Response, Parts = unknown>(
+  definition: ApiDefinition<Request, Response, Parts>,
+): Api<Parts> {
   const { request, response, access: rule, handler, ...range } = definition
   const action = request.name.replace(/Request$/, '')
-  const bind = (deps: ApiDeps): ServedApi => {
+  const bind = (deps: ApiDeps & Parts): ServedApi => {
     const handle = handler(deps)
     return serve(range, request, response, (body, context) => {
       const access = deps.guard.access(context.identity, action)

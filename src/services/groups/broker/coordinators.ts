@@ -3,9 +3,9 @@
 // FindCoordinator and for the snapshots in the bucket.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { OperatingError } from '../../../base/errors.ts'
-import { OFFSETS_TOPIC } from '../../../broker/metadata/topic-creator.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
+import { OFFSETS_TOPIC } from '../../../cluster/topic-name.ts'
 import type { KeyValue } from '../../../coordinator/batches.ts'
 import type { PeerMethod, Peers } from '../../../peer/peers.ts'
 import type { Clock } from '../../../ports/clock.ts'

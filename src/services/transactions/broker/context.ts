@@ -10,6 +10,9 @@ import type { Settings } from '../../../config/settings.ts'
 import type { Supervisor } from '../../../flow/supervisor.ts'
 import type { GroupCoordinator } from '../../groups/core/coordinator.ts'
 
+/** The number of brokers that can run HTTP transactions at the same time. */
+export const HTTP_TRANSACTIONS_PARTITIONS = 8
+
 /** Dependencies of the transaction service. */
 export interface TransactionDeps {
   readonly ports: BrokerPorts

@@ -12,7 +12,7 @@ const code = lazy(() => import('./service.ts'))
 export type QueueLeader = Deliverer & OnDemand<QueueLeaderService>
 
 /** Returns the queue partitions of one broker. */
-export function queueLeader(deps: QueueLeaderDeps): QueueLeader {
+export function openLeader(deps: QueueLeaderDeps): QueueLeader {
   const leader = onDemand(deps.supervisor, {
     name: 'the queue leader',
     code,

@@ -22,7 +22,7 @@ export interface QueueStates extends QueueStateStore, OnDemand<QueueStateService
 }
 
 /** Returns the entrance of one broker. Loading the service stores nothing. */
-export function queueStates(deps: QueueStateDeps): QueueStates {
+export function openStates(deps: QueueStateDeps): QueueStates {
   const { member, gates, supervisor } = deps
   let onReset: (key: QueuePartitionKey) => void = () => undefined
   const isNeeded = (): boolean => member.image().topicByName(QUEUE_STATE_TOPIC) !== undefined

@@ -15,8 +15,7 @@ import { SCHEMAS_TOPIC, isRegistryTopic } from '../../../../cluster/topic-name.t
 import { schemaContextOf } from '../../../../config/resources/schema-rules.ts'
 import { UNCOMMITTED } from '../../../../ports/upstream.ts'
 import { contextOf, qualified, topicPrefix } from '../../ports/contexts.ts'
-import type { SchemaSource } from '../../ports/schemas.ts'
-import type { BrokerSchemas } from '../entrance.ts'
+import type { SchemaRegistry, Schemas, SchemaSource } from '../../ports/schemas.ts'
 
 const SETTING = 'confluent.schema.validation.context.name'
 const BROKER = { may: () => true, check: () => undefined, changed: () => Promise.resolve() }
@@ -24,7 +23,7 @@ const BROKER = { may: () => true, check: () => undefined, changed: () => Promise
 /** Dependencies of `contextRefusal`. */
 export interface ContextGuardDeps extends Core {
   readonly log: ClusterLog
-  readonly schemas: BrokerSchemas
+  readonly schemas: SchemaRegistry & Schemas
 }
 
 const prefixOf = (value: string | null | undefined): string =>

@@ -1,12 +1,19 @@
-// Loads the Iceberg service once the metadata has a topic with a table, so a cluster without such
-// topics pays nothing for them.
-import { onDemand } from '../../../broker/assembly/on-demand.ts'
-import type { Service } from '../../../broker/assembly/services.ts'
-import { icebergMark, pendingRebuild } from '../../../cluster/iceberg-rules.ts'
-import { lazy } from '../../../flow/lazy.ts'
-import { changedTopics, type IcebergDeps } from './context.ts'
+// Query engines read Iceberg tables, not logs. This service keeps such a table in the bucket for
+// each topic with `iceberg.enable`, with each record exactly once. It loads with the first one.
+//
+// The leader of a topic's first partition runs its task (broker/task.ts). The task reads committed
+// records, and a thread turns them into rows (core/rows/) and Parquet files (core/parquet/).
+// core/writer.ts commits the files together with their offsets, so a new leader goes on from there.
+// Engines find the table through the catalog in routes/.
+import type { Declaration } from '../../broker/assembly/declaration.ts'
+import { onDemand } from '../../broker/assembly/on-demand.ts'
+import type { Service } from '../../broker/assembly/services.ts'
+import { icebergMark, pendingRebuild } from '../../cluster/iceberg-rules.ts'
+import { lazy } from '../../flow/lazy.ts'
+import type { SchemaParts } from '../schemas/declaration.ts'
+import { changedTopics, type IcebergDeps } from './broker/context.ts'
 
-const code = lazy(() => import('./service.ts'))
+const code = lazy(() => import('./broker/service.ts'))
 
 /** The Iceberg tables of a broker. */
 export interface BrokerIceberg extends Service {
@@ -16,8 +23,12 @@ export interface BrokerIceberg extends Service {
   statusOf(topicName: string): string | null
 }
 
-/** Returns the service that writes the tables of the topics whose first partition is led here. */
-export function iceberg(deps: IcebergDeps): BrokerIceberg {
+/** The service of Iceberg tables. */
+export const icebergService: Declaration<{ readonly iceberg: BrokerIceberg }, SchemaParts> = {
+  open: (broker) => ({ iceberg: broker.services.add(openIceberg(broker)) }),
+}
+
+function openIceberg(deps: IcebergDeps): BrokerIceberg {
   const { member, settings, supervisor } = deps
   const hasTable = (id: string): boolean => {
     const configs = member.image().topicById(id)?.configs

@@ -1,16 +1,23 @@
-// The Tables port of a broker. It loads the service once the metadata has a table or a client asks
-// for one, so a cluster without tables pays nothing for them.
-import { ErrorCode } from '../../../base/error-codes.ts'
-import type { AppendCheck } from '../../../broker/append/admission.ts'
-import { onDemand, type OnDemand } from '../../../broker/assembly/on-demand.ts'
-import { lazy } from '../../../flow/lazy.ts'
-import type { Appended } from '../../../ports/upstream.ts'
-import type { OverdueReport } from '../../../wire/cluster-admin.ts'
-import type { Tables } from '../ports/tables.ts'
-import type { TablesDeps } from './context.ts'
-import type * as loaded from './service.ts'
+// Tables read and write a compacted topic by key. The topic is the truth, and each replica applies
+// it to a SQLite index on a thread (core/index/). The service loads once a topic is a table.
+//
+// A put arrives in routes/, and broker/router.ts sends it to the leader of the key's partition. A
+// lane there (broker/writers/) checks the put's conditions against the key's state
+// (core/decide.ts) and appends the record. The response waits for the commit. A get waits until
+// the index has applied all that was committed before (broker/applier.ts), and then reads it.
+import { ErrorCode } from '../../base/error-codes.ts'
+import type { AppendCheck } from '../../broker/append/admission.ts'
+import type { Declaration } from '../../broker/assembly/declaration.ts'
+import { onDemand, type OnDemand } from '../../broker/assembly/on-demand.ts'
+import { lazy } from '../../flow/lazy.ts'
+import type { Appended } from '../../ports/upstream.ts'
+import type { OverdueReport } from '../../wire/cluster-admin.ts'
+import type { TransactionParts } from '../transactions/declaration.ts'
+import type { TablesDeps } from './broker/context.ts'
+import type * as loaded from './broker/service.ts'
+import type { Tables } from './ports/tables.ts'
 
-const code = lazy(() => import('./service.ts'))
+const code = lazy(() => import('./broker/service.ts'))
 
 const LOADING = { code: ErrorCode.NOT_ENOUGH_REPLICAS, message: 'The table is starting: retry' }
 
@@ -22,8 +29,12 @@ export interface BrokerTables extends Tables, OnDemand<loaded.TableService> {
   stuck(): OverdueReport | null
 }
 
-/** Returns the service behind the table routes of gateways. */
-export function tables(deps: TablesDeps): BrokerTables {
+/** The service of tables. */
+export const tableService: Declaration<{ readonly tables: BrokerTables }, TransactionParts> = {
+  open: (broker) => ({ tables: broker.services.add(openTables(broker)) }),
+}
+
+function openTables(deps: TablesDeps): BrokerTables {
   const { member, settings, supervisor, partitions } = deps
   const isTable = (id: string): boolean => {
     const configs = member.image().topicById(id)?.configs
