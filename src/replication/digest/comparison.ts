@@ -91,7 +91,7 @@ class Comparison {
   async #compareRecords(ids: readonly number[], from: number, limit: number): Promise<number> {
     const ballots = await this.#askAll(ids, { from, to: limit, isDetailed: true })
     const to = Math.min(limit, ...ballots.map((ballot) => ballot.to))
-    const { outvoted, undecidedAt } = judge(ballots, { to, members: this.#copyset.length })
+    const { outvoted, undecidedAt } = judge(ballots, { from, to, members: this.#copyset.length })
     this.#undecidedAt ??= undecidedAt
     for (const [id, offsets] of outvoted) {
       const { paths } = await this.#ask(id, { outvoted: offsets })

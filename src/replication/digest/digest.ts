@@ -121,6 +121,7 @@ export async function digestOf(
   if (isDamaged || !isValid) return declined()
   const mayBeCompacted =
     log.settings.compaction !== null ||
+    log.purgeOffset.value > 0 ||
     log.segments.some(({ sealed }) => sealed?.footer.compacted === true)
   return { ...bounds, to, crc, mayBeCompacted, offsets, fingerprints, paths }
 }

@@ -16,20 +16,24 @@ export interface Verdict {
   readonly undecidedAt: number | null
 }
 
-/** Compares the offsets below `to`. `members` is the size of the copyset. */
+/** Compares the offsets `[from, to)`. `members` is the size of the copyset. */
 export function judge(
   ballots: readonly Ballot[],
-  { to, members }: { readonly to: number; readonly members: number },
+  { from, to, members }: { readonly from: number; readonly to: number; readonly members: number },
 ): Verdict {
-  // A replica may have copied its holes from any other.
-  const mayLack = ballots.length < members || ballots.some(({ mayBeCompacted }) => mayBeCompacted)
+  const known = new Set(ballots.flatMap(({ offsets }) => offsets).filter((at) => at < to))
+  // A replica may have copied its holes from any other, even one that has left. A hole that all
+  // have is the trace of that.
+  const mayLack =
+    ballots.length < members ||
+    known.size < to - from ||
+    ballots.some(({ mayBeCompacted }) => mayBeCompacted)
   const records = ballots.map(
     ({ offsets, fingerprints }) => new Map(offsets.map((at, i) => [at, fingerprints[i]])),
   )
   const outvoted = new Map<number, number[]>()
   let undecidedAt: number | null = null
-  for (const at of new Set(ballots.flatMap(({ offsets }) => offsets))) {
-    if (at >= to) continue
+  for (const at of known) {
     const votes = ballots
       .map(({ id }, i) => ({ id, record: records[i]?.get(at) }))
       .filter(({ record }) => record !== undefined || !mayLack)

@@ -131,10 +131,19 @@ test('A broker of an earlier release is left out, and the others still compare',
   })
 })
 
+/** Judges the offsets 4 to 6 of three replicas that have never compacted. */
+const judged = (...logs: number[][]) =>
+  judge(
+    logs.map((offsets, id) => ({ id, offsets, fingerprints: offsets, mayBeCompacted: false })),
+    { from: 4, to: 7, members: 3 },
+  )
+
 test('judge() never discards the only copy of a record', () => {
-  const ballot = (id: number, offsets: number[]) => {
-    return { id, offsets, fingerprints: offsets, mayBeCompacted: false }
-  }
-  const verdict = judge([ballot(1, [4, 5]), ballot(2, [4]), ballot(3, [4])], { to: 9, members: 3 })
-  expect(verdict).toEqual({ outvoted: new Map(), undecidedAt: 5 })
+  expect(judged([4, 5, 6], [4, 6], [4, 6])).toEqual({ outvoted: new Map(), undecidedAt: 5 })
+})
+
+test('judge() accepts the holes that replicas have copied from compacted logs', () => {
+  expect(judged([4, 5, 6], [4, 5, 6], [4, 6]).outvoted).toEqual(new Map([[2, [5]]]))
+  expect(judged([5, 6], [5, 6], [6])).toEqual({ outvoted: new Map(), undecidedAt: null })
+  expect(judged([5, 6], [6], [6])).toEqual({ outvoted: new Map(), undecidedAt: null })
 })
