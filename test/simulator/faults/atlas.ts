@@ -70,7 +70,12 @@ export class Atlas {
     const isHealthy =
       [3, 5].includes(voters.length) &&
       voters.every(({ disk, lastIndex }) => !this.#lostDisks.has(disk) && lastIndex === committed)
-    if (isRestoring || !isHealthy || hit.filter(({ isVoter }) => isVoter).length > 1) return false
+    // A failing disk may tear its metadata log, and then needs every other voter for an election.
+    const isFailing = this.#run.cluster.machines.some(
+      (one) => !machines.includes(one) && Object.keys(one.disk.faults.rates).length > 0,
+    )
+    if (isRestoring || isFailing || !isHealthy) return false
+    if (hit.filter(({ isVoter }) => isVoter).length > 1) return false
     if (!this.permit(machines, 'disk')) return false
     for (const { disk } of hit) this.#lostDisks.add(disk)
     return true
