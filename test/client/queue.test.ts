@@ -60,3 +60,16 @@ test('work() tells a handler that its lease is lost', async () => {
   await queue.work(handler, { signal: stop.signal, onError: (error) => errors.push(error) })
   expect(errors).toMatchObject([{ problem: { outcome: 'expired' } }])
 })
+
+test('work() releases the job and rejects if onError throws', async () => {
+  await using stage = await openStage()
+  await stage.direct.produce('jobs', [{ value: 'a' }])
+  const queue = new Queue({ url: stage.proxy.url, topic: 'jobs', group: 'g', leaseMs: 60_000 })
+  const working = queue.work(() => Promise.reject(new Error('down')), {
+    onError(error) {
+      throw error
+    },
+  })
+  await expect(working).rejects.toThrow('down')
+  expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ deliveries: 2 }])
+})

@@ -35,7 +35,10 @@ export interface WorkOptions {
   readonly concurrency?: number
   /** Stops the loop. Running handlers finish first. */
   readonly signal?: AbortSignal | undefined
-  /** Receives the errors that the loop survives: of handlers, settlements and retried receives. */
+  /**
+   * Receives the errors that the loop survives: of handlers, settlements and retried receives. If
+   * it throws, the running handlers finish, and `work` rejects with that error.
+   */
   readonly onError?: ((error: unknown, record?: QueueRecord) => void) | undefined
 }
 
@@ -57,12 +60,21 @@ const backoffMs = ({ deliveries }: QueueRecord): number =>
   Math.min(1000 * 2 ** deliveries, BACKOFF_MS_MAX)
 
 /** See `Queue.work`. */
-export async function work(source: Source, handler: Handler, options: WorkOptions): Promise<void> {
-  const { concurrency = 1, signal } = options
+export async function work(source: Source, handler: Handler, given: WorkOptions): Promise<void> {
+  const { concurrency = 1, signal } = given
   if (!Number.isInteger(concurrency) || concurrency < 1) {
     throw new TypeError('concurrency must be a positive integer')
   }
-  const isStopped = (): boolean => signal?.aborted === true
+  const faults: unknown[] = []
+  const onError: WorkOptions['onError'] = (error, record) => {
+    try {
+      given.onError?.(error, record)
+    } catch (fault) {
+      faults.push(fault)
+    }
+  }
+  const options = { ...given, onError }
+  const isStopped = (): boolean => signal?.aborted === true || faults.length > 0
   const running = new Set<Promise<void>>()
   let onFree = (): void => undefined
   try {
@@ -86,6 +98,7 @@ export async function work(source: Source, handler: Handler, options: WorkOption
   } finally {
     await Promise.all(running)
   }
+  if (faults.length > 0) throw faults[0]
 }
 
 /** Runs and settles one record. A suspect first waits for the `others` and for its turn. */
