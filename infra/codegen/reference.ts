@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Command } from 'commander'
 import ts from 'typescript'
+import { startGateway } from '../../edge/entry/server.ts'
 import { must } from '../../src/base/assert.ts'
 import type { Io } from '../../src/cli/io.ts'
 import { buildProgram } from '../../src/cli/program.ts'
@@ -15,7 +16,6 @@ import { GROUP_SETTINGS, type GroupSetting } from '../../src/config/resources/gr
 import { SUBSCRIPTION_SETTINGS } from '../../src/config/resources/subscriptions.ts'
 import { INT_MAX, type Setting } from '../../src/config/setting.ts'
 import { TOPIC_SETTINGS } from '../../src/config/topic-settings.ts'
-import { startBroker } from '../../src/main.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const MARKER = '<!-- `npm run docs` generates the rest of this page. -->'
@@ -122,11 +122,21 @@ const AREAS: readonly (readonly [RegExp, string])[] = [
   [/^/, 'Schema registry'],
 ]
 
+/** A gateway with a store has every route. A broker lacks those of the intake. */
 async function routes(): Promise<string> {
-  const broker = await startBroker({ memory: true })
-  const { paths } = (await fetch(`http://${broker.http.host}:${broker.http.port}/openapi.json`)
+  const gateway = await startGateway({
+    http: { host: '127.0.0.1', port: 0 },
+    store: 'memory:',
+    brokers: [],
+    auth: null,
+    cache: null,
+    environment: {},
+    failed: () => undefined,
+    log: () => undefined,
+  })
+  const { paths } = (await fetch(`http://127.0.0.1:${gateway.port}/openapi.json`)
     .then((response) => response.json())
-    .finally(() => broker.close())) as { paths: Record<string, Record<string, Operation>> }
+    .finally(() => gateway.close())) as { paths: Record<string, Record<string, Operation>> }
   const areas = Map.groupBy(
     Object.entries(paths),
     ([path]) => AREAS.find(([pattern]) => pattern.test(path))?.[1] ?? '',
