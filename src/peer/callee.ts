@@ -17,11 +17,13 @@ const MESSAGE_LENGTH_MAX = 4096
 /** Decodes a request, runs its handler and returns the encoded response. */
 type Serve = (body: Reader, link: PeerLink, signal: AbortSignal) => Promise<Uint8Array>
 
+type Served = Readonly<{ name: string; serve: Serve; handler: unknown }>
+
 /** Serves the methods of one broker on all its links. */
 export class Callee {
   readonly #selfId: number
   readonly #log: PeerLog
-  readonly #methods = new Map<number, { readonly name: string; readonly serve: Serve }>()
+  readonly #methods = new Map<number, Served>()
 
   constructor(selfId: number, log: PeerLog) {
     this.#selfId = selfId
@@ -35,7 +37,14 @@ export class Callee {
       const request = decode(method.request, versionOn(method.request, version), body)
       return encoded(method.response, await handler(request, peerId, signal), version)
     }
-    this.#methods.set(method.key, { name: method.request.name, serve })
+    this.#methods.set(method.key, { name: method.request.name, serve, handler })
+  }
+
+  /** See `Peers.callHere`. */
+  async callHere<Q, R>({ key }: PeerMethod<Q, R>, request: Q, signal?: AbortSignal): Promise<R> {
+    const handler = this.#methods.get(key)?.handler as MethodHandler<Q, R> | undefined
+    if (handler === undefined) throw this.#retry(`it does not serve method ${key} yet`)
+    return (await handler(request, this.#selfId, signal ?? new AbortController().signal)) as R
   }
 
   /** Returns the handler of an inbound link. */

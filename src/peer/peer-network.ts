@@ -94,6 +94,10 @@ export class PeerNetwork implements Peers {
     this.#callee.handle(method, handler)
   }
 
+  callHere<Q, R>(method: PeerMethod<Q, R>, request: Q, signal?: AbortSignal): Promise<R> {
+    return this.#callee.callHere(method, request, signal)
+  }
+
   async call<Q, R>(
     method: PeerMethod<Q, R>,
     to: number | Address,

@@ -88,6 +88,8 @@ export interface Peers {
   dial(channel: Channel, peerId: number, open: OpenLink): Cancel
   /** Serves a method. Until then, calls of it fail with `retry`. */
   handle<Q, R>(method: PeerMethod<Q, R>, handler: MethodHandler<Q, R>): void
+  /** Runs this broker's handler. Nothing is encoded, so the handler must return every field. */
+  callHere<Q, R>(method: PeerMethod<Q, R>, request: Q, signal?: AbortSignal): Promise<R>
   /**
    * Calls a method once, on another broker. Rethrows the handler's KafkaError or OperatingError.
    * Throws `refused` if the peer rejects this broker. Throws `retry` if the peer is unreachable or

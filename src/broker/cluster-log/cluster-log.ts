@@ -10,10 +10,12 @@ import { KafkaError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { CoordinatorLog } from '../../coordinator/options.ts'
+import type { PeerMethod } from '../../peer/peers.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { QUERY_TIMEOUT_MS, UNCOMMITTED, isUncommitted } from '../../ports/upstream.ts'
 import type { Appended, Batches, Bounds, Call, Place, ReadRequest } from '../../ports/upstream.ts'
 import { isIdempotent } from '../../record/header.ts'
+import type { Input } from '../../wire/schema.ts'
 import { ResponseMemory } from '../kafka/response-memory.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from '../telemetry/path-metrics.ts'
 import { Appends, type AppendCall, type AppendOptions } from './appends.ts'
@@ -168,7 +170,28 @@ export class ClusterLog {
     return coordinatorLog(this.#deps, topic)
   }
 
-  /** Runs any operation on a partition's leader, such as a request to a coordinator. */
+  /**
+   * Calls a peer method on a partition's leader, such as a coordinator. That may be this broker.
+   * `check` sees each response, and throws NOT_COORDINATOR or the like to get another attempt.
+   */
+  atLeader<Q, R>(
+    where: Target | Place,
+    method: PeerMethod<Q, R>,
+    request: NoInfer<Q>,
+    kind: Operation<R>['kind'],
+    {
+      check = (response) => response,
+      ...call
+    }: Call & { readonly check?: (response: R) => R } = {},
+  ): Promise<R> {
+    return this.route(where, call, {
+      kind,
+      local: () => this.#deps.member.peers.callHere(method, request, call.signal).then(check),
+      remote: (send) => send(method, request as Input<Q>).then(check),
+    })
+  }
+
+  /** Like `atLeader`, for an operation that has a cheaper form on this broker. */
   async route<T>(where: Target | Place, call: Call, operation: Operation<T>): Promise<T> {
     const found = this.#resolve(where)
     return this.#router.run(found instanceof Promise ? await found : found, call, operation)

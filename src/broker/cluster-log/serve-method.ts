@@ -8,8 +8,10 @@ import type { Input } from '../../wire/schema.ts'
 /** Time limit of a call. All calls are idempotent, so a retry soon reaches a new leader. */
 const CALL_MS = 2500
 
+type Reaching = Pick<Peers, 'selfId' | 'call' | 'callHere'>
+
 interface Calling {
-  readonly member: { readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call'> }
+  readonly member: { readonly peers: Reaching & Pick<Peers, 'handle'> }
   readonly ports: { readonly clock: Clock }
 }
 
@@ -23,15 +25,24 @@ export function serveMethod<Q, R>(
   handle: (request: Q) => Promise<R>,
 ): Caller<Q, R> {
   peers.handle(method, handle as (request: Q) => Promise<Input<R>>)
-  return async (brokerId, request) => {
-    if (brokerId === peers.selfId) return handle(request)
-    if (brokerId < 0) return null
-    const deadlineMs = clock.monotonicMs() + CALL_MS
-    try {
-      return await peers.call(method, brokerId, request as Input<Q>, { deadlineMs })
-    } catch (error) {
-      if (error instanceof OperatingError) return null
-      throw error
-    }
+  return (brokerId, request) => atBroker({ peers, clock }, brokerId, method, request)
+}
+
+/** Calls a method once. See `Caller`. */
+export async function atBroker<Q, R>(
+  { peers, clock }: { readonly peers: Reaching; readonly clock: Clock },
+  brokerId: number,
+  method: PeerMethod<Q, R>,
+  request: NoInfer<Q>,
+  timeoutMs = CALL_MS,
+): Promise<R | null> {
+  if (brokerId === peers.selfId) return peers.callHere(method, request)
+  if (brokerId < 0) return null
+  const deadlineMs = clock.monotonicMs() + timeoutMs
+  try {
+    return await peers.call(method, brokerId, request as Input<Q>, { deadlineMs })
+  } catch (error) {
+    if (error instanceof OperatingError) return null
+    throw error
   }
 }

@@ -107,11 +107,7 @@ export class AdminService {
         unpack(await this.#send(broker, orderOf(task, input), CALL_MS, kind)) as never,
       atLeader: async (place, task, input, kind = 'query') => {
         const order = orderOf(task, input)
-        const routed = this.#deps.log.route<Json>(
-          place,
-          {},
-          { kind, local: () => this.run(order), remote: (send) => send(RUN_ADMIN_TASK, order) },
-        )
+        const routed = this.#deps.log.atLeader(place, RUN_ADMIN_TASK, order, kind)
         const result = await routed.catch((error: unknown) => {
           throw lacksMethod(error) ? outdated('The broker in charge') : error
         })

@@ -28,7 +28,7 @@ export interface MomentDeps extends MomentSources {
   readonly ports: { readonly clock: Clock; readonly crypto: Crypto; readonly telemetry: Telemetry }
   readonly member: {
     image(): ClusterImage
-    readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call'>
+    readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call' | 'callHere'>
     readonly isController: boolean
   }
   readonly settings: Settings

@@ -34,7 +34,7 @@ const APPEND_INTAKE: PeerMethod<Addressed, Appended> = peerMethod(
 /** Dependencies of IntakeRouter. */
 export interface IntakeRouterDeps {
   readonly member: TierMember
-  readonly log: Pick<ClusterLog, 'route' | 'appendHere' | 'read'>
+  readonly log: Pick<ClusterLog, 'atLeader' | 'appendHere' | 'read'>
   readonly compression: Compression
   /** Merges a put or delete of a table, and calls `append` for any other batch. */
   readonly tables: {
@@ -105,15 +105,8 @@ export class IntakeRouter {
     }
     if (!drainsTopic(member, topicId)) throw moved()
     if (member.image().topicById(topicId) === undefined) throw deleted()
-    return log.route(
-      { topicId, partition: batch.partition },
-      {},
-      {
-        kind: 'single attempt',
-        local: () => this.#appendHere(batch),
-        remote: (send) => send(APPEND_INTAKE, batch),
-      },
-    )
+    const target = { topicId, partition: batch.partition }
+    return log.atLeader(target, APPEND_INTAKE, batch, 'single attempt')
   }
 
   async #appendHere(batch: Addressed): Promise<Appended> {

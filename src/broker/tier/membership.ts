@@ -8,7 +8,7 @@ import type { Peers } from '../../peer/peers.ts'
 /** The parts of a cluster member that the tier uses. */
 export interface TierMember {
   image(): ClusterImage
-  readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call'>
+  readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call' | 'callHere'>
   readonly controller: Pick<ControllerApi, 'setProperty' | 'alterConfigs'>
   readonly isController: boolean
   readonly hasLease: boolean

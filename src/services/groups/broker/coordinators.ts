@@ -2,14 +2,13 @@
 // leadership of `__consumer_offsets` moves. It also reaches the coordinators of other brokers, for
 // FindCoordinator and for the snapshots in the bucket.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import { OperatingError } from '../../../base/errors.ts'
+import { atBroker } from '../../../broker/cluster-log/serve-method.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { OFFSETS_TOPIC } from '../../../cluster/topic-name.ts'
 import type { KeyValue } from '../../../coordinator/batches.ts'
-import type { PeerMethod, Peers } from '../../../peer/peers.ts'
+import type { Peers } from '../../../peer/peers.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import type { Input } from '../../../wire/schema.ts'
 import type { GroupCoordinator } from '../core/coordinator.ts'
 import { AWAIT_GROUPS, READ_GROUPS } from './peer-methods.ts'
 
@@ -19,7 +18,7 @@ const CALL_MS = 2_000
 /** Dependencies of Coordinators. */
 export interface CoordinatorsDeps {
   readonly groups: GroupCoordinator
-  readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call'>
+  readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call' | 'callHere'>
   readonly clock: Clock
   image(): ClusterImage
 }
@@ -77,7 +76,7 @@ export class Coordinators {
       Array.from(this.#byLeader(indexes), ([leader, partitions]) =>
         leader === peers.selfId
           ? groups.runtime.awaitLoad(partitions)
-          : this.#call(AWAIT_GROUPS, leader, { partitions }),
+          : atBroker(this.#deps, leader, AWAIT_GROUPS, { partitions }, CALL_MS),
       ),
     )
   }
@@ -89,10 +88,7 @@ export class Coordinators {
     await Promise.all(
       Array.from(this.#byLeader(collected.keys()), async ([leader, partitions]) => {
         for (const partition of partitions) {
-          const response =
-            leader === this.#deps.peers.selfId
-              ? { records: this.#records(partition) }
-              : await this.#call(READ_GROUPS, leader, { partition })
+          const response = await atBroker(this.#deps, leader, READ_GROUPS, { partition }, CALL_MS)
           if (response === null) return
           collected[partition] = response.records
         }
@@ -112,16 +108,5 @@ export class Coordinators {
     const byLeader = Map.groupBy(indexes, (index) => partitions?.get(index)?.leader ?? -1)
     byLeader.delete(-1)
     return byLeader
-  }
-
-  /** Returns null if the broker is unreachable. */
-  async #call<Q, R>(method: PeerMethod<Q, R>, to: number, request: Input<Q>): Promise<R | null> {
-    const { peers, clock } = this.#deps
-    try {
-      return await peers.call(method, to, request, { deadlineMs: clock.monotonicMs() + CALL_MS })
-    } catch (error) {
-      if (error instanceof OperatingError) return null
-      throw error
-    }
   }
 }

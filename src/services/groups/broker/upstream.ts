@@ -96,11 +96,7 @@ export class Groups {
     const target = this.#coordinating(group) ?? (await this.#find(group))
     // A read must not create the offsets topic.
     if (target === null) return []
-    const offsets = await log.route(target, query, {
-      kind: 'query',
-      local: () => this.#offsetsHere(group, topic, call.signal),
-      remote: async (send) => (await send(GROUP_OFFSETS, { group, topic })).offsets,
-    })
+    const { offsets } = await log.atLeader(target, GROUP_OFFSETS, { group, topic }, 'query', query)
     const deadlineMs = Math.min(query.deadlineMs, clock.monotonicMs() + END_LOOKUP_MS)
     const ends = new Map<GroupOffset, number>()
     await forEachConcurrent(offsets, END_LOOKUPS_MAX, async (entry) => {
@@ -117,11 +113,8 @@ export class Groups {
   async commit(group: string, offsets: readonly GroupOffset[], call: Call): Promise<void> {
     const { log } = this.#deps
     if (offsets.length === 0) return
-    await log.route<unknown>(await this.coordinatorOf(group), call, {
-      kind: 'idempotent write',
-      local: () => log.fresh.confirm(() => this.#commitHere(group, offsets, call.signal)),
-      remote: (send) => send(COMMIT_OFFSETS, { group, offsets }),
-    })
+    const target = await this.coordinatorOf(group)
+    await log.atLeader(target, COMMIT_OFFSETS, { group, offsets }, 'idempotent write', call)
   }
 
   /** Returns the partition whose leader coordinates the group, or null if there is none yet. */

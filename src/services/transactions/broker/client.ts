@@ -8,7 +8,6 @@ import { KafkaError } from '../../../base/errors.ts'
 import type { Target } from '../../../broker/cluster-log/partition-lookup.ts'
 import type { PeerMethod } from '../../../peer/peers.ts'
 import type { Appended, Call, Place } from '../../../ports/upstream.ts'
-import type { Input } from '../../../wire/schema.ts'
 import type { TopicPartitions } from '../core/state.ts'
 import type { TransactionDeps } from './context.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
@@ -43,14 +42,13 @@ export class TransactionClient {
   /** Starts a session. It fences the id's earlier sessions and aborts their transaction. */
   async init(transactionalId: string, timeoutMs: number, call: Call = {}): Promise<Session> {
     const request = { transactionalId, timeoutMs, producerId: -1, producerEpoch: -1 }
-    const local = (): Promise<Continuation> => this.#deps.coordinator.init(request, timeoutMs)
-    return sessionOf(transactionalId, await this.#route(methods.INIT, request, call, local))
+    return sessionOf(transactionalId, await this.#route(methods.INIT, request, call))
   }
 
   /** Adds partitions with one write. Otherwise each leader adds its own at the first append. */
   async add(session: Session, topics: readonly TopicPartitions[], call: Call = {}): Promise<void> {
     const request = { ...session, topics, adds: true }
-    await this.#route(methods.INQUIRE, request, call, () => this.#deps.coordinator.inquire(request))
+    await this.#route(methods.INQUIRE, request, call)
   }
 
   /** Appends a transactional batch of the session. Sequences start at 0 in each transaction. */
@@ -74,7 +72,7 @@ export class TransactionClient {
    */
   async end(session: Session, commit: boolean, call: Call = {}): Promise<Session> {
     const request = { ...session, commit }
-    const next = await this.#route(methods.END, request, call, () => this.#endHere(request))
+    const next = await this.#route(methods.END, request, call)
     return sessionOf(session.transactionalId, next)
   }
 
@@ -90,16 +88,12 @@ export class TransactionClient {
     method: PeerMethod<Q, R>,
     request: Q,
     call: Call,
-    local: () => Promise<R>,
   ): Promise<R> {
     const { coordinator, log } = this.#deps
     await this.#deps.enable()
     const partition = coordinator.runtime.partitionFor(request.transactionalId)
-    return log.route({ topicId: coordinator.topic?.id ?? '', partition }, call, {
-      kind: 'idempotent write',
-      local: async () => checked(await local()),
-      remote: async (send) => checked(await send(method, request as Input<Q>)),
-    })
+    const target = { topicId: coordinator.topic?.id ?? '', partition }
+    return log.atLeader(target, method, request, 'idempotent write', { ...call, check: checked })
   }
 }
 

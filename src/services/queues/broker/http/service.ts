@@ -4,6 +4,7 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import type { Core } from '../../../../broker/assembly/core.ts'
 import { unknownTopic } from '../../../../broker/cluster-log/partition-lookup.ts'
+import { atBroker } from '../../../../broker/cluster-log/serve-method.ts'
 import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
 import { jobsFault } from '../../../../cluster/decide/internal-topics.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
@@ -135,31 +136,14 @@ export class HttpQueues implements Queues {
 
   #lease(request: LeaseRequest, signal: AbortSignal): Promise<Leased> {
     const target = { topicId: request.topicId, partition: request.partitions[0] ?? 0 }
-    return this.#deps.log.route(
-      target,
-      { signal },
-      {
-        kind: 'single attempt',
-        local: () => this.leases.lease(request, signal),
-        remote: (send) => send(LEASE, request),
-      },
-    )
+    return this.#deps.log.atLeader(target, LEASE, request, 'single attempt', { signal })
   }
 
   /** Returns no outcomes if the leader is unavailable. */
   async #settle(request: SettleRequest): Promise<readonly QueueOutcome[]> {
     const target = { topicId: request.topicId, partition: request.leases[0]?.partition ?? 0 }
     try {
-      const { outcomes } = await this.#deps.log.route(
-        target,
-        {},
-        {
-          kind: 'idempotent write',
-          local: () => this.leases.settle(request),
-          remote: (send) => send(SETTLE, request),
-        },
-      )
-      return outcomes
+      return (await this.#deps.log.atLeader(target, SETTLE, request, 'idempotent write')).outcomes
     } catch (error) {
       if (error instanceof KafkaError || error instanceof OperatingError) return []
       throw error
@@ -176,10 +160,6 @@ export class HttpQueues implements Queues {
       ...queue,
       leases: [{ holder, partition: 0, offset: 0, action: 'undo' } as const],
     }
-    if (leader === peers.selfId) await this.leases.settle(request)
-    else if (leader >= 0) {
-      const deadlineMs = clock.monotonicMs() + UNDO_MS
-      await peers.call(SETTLE, leader, request, { deadlineMs }).catch(() => null)
-    }
+    await atBroker({ peers, clock }, leader, SETTLE, request, UNDO_MS).catch(() => null)
   }
 }

@@ -101,24 +101,17 @@ export class QueueStateClient {
     if (open && open.requests.length < CALL_REQUESTS_MAX && open.bytes < CALL_BYTES_MAX) return open
     const { ports, log } = this.#deps
     const requests: StateRequest[] = []
-    const checked = (results: readonly StateResult[]): readonly StateResult[] => {
+    const check = ({ results }: { readonly results: readonly StateResult[] }) => {
       // The requests have one shard, so an outage fails them all.
       if (results.every(({ code }) => code !== 0)) requireCoordinator(results[0]?.code ?? 0)
-      return results.map((one) =>
-        UNAVAILABLE.includes(one.code) ? outcome(COORDINATOR_NOT_AVAILABLE) : one,
-      )
+      const known = (one: StateResult): StateResult =>
+        UNAVAILABLE.includes(one.code) ? outcome(COORDINATOR_NOT_AVAILABLE) : one
+      return { results: results.map(known) }
     }
-    const results = new Promise<void>((resolve) => ports.clock.turn(resolve)).then(() => {
+    const results = new Promise<void>((resolve) => ports.clock.turn(resolve)).then(async () => {
       if (this.#open.get(partition)?.requests === requests) this.#open.delete(partition)
-      return log.route(
-        { topicId, partition },
-        {},
-        {
-          kind: 'idempotent write',
-          local: async () => checked(await this.#coordinator.run(requests)),
-          remote: async (send) => checked((await send(RUN, { requests })).results),
-        },
-      )
+      const at = { topicId, partition }
+      return (await log.atLeader(at, RUN, { requests }, 'idempotent write', { check })).results
     })
     const call = { requests, results, bytes: 0 }
     this.#open.set(partition, call)

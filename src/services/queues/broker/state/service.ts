@@ -51,16 +51,7 @@ export function startQueueState(
     const topic = member.image().topicByName(OFFSETS_TOPIC)
     if (topic === undefined) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const at = { topicId: topic.id, partition: partitionFor(groupId, topic.partitions.size) }
-    const { code } = await log.route(
-      at,
-      {},
-      {
-        kind: 'idempotent write',
-        local: () => attachHere(groupId, topicId),
-        remote: (send) => send(ATTACH, { groupId, topicId }),
-      },
-    )
-    return code
+    return (await log.atLeader(at, ATTACH, { groupId, topicId }, 'idempotent write')).code
   }
   // The partitions of a topic ask at the same time, and share one call.
   const attaching = new Map<string, Promise<number>>()

@@ -49,16 +49,9 @@ export class ConditionalOffsets {
   /** Returns the current offsets that are not as expected. If there are any, it commits nothing. */
   async commit(commit: Commit): Promise<readonly GroupOffset[]> {
     if (commit.offsets.length === 0) return []
+    const target = await this.#groups.coordinatorOf(commit.group)
     // A second attempt would wait for the pending offsets of the first.
-    return this.#deps.log.route(
-      await this.#groups.coordinatorOf(commit.group),
-      {},
-      {
-        kind: 'single attempt',
-        local: () => this.#commitHere(commit),
-        remote: async (send) => (await send(COMMIT_IF, commit)).conflicts,
-      },
-    )
+    return (await this.#deps.log.atLeader(target, COMMIT_IF, commit, 'single attempt')).conflicts
   }
 
   async #commitHere(commit: Commit): Promise<readonly GroupOffset[]> {

@@ -55,15 +55,8 @@ export class HttpTransactions implements Transactor {
 
   async transact(transaction: Transaction): Promise<TransactionResult> {
     for (const { topic } of transaction.batches) rejectInternal(topic)
-    return this.#deps.log.route(
-      targetOf(await this.#enable(), transaction),
-      {},
-      {
-        kind: 'idempotent write',
-        local: () => this.#runHere(transaction),
-        remote: (send) => send(TRANSACT, transaction),
-      },
-    )
+    const target = targetOf(await this.#enable(), transaction)
+    return this.#deps.log.atLeader(target, TRANSACT, transaction, 'idempotent write')
   }
 
   /** Picks the partition of a runner for a transaction without a key. It prefers this broker's. */
