@@ -1,41 +1,37 @@
 // Pins the keys and channels that released brokers use.
 import { expect, test } from 'vitest'
-import { PEER_METHODS } from '../../src/peer/methods.ts'
+import { readTree } from '../tidy/tree.ts'
 
-const keysOn = (channel: string): string[] =>
-  Object.entries(PEER_METHODS).flatMap(([name, [key, own]]) =>
-    own === channel ? [`${name} ${String(key)}`] : [],
-  )
+/** The keys that are taken, by channel. */
+const TAKEN = {
+  calls: `
+    1:Hello 2:Identify 3:Forward 4:AwaitImage 5:QuorumStatus 6:ReportRun 40:SyncReport
+    41:HealthReport 42:LoadReport 51:AwaitGroups 53:HoldCommits 55:ReleaseCommits
+    80:InitTransactions 81:InquireTransaction 83:EndTransaction 84:WriteMarkers 85:FindBranches
+    86:CheckBranches 87:RevokeBranches 101:AttachShareGroup 102:NotifyShareReset
+    123:DescribeTable 124:ProbeTopic`,
+  forward: `
+    45:CopyBatches 50:ReadGroups 52:AppendIntake 54:ReadPositions 60:ForwardAppend
+    61:ForwardRead 62:ForwardBounds 63:ForwardOffsetAt 64:ForwardGroupOffsets
+    65:ForwardCommitOffsets 70:Ping 71:DigestRange 82:AppendInTransaction 95:ForwardTransaction
+    96:CommitOffsetsIf 100:RunShareState 103:ReadShareStates 115:LeaseRecords 116:SettleLeases
+    120:GetFromTable 121:WriteTable 122:ReadTableHistory 130:SearchTable 131:ReadTableChanges
+    132:InspectTableIndex 140:WriteTableOnce 141:RunTableBatch 142:LockTableKeys
+    143:CheckTableKeys 170:CallRegistry 180:RunAdminTask`,
+}
 
-test('PEER_METHODS gives each method its own key', () => {
-  const keys = Object.values(PEER_METHODS).map(([key]) => key)
-  expect(new Set(keys).size).toBe(keys.length)
+const methods = readTree(new URL('../..', import.meta.url).pathname)
+  .filter(({ path }) => path.startsWith('src/'))
+  .flatMap(({ lines }) => [...lines.join('').matchAll(/\['(\w+)', (\d+), '(calls|forward)'\]/g)])
+  .map(([, name = '', key = '', channel]) => ({ name, key, channel }))
+
+test('each peer method has its own key', () => {
+  expect(new Set(methods.map(({ key }) => key)).size).toBe(methods.length)
 })
 
-test('PEER_METHODS keeps the rows of version 0.2.0', () => {
-  expect(keysOn('calls')).toEqual(
-    expect.arrayContaining([
-      'Hello 1',
-      'Identify 2',
-      'Forward 3',
-      'AwaitImage 4',
-      'QuorumStatus 5',
-      'ReportRun 6',
-      'SyncReport 40',
-      'AwaitGroups 51',
-    ]),
+test.each(Object.entries(TAKEN))('the methods of channel %s keep their keys', (on, taken) => {
+  const found = methods.flatMap(({ name, key, channel }) =>
+    channel === on ? `${key}:${name}` : [],
   )
-  expect(keysOn('forward')).toEqual(
-    expect.arrayContaining([
-      'ReadGroups 50',
-      'AppendIntake 52',
-      'ForwardAppend 60',
-      'ForwardRead 61',
-      'ForwardBounds 62',
-      'ForwardOffsetAt 63',
-      'ForwardGroupOffsets 64',
-      'ForwardCommitOffsets 65',
-      'Ping 70',
-    ]),
-  )
+  expect(found).toEqual(expect.arrayContaining(taken.trim().split(/\s+/)))
 })

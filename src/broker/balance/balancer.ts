@@ -36,7 +36,7 @@ const REPLICA_LOAD: readonly Field[] = [
 ]
 
 const LOAD_REPORT: PeerMethod<object, LoadReport> = peerMethod(
-  'LoadReport',
+  ['LoadReport', 42, 'calls'],
   [],
   [
     ['freeBytes', 'int64'],

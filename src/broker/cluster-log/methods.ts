@@ -39,7 +39,7 @@ export const APPEND: PeerMethod<
   Target & { readonly batch: Uint8Array; readonly leaderEpoch: number },
   Appended
 > = peerMethod(
-  'ForwardAppend',
+  ['ForwardAppend', 60, 'forward'],
   [...TARGET, ['batch', 'bytes'], ['leaderEpoch', 'int32', { tag: 0, default: -1 }]],
   APPENDED,
 )
@@ -49,7 +49,7 @@ export const READ: PeerMethod<
   Query & ReadRequest & { readonly leftMs: number },
   Range & { readonly nextOffset: number; readonly batches: Uint8Array }
 > = peerMethod(
-  'ForwardRead',
+  ['ForwardRead', 61, 'forward'],
   [
     ...TARGET,
     ['from', 'int64'],
@@ -63,7 +63,7 @@ export const READ: PeerMethod<
 
 /** Forwards `ClusterLog.bounds`. `localStart` is 0 if all records are on the leader's disk. */
 export const BOUNDS: PeerMethod<Query, Range & { readonly localStart: number }> = peerMethod(
-  'ForwardBounds',
+  ['ForwardBounds', 62, 'forward'],
   [...TARGET, ISOLATION],
   [...RANGE, ['localStart', 'int64']],
 )
@@ -73,7 +73,7 @@ export const OFFSET_AT: PeerMethod<
   Query & { readonly timestampMs: number; readonly leftMs: number },
   { readonly offset: number }
 > = peerMethod(
-  'ForwardOffsetAt',
+  ['ForwardOffsetAt', 63, 'forward'],
   [...TARGET, ['timestampMs', 'float64'], ['leftMs', 'float64'], ISOLATION],
   [['offset', 'int64']],
 )

@@ -52,7 +52,7 @@ const EXCEPTION: readonly Field[] = [
 ]
 
 const HEALTH_REPORT: PeerMethod<{ readonly isCareful: boolean }, Report> = peerMethod(
-  'HealthReport',
+  ['HealthReport', 41, 'calls'],
   [['isCareful', 'bool']],
   [
     ['diskId', 'uint32'],
@@ -65,7 +65,7 @@ const HEALTH_REPORT: PeerMethod<{ readonly isCareful: boolean }, Report> = peerM
 
 /** The method that older brokers use in place of HealthReport. */
 const SYNC_REPORT: PeerMethod<object, { disk: number; behind: readonly number[] }> = peerMethod(
-  'SyncReport',
+  ['SyncReport', 40, 'calls'],
   [],
   [
     ['disk', 'uint32'],

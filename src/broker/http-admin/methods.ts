@@ -9,7 +9,7 @@ export interface Json {
 
 /** Runs a task. */
 export const RUN_ADMIN_TASK: PeerMethod<Json, Json> = peerMethod(
-  'RunAdminTask',
+  ['RunAdminTask', 180, 'forward'],
   [['json', 'bytes']],
   [['json', 'bytes']],
 )

@@ -43,14 +43,18 @@ const HELD: Field = ['isHeld', 'bool']
 export const HOLD_COMMITS: PeerMethod<
   { readonly token: number; readonly epochs: number },
   { readonly isHeld: boolean }
-> = peerMethod('HoldCommits', [TOKEN, ['epochs', 'int64']], [HELD])
+> = peerMethod(['HoldCommits', 53, 'calls'], [TOKEN, ['epochs', 'int64']], [HELD])
 
 /** Reports the partitions that a broker leads in an open epoch. */
 export const READ_POSITIONS: PeerMethod<object, { readonly reports: readonly Report[] }> =
-  peerMethod('ReadPositions', [], [['reports', '[]struct', { fields: REPORT }]])
+  peerMethod(['ReadPositions', 54, 'forward'], [], [['reports', '[]struct', { fields: REPORT }]])
 
 /** Ends a hold, and tells whether it has lasted. It also brings the limits of the latest cut. */
 export const RELEASE_COMMITS: PeerMethod<
   { readonly token: number; readonly limits: readonly CompactionLimit[] },
   { readonly isHeld: boolean }
-> = peerMethod('ReleaseCommits', [TOKEN, ['limits', '[]struct', { fields: PARTITION }]], [HELD])
+> = peerMethod(
+  ['ReleaseCommits', 55, 'calls'],
+  [TOKEN, ['limits', '[]struct', { fields: PARTITION }]],
+  [HELD],
+)

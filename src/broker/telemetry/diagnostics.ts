@@ -19,7 +19,7 @@ const CALL_MS_MAX = 3000
 
 /** Uses the channel of forwarded records, so that its payload does not delay heartbeats. */
 const PING: PeerMethod<{ readonly payload: Uint8Array }, object> = peerMethod(
-  'Ping',
+  ['Ping', 70, 'forward'],
   [['payload', 'bytes']],
   [],
 )

@@ -26,7 +26,7 @@ interface Addressed extends IntakeBatch {
 }
 
 const APPEND_INTAKE: PeerMethod<Addressed, Appended> = peerMethod(
-  'AppendIntake',
+  ['AppendIntake', 52, 'forward'],
   [...TARGET, ['bytes', 'bytes'], ['needsProducer', 'bool', { tag: 0 }]],
   APPENDED,
 )

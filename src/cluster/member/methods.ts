@@ -58,7 +58,7 @@ export interface Welcome {
 
 /** Introduces a broker. Throws DUPLICATE_BROKER_REGISTRATION if another process has its id. */
 export const HELLO: PeerMethod<Hello, Welcome> = peerMethod(
-  'Hello',
+  ['Hello', 1, 'calls'],
   [
     ['sender', 'struct', { fields: PROCESS }],
     ['clusterId', 'string'],
@@ -78,10 +78,18 @@ export const HELLO: PeerMethod<Hello, Welcome> = peerMethod(
 )
 
 /** Asks which process listens at an address. */
-export const IDENTIFY: PeerMethod<object, BrokerProcess> = peerMethod('Identify', [], PROCESS)
+export const IDENTIFY: PeerMethod<object, BrokerProcess> = peerMethod(
+  ['Identify', 2, 'calls'],
+  [],
+  PROCESS,
+)
 
 /** Tells a voter the durable `run` of a registered process. */
-export const REPORT_RUN: PeerMethod<BrokerProcess, object> = peerMethod('ReportRun', PROCESS, [])
+export const REPORT_RUN: PeerMethod<BrokerProcess, object> = peerMethod(
+  ['ReportRun', 6, 'calls'],
+  PROCESS,
+  [],
+)
 
 /** A call of a controller method. Its retries have the same `id`. */
 export interface ForwardRequest {
@@ -99,7 +107,7 @@ export interface ForwardResponse {
 
 /** Calls the controller. Other brokers throw NOT_CONTROLLER. */
 export const FORWARD: PeerMethod<ForwardRequest, ForwardResponse> = peerMethod(
-  'Forward',
+  ['Forward', 3, 'calls'],
   [
     ['id', 'string'],
     ['method', 'string'],
@@ -113,7 +121,7 @@ export const FORWARD: PeerMethod<ForwardRequest, ForwardResponse> = peerMethod(
 
 /** Responds once the broker's image has reached a version. */
 export const AWAIT_IMAGE: PeerMethod<{ readonly version: number }, object> = peerMethod(
-  'AwaitImage',
+  ['AwaitImage', 4, 'calls'],
   [['version', 'int64']],
   [],
 )
@@ -138,7 +146,7 @@ export interface QuorumStatus {
 
 /** Asks the controller for its view. Other brokers throw NOT_CONTROLLER. */
 export const QUORUM_STATUS: PeerMethod<object, QuorumStatus> = peerMethod(
-  'QuorumStatus',
+  ['QuorumStatus', 5, 'calls'],
   [],
   [
     ['leaderId', 'int32'],

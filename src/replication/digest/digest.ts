@@ -57,7 +57,7 @@ export interface Digest {
 
 /** Brokers of earlier releases do not serve this method. */
 export const DIGEST_RANGE: PeerMethod<DigestRequest, Digest> = peerMethod(
-  'DigestRange',
+  ['DigestRange', 71, 'forward'],
   [
     ['topicId', 'uuid'],
     ['index', 'int32'],

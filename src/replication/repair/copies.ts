@@ -40,7 +40,7 @@ export interface CopyResponse extends Copy, Purges {
 
 /** Brokers of earlier releases do not serve this method. */
 export const COPY_BATCHES: PeerMethod<CopyRequest, CopyResponse> = peerMethod(
-  'CopyBatches',
+  ['CopyBatches', 45, 'forward'],
   [
     ['topicId', 'uuid'],
     ['index', 'int32'],

@@ -22,21 +22,21 @@ export const READ_GROUPS: PeerMethod<
   { readonly partition: number },
   { readonly records: readonly KeyValue[] | null }
 > = peerMethod(
-  'ReadGroups',
+  ['ReadGroups', 50, 'forward'],
   [['partition', 'int32']],
   [['records', '[]struct', { fields: recordFields, nullFrom: 0 }]],
 )
 
 /** Responds once the broker has loaded the partitions, or after a second. */
 export const AWAIT_GROUPS: PeerMethod<{ readonly partitions: readonly number[] }, object> =
-  peerMethod('AwaitGroups', [['partitions', '[]int32']], [])
+  peerMethod(['AwaitGroups', 51, 'calls'], [['partitions', '[]int32']], [])
 
 /** Reads a group's committed offsets. */
 export const GROUP_OFFSETS: PeerMethod<
   { readonly group: string; readonly topic: string | null },
   { readonly offsets: readonly GroupOffset[] }
 > = peerMethod(
-  'ForwardGroupOffsets',
+  ['ForwardGroupOffsets', 64, 'forward'],
   [
     ['group', 'string'],
     ['topic', 'string', { nullFrom: 0 }],
@@ -49,7 +49,7 @@ export const COMMIT_OFFSETS: PeerMethod<
   { readonly group: string; readonly offsets: readonly GroupOffset[] },
   object
 > = peerMethod(
-  'ForwardCommitOffsets',
+  ['ForwardCommitOffsets', 65, 'forward'],
   [
     ['group', 'string'],
     ['offsets', '[]struct', { fields: OFFSET }],

@@ -8,7 +8,7 @@ interface Message {
 
 /** Carries a RegistryRequest and its Reply, as JSON. */
 export const CALL_REGISTRY: PeerMethod<Message, Message> = peerMethod(
-  'CallRegistry',
+  ['CallRegistry', 170, 'forward'],
   [['json', 'bytes']],
   [['json', 'bytes']],
 )

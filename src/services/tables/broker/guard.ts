@@ -38,7 +38,7 @@ interface Holding {
 }
 
 const PROBE: PeerMethod<Probe, Holding> = peerMethod(
-  'ProbeTopic',
+  ['ProbeTopic', 124, 'calls'],
   [
     ['topicId', 'string'],
     ['readsLogs', 'bool'],

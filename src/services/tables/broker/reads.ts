@@ -70,7 +70,7 @@ export class Reads {
   constructor(router: TableRouter, metrics: TableMetrics, clock: Clock) {
     this.#clock = clock
     this.#get = router.define<GetRequest, Found>({
-      method: 'GetFromTable',
+      method: ['GetFromTable', 120, 'forward'],
       kind: 'query',
       request: [
         ['isJoint', 'bool'],
@@ -91,7 +91,7 @@ export class Reads {
       isWrite: false,
     })
     this.#history = router.define<HistoryRequest, Found>({
-      method: 'ReadTableHistory',
+      method: ['ReadTableHistory', 122, 'forward'],
       kind: 'query',
       request: [
         ['key', 'bytes'],

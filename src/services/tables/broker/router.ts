@@ -14,7 +14,7 @@ import {
 import { KiB, MiB } from '../../../base/units.ts'
 import { TARGET } from '../../../broker/cluster-log/methods.ts'
 import { hasCode, type Target } from '../../../broker/cluster-log/partition-lookup.ts'
-import { peerMethod, type PEER_METHODS } from '../../../peer/methods.ts'
+import { peerMethod, type MethodId } from '../../../peer/methods.ts'
 import { isUnanswered, type PeerMethod } from '../../../peer/peers.ts'
 import type { Field, Input } from '../../../wire/schema.ts'
 import type { Table } from '../core/entry.ts'
@@ -39,7 +39,7 @@ const RESPONSES_BYTES_MAX = 8 * MiB
 
 /** An operation on one partition. `Q` and `R` must be the decoded forms of its fields. */
 export interface TableOperation<Q, R> {
-  readonly method: keyof typeof PEER_METHODS
+  readonly method: MethodId
   /** A `query` obeys the call's consistency. The others run on the leader. */
   readonly kind: 'query' | 'write' | 'idempotent write'
   readonly request: readonly Field[]

@@ -62,7 +62,7 @@ export class Statuses {
   constructor(deps: TablesDeps, router: TableRouter) {
     this.#deps = deps
     this.#status = router.define<{ readonly mark: number }, Status>({
-      method: 'DescribeTable',
+      method: ['DescribeTable', 123, 'calls'],
       kind: 'query',
       request: [['mark', 'int64']],
       response: [

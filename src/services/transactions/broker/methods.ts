@@ -73,14 +73,14 @@ const MARKER: readonly Field[] = [
 
 /** Forwards `TransactionClient.init`. */
 export const INIT: PeerMethod<Session & { readonly timeoutMs: number }, Continuation> = peerMethod(
-  'InitTransactions',
+  ['InitTransactions', 80, 'calls'],
   [...SESSION, ['timeoutMs', 'int32']],
   [CODE, ...PRODUCER],
 )
 
 /** Verifies or adds partitions. */
 export const INQUIRE: PeerMethod<Inquiry, Membership> = peerMethod(
-  'InquireTransaction',
+  ['InquireTransaction', 81, 'calls'],
   [...SESSION, ['adds', 'bool'], TOPICS],
   [CODE, ['stamp', 'float64'], TOPICS],
 )
@@ -90,14 +90,14 @@ export const APPEND: PeerMethod<
   Target & { readonly transactionalId: string; readonly batch: Uint8Array },
   Appended
 > = peerMethod(
-  'AppendInTransaction',
+  ['AppendInTransaction', 82, 'forward'],
   [...TARGET, ['transactionalId', 'string'], ['batch', 'bytes']],
   APPENDED,
 )
 
 /** Forwards `TransactionClient.end`. */
 export const END: PeerMethod<Session & { readonly commit: boolean }, Continuation> = peerMethod(
-  'EndTransaction',
+  ['EndTransaction', 83, 'calls'],
   [...SESSION, ['commit', 'bool']],
   [CODE, ...PRODUCER],
 )
@@ -107,7 +107,7 @@ export const WRITE_MARKERS: PeerMethod<
   { readonly markers: readonly MarkerWrite[] },
   { readonly codes: readonly number[] }
 > = peerMethod(
-  'WriteMarkers',
+  ['WriteMarkers', 84, 'calls'],
   [['markers', '[]struct', { fields: MARKER }]],
   [['codes', '[]int16']],
 )
@@ -125,7 +125,7 @@ export const FIND_BRANCHES: PeerMethod<
   { readonly branches: readonly Branch[]; readonly confirms: boolean },
   Census
 > = peerMethod(
-  'FindBranches',
+  ['FindBranches', 85, 'calls'],
   [
     ['branches', '[]struct', { fields: BRANCH }],
     ['confirms', 'bool'],
@@ -145,7 +145,7 @@ export interface BranchCheck extends Producer {
 /** Responds for each branch with 0, TRANSACTION_ABORTABLE if it is not whole, or another error. */
 export const CHECK_BRANCHES: PeerMethod<BranchCheck, { readonly codes: readonly number[] }> =
   peerMethod(
-    'CheckBranches',
+    ['CheckBranches', 86, 'calls'],
     [...PRODUCER, ['ageMs', 'float64'], ['branches', '[]struct', { fields: BRANCH }]],
     [['codes', '[]int16']],
   )
@@ -162,7 +162,7 @@ export interface Revoked {
 
 /** Fences the branches' producers at a broker's coordinators, and aborts their transactions. */
 export const REVOKE_BRANCHES: PeerMethod<Revocation, Revoked> = peerMethod(
-  'RevokeBranches',
+  ['RevokeBranches', 87, 'calls'],
   [['branches', '[]struct', { fields: [...BRANCH, ['producerEpoch', 'int16']] }]],
   [['hasCommitted', 'bool']],
 )

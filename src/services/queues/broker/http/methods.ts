@@ -70,7 +70,7 @@ const SETTLEMENT: readonly Field[] = [
 
 /** Locks records. A cancelled call locks nothing, unless its response was already sent. */
 export const LEASE: PeerMethod<LeaseRequest, Leased> = peerMethod(
-  'LeaseRecords',
+  ['LeaseRecords', 115, 'forward'],
   [
     ...QUEUE,
     ['holder', 'string'],
@@ -89,7 +89,7 @@ export const LEASE: PeerMethod<LeaseRequest, Leased> = peerMethod(
 
 /** Applies each action on its own. */
 export const SETTLE: PeerMethod<SettleRequest, Settled> = peerMethod(
-  'SettleLeases',
+  ['SettleLeases', 116, 'forward'],
   [...QUEUE, ['leases', '[]struct', { fields: SETTLEMENT }]],
   [['outcomes', '[]string']],
 )

@@ -37,7 +37,7 @@ export const RUN: PeerMethod<
   { readonly requests: readonly StateRequest[] },
   { readonly results: readonly StateResult[] }
 > = peerMethod(
-  'RunShareState',
+  ['RunShareState', 100, 'forward'],
   [['requests', '[]struct', { fields: [['step', 'int8'], ...KEY, ...STATE] }]],
   [['results', '[]struct', { fields: [CODE, ...STATE] }]],
 )
@@ -46,18 +46,18 @@ export const RUN: PeerMethod<
 export const ATTACH: PeerMethod<
   Omit<QueuePartitionKey, 'partition'>,
   { readonly code: number }
-> = peerMethod('AttachShareGroup', TOPIC, [CODE])
+> = peerMethod(['AttachShareGroup', 101, 'calls'], TOPIC, [CODE])
 
 /** Tells a leader that the state of its queue partitions was reset or deleted. */
 export const NOTIFY_RESET: PeerMethod<{ readonly keys: readonly QueuePartitionKey[] }, object> =
-  peerMethod('NotifyShareReset', [['keys', '[]struct', { fields: KEY }]], [])
+  peerMethod(['NotifyShareReset', 102, 'calls'], [['keys', '[]struct', { fields: KEY }]], [])
 
 /** Reads the live records of a state partition. They are null unless the broker has loaded it. */
 export const READ_STATES: PeerMethod<
   { readonly partition: number },
   { readonly records: readonly KeyValue[] | null }
 > = peerMethod(
-  'ReadShareStates',
+  ['ReadShareStates', 103, 'forward'],
   [['partition', 'int32']],
   [['records', '[]struct', { fields: RECORD, nullFrom: 0 }]],
 )

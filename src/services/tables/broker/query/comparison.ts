@@ -39,7 +39,7 @@ interface Response extends Required<Inspected> {
 const NOTHING: Response = { bytes: 0, isDone: false, offset: 0, leaves: [], damage: '' }
 
 const INSPECT: PeerMethod<Request, Response> = peerMethod(
-  'InspectTableIndex',
+  ['InspectTableIndex', 132, 'forward'],
   [...TARGET, ['id', 'uint32'], ['action', 'string'], ['offset', 'int64']],
   [
     ['bytes', 'int32'],

@@ -70,7 +70,7 @@ export class Feeds {
   constructor(deps: TablesDeps, router: TableRouter) {
     this.#deps = deps
     this.#read = router.define<Request, Response>({
-      method: 'ReadTableChanges',
+      method: ['ReadTableChanges', 131, 'forward'],
       kind: 'query',
       request: [
         ['from', 'int64'],

@@ -89,7 +89,7 @@ export class Searches {
   constructor(router: TableRouter, clock: Clock) {
     this.#clock = clock
     this.#search = router.define<Request, Response>({
-      method: 'SearchTable',
+      method: ['SearchTable', 130, 'forward'],
       kind: 'query',
       request: [
         ['json', 'bytes'],

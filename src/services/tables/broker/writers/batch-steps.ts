@@ -45,7 +45,7 @@ export class BatchSteps {
   constructor(deps: TablesDeps, router: TableRouter) {
     this.#deps = deps
     this.#lock = router.define<Changes & Session, Written>({
-      method: 'LockTableKeys',
+      method: ['LockTableKeys', 142, 'forward'],
       kind: 'write',
       request: [
         CHANGES,
@@ -58,7 +58,7 @@ export class BatchSteps {
       run: (replica, request, attempt) => this.#lockHere(replica, request, attempt),
     })
     this.#check = router.define<Changes & { readonly waitMs: number }, Verdict>({
-      method: 'CheckTableKeys',
+      method: ['CheckTableKeys', 143, 'forward'],
       kind: 'query',
       request: [CHANGES, ['waitMs', 'float64']],
       response: [...fields.WRITTEN, ['versions', '[]int64']],

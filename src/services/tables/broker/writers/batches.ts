@@ -44,7 +44,7 @@ interface BatchRequest {
 }
 
 const RUN: PeerMethod<BatchRequest, Written> = peerMethod(
-  'RunTableBatch',
+  ['RunTableBatch', 141, 'forward'],
   [
     ['table', 'string'],
     ['topicId', 'string'],

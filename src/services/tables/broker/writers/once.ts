@@ -49,7 +49,7 @@ export class OnceWrites {
   constructor(deps: TablesDeps, router: TableRouter) {
     this.#deps = deps
     this.#write = router.define<OnceRequest, Appended>({
-      method: 'WriteTableOnce',
+      method: ['WriteTableOnce', 140, 'forward'],
       kind: 'idempotent write',
       request: [
         ['change', 'struct', { fields: fields.CHANGE }],

@@ -39,7 +39,7 @@ export class Writes {
     this.#batches = new Batches(deps, router)
     this.#once = new OnceWrites(deps, router)
     this.#write = router.define<WriteRequest, Written>({
-      method: 'WriteTable',
+      method: ['WriteTable', 121, 'forward'],
       kind: 'write',
       request: [
         ['isJoint', 'bool'],

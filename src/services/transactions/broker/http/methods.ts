@@ -21,7 +21,7 @@ const CONFLICTS: Field = ['conflicts', '[]struct', { fields: OFFSET }]
 
 /** Forwards a transaction to the broker that has its key. */
 export const TRANSACT: PeerMethod<Transaction, TransactionResult> = peerMethod(
-  'ForwardTransaction',
+  ['ForwardTransaction', 95, 'forward'],
   [
     ['key', 'string'],
     ['digest', 'string'],
@@ -37,7 +37,7 @@ export const TRANSACT: PeerMethod<Transaction, TransactionResult> = peerMethod(
 
 /** Adds offsets to a transaction at the group's coordinator. */
 export const COMMIT_IF: PeerMethod<Commit, Pick<TransactionResult, 'conflicts'>> = peerMethod(
-  'CommitOffsetsIf',
+  ['CommitOffsetsIf', 96, 'forward'],
   [['transactionalId', 'string'], ['producerId', 'int64'], ['producerEpoch', 'int16'], ...OFFSETS],
   [CONFLICTS],
 )
