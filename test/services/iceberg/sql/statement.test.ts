@@ -70,7 +70,7 @@ test(
 
 test('DuckDB is no dependency, and the advice names the tested version', () => {
   const read = (path: string): string =>
-    readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
+    readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8')
   const { dependencies, devDependencies } = JSON.parse(read('package.json')) as Record<
     string,
     Record<string, string>
