@@ -17,9 +17,6 @@ import { hostOf } from './machine.ts'
 import { decodeBatches, encodeBatch } from './records.ts'
 import type { FetchedRecord } from './records.ts'
 
-const RETRY_FOR_MS = 60_000
-const BACKOFF_MS = 20
-
 /** The error codes after which Kafka's clients retry. */
 export const RETRIABLE: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -72,6 +69,8 @@ export interface TopicOptions {
 export class SimClient {
   /** A request without a response for this long closes its connection. */
   requestTimeoutMs = 10_000
+  /** How long `retry` goes on, and how long it waits between attempts. */
+  retries = { forMs: 60_000, backoffMs: 20 }
   readonly #network: Network
   readonly #clock: Clock
   readonly #bootstrap: () => readonly number[]
@@ -110,14 +109,14 @@ export class SimClient {
 
   /** Repeats `attempt` while it fails with a retriable error. */
   async retry<T>(attempt: () => Promise<T>): Promise<T> {
-    const deadlineMs = this.#clock.monotonicMs() + RETRY_FOR_MS
+    const deadlineMs = this.#clock.monotonicMs() + this.retries.forMs
     for (;;) {
       try {
         return await attempt()
       } catch (error) {
         if (!isRetriable(error) || this.#clock.monotonicMs() > deadlineMs) throw error
       }
-      await new Promise<void>((resolve) => this.#clock.after(BACKOFF_MS, resolve))
+      await new Promise<void>((resolve) => this.#clock.after(this.retries.backoffMs, resolve))
     }
   }
 

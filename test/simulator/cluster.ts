@@ -30,6 +30,10 @@ export interface SimClusterOptions {
   readonly limitMs?: number
   /** The size from which commits skip the journal. */
   readonly largeCommitBytes?: number
+  /** Whether the brokers announce an HTTP port. */
+  readonly hasHttp?: boolean
+  /** The retries of all clients. */
+  readonly retries?: SimClient['retries']
   readonly disk?: SimDiskOptions
   readonly network?: SimNetworkOptions
   readonly bucket?: SimBucketOptions
@@ -199,12 +203,14 @@ export class SimCluster implements World {
 
   /** Returns a client with its own connections. */
   newClient(host: string): SimClient {
-    return new SimClient(
+    const client = new SimClient(
       this.network.host(host),
       this.clock,
       () => this.running.map(({ id }) => id).filter((id) => !this.#isolated.has(id)),
       (id) => this.machines[id - 1]?.host ?? hostOf(id),
     )
+    client.retries = this.options.retries ?? client.retries
+    return client
   }
 
   sleep(delayMs: number): Promise<void> {
@@ -247,7 +253,9 @@ export class SimCluster implements World {
       ...(typeof settings === 'function' ? settings(id) : settings),
       ...overrides,
     }
-    return new Machine(this, id, values, host)
+    const machine = new Machine(this, id, values, host)
+    if (this.options.hasHttp === true) machine.brokerOptions = { http: { host, port: 8080 } }
+    return machine
   }
 
   #timeout(what: string): Error {

@@ -1,15 +1,17 @@
 // Puts the HTTP ports of a simulated cluster behind a `fetch`. A request to a stopped broker is
 // refused, one to a paused broker hangs, and one whose broker dies meanwhile is reset.
+import assert from 'node:assert/strict'
 import type { Hono } from 'hono'
-import { expect } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { standaloneDeps, type StandaloneOptions } from '../../../edge/standalone-gateway.ts'
 import type { Fetch } from '../../../edge/upstream/discovery.ts'
+import { Prng } from '../../../src/base/prng.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 import { createHttpApp, type HttpApp } from '../../../src/broker/http/app.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
+import { simCrypto } from '../../sim/crypto.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import type { Machine } from '../../simulator/machine.ts'
 
@@ -51,17 +53,17 @@ export class Stage {
   readonly cluster: SimCluster
   /** The URLs of all requests to brokers. */
   readonly requests: string[] = []
-  readonly #failures: unknown[] = []
+  /** The errors that the gateways took for bugs. */
+  readonly failures: unknown[] = []
   readonly #apps = new Map<Broker, HttpApp>()
   readonly #ports = {
-    // Virtual time would race ahead of a hash on the thread pool.
-    crypto: { ...CRYPTO, digest: (bytes: Uint8Array) => Promise.resolve(CRYPTO.sha256(bytes)) },
+    crypto: simCrypto(new Prng(1), CRYPTO),
     compression: createCompression(),
     limits: GATEWAY_LIMITS,
-    failed: (error: unknown): void => void this.#failures.push(error),
+    failed: (error: unknown): void => void this.failures.push(error),
   }
 
-  private constructor(cluster: SimCluster) {
+  constructor(cluster: SimCluster) {
     this.cluster = cluster
   }
 
@@ -72,16 +74,12 @@ export class Stage {
     settings: Readonly<Record<string, string>> = {},
   ): Promise<void> {
     const seed = Number(process.env['SEED'] ?? 1)
-    return SimCluster.run({ start: false, seed, settings }, async (cluster) => {
-      for (const machine of cluster.machines) {
-        machine.brokerOptions = { http: { host: machine.host, port: 8080 } }
-      }
-      await cluster.startAll()
+    return SimCluster.run({ hasHttp: true, seed, settings }, async (cluster) => {
       const replicas = [0, 1, 2].map((first) => [0, 1, 2].map((at) => ((first + at) % 3) + 1))
       await cluster.client.createTopic('orders', { replicas, configs })
       const stage = new Stage(cluster)
       await scenario(stage, cluster)
-      expect(stage.#failures).toEqual([])
+      assert.deepEqual(stage.failures, [])
     })
   }
 

@@ -9,6 +9,7 @@ import { fork, spawnSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { DIRECTED_MUTANTS } from '../../mutants/directed.ts'
+import { PRODUCT_MUTANTS } from '../../mutants/product.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
 import { RESTORE_MUTANTS } from '../../mutants/restore.ts'
 import { REUSED_MEMORY, THROUGHPUT_FLAGS } from '../../node-flags.ts'
@@ -150,6 +151,7 @@ async function runMutants(names: readonly string[]): Promise<void> {
       : Object.keys({
           ...CLUSTER_MUTANTS,
           ...DIRECTED_MUTANTS,
+          ...PRODUCT_MUTANTS,
           ...RAFT_MUTANTS,
           ...RESTORE_MUTANTS,
         })

@@ -1,19 +1,24 @@
 // A worker process of the simulator lane. It performs each job that it receives and sends the
 // result.
 import { must } from '../../../src/base/assert.ts'
+import { Prng } from '../../../src/base/prng.ts'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { DIRECTED_MUTANTS, type DirectedMutant } from '../../mutants/directed.ts'
 import { loadMutant } from '../../mutants/load.ts'
 import type { Mutant } from '../../mutants/load.ts'
+import { PRODUCT_MUTANTS, type ProductMutant } from '../../mutants/product.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
 import { RESTORE_MUTANTS } from '../../mutants/restore.ts'
 import type { Scenarios } from '../../simulator/directed/support.ts'
 import type { Profile } from '../../simulator/plan.ts'
+import { drawPlan } from '../../simulator/product/plan.ts'
+import type { simulateProduct } from '../../simulator/product/simulation.ts'
 import type { simulateRestore } from '../../simulator/restore/simulated.ts'
 import type { Report, simulate } from '../../simulator/simulation.ts'
 
 /** A mutant that passes this many seeds has survived. */
 const SEEDS_PER_MUTANT = Number(process.env['SEEDS_PER_MUTANT'] ?? 100)
+const SEEDS = Array.from({ length: SEEDS_PER_MUTANT }, (_, at) => at + 1)
 
 /** One seed to simulate, or one mutant to search for. */
 export type Job =
@@ -54,8 +59,30 @@ async function restoreCheck(edits: Mutant): Promise<Check> {
   return (seed) => drills.simulateRestore(seed).then(() => null, String)
 }
 
+/** Loads at the first seed, so that a control costs nothing until a mutant has failed. */
+function productCheck(edits: Mutant): Check {
+  let loading: Promise<{ simulateProduct: typeof simulateProduct }> | undefined
+  return async (seed) => {
+    const module = await (loading ??= loadMutant('test/simulator/product/simulation.ts', edits))
+    return (await module.simulateProduct(seed)).violation
+  }
+}
+
+const productControl = productCheck([])
+
+/** The seed that has found a mutant before, and then the others that can reach it. */
+function seedsOf({ seed: known, needs }: ProductMutant): number[] {
+  return [...new Set([known, ...SEEDS])].filter((seed) => {
+    const { features, manners, faults, hasRestore } = drawPlan(new Prng(seed))
+    const has = [...features, ...manners, ...faults, ...(hasRestore ? ['restore'] : [])]
+    return needs.every((one) => has.includes(one))
+  })
+}
+
 /** Returns the checks with and without the mutant. */
 async function checksOf(name: string): Promise<readonly [Check, Check]> {
+  const product = PRODUCT_MUTANTS[name]
+  if (product !== undefined) return [productCheck(product.edits), productControl]
   const raftEdits = RAFT_MUTANTS[name]
   if (raftEdits !== undefined) return [await raftCheck(raftEdits), await raftCheck([])]
   const restoreEdits = RESTORE_MUTANTS[name]
@@ -81,7 +108,8 @@ async function search(name: string): Promise<MutantResult> {
   const directed = DIRECTED_MUTANTS[name]
   if (directed !== undefined) return direct(directed)
   const [mutated, control] = await checksOf(name)
-  for (let seed = 1; seed <= SEEDS_PER_MUTANT; seed++) {
+  const product = PRODUCT_MUTANTS[name]
+  for (const seed of product === undefined ? SEEDS : seedsOf(product)) {
     const violation = await mutated(seed)
     if (violation === null) continue
     // An edit that uses an outdated name crashes, which proves nothing about the simulation.

@@ -2,7 +2,6 @@
 import { expect } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { icebergRebuilt } from '../../../src/cluster/iceberg-rules.ts'
-import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import {
   decodeManifest,
@@ -23,7 +22,7 @@ import { succeeded, type TopicOptions } from '../../simulator/client.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { TOOLS, decodeBatches } from '../../simulator/records.ts'
 import { checkHistory } from './history.ts'
-import { rowsOfTable, type Row } from './support.ts'
+import { peeking, rowsOfTable, type Row } from './support.ts'
 
 /** Commits and upkeep as often as the settings allow. */
 export const EAGER = {
@@ -32,13 +31,7 @@ export const EAGER = {
   'iceberg.snapshot.retention.ms': '5000',
 }
 
-/** Reads a bucket at once and without faults. */
-export const peeking = (bucket: SimBucket): Pick<ObjectStore, 'get'> => ({
-  get(key) {
-    const bytes = bucket.peek(key)
-    return Promise.resolve(bytes && { bytes, token: '' })
-  },
-})
+export { peeking }
 
 /** One topic and its tables. */
 export class Lake {

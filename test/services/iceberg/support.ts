@@ -9,9 +9,18 @@ import { compileCodecs } from '../../../src/services/schemas/core/codec/compile.
 import { prefixOf } from '../../../src/services/schemas/core/codec/framing.ts'
 import type { SchemaSource } from '../../../src/services/schemas/ports/schemas.ts'
 import { JOB_TOOLS } from '../../sim/iceberg-jobs.ts'
+import type { SimBucket } from '../../sim/object-store.ts'
 
 /** A row, by column name. */
 export type Row = Readonly<Record<string, unknown>>
+
+/** Reads a bucket at once and without faults. */
+export const peeking = (bucket: SimBucket): Pick<ObjectStore, 'get'> => ({
+  get(key) {
+    const bytes = bucket.peek(key)
+    return Promise.resolve(bytes && { bytes, token: '' })
+  },
+})
 
 /** Decodes a Parquet file with hyparquet. */
 export function rowsOfFile(content: Uint8Array): Promise<Row[]> {

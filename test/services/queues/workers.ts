@@ -9,13 +9,7 @@ import type { TopicRef } from '../../broker/requests.ts'
 import { SimCluster, type SimClusterOptions } from '../../simulator/cluster.ts'
 import { TOOLS } from '../../simulator/records.ts'
 import { GROUP } from './consumer.ts'
-
-/** A worker's process. `crash` ends it without a further word to the brokers. */
-export interface Process {
-  readonly ended: Promise<unknown>
-  readonly isAlive: () => boolean
-  readonly crash: () => void
-}
+import { startProcess, type Process } from './process.ts'
 
 /** A cluster with the topic `jobs`, which broker 1 leads. */
 export class Yard {
@@ -67,21 +61,12 @@ export class Yard {
 
   /** Starts a process with one worker for each topic. */
   start(handler: Handler, concurrency: number, topics = ['jobs']): Process {
-    const life = new AbortController()
-    const { signal } = life
-    const fetch: Yard['fetch'] = async (url, init) =>
-      signal.aborted ? new Response(null, { status: 410 }) : this.fetch(url, init)
-    const death = new Promise((resolve) => signal.addEventListener('abort', resolve))
-    const guarded: Handler = (job, lost) =>
-      signal.aborted ? null : Promise.race([handler(job, lost), death])
-    const workers = topics.map((topic) =>
-      this.queue({ topic, fetch }).work(guarded, { concurrency, signal }),
+    const options = { url: 'http://gateway', group: GROUP, fetch: this.fetch }
+    return startProcess(
+      topics.map((topic) => ({ ...options, topic })),
+      handler,
+      concurrency,
     )
-    return {
-      ended: Promise.all(workers),
-      isAlive: () => !signal.aborted,
-      crash: () => life.abort(),
-    }
   }
 
   /** Sums a metric of share groups over all brokers. */

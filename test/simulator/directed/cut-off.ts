@@ -8,7 +8,7 @@ import type { Scenarios } from './support.ts'
 
 const { NOT_COORDINATOR, NOT_LEADER_OR_FOLLOWER } = ErrorCode
 /** The time in which a broker must notice the cut. */
-const NOTICE_MS = 5000
+export const NOTICE_MS = 5000
 
 /** The leader that a broker names, and whether it keeps the connection for a further request. */
 async function ask(cluster: SimCluster, id: number, { name }: TopicRef) {

@@ -13,7 +13,11 @@ const serviceOf = (cluster: SimCluster, id: number) =>
   cluster.machine(id).broker.transactions.service()
 
 /** Sends an operator's abort marker, and returns its error code. */
-async function abortByHand({ cluster, topic }: World, { session }: Producer, partition: number) {
+export async function abortByHand(
+  { cluster, topic }: Pick<World, 'cluster' | 'topic'>,
+  { session }: Producer,
+  partition: number,
+): Promise<number | undefined> {
   const topics = [{ name: topic.name, partitionIndexes: [partition] }]
   const markers = [{ ...session, transactionResult: false, coordinatorEpoch: 0, topics }]
   const leader = await cluster.client.leaderOf(topic, partition)

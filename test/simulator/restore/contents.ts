@@ -1,5 +1,5 @@
 // Reads the committed contents of a restore drill's cluster, or of its bucket, over HTTP.
-import { PARTITIONS, STAGES, TOPICS, type Stage, type Topic } from './layout.ts'
+import { PARTITIONS, STAGES, TOPICS, type Stage } from './layout.ts'
 import { Unavailable, call, type Http } from './site.ts'
 
 /** A committed record, without its padding. */
@@ -26,7 +26,7 @@ export interface Contents {
 }
 
 interface Page {
-  readonly records: readonly Omit<Stored, 'partition'>[]
+  readonly records: readonly (Pick<Stored, 'offset' | 'key'> & { value: string | object | null })[]
   readonly nextOffset: number
   readonly end: number
 }
@@ -55,7 +55,7 @@ export async function readPosition(
 /** Reads whole topics. Adds their end offsets to `ends`. */
 export async function readLogs(
   http: Http,
-  topics: readonly (Topic | 'accounts')[],
+  topics: readonly string[],
   ends = new Map<string, number>(),
 ): Promise<Logs> {
   const read = async (topic: string, partition: number): Promise<Stored[]> => {
@@ -67,7 +67,8 @@ export async function readLogs(
       const page = await readPage(http, topic, partition, at)
       if (page.nextOffset <= at) throw new Unavailable(`A read of ${path} stays at ${at}`)
       for (const { offset, key, value } of page.records) {
-        records.push({ partition, offset, key, value: value?.trimEnd() ?? null })
+        const text = typeof value === 'string' ? value.trimEnd() : value && JSON.stringify(value)
+        records.push({ partition, offset, key, value: text })
       }
       at = page.nextOffset
     }

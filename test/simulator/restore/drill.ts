@@ -5,7 +5,7 @@ import * as checks from './checks.ts'
 import { readContents, readLogs, type Contents, type Logs } from './contents.ts'
 import { TIERED, create, type Layout } from './layout.ts'
 import { Pipeline } from './pipeline.ts'
-import { Unavailable, Violation, persist, type Site } from './site.ts'
+import { Unavailable, Violation, persist, type Restore, type Site } from './site.ts'
 
 /** What a drill has covered. */
 export interface Summary {
@@ -20,11 +20,19 @@ const ARCHIVED = [...TIERED, 'accounts'] as const
 const UNCOMPACTED = TIERED.filter((topic) => topic !== 'ledger')
 
 /** The state that the lives of a drill share. */
-interface Drill {
+export interface Drill {
   readonly site: Site
   readonly layout: Layout
   /** The topics that a restore could not return to an earlier time, and has named in a warning. */
   readonly excused: Set<string>
+}
+
+/** The end of a life. Times are those of the wall clock. */
+export interface Loss {
+  readonly startedMs: number
+  readonly lostMs: number
+  /** The earlier time to restore. */
+  readonly atMs: number | undefined
 }
 
 /** Runs a drill on a new cluster. Throws a Violation. */
@@ -43,6 +51,8 @@ export async function drill(site: Site, layout: Layout): Promise<Summary> {
       summary.restoredCommits += pipeline.commits.filter(isRestored).length
       pipeline = new Pipeline(site, layout, pipeline)
     }
+    pipeline.start()
+    await site.sleep(1500)
     await finish(shared, pipeline)
   } finally {
     await pipeline.stop()
@@ -51,7 +61,7 @@ export async function drill(site: Site, layout: Layout): Promise<Summary> {
 }
 
 async function loseAndRestore(shared: Drill, pipeline: Pipeline): Promise<Contents> {
-  const { site, layout, excused } = shared
+  const { site, layout } = shared
   const { prng } = site
   const { cutAgeMsMax } = layout
   const startedMs = site.wallMs()
@@ -59,12 +69,23 @@ async function loseAndRestore(shared: Drill, pipeline: Pipeline): Promise<Conten
   pipeline.start()
   if (!isShort) await persist(site, () => pipeline.checkFlow())
   const lostMs = await site.destroyAfter(prng.below(cutAgeMsMax) + (isShort ? 0 : cutAgeMsMax))
-  const lifeMs = lostMs - startedMs
-  const marginMs = site.cutMarginMs
   await pipeline.stop()
   const archived = await readBucket(site)
-  const atMs = prng.chance(0.2) ? lostMs - prng.below(lifeMs / 2) : undefined
-  const { cutMs, warnings } = await site.restore(atMs)
+  const atMs = prng.chance(0.2) ? lostMs - prng.below((lostMs - startedMs) / 2) : undefined
+  const restore = await site.restore(atMs)
+  return checkRestore(shared, pipeline, archived, { startedMs, lostMs, atMs, ...restore })
+}
+
+/** Checks a restored cluster against its stopped pipeline and the former archive. */
+export async function checkRestore(
+  shared: Drill,
+  pipeline: Pipeline,
+  archived: Logs,
+  { startedMs, lostMs, atMs, cutMs, warnings }: Loss & Restore,
+): Promise<Contents> {
+  const { site, layout, excused } = shared
+  const { cutAgeMsMax } = layout
+  const [lifeMs, marginMs] = [lostMs - startedMs, site.cutMarginMs]
   if (cutMs === null) throw new Violation(`No cut: ${warnings.join('\n')}`)
   const contents = await persist(site, () => readContents(site.http))
   const bucket = await readBucket(site)
@@ -93,11 +114,9 @@ async function loseAndRestore(shared: Drill, pipeline: Pipeline): Promise<Conten
   return contents
 }
 
-/** Lets the restored cluster take new input and work off all of it. */
-async function finish(shared: Drill, pipeline: Pipeline): Promise<void> {
+/** Lets a running pipeline work off its input, and stops it. */
+export async function finish(shared: Drill, pipeline: Pipeline): Promise<void> {
   const { site, layout } = shared
-  pipeline.start()
-  await site.sleep(1500)
   await pipeline.drain()
   const topics = ['orders', 'invoices', 'shipments', 'jobs', 'results'] as const
   await until(site, async () => checks.backlog(await readLogs(site.http, topics)))
@@ -110,7 +129,7 @@ async function finish(shared: Drill, pipeline: Pipeline): Promise<void> {
       ...stateProblems(contents, shared),
       ...checks.commitProblems(contents, pipeline.commits, times),
     ],
-    'Found after the restored pipeline had ended.',
+    'Found after the pipeline had ended.',
   )
   await untilArchived(site, contents)
 }
@@ -119,7 +138,7 @@ const untilArchived = (site: Site, { logs }: Contents): Promise<void> =>
   until(site, async () => checks.bucketProblems(logs, await readBucket(site)))
 
 /** Waits until there is no problem. */
-const until = (site: Site, problemsOf: () => Promise<Iterable<string>>): Promise<void> =>
+export const until = (site: Site, problemsOf: () => Promise<Iterable<string>>): Promise<void> =>
   persist(site, async () => {
     const [problem] = await problemsOf()
     if (problem === undefined) return
@@ -127,7 +146,8 @@ const until = (site: Site, problemsOf: () => Promise<Iterable<string>>): Promise
     throw new Unavailable(problem)
   })
 
-const readBucket = (site: Site): Promise<Logs> =>
+/** Reads the pipeline's archived topics without a broker. */
+export const readBucket = (site: Site): Promise<Logs> =>
   persist(site, () => site.withBucket((http) => readLogs(http, ARCHIVED)))
 
 const stateProblems = (contents: Contents, { layout, excused }: Drill): string[] => [
@@ -137,7 +157,7 @@ const stateProblems = (contents: Contents, { layout, excused }: Drill): string[]
 ]
 
 /** Throws the first problem of each kind. */
-function report(problems: readonly string[], context: string): void {
+export function report(problems: readonly string[], context: string): void {
   if (problems.length === 0) return
   const kinds = Map.groupBy(problems, (problem) => problem.split(':')[0])
   const lines = [...kinds.values()].map((all) => `${all[0]} (1 of ${all.length})`)

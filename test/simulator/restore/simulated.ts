@@ -18,7 +18,8 @@ import { startProducer } from './kafka.ts'
 import { drawLayout, type Scale } from './layout.ts'
 import { Violation, type Http, type KafkaProducer, type Restore, type Site } from './site.ts'
 
-const SCALE: Scale = {
+/** The sizes and times of a simulated drill. */
+export const SCALE: Scale = {
   recordBytes: [0, 100, 1000],
   segmentBytes: [4096, 16_384, 1 << 20],
   uploadLagsMs: [1000, 2000, 4000],
@@ -29,7 +30,8 @@ const FAULTS = ['kill', 'powerCut', 'pause', 'isolate', 'outage'] as const
 const TIMEOUT_MS = 4000
 const NO_RESPONSE = { status: 0, text: 'no response' }
 
-class SimSite implements Site {
+/** A simulated cluster as the site of a drill. */
+export class SimSite implements Site {
   readonly prng: Prng
   readonly patienceMs = 30_000
   cutMarginMs: number | null = null
@@ -50,12 +52,12 @@ class SimSite implements Site {
     const { running } = this.#cluster
     if (running.length === 0) return Promise.resolve(NO_RESPONSE)
     const { broker, clock } = pick(this.prng, running)
-    const { upstream, transactor, queues, tables } = broker
-    const services = { upstream, transactor, queues, tables }
+    const { upstream, transactor, queues, tables, schemas: registry } = broker
+    const services = { upstream, transactor, queues, tables, registry }
     const gateway =
       this.#gateways.get(broker) ?? createGateway({ ...this.#ports(clock), ...services })
     this.#gateways.set(broker, gateway)
-    return this.#request(gateway, path, init)
+    return this.exchange(gateway.request(path, init))
   }
 
   wallMs(): number {
@@ -84,7 +86,7 @@ class SimSite implements Site {
       background: () => undefined,
     })
     const gateway = createGateway(deps)
-    return read((path, init) => this.#request(gateway, path, init))
+    return read((path, init) => this.exchange(gateway.request(path, init)))
   }
 
   async destroyAfter(delayMs: number): Promise<number> {
@@ -155,12 +157,13 @@ class SimSite implements Site {
     return { ...TOOLS, crypto, clock, limits: GATEWAY_LIMITS, failed: this.#failed }
   }
 
-  async #request(gateway: Gateway, path: string, init: RequestInit): ReturnType<Http> {
-    const exchange = async (): ReturnType<Http> => {
-      const response = await gateway.request(path, init)
+  /** Reads a response, unless the client times out. */
+  async exchange(responding: Response | Promise<Response>): ReturnType<Http> {
+    const read = async (): ReturnType<Http> => {
+      const response = await responding
       return { status: response.status, text: await response.text() }
     }
-    const result = await Promise.race([exchange(), this.sleep(TIMEOUT_MS).then(() => NO_RESPONSE)])
+    const result = await Promise.race([read(), this.sleep(TIMEOUT_MS).then(() => NO_RESPONSE)])
     // Runtimes need different numbers of microtasks for a body. A new event hides that.
     await new Promise<void>((resolve) => this.#cluster.clock.turn(resolve))
     return result

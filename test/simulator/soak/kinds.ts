@@ -4,6 +4,7 @@ import { simulateMembership } from '../../cluster/member/faults.ts'
 import { simulate as simulateRaft } from '../../raft/simulation.ts'
 import { noChaosCounts } from '../../tier/chaos/counts.ts'
 import { simulate as simulateTier } from '../../tier/chaos/simulation.ts'
+import { simulateProduct } from '../product/simulation.ts'
 import { simulateRestore } from '../restore/simulated.ts'
 import { simulate } from '../simulation.ts'
 import { simulateTables } from '../tables/simulation.ts'
@@ -19,6 +20,7 @@ const throwing =
   }
 
 const SIMULATIONS: Record<Kind, Simulation> = {
+  product: async (seed) => (await simulateProduct(seed)).violation,
   cluster: async (seed) => (await simulate(seed)).violation,
   restore: throwing(simulateRestore),
   tables: async (seed) => (await simulateTables(seed, 'linearizable', 7))[0] ?? null,

@@ -1,7 +1,15 @@
 // Hands out the seeds of a soak until its time is up, and keeps the score.
 
 /** The share of the time that each kind of simulation gets. */
-export const SHARES = { cluster: 6, restore: 2, tables: 2, membership: 1, tier: 1, raft: 0.25 }
+export const SHARES = {
+  product: 12,
+  cluster: 6,
+  restore: 2,
+  tables: 2,
+  membership: 1,
+  tier: 1,
+  raft: 0.25,
+}
 /** A kind of simulation. */
 export type Kind = keyof typeof SHARES
 /** All kinds. */
