@@ -29,7 +29,8 @@ export async function loadMutant<Module>(entry: string, mutant: Mutant): Promise
   const transform = (source: string, path: string): string => {
     const edits = mutant.filter(({ file }) => resolve(ROOT, file) === path)
     for (const edit of edits) unapplied.delete(edit)
-    return edits.reduce(applyEdit, source)
+    // CommonJS has no top-level await, so the loader waits instead.
+    return edits.reduce(applyEdit, source).replace(/^await (.*)$/m, '__pending.push($1)')
   }
   const build = await rolldown({
     input: resolve(ROOT, entry),
@@ -46,10 +47,17 @@ export async function loadMutant<Module>(entry: string, mutant: Mutant): Promise
     throw new Error(`Cannot mutate ${missed.file}: ${entry} does not import it`)
   }
   const exports = {}
-  const run = compileFunction(output[0].code, ['exports', 'require', '__filename'], {
+  const pending: Promise<unknown>[] = []
+  const run = compileFunction(output[0].code, ['exports', 'require', '__filename', '__pending'], {
     filename: 'mutant.cjs',
   })
-  Reflect.apply(run, undefined, [exports, createRequire(import.meta.url), resolve(ROOT, entry)])
+  Reflect.apply(run, undefined, [
+    exports,
+    createRequire(import.meta.url),
+    resolve(ROOT, entry),
+    pending,
+  ])
+  await Promise.all(pending)
   return exports as Module
 }
 
