@@ -136,7 +136,7 @@ describe('printSchema()', () => {
 
   test.each(['orders', 'legacy'])('prints %s.proto and its descriptor alike', (name) => {
     const source = readFileSync(
-      new URL(`../../lanes/registry/${name}.proto`, import.meta.url),
+      new URL(`../../../lanes/registry/${name}.proto`, import.meta.url),
       'utf8',
     )
     const printed = printSchema(parse('PROTOBUF', source), false)
