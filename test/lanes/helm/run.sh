@@ -32,7 +32,7 @@ build_controller() { # VERSION TARGET
 }
 version=37.3
 controller=$CACHE/1.$version-$(sha256sum <"$lane_dir/statefulset.go" | cut -c1-12)/statefulset
-[ -x "$controller" ] || (build_controller "$version" "$controller") ||
+[[ " $* " = *' --stock '* ]] || [ -x "$controller" ] || (build_controller "$version" "$controller") ||
   skip_lane 'cannot build the StatefulSet controller'
 PATH=${controller%/*}:$PATH
 
