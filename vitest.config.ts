@@ -8,7 +8,7 @@ export default defineConfig({
   test: {
     maxWorkers: 2,
     globalSetup: ['infra/console/build.ts'],
-    ...('TEST_TOTALS' in process.env && { reporters: [new Totals()] }),
+    ...('TEST_TOTALS' in process.env && { reporters: ['minimal', new Totals()] }),
     projects: Object.entries(projectFiles()).map(([name, include]) => ({
       test: {
         name,
@@ -17,7 +17,11 @@ export default defineConfig({
         // faster in a fresh one.
         isolate: !/simulation|unit/.test(name),
         pool: 'forks',
-        execArgv: name === 'long-memory' ? [] : THROUGHPUT_FLAGS,
+        // KafkaJS sets negative timeouts.
+        execArgv: [
+          ...(name === 'long-memory' ? [] : THROUGHPUT_FLAGS),
+          ...(name === 'quick-smoke' ? ['--disable-warning=TimeoutNegativeWarning'] : []),
+        ],
         env: { ...COMPILE_CACHE, ...(/search|simulation|unit/.test(name) && REUSED_MEMORY) },
         setupFiles: ['test/equal-bytes.ts'],
         testTimeout: 120_000,

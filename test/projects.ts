@@ -2,7 +2,7 @@
 // `npm test` runs the quick projects: the tests that need neither real time nor many seeds, and a
 // few smoke tests. `npm run test:all` adds the long projects.
 import { existsSync, globSync, readFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { dirname, join } from 'node:path'
 
 const ROOT = join(import.meta.dirname, '..')
 const PROCESSES =
@@ -15,14 +15,14 @@ const MEASURES = /performance\.now|[cC]puUsage/
 const MEMORY = /memoryUsage|resourceUsage|node:v8|WeakRef|FinalizationRegistry/
 const SIMULATION = /\bSimCluster\b/
 const MUTANTS = /\bloadMutant\b/
-/** Files that explore many seeds or states without a whole cluster. */
-const SEARCH = /\b(simulation|crash|model|chaos|fuzz|million|scale|agreement)\b/
+/** Files that explore many seeds, states or faults. */
+const SEARCH = /\b(simulation|crash|model|chaos|fuzz|million|scale|agreement|failover|outage)\b/
 /** A variable such as TABLE_SEEDS marks a file that runs a cluster for each of many seeds. */
 const SEEDS = /\b[A-Z]+_SEEDS\b/
 /** Other files that take several seconds each. */
 const SLOW = [
   ...['archived-prefix', 'cold-reader', 'damaged-files', 'directed', 'disk-cache', 'eviction'],
-  ...['no-effect', 'restart-scenarios', 'skip'],
+  ...['no-effect', 'restart-scenarios', 'skip', 'cut/restore', 'mirror/cluster', 'mirrors'],
 ]
 /** The files that are quick although they need their own process. */
 export const SMOKE: readonly string[] = [
@@ -32,6 +32,7 @@ export const SMOKE: readonly string[] = [
   'test/client/client.test.ts',
   'test/client/queue.test.ts',
   'test/golden/release/release.test.ts',
+  'test/infra/projects.test.ts',
   'test/interop/kafkajs.test.ts',
   'test/platform/disk.test.ts',
   'test/services/queues/leader.test.ts',
@@ -62,10 +63,11 @@ function sourcesOf(file: string): string[] {
 function projectOf(file: string): Project {
   const sources = sourcesOf(file)
   const uses = (pattern: RegExp): boolean => sources.some((text) => pattern.test(text))
-  if (uses(MEMORY)) return 'long-memory'
   if (SMOKE.includes(file)) return 'quick-smoke'
+  if (uses(MEMORY)) return 'long-memory'
   if ([PROCESSES, GLOBAL_MOCKS, MEASURES, MUTANTS].some(uses)) return 'long-system'
-  if (SEARCH.test(file) || SLOW.includes(basename(file, '.test.ts'))) return 'long-search'
+  if (SEARCH.test(file) || SLOW.some((name) => file.endsWith(`/${name}.test.ts`)))
+    return 'long-search'
   if (!uses(SIMULATION)) return 'quick-unit'
   return SEEDS.test(sources[0] ?? '') ? 'long-search' : 'quick-simulation'
 }

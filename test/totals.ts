@@ -1,12 +1,10 @@
-// The reporter of `npm test`. It prints failures at once, and a row for each part at the end. Its
-// last line is `N passed, N failed, N skipped`, which .ci/run reads. A file that fails to load and
-// an error outside any test count as failures.
-import { DefaultReporter } from 'vitest/node'
-import type { TestModule } from 'vitest/node'
+// The summary of `npm test`: its progress, and a row for each part. The last line is
+// `N passed, N failed, N skipped`, which .ci/run reads. A file that fails to load and an error
+// outside any test count as failures.
+import type { Reporter, TestModule } from 'vitest/node'
 import { partOf } from './projects.ts'
 
-/** A log has no live summary, so it gets a line after this many files. */
-const PROGRESS_FILES = 50
+const PROGRESS_FILES = 25
 
 function count(modules: readonly TestModule[]): Record<'passed' | 'failed' | 'skipped', number> {
   const totals = { passed: 0, failed: 0, skipped: 0 }
@@ -25,35 +23,33 @@ function row(part: string, ...cells: readonly (string | number)[]): string {
   return part.padEnd(22) + cells.map((cell) => String(cell).padStart(9)).join('')
 }
 
-/** Vitest's default reporter, with a table of parts in place of a line for each file. */
-export class Totals extends DefaultReporter {
+/** Goes with Vitest's minimal reporter, which prints the failures. */
+export class Totals implements Reporter {
   #files = 0
+  #done = 0
 
-  constructor() {
-    super({ silent: 'passed-only' })
+  onTestRunStart(files: readonly unknown[]): void {
+    this.#files = files.length
   }
 
-  protected override printTestModule(module: TestModule): void {
-    if (module.state() === 'failed') super.printTestModule(module)
-    if (!this.isTTY && ++this.#files % PROGRESS_FILES === 0) this.log(`${this.#files} files done`)
+  onTestModuleEnd(): void {
+    if (++this.#done % PROGRESS_FILES === 0) console.log(`${this.#done} of ${this.#files} files`)
   }
 
-  override onTestRunEnd(...end: Parameters<DefaultReporter['onTestRunEnd']>): void {
-    const [modules, errors] = end
-    const parts = modules.map(({ relativeModuleId }) => partOf(relativeModuleId))
-    this.log(`\n${row('part', 'files', 'passed', 'failed', 'skipped', 'seconds')}`)
-    for (const part of new Set(parts.toSorted())) {
-      const files = modules.filter((_, index) => parts[index] === part)
-      const ms = files.reduce((sum, file) => sum + file.diagnostic().duration, 0)
-      this.log(row(part, files.length, ...Object.values(count(files)), Math.round(ms / 1000)))
-    }
+  onTestRunEnd(modules: readonly TestModule[], errors: readonly unknown[]): void {
     for (const test of modules.flatMap(({ children }) => [...children.allTests()])) {
       const result = test.result()
       if (result.state !== 'skipped' || !('CI' in process.env)) continue
-      this.log(`skip  ${test.fullName}: ${result.note ?? 'it does not apply here'}`)
+      console.log(`skip  ${test.fullName}: ${result.note ?? 'it does not apply here'}`)
     }
-    super.onTestRunEnd(...end)
+    const parts = modules.map(({ relativeModuleId }) => partOf(relativeModuleId))
+    console.log(row('part', 'files', 'passed', 'failed', 'skipped', 'seconds'))
+    for (const part of new Set(parts.toSorted())) {
+      const files = modules.filter((_, index) => parts[index] === part)
+      const ms = files.reduce((sum, file) => sum + file.diagnostic().duration, 0)
+      console.log(row(part, files.length, ...Object.values(count(files)), Math.round(ms / 1000)))
+    }
     const { passed, failed, skipped } = count(modules)
-    this.log(`${passed} passed, ${failed + errors.length} failed, ${skipped} skipped`)
+    console.log(`\n${passed} passed, ${failed + errors.length} failed, ${skipped} skipped`)
   }
 }
