@@ -121,6 +121,20 @@ test('A topic with records takes another context only if its ids keep their sche
     { [CONTEXT]: '.prod' },
   ))
 
+test('A topic that validates can always name the default context', () =>
+  withLake(
+    async (lake) => {
+      const paid = avro(['paid', 'long'])
+      await lake.add(serializer(await lake.register(paid, 'Event'), paid)({ paid: 100 }))
+      expect(await lake.alter({ [CONTEXT]: '.eu' })).toContain('cannot be compared')
+      expect(await lake.alter({ [CONTEXT]: '.' })).toBeNull()
+    },
+    {
+      'confluent.value.schema.validation': 'true',
+      'confluent.value.subject.name.strategy': 'RecordNameStrategy',
+    },
+  ))
+
 test('A table that began as text says that those rows have no fields', () =>
   withLake(async (lake) => {
     await lake.add(Buffer.from('{"cart":1}'))

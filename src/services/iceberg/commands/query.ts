@@ -162,6 +162,9 @@ async function createViews(
     const files = await gathering.finally(() => progress.clear())
     const lacks = await withProgress(io, engine, createView(engine, name, files, { fields, times }))
     lacks.push(...doubtsOf(files.columns, fields))
+    if (origin.logs.isArchive && files.files.length + files.deadLetters.length === 0) {
+      lacks.push('the bucket has none of its records; add --bootstrap to read the brokers')
+    }
     notes.push(...lacks.map((note) => `${name}: ${note}`))
   }
   return notes

@@ -21,6 +21,8 @@ export interface SchemaSource {
   readonly text: string
   /** All direct and indirect references. Each comes after those that it needs. */
   readonly references: readonly NamedText[]
+  /** Set if it was found by id for a topic, and another context has an equal claim to the id. */
+  readonly isContested?: boolean
 }
 
 /** A schema of the registry. An id never changes its schema. */

@@ -136,6 +136,8 @@ describe('JSON without a schema', () => {
     ['sum(a.b)', '3', ['{"b":1}', '{"b":2}', '{"B":4}'], '"a.B" of 1 record is left out'],
     ['min(a)', '9007199254740993', ['9007199254740993', '1e400'], 'fit no BIGINT'],
     ['sum(a)', '3', ['1', '2,"a":4'], 'a is repeated in 1 record'],
+    ['sum(a.b)', '3', ['{"b":1}', '{"b":2,"b":4}'], 'a has a repeated member in 1 record'],
+    ['sum(a[1]."/".b)', '1', ['[{"/":{"b":1,"b":2}}]', '[]'], 'repeated member in 1 record'],
     ['sum(a)', '3', ['null,"A":4', '1', '2'], '"A" of 1 record is left out'],
     ['sum(a)', '3', ['1', '2', '4,"cut'], '1 record could not be decoded'],
   ])('%s is %s beside an odd record: %j', async (select, answer, values, warning) => {
@@ -378,6 +380,80 @@ test('a decimal that may have a length is null, and the query says so', async ()
   const { out, err } = await query(ordered('value, value_raw[:16] AS raw', topic))
   expect(out).toBe('{"value":null,"raw":"2626.61, or 5.17"}\n{"value":12.34,"raw":null}\n')
   expect(err).toMatch(/value is .*null in 1 record.*see value_raw/)
+})
+
+test('a query of the bucket says if that holds no records of a topic', async () => {
+  const sql = `SELECT count(*) AS n FROM ${await column('1')}`
+  await expect
+    .poll(() => query(sql, 'ndjson', ['--store', store]), { timeout: 60_000, interval: 300 })
+    .toMatchObject({ out: '{"n":0}\n', err: expect.stringContaining('add --bootstrap') as string })
+  expect(await query(sql, 'ndjson', ['--store', store, '--strict'])).toMatchObject({ code: 1 })
+  const both = await query(sql, 'ndjson', ['--store', store, ...brokers()])
+  expect(both).toMatchObject({ out: '{"n":1}\n', err: '' })
+})
+
+describe('a doubt', () => {
+  const ICEBERG = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+  const fromTable = (sql: string) =>
+    expect.poll(() => query(sql, 'ndjson', ['--store', store]), { timeout: 60_000, interval: 300 })
+  const warned = (out: string, text: string) => ({
+    out: `${out}\n`,
+    err: expect.stringContaining(text) as string,
+  })
+
+  test('about plain JSON in a table warns the queries of that field', async () => {
+    const topic = await topicOf([], ICEBERG)
+    for (const unit of ['millis', 'micros']) {
+      const at = { type: 'long', logicalType: `timestamp-${unit}` }
+      await register(http, `${topic}-value`, record({ at, n: 'int' }))
+    }
+    await send(http, `/v1/topics/${topic}/records`, [{ value: { at: 1000, n: 1 } }])
+    const sql = `SELECT count("at") AS x FROM ${topic}`
+    await fromTable(sql).toMatchObject(warned('{"x":1}', 'different values of at'))
+    await fromTable(`SELECT n FROM ${topic}`).toMatchObject({ out: '{"n":1}\n', err: '' })
+  })
+
+  test('about the context of an id is reported until the topic names one', async () => {
+    const topic = await topicOf([[{ paid: 'int' }, '{"paid":5}']], ICEBERG)
+    const sql = `SELECT paid FROM ${topic}`
+    const { id } = (await (await http(`/subjects/${topic}-value/versions/1`)).json()) as { id: 1 }
+    const schema = JSON.stringify(record({ refunded: 'int' }))
+    await send(http, '/mode/:.eu:', { mode: 'IMPORT' }, { method: 'PUT' })
+    await send(http, '/subjects/:.eu:other-value/versions', { schema, id })
+    expect(await lines(sql)).toEqual(['{"paid":5}'])
+    await send(http, `/subjects/:.eu:${topic}-value/versions`, { schema, id })
+    expect(await query(sql)).toMatchObject(warned('{"paid":5}', 'context.name'))
+    // The subjects of this topic have no ids, as with another strategy.
+    const other = await topicOf(
+      [{ base64: Buffer.of(0, 0, 0, 0, id, 2).toString('base64') }],
+      ICEBERG,
+    )
+    await fromTable(`SELECT paid FROM ${other}`).toMatchObject(warned('{"paid":1}', 'context.name'))
+    const read = http(`/v1/topics/${other}/partitions/0/records?offset=0&decode=true`)
+    expect(await (await read).text()).toContain('stratalog-decode-warning')
+    const set = ['--config', 'confluent.schema.validation.context.name=.']
+    const altered = await runCli(['topic', 'alter', topic, ...set, ...brokers().slice(0, 2)], {
+      services,
+    })
+    expect(altered).toMatchObject({ code: 0 })
+    expect(await lines(sql)).toEqual(['{"paid":5}'])
+  })
+
+  test('about the index of a message after a map is reported', async () => {
+    const topic = await topicOf([])
+    const nested = 'message Paid { int32 paid = 1; } message Refunded { int32 refunded = 1; }'
+    const text = `syntax = "proto3"; message Events { map<string, string> labels = 1; ${nested} }`
+    const id = await register(http, `${topic}-value`, text, 'PROTOBUF')
+    const add = (index: number) => {
+      const base64 = Buffer.of(0, 0, 0, 0, id, 4, 0, 2 * index, 8, 5).toString('base64')
+      return send(http, `/v1/topics/${topic}/records`, [{ value: { base64 } }])
+    }
+    const sql = `SELECT sum(paid) AS paid, sum(refunded) AS refunded FROM ${topic}`
+    for (const index of [0, 2]) await add(index)
+    expect(await lines(sql)).toEqual(['{"paid":5,"refunded":5}'])
+    await add(1)
+    expect(await query(sql)).toMatchObject(warned('{"paid":5,"refunded":10}', 'index of a nested'))
+  })
 })
 
 describe('a format', () => {

@@ -45,6 +45,9 @@ const KINDS: Readonly<Record<string, Kind>> = { VARCHAR: 'text', BOOLEAN: 'boole
 
 const isList = (type: Structure): type is readonly [Structure] => Array.isArray(type)
 
+const memberJson = (json: string, name: string): string =>
+  `json_extract(${json}, ${literal(`/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`)})`
+
 /** Says how many records something concerns. */
 export const records = (count: number | bigint): string =>
   `${count} record${Number(count) === 1 ? '' : 's'}`
@@ -151,6 +154,18 @@ class Tally {
     return { sql: `CASE ${text} WHEN 'true' THEN true WHEN 'false' THEN false END`, type }
   }
 
+  /** Returns the conditions that an object with columns, inside `json`, repeats a member. */
+  repeats(json: string): string[] {
+    if (this.kind === 'object') {
+      const inner = [...this.members].flatMap(([name, own]) => own.repeats(memberJson(json, name)))
+      return [`list_unique(json_keys(${json})) < len(json_keys(${json}))`, ...inner]
+    }
+    const item = `kafka_item_${json.length}`
+    const inner = this.kind === 'list' ? (this.item as Tally).repeats(item).join(' OR ') : ''
+    if (inner === '') return []
+    return [`len(list_filter(json_extract(${json}, '$[*]'), lambda ${item}: ${inner})) > 0`]
+  }
+
   /** Returns the list of the texts of each number in it, in the order of `settle`. */
   numbers(sql: string): string[] {
     if (this.kind === 'number') return [`[${sql}::VARCHAR]`]
@@ -182,8 +197,7 @@ async function usesOf(engine: Engine, rows: string, wanted: readonly string[] | 
 }
 
 async function addForms(engine: Engine, rows: string, name: string, tally: Tally): Promise<void> {
-  const path = literal(`/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`)
-  const json = `json_extract(${JSON_VALUE}, ${path})`
+  const json = memberJson(JSON_VALUE, name)
   const isDeep = `NOT regexp_full_match(json, ${literal(SHALLOW)})`
   const form = `if(${isDeep}, '"JSON"', json_structure(json))`
   const forms = await engine.rows(
@@ -224,6 +238,14 @@ export async function findFields(
   top.prune('', notes)
   if (top.members.size === 0) return { rows, fields: new Map(), strays, notes }
   const leaves = [...top.members].flatMap(([name, tally]) => tally.settle(name, notes))
+  for (const [name, tally] of top.members) {
+    const repeats = tally.repeats('json').join(' OR ')
+    if (repeats === '') continue
+    const values = `SELECT ${memberJson(JSON_VALUE, name)} AS json FROM (${rows})`
+    const [[count] = []] = await engine.rows(`SELECT count(*) FROM (${values}) WHERE ${repeats}`)
+    if (Number(count) === 0) continue
+    notes.push(`${name} has a repeated member in ${records(Number(count))}, and the first counts`)
+  }
   const hasFraction = leaves.some(
     ([t]) => t.numberType === 'DOUBLE' || t.kind === 'any' || t.counts.size > 1,
   )

@@ -5,6 +5,7 @@ import { readTables } from '../../core/reader.ts'
 import {
   columnsForRebuild,
   doubtfulFields,
+  doubtfulTypes,
   olderRows,
   splitFields,
 } from '../../core/rows/review.ts'
@@ -23,6 +24,7 @@ export function doubtsOf(columns: Columns, fields: readonly string[] | null): st
   const older = fields?.length === 0 ? [] : olderRows(columns)
   return [
     ...older.map((text) => `${text}; rebuild the table`),
+    ...(fields?.length === 0 ? [] : doubtfulTypes(columns)),
     ...tangledFields(columns, fields),
     ...doubtfulFields(columns, fields),
   ]

@@ -34,6 +34,8 @@ export interface Piece {
 
 /** A source of records. */
 export interface Logs {
+  /** Whether a topic can have records that this source lacks. */
+  readonly isArchive?: true
   /** Returns null if there is no such topic. */
   topic(name: string): Promise<Topic | null>
   /** Returns the offsets from the first record at or after `fromMs`, if given, to the end. */
@@ -68,6 +70,7 @@ export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
     }
   }
   return {
+    isArchive: true,
     topic: (name) => archive.topic(name, call()),
     async range({ name: topic }, partition, fromMs) {
       const { start, end } = await archive.bounds({ topic, partition }, call())

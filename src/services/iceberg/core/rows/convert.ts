@@ -23,7 +23,7 @@ import type { BuiltFile } from '../parquet/file.ts'
 import { DayFiles, isUtf8 } from './day-files.ts'
 import { Inexact, evolve, type Feed } from './evolve.ts'
 import { PlainJson } from './plain.ts'
-import { withDoubt } from './review.ts'
+import { withDoubt, withTypeDoubt } from './review.ts'
 import { shredderOf, type Shredder } from './shred.ts'
 import { TEXT, membersOf } from './source.ts'
 import { withRenamesUpTo, type History } from './unread.ts'
@@ -236,6 +236,7 @@ class Conversion {
     const id = typeof key === 'number' ? key : idOf(source)
     const typed = codec.read(payloadView)
     this.rows.add(partition, record, typed.shape, typed.value, this.#rankOf(id))
+    if (codec.doubt) this.rows.columns = withTypeDoubt(this.rows.columns, codec.doubt)
   }
 
   #convertJson(partition: number, record: BatchRecord, text: string): void {

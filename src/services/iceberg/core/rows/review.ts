@@ -1,4 +1,5 @@
 // Judges a table by its stored columns, and says how a rebuild from the log begins.
+import { DOUBTS } from '../../../schemas/core/codec/codec.ts'
 import { HAS_TEXT, NEWEST, RECORD_COLUMNS, RULES, holdsText } from '../format/columns.ts'
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
@@ -115,6 +116,19 @@ export function withDoubt(columns: Columns, path: string): Columns {
 const doubtsOf = ({ aliases }: Columns): string[] =>
   Object.keys(aliases).flatMap((key) => (key.startsWith(DOUBT) ? key.slice(DOUBT.length) : []))
 
+/** The prefix of the aliases that name a codec's doubt. */
+const TYPE_DOUBT = 'type/'
+
+/** Remembers that a row's writer may have meant another type. */
+export const withTypeDoubt = (columns: Columns, doubt: keyof typeof DOUBTS): Columns =>
+  TYPE_DOUBT + doubt in columns.aliases
+    ? columns
+    : { ...columns, aliases: { ...columns.aliases, [TYPE_DOUBT + doubt]: 1 } }
+
+/** Says why rows may have been read as the wrong type. Each reason is a clause. */
+export const doubtfulTypes = ({ aliases }: Columns): string[] =>
+  Object.entries(DOUBTS).flatMap(([doubt, clause]) => (TYPE_DOUBT + doubt in aliases ? clause : []))
+
 /** Says which fields of plain JSON may have the value of another version. Each is a clause. */
 export const doubtfulFields = (columns: Columns, names: Names = null): string[] =>
   bounded(
@@ -147,7 +161,7 @@ export const columnNotes = (columns: Columns, names: Names = null): string[] =>
       if (field.columns.length === 1 || isJoinable) return notes
       return [...notes, `no type holds all values of ${path}, so they are in ${listed(seen)}`]
     }),
-  ).concat(doubtfulFields(columns, names), textRows(columns))
+  ).concat(doubtfulTypes(columns), doubtfulFields(columns, names), textRows(columns))
 
 /**
  * Returns the columns with which the first conversion of a rebuild starts. They keep what the table

@@ -14,7 +14,7 @@ import type { TopicImage } from '../../../../cluster/image.ts'
 import { SCHEMAS_TOPIC, isRegistryTopic } from '../../../../cluster/topic-name.ts'
 import { schemaContextOf } from '../../../../config/resources/schema-rules.ts'
 import { UNCOMMITTED } from '../../../../ports/upstream.ts'
-import { contextOf, qualified, topicPrefix } from '../../ports/contexts.ts'
+import { DEFAULT_PREFIX, contextOf, qualified, topicPrefix } from '../../ports/contexts.ts'
 import type { SchemaRegistry, Schemas, SchemaSource } from '../../ports/schemas.ts'
 
 const SETTING = 'confluent.schema.validation.context.name'
@@ -63,7 +63,10 @@ async function faultOf(
   const { schemas, settings } = deps
   const rules = settings.topic(topic.configs).schemaRules
   const isOpen = [rules?.key, rules?.value].some(
-    (rule) => rule && rule.strategy !== 'topic' && (from !== '' || rule.isChecked),
+    (rule) =>
+      rule &&
+      rule.strategy !== 'topic' &&
+      (from !== '' || (rule.isChecked && to !== DEFAULT_PREFIX)),
   )
   if (isOpen) return 'with its subject name strategy the ids cannot be compared'
   const names = [`${topic.name}-value`, `${topic.name}-key`]

@@ -16,8 +16,17 @@ const single = (codec: Codec): Codecs => ({
   indexesOf: () => null,
 })
 
-/** Throws SchemaError if the schema is malformed, or has a part that no codec supports. */
-export function compileCodecs(source: SchemaSource): Codecs {
+function contested(codecs: Codecs): Codecs {
+  const marked = new Map<Codec, Codec>()
+  const codec = (indexes?: readonly number[]): Codec => {
+    const own = codecs.codec(indexes)
+    if (!marked.has(own)) marked.set(own, { ...own, doubt: 'context' })
+    return marked.get(own) as Codec
+  }
+  return { ...codecs, codec }
+}
+
+function compile(source: SchemaSource): Codecs {
   try {
     if (source.type === 'AVRO') return single(avroCodec(parseAvro(source)))
     if (source.type === 'JSON') return single(jsonCodec(parseJsonSchema(source)))
@@ -27,3 +36,7 @@ export function compileCodecs(source: SchemaSource): Codecs {
     throw new SchemaError('it is too deep or too wide to compile', { cause })
   }
 }
+
+/** Throws SchemaError if the schema is malformed, or has a part that no codec supports. */
+export const compileCodecs = (source: SchemaSource): Codecs =>
+  source.isContested === true ? contested(compile(source)) : compile(source)

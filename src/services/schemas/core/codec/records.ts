@@ -1,6 +1,6 @@
 // Applies codecs to the keys and values of records. Brokers and the command line share these rules.
 import { equalBytes } from '../../../../base/bytes.ts'
-import { PayloadError, type Codec, type Codecs } from './codec.ts'
+import { DOUBTS, PayloadError, type Codec, type Codecs } from './codec.ts'
 import { utf8Bytes, utf8Of } from './cursor.ts'
 import { SCHEMA_HEADERS, prefixOf, schemaKeyOf, unframe } from './framing.ts'
 import type { Part, SchemaKey } from './framing.ts'
@@ -23,6 +23,7 @@ export interface Payloaded {
 
 const NAMES = { key: utf8Bytes(SCHEMA_HEADERS.key), value: utf8Bytes(SCHEMA_HEADERS.value) }
 const ERROR_HEADER = utf8Bytes('stratalog-decode-error')
+const WARNING_HEADER = utf8Bytes('stratalog-decode-warning')
 
 /** Returns the header that holds the framing of a part, or null. */
 export const framingHeader = ({ headers }: Payloaded, part: Part): Uint8Array | null =>
@@ -71,7 +72,8 @@ export class JsonEncoder {
 
 /**
  * Returns the record with one line of JSON in place of each part that names a schema. A part that
- * cannot be decoded stays, and a header gives the reason. `codecsOf` may throw PayloadError.
+ * cannot be decoded stays, and a header gives the reason. Another one gives a codec's doubt.
+ * `codecsOf` may throw PayloadError.
  */
 export function decodeRecord<Stored extends Payloaded>(
   record: Stored,
@@ -90,6 +92,7 @@ export function decodeRecord<Stored extends Payloaded>(
       )
       const json = utf8Bytes(codec.toJson(payloadView).replaceAll(/[\r\n]/g, ' '))
       const headers = decoded.headers.filter((other) => !equalBytes(other.key, NAMES[part]))
+      if (codec.doubt) headers.push({ key: WARNING_HEADER, value: utf8Bytes(DOUBTS[codec.doubt]) })
       decoded = { ...decoded, [part]: json, headers }
     } catch (error) {
       if (!(error instanceof PayloadError)) throw error

@@ -400,12 +400,17 @@ function packs(field: ProtoField, { wireType }: ProtoWire, file: ProtoFile): boo
 }
 
 /**
- * Serializers count the entries of maps in a descriptor. None sends an entry alone, so the index of
- * one comes from a writer that skips them.
+ * Returns the messages that an index can mean. Serializers count the entries of maps in a
+ * descriptor. None sends an entry alone, so the index of one comes from a writer that skips them.
+ * Text has its entries last, where Java counts them, but protoc may have had them anywhere.
  */
-function messageAt({ messages }: Scope, index: number): ProtoMessage | undefined {
-  if (messages[index]?.isMapEntry !== true) return messages[index]
-  return messages.filter(({ isMapEntry }) => !isMapEntry)[index]
+function messagesAt({ messages }: Scope, index: number): ProtoMessage[] {
+  const own = messages.filter(({ isMapEntry }) => !isMapEntry)
+  if (own.at(-1) === messages[own.length - 1]) {
+    return own.slice(Math.max(0, index - messages.length + own.length), index + 1).reverse()
+  }
+  const found = messages[index]?.isMapEntry === true ? own[index] : messages[index]
+  return found === undefined ? [] : [found]
 }
 
 function find(scope: Scope, name: string): number[] | null {
@@ -423,11 +428,17 @@ export function protobufCodecs(schema: ProtoSchema): Codecs {
   const codecs = new Map<string, Codec>()
   const compile = (indexes: readonly number[]): Codec => {
     let scope: Scope | undefined = schema.file
-    for (const index of indexes) scope &&= messageAt(scope, index)
+    let isCertain = true
+    for (const index of indexes) {
+      const found: ProtoMessage[] = scope ? messagesAt(scope, index) : []
+      isCertain &&= found.length === 1
+      scope = found.length === 1 || found[0] === scope?.messages[index] ? found[0] : undefined
+    }
     if (scope === undefined || scope === schema.file) {
       throw new PayloadError(`names the message [${indexes.join()}], which its schema lacks`)
     }
-    const codec = compiler.codec(scope as ProtoMessage)
+    const own = compiler.codec(scope as ProtoMessage)
+    const codec: Codec = isCertain ? own : { ...own, doubt: 'index' }
     codecs.set(indexes.join(), codec)
     return codec
   }

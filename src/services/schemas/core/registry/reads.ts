@@ -80,6 +80,17 @@ function storedAt(state: State, { route, item, query }: RegistryRequest): Stored
   return stored === undefined ? [] : [stored]
 }
 
+/** Marks a topic's id if the default context has no better claim to it than another one. */
+function contest(state: State, { route, query }: RegistryRequest, { id }: Stored): object {
+  const subjects = query['subject'] ?? []
+  if (!route.includes('{id}') || (subjects[0] ?? ':.').startsWith(':.')) return {}
+  const held = state.heldBy(subjects, id)
+  if ((held[0]?.context ?? '') !== '') return {}
+  const all = [...state.contexts.keys()].flatMap((context) => state.byId(context, id) ?? [])
+  const digests = new Set((held.length > 0 ? held : all).map(({ digest }) => digest))
+  return digests.size > 1 ? { isContested: true } : {}
+}
+
 /** Returns a schema with its subject, by whose context clients resolve its references. */
 const placedJson: Read = async (state, request, analyst) => {
   const stored = storedOf(state, request)
@@ -89,6 +100,7 @@ const placedJson: Read = async (state, request, analyst) => {
   return {
     ...(at ? place(at) : context !== '' && { subject: context }),
     ...(await schemaJson(state, stored, request, analyst)),
+    ...('topic' in request.query && contest(state, request, stored)),
     ...(flag(request, 'fetchMaxId') && { maxId: state.lastId(context) }),
   }
 }
@@ -227,7 +239,10 @@ export const READS: Readonly<Record<string, Read>> = {
   'GET /config/{subject}': setting('configs'),
   'GET /mode': setting('modes'),
   'GET /mode/{subject}': setting('modes'),
-  'SOURCE {id}': (state, request) => resolved(state, storedOf(state, request)),
+  'SOURCE {id}': (state, request) => {
+    const stored = storedOf(state, request)
+    return { ...resolved(state, stored), ...contest(state, request, stored) }
+  },
   'SOURCE {guid}': (state, request) => resolved(state, storedOf(state, request)),
   'SOURCE {id}/owners': ownersOf,
   'SOURCE {guid}/owners': ownersOf,
