@@ -217,3 +217,31 @@ test('The broker rolls back a table in a store that the restore did not have', (
     expect(image.property(icebergRollback(lake.topic.topicId))).toBeUndefined()
   })
 })
+
+test.each(['ended', 'begun'])('A restore rolls back a table whose rebuild has %s', (state) =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await aheadOfArchive(cluster)
+    const headOf = async () =>
+      (await readCommitted(peeking(lake.bucket), lake.topic.topicId, []))?.head
+    const ended = await lake.rebuild()
+    if (state === 'ended') await ended()
+    else while ((await headOf())?.staged === undefined) await cluster.sleep(1)
+    expect(await restoreMachine(cluster)).toMatch(/clicks had 3 rows/)
+    expect([await lake.values(), (await headOf())?.staged]).toEqual([ALL, undefined])
+    await cluster.machine(1).start()
+    await cluster.client.produce(lake.topic, ['after'])
+    await cluster.sleep(60_000)
+    expect(await lake.expectLog()).toEqual(['a', 'after', 'archived'])
+    await lake.expectTidy()
+    await (
+      await lake.rebuild()
+    )()
+    await cluster.sleep(60_000)
+    expect(await lake.expectLog()).toEqual(['a', 'after', 'archived'])
+    expect([await asideOf(lake, 'topics'), await lake.rows('dead_letters')]).toEqual([
+      ['lost1', 'lost2'],
+      [],
+    ])
+    await lake.expectTidy()
+  }),
+)

@@ -82,9 +82,14 @@ function explained(error: unknown, refusals: ReadonlyMap<string, KafkaError>): u
     error.message = error.message.replace(/\s*\nLINE \d+: .*\n *\^\s*$/, '')
     return error
   }
-  const hint = error.message.includes('because schema')
+  const [, namespace, topic] = /^(topics|dead_letters)\.(.+)/.exec(name) ?? []
+  let hint = error.message.includes('because schema')
     ? '; put a name with a dot in double quotes'
     : ''
+  if (hint && namespace === 'topics') hint += `, and a topic without its namespace: "${topic}"`
+  if (hint && namespace === 'dead_letters') {
+    hint = `. Dead letters are rows of their topic: FROM "${topic}" WHERE kafka_error IS NOT NULL`
+  }
   return (
     refusals.get(name) ?? new OperatingError('absent', `There is no topic or file ${name}${hint}`)
   )
@@ -131,7 +136,7 @@ async function withOrigin(
 async function createViews(
   io: Io,
   engine: Engine,
-  { tables, fields }: Statement,
+  { sql, tables, fields }: Statement,
   origin: Origin,
   refusals: Map<string, KafkaError>,
 ): Promise<string[]> {
@@ -160,7 +165,8 @@ async function createViews(
       gatherFiles(from, topic, times, fields?.length !== 0, first),
     )
     const files = await gathering.finally(() => progress.clear())
-    const lacks = await withProgress(io, engine, createView(engine, name, files, { fields, times }))
+    const needs = { fields, times, usesErrors: /kafka_(error|bytes)/i.test(sql) }
+    const lacks = await withProgress(io, engine, createView(engine, name, files, needs))
     lacks.push(...doubtsOf(files.columns, fields))
     if (origin.logs.isArchive && files.files.length + files.deadLetters.length === 0) {
       lacks.push('the bucket has none of its records; add --bootstrap to read the brokers')

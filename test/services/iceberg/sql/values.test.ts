@@ -392,15 +392,77 @@ test('a query of the bucket says if that holds no records of a topic', async () 
   expect(both).toMatchObject({ out: '{"n":1}\n', err: '' })
 })
 
-describe('a doubt', () => {
-  const ICEBERG = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
-  const fromTable = (sql: string) =>
-    expect.poll(() => query(sql, 'ndjson', ['--store', store]), { timeout: 60_000, interval: 300 })
-  const warned = (out: string, text: string) => ({
-    out: `${out}\n`,
-    err: expect.stringContaining(text) as string,
+const ICEBERG = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+const fromTable = (sql: string) =>
+  expect.poll(() => query(sql, 'ndjson', ['--store', store]), { timeout: 60_000, interval: 300 })
+const warned = (out: string, text: string) => ({
+  out: `${out}\n`,
+  err: expect.stringContaining(text) as string,
+})
+
+describe('a table without an archive', () => {
+  async function tableOf(...versions: [string, object][]): Promise<string> {
+    const topic = await topicOf([], ICEBERG)
+    for (const [body, value] of versions) {
+      const id = await register(http, `${topic}-value`, `syntax = "proto3"; ${body}`, 'PROTOBUF')
+      await send(http, `/v1/topics/${topic}/records?schema=${id}`, [{ value }])
+    }
+    return topic
+  }
+  const message = (label: string, fields: string): string =>
+    `message M { ${label} N n = 1; } message N { ${fields} }`
+
+  test('joins the columns of nested fields', async () => {
+    const topic = await tableOf(
+      [message('', 'string s = 1; repeated int32 a = 2;'), { n: { s: 'x', a: [1] } }],
+      [message('', 'repeated string s = 1; repeated double a = 2;'), { n: { s: ['y'], a: [2.5] } }],
+      [message('repeated', 'repeated string t = 1;'), { n: [{ t: ['z'] }] }],
+    )
+    const rows = ['{"t":["x"],"a":[1.0]}', '{"t":["y"],"a":[2.5]}', '{"t":["z"],"a":null}']
+    const out = rows.map((row) => `{"n":[${row}]}\n`).join('')
+    await fromTable(ordered('n', topic)).toMatchObject({ out, err: '' })
   })
 
+  test('warns if it joins two fields that have had one name', async () => {
+    const topic = await tableOf(
+      [message('', 'int32 a = 1;'), { n: { a: 1 } }],
+      [message('repeated', 'int32 a = 2;'), { n: [{ a: 2 }] }],
+    )
+    const sql = `SELECT count(n) AS x FROM ${topic}`
+    await fromTable(sql).toMatchObject(warned('{"x":2}', 'the values of n are spread'))
+  })
+})
+
+test('a rebuild that would lose a row stops, and --accept-loss ends it', async () => {
+  const id = await register(http, 'elsewhere', record({ kept: 'int' }))
+  const base64 = Buffer.of(0, 0, 0, 0, id, 2).toString('base64')
+  const topic = await topicOf([{ base64 }], ICEBERG)
+  await fromTable(`SELECT kept FROM ${topic}`).toMatchObject({ out: '{"kept":1}\n' })
+  const cli = (...words: string[]) =>
+    runCli(['topic', ...words, ...brokers().slice(0, 2)], { services })
+  await cli('alter', topic, '--config', 'confluent.schema.validation.context.name=.empty')
+  const stopped = await cli('rebuild-iceberg', topic)
+  expect([stopped.code, stopped.err]).toEqual([
+    1,
+    expect.stringMatching(/offset 0 .*--accept-loss/),
+  ])
+  await fromTable(`SELECT kept FROM ${topic}`).toMatchObject({ out: '{"kept":1}\n' })
+  expect(await cli('rebuild-iceberg', topic, '--accept-loss')).toMatchObject({ code: 0 })
+  const sql = `SELECT count(kafka_error) AS x FROM ${topic}`
+  await fromTable(sql).toMatchObject(warned('{"x":1}', '1 record could not be decoded'))
+  expect(await cli('rebuild-iceberg', topic)).toMatchObject({ code: 0 })
+})
+
+test('a query of a namespace of the catalog says what to read instead', async () => {
+  const topic = await column('1')
+  expect((await query(`FROM dead_letters.${topic}`)).err).toContain(
+    `Dead letters are rows of their topic: FROM "${topic}" WHERE kafka_error IS NOT NULL`,
+  )
+  expect((await query(`FROM topics.${topic}`)).err).toContain(`without its namespace: "${topic}"`)
+  expect(await lines(`FROM ${topic} WHERE kafka_error IS NOT NULL`)).toEqual([''])
+})
+
+describe('a doubt', () => {
   test('about plain JSON in a table warns the queries of that field', async () => {
     const topic = await topicOf([], ICEBERG)
     for (const unit of ['millis', 'micros']) {

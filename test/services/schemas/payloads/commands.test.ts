@@ -210,8 +210,8 @@ test('a topic has the columns of its schema while empty, and plain JSON fills th
 
 test('a failed query names its fault in the terms of the user', async () => {
   const errorOf = async (sql: string): Promise<string> => (await cli(['query', sql])).err
-  expect(await errorOf('FROM topics.orders')).toBe(
-    'stratalog: There is no topic or file topics.orders; put a name with a dot in double quotes\n',
+  expect(await errorOf('FROM shop.orders')).toBe(
+    'stratalog: There is no topic or file shop.orders; put a name with a dot in double quotes\n',
   )
   expect(await errorOf('FROM ORDERS')).toBe('stratalog: There is no topic or file ORDERS\n')
   expect(await errorOf('SELECT sale FROM orders')).toMatch(/"sale" not found.*"sold"[^^]*$/)

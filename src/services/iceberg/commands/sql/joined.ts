@@ -1,5 +1,6 @@
 // Gives a query one column for each field. The view joins columns of primitive types. After other
-// changes the records are converted again, from the columns that a rebuild starts with.
+// changes the records are converted again, from the columns that a rebuild starts with. If the log
+// lacks them, the view joins what it can.
 import type { Columns } from '../../core/format/columns.ts'
 import { readTables } from '../../core/reader.ts'
 import {
@@ -15,17 +16,13 @@ import type { Topic } from './logs.ts'
 /** Joined structs can show further splits inside them. */
 const ROUNDS_MAX = 3
 
-/** Says which of `fields` only another conversion can join. Each entry is a clause. */
-const tangledFields = (columns: Columns, fields: readonly string[] | null): string[] =>
-  splitFields(columns, fields, true)
-
 /** Says why the values of `fields` may be wrong in the files that were gathered. */
 export function doubtsOf(columns: Columns, fields: readonly string[] | null): string[] {
   const older = fields?.length === 0 ? [] : olderRows(columns)
   return [
     ...older.map((text) => `${text}; rebuild the table`),
     ...(fields?.length === 0 ? [] : doubtfulTypes(columns)),
-    ...tangledFields(columns, fields),
+    ...splitFields(columns, fields, ['plain', 'nested']),
     ...doubtfulFields(columns, fields),
   ]
 }
@@ -46,7 +43,7 @@ export async function gatherJoined(
 ): Promise<TopicFiles> {
   let files = await gather(sources)
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    if (tangledFields(files.columns, fields).length === 0) break
+    if (splitFields(files.columns, fields, ['plain']).length === 0) break
     if (round === 0 && !(await hasTableRecords(sources, topic))) break
     files = await gather({ ...sources, store: null }, columnsForRebuild(files.columns))
   }

@@ -109,6 +109,10 @@ function commonNumber(a: string, b: string, isWide: boolean): string | null {
 const twinOf = (members: ReadonlyMap<string, Type>, name: string): string | undefined =>
   members.has(name) ? name : [...members.keys()].find((m) => m.toLowerCase() === name.toLowerCase())
 
+const itemOf = (type: Type): Type =>
+  typeof type === 'object' && type.members === undefined && !type.key ? type.of : type
+const isList = (type: Type): boolean => itemOf(type) !== type
+
 /** Returns the type for the values of both. Text holds all, unless only `a` is declared. */
 function commonType(a: Type, b: Type, isFound: boolean, isWide: boolean): Type {
   const otherwise = isFound ? a : 'VARCHAR'
@@ -117,6 +121,10 @@ function commonType(a: Type, b: Type, isFound: boolean, isWide: boolean): Type {
     if (!isFound && [a, b].sort().join() === 'BLOB,VARCHAR') return 'BLOB'
     if (isTime(a) && isTime(b)) return [a, b].includes('DATE') ? (a > b ? a : b) : otherwise
     return commonNumber(a, b, isWide) ?? otherwise
+  }
+  // Protobuf lets a single value become a list.
+  if (!isFound && isList(a) !== isList(b)) {
+    return { of: commonType(itemOf(a), itemOf(b), isFound, isWide) }
   }
   if (typeof a === 'string' || typeof b === 'string') return otherwise
   if (a.members === undefined && b.members === undefined && a.key === b.key) {
@@ -163,6 +171,10 @@ function castTo(sql: string, from: Type, to: Type, isFound: boolean): Typed {
   if (typeText(from) === typeText(to)) return { sql, type: to }
   if (typeof from === 'string' && typeof to === 'string') return scalarCast(sql, from, to, isFound)
   if (to === 'VARCHAR') return { sql: `to_json(${sql})::VARCHAR`, type: to }
+  if (!isFound && isList(to) && !isList(from)) {
+    const item = castTo(sql, from, itemOf(to), isFound)
+    return { ...item, sql: `if(${sql} IS NULL, NULL, [${item.sql}])`, type: to }
+  }
   if (typeof from === 'object' && typeof to === 'object') {
     if (from.members !== undefined && to.members !== undefined) {
       const member = (name: string, type: Type): Typed => {

@@ -17,6 +17,8 @@ import { typeOf, typeText, united, type Typed } from './types.ts'
 export interface Needs {
   readonly fields: readonly string[] | null
   readonly times: Times | null
+  /** Whether it needs the columns of dead letters, even if there are none. */
+  readonly usesErrors: boolean
 }
 
 /** The text of a dead letter that names no schema. A table that began with text has it as a row. */
@@ -145,7 +147,7 @@ export async function createView(
   engine: Engine,
   name: string,
   topic: TopicFiles,
-  { fields: names, times }: Needs,
+  { fields: names, times, usesErrors }: Needs,
 ): Promise<string[]> {
   const notes: string[] = []
   const { rows: stored, hasText, hasErrors } = await allRows(engine, topic, times, notes)
@@ -184,6 +186,7 @@ export async function createView(
     notes.push(`${field.name} is ${what}${others}`)
   }
   if (hasErrors) columns.push('kafka_bytes', 'kafka_error')
+  else if (usesErrors) columns.push('NULL::BLOB AS kafka_bytes', 'NULL::VARCHAR AS kafka_error')
   const select = `SELECT ${columns.join(', ')} FROM (${found.rows})`
   await engine.rows(`CREATE VIEW ${identifier(name)} AS ${select}`)
   return [...notes, ...found.notes]

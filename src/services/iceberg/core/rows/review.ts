@@ -1,6 +1,6 @@
 // Judges a table by its stored columns, and says how a rebuild from the log begins.
 import { DOUBTS } from '../../../schemas/core/codec/codec.ts'
-import { HAS_TEXT, NEWEST, RECORD_COLUMNS, RULES, holdsText } from '../format/columns.ts'
+import { HAS_TEXT, NEWEST, RECORD_COLUMNS, RULES, holdsText, idsOf } from '../format/columns.ts'
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
@@ -36,8 +36,33 @@ interface Seen {
   readonly path: string
   readonly nameOf: (id: number) => string
   readonly isJoinable: boolean
-  /** Whether one of its columns has more than a plain primitive type. */
-  readonly isNested: boolean
+  readonly split: Split
+}
+
+/**
+ * What joins the columns of a field. SQL joins `plain` ones as a conversion does, and `nested` ones
+ * without a wrong value. Only a conversion joins `opaque` ones.
+ */
+export type Split = 'plain' | 'nested' | 'opaque'
+
+/** SQL joins structs by the names of their members, and knows no meanings. */
+function splitOf(table: Columns, field: Identity, typeOf: (id: number) => ColumnType): Split {
+  const { columns } = field
+  if (columns.length === 1) return 'plain'
+  if (columns.some(({ meaning }) => meaning) || meaningOf(joinedForm(field, typeOf) ?? 'struct')) {
+    return 'opaque'
+  }
+  if (columns.every(({ id }) => typeof typeOf(id) === 'string')) return 'plain'
+  const owners = new Map<string, string>()
+  for (const { id } of columns) {
+    const inside = [id, ...idsOf(typeOf(id))].flatMap((at) => table.fields[at] ?? [])
+    for (const [name, twins] of Map.groupBy(inside, (each) => each.name.toLowerCase())) {
+      const own = [...new Set(twins.flatMap((each) => each.owners))].sort().join()
+      if ((owners.get(name) ?? own) !== own) return 'opaque'
+      owners.set(name, own)
+    }
+  }
+  return 'nested'
 }
 
 function* walk(table: Columns, id: number, columns: readonly Column[], at = ''): Generator<Seen> {
@@ -46,8 +71,8 @@ function* walk(table: Columns, id: number, columns: readonly Column[], at = ''):
   const typeOf = (own: number): ColumnType => (byId.get(own) as Column).type
   for (const field of table.fields[id] ?? []) {
     const isJoinable = field.columns.length > 1 && joinedForm(field, typeOf) !== null
-    const isNested = field.columns.some((c) => c.meaning || typeof typeOf(c.id) !== 'string')
-    yield { field, path: `${at}${printable(field.name)}`, nameOf, isJoinable, isNested }
+    const split = splitOf(table, field, typeOf)
+    yield { field, path: `${at}${printable(field.name)}`, nameOf, isJoinable, split }
   }
   for (const { id: own, type } of columns) {
     const inner = structOf(type, own)
@@ -77,13 +102,17 @@ const bounded = (clauses: string[]): string[] =>
     : [...clauses.slice(0, CLAUSES_MAX), `${clauses.length - CLAUSES_MAX} more fields are alike`]
 
 /** Says which fields have several columns that a rebuild would join. Each entry is a clause. */
-export const splitFields = (columns: Columns, names: Names = null, onlyNested = false): string[] =>
+export const splitFields = (
+  columns: Columns,
+  names: Names = null,
+  except: readonly Split[] = [],
+): string[] =>
   bounded(
     fieldsOf(columns, names).flatMap((seen) => {
       if (seen.field.isMixed)
         return `${listed(seen)} may have values of the field with its old name`
       if (seen.field.isStranded) return `${listed(seen)} has values of a field that was renamed`
-      if (onlyNested && !seen.isNested) return []
+      if (except.includes(seen.split)) return []
       return seen.isJoinable ? `the values of ${seen.path} are spread over ${listed(seen)}` : []
     }),
   )
