@@ -1,5 +1,6 @@
 // One version of one table, as its writer holds it. `next` writes the objects of the following
 // version. They take effect only if the head is then replaced, which writer.ts does.
+import { assert } from '../../../base/assert.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import type { Columns } from './format/columns.ts'
@@ -132,6 +133,12 @@ export class Table {
   async next(change: Change, draft: Draft): Promise<Table> {
     const { removed = [], columns = columnsOf(this.metadata) } = change
     const { snapshotId, sequence } = draft
+    const live = new Set(removed.length === 0 ? [] : this.files.map(({ path }) => path))
+    assert(
+      removed.every(({ path }) => live.has(path)),
+      'A removed file is in the current snapshot',
+    )
+    assert(change.operation !== 'append' || removed.length === 0, 'An append removes no file')
     const added: DataFile[] = []
     const add = async ({ content, ...facts }: NewFile): Promise<void> => {
       const path = await draft.put('data', 'parquet', content)

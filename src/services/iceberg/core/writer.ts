@@ -6,7 +6,15 @@
 // which reads the offsets from the bucket.
 //
 // A rebuild fills a second pair of tables under the same head. One commit then swaps the pairs.
-import { must } from '../../../base/assert.ts'
+//
+// Invariants:
+//   - The last snapshot that a commit shows to readers is an append.
+//   - A broken writer adds no row to the tables that readers see.
+//   - The head names staged tables exactly while the writer holds some.
+//   - A commit removes only files of the current snapshot (table.ts).
+//   - Each record of a conversion is one row or one dead letter (rows/convert.ts).
+//   - No column id is used twice, and only a rebuild drops a column (rows/evolve.ts).
+import { assert, must } from '../../../base/assert.ts'
 import { hex } from '../../../base/bytes.ts'
 import { OperatingError } from '../../../base/errors.ts'
 import type { Clock } from '../../../ports/clock.ts'
@@ -200,6 +208,7 @@ export class TableWriter {
    */
   async commit(changes: Partial<Record<TableName, Change>>, side: Side = 'tables'): Promise<void> {
     const tables = { ...must(this[side], 'A rebuild has begun') }
+    assert(side === 'staged' || !this.isBroken, 'Only a rebuild changes broken tables')
     let steps = 1
     for (const name of TABLES) {
       const change = changes[name]
@@ -210,6 +219,8 @@ export class TableWriter {
         steps = 2
         table = await table.next({ operation: 'append', added: [] }, this.#draft(table, steps))
       }
+      const last = table.metadata.snapshots.at(-1)?.summary['operation']
+      assert(side === 'staged' || last === 'append', 'Readers see an append last')
       tables[name] = table
     }
     const id = this.#head.staged?.id ?? 0
@@ -378,6 +389,10 @@ export class TableWriter {
     this.#head = head
     this.tables = tables
     if (next.staged !== undefined) this.staged = next.staged?.tables ?? null
+    assert(
+      (this.staged === null) === (head.staged === undefined),
+      'The head names the staged tables',
+    )
   }
 
   async #checkHead(): Promise<void> {

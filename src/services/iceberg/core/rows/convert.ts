@@ -1,6 +1,7 @@
 // Converts committed batches to Parquet files. Every record becomes exactly one row: in the topic's
 // table, or else in its dead-letter table, with the reason. The conversion stops early at a schema
 // that the job lacks, and when its output reaches a limit.
+import { assert } from '../../../../base/assert.ts'
 import { equalBytes } from '../../../../base/bytes.ts'
 import { FormatError } from '../../../../base/errors.ts'
 import { MiB, offset as offsetOf } from '../../../../base/units.ts'
@@ -279,6 +280,7 @@ export function convert(
   const { rows, deadLetters, refusals, wanted } = conversion
   const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_MAX }
   let stop: Converted['stop'] = null
+  let count = 0
   slices: for (const [slice, { partition, from }] of job.slices.entries()) {
     const bytes = views[slice] as Uint8Array
     for (let at = 0; at < bytes.length; at += header.batchLength(bytes, at)) {
@@ -289,6 +291,7 @@ export function convert(
           const { isFull } = conversion
           if (!isFull) conversion.add(partition, record)
           if (isFull || wanted.size > 0) stop ??= { slice, offset: record.offset }
+          else count++
           if (isFull || wanted.size >= WANTED_MAX) break slices
           next = record.offset + 1
         }
@@ -298,9 +301,12 @@ export function convert(
         const times = { offset: offsetOf(next), timestampMs: header.maxTimestamp(bytes, at) }
         const batch = { ...times, key: null, value, headers: [], attributes: 0 }
         conversion.refuse(partition, batch, `value is an unreadable batch: ${error.message}`)
+        if (wanted.size === 0) count++
       }
     }
   }
   const files = { files: rows.files.finish(), deadLetters: deadLetters.files.finish() }
+  const made = [...files.files, ...files.deadLetters].reduce((sum, file) => sum + file.rows, 0)
+  assert(made === count, 'Each record before the stop is one row or one dead letter')
   return { columns: rows.columns, ...files, refusals, stop, wanted: [...wanted] }
 }

@@ -9,6 +9,7 @@
 //   a value that the column only approximates   adds a column for its text
 //
 // A field's plain name thus has all its values or does not exist, so no sum leaves some out.
+import { assert } from '../../../../base/assert.ts'
 import { PayloadError } from '../../../schemas/core/codec/codec.ts'
 import type { Value } from '../../../schemas/core/shape.ts'
 import { RECORD_COLUMNS, column, idsOf } from '../format/columns.ts'
@@ -316,6 +317,14 @@ function run(evolution: Evolution, columns: Columns, row: Row): Evolved {
     JSON.stringify(next) === JSON.stringify(own)
       ? old
       : { ...old, 'schema-id': old['schema-id'] + 1, fields: [...RECORD_COLUMNS, ...next] }
+  const [before, after] = [new Set(idsOf(old)), idsOf(schema)]
+  const added = after.filter((id) => !before.has(id))
+  assert(
+    added.every((id) => id > columns.lastId && id <= lastId),
+    'A new column has a new id',
+  )
+  assert(new Set(added).size === added.length, 'New columns have different ids')
+  assert(new Set(after).size === before.size + added.length, 'A table keeps all its columns')
   return { columns: { ...columns, schema, lastId, fields, isFenced }, feed }
 }
 

@@ -1,5 +1,6 @@
 // The routes that delete versions and change settings. Each checks everything first, and then
 // writes its records in an order of which every prefix is a valid state.
+import { assert } from '../../../../base/assert.ts'
 import { contextName, contextOf } from '../../ports/contexts.ts'
 import type { RegistryRequest } from '../../ports/schemas.ts'
 import { shown } from '../json-text.ts'
@@ -81,6 +82,8 @@ function purge(editor: Editor, versions: readonly Version[]): void {
   for (const { subject, version, stored } of versions.toReversed()) {
     if (stored.versions.size === 1) retire(editor, stored)
     editor.write({ keytype: 'SCHEMA', subject, version }, null)
+    const { unrecorded } = editor.state.contexts.get(stored.context) ?? {}
+    assert(unrecorded?.has(stored.id) !== true, 'A deleted id has a record')
   }
 }
 

@@ -1,6 +1,6 @@
 // The routes that take a schema: register, import, look up and test. They may parse every version
 // of a subject, which another thread does for them.
-import { must } from '../../../../base/assert.ts'
+import { assert, must } from '../../../../base/assert.ts'
 import { contextOf, qualified } from '../../ports/contexts.ts'
 import type { RegistryRequest, SchemaSource } from '../../ports/schemas.ts'
 import { byText, keyOf, shown } from '../json-text.ts'
@@ -216,6 +216,10 @@ function add(
   // Equal references can name other schemas in another context, so the GUIDs must differ.
   const salt = content.references.length > 0 ? context : ''
   const own = guid ?? state.digestOf({ ...content, schema: salt + content.schema })
+  const holder = state.byId(context, id)?.digest ?? state.contexts.get(context)?.retired.get(id)
+  assert(holder === undefined || holder === state.digestOf(content), 'An id keeps its schema')
+  const before = state.subjects.get(subject)?.get(version)
+  assert(before === undefined || before.stored.id === id, 'A version keeps its id')
   const stored = state.byId(context, id) ?? { id, guid: own, content }
   writeVersion(editor, { subject, version, stored }, false)
   return must(state.subjects.get(subject)?.get(version), 'A written version exists')

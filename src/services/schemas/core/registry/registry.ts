@@ -1,6 +1,13 @@
 // The registry of one leader: it runs requests against the state, and hands their records to a log.
 // Requests that parse or change run one at a time. The caller must not send a reply before the log
 // has made all earlier records durable.
+//
+// Invariants of the records that it writes. Replayed ones may come from another registry.
+//   - One change runs at a time, and a read writes nothing.
+//   - An id never gets another schema, even after its deletion (registration.ts).
+//   - A version that exists never gets another id (registration.ts).
+//   - A record retires an id before its last version goes (changes.ts).
+import { assert } from '../../../../base/assert.ts'
 import { OperatingError } from '../../../../base/errors.ts'
 import type { Crypto } from '../../../../ports/crypto.ts'
 import type { RegistryRequest } from '../../ports/schemas.ts'
@@ -48,6 +55,7 @@ export class Registry implements Editor {
   #queue: Promise<unknown> = Promise.resolve()
   #queuedBytes = 0
   #written = 0
+  #isChanging = false
 
   constructor(ports: RegistryPorts) {
     this.#ports = ports
@@ -105,11 +113,14 @@ export class Registry implements Editor {
     this.#queuedBytes += REQUEST_BYTES + body.length
     const replying = this.#queue.then(async () => {
       await this.pause()
+      assert(!this.#isChanging, 'One change runs at a time')
+      this.#isChanging = true
       const before = this.#written
       const reply = await this.#reply(request, () => {
         if (read !== undefined) return read(this.state, request, this)
         return change ? change(this, request) : refuse('BAD_REQUEST', 'The route is unknown.')
-      })
+      }).finally(() => (this.#isChanging = false))
+      assert(read === undefined || this.#written === before, 'A read writes nothing')
       return { ...reply, isChange: this.#written > before }
     })
     this.#queue = replying.catch(() => undefined)
