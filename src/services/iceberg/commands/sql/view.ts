@@ -178,7 +178,7 @@ export async function createView(
     if (misses === 0) continue
     const see = [...parts, ...field.spills.map((spill) => spill.name)]
     const others = see.length > 0 ? `; see ${see.join(', ')}` : ''
-    const own = `is undeclared or fits no ${typeText(type).slice(0, 100)}`
+    const own = `is undeclared, ambiguous or fits no ${typeText(type).slice(0, 100)}`
     const what =
       type === 'VARCHAR' && parts.length > 1
         ? `the text of another type in ${records(misses)}`
