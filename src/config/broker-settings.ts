@@ -1,19 +1,15 @@
-// The table of broker settings: process, network, tiering, topics and groups. A setting that also
+// The table of broker settings: process, network, tiering, topics and services. A setting that also
 // exists in Kafka keeps Kafka's name. The defaults that topics inherit are in log-settings.ts. A
 // `dynamic` setting can change at runtime. All others require a restart.
+import { GROUP_LIMITS } from '../services/groups/settings.ts'
+import { TRANSACTION_SETTINGS } from '../services/transactions/settings.ts'
 import { LOG_SETTINGS } from './log-settings.ts'
 import { GROUP_DEFAULTS } from './resources/group-settings.ts'
 import { LISTENER_PREFIX } from './security/table.ts'
 import { SECURITY_TABLES } from './security/tables.ts'
-import type { Setting } from './setting.ts'
-import { INT_MAX, listItems, rowsOf } from './setting.ts'
+import { INT_MAX, listItems, ROWS, type Setting } from './setting.ts'
 
-const boolean = rowsOf('boolean')
-const string = rowsOf('string')
-const int = rowsOf('int')
-const short = rowsOf('short')
-const long = rowsOf('long')
-const list = rowsOf('list')
+const { boolean, string, int, long, list } = ROWS
 
 const MiB = 1_048_576
 const PATH = { isPath: true }
@@ -426,131 +422,14 @@ const topics: readonly Setting[] = [
   }),
 ]
 
-const POSITIVE = { min: 1 }
-
-const transactions: readonly Setting[] = [
-  int('transaction.max.timeout.ms', 900_000, 'Maximum timeout of a transaction.', POSITIVE),
-  int(
-    'transactional.id.expiration.ms',
-    604_800_000,
-    'Idle time after which a transactional id expires.',
-    POSITIVE,
-  ),
-  int(
-    'transaction.remove.expired.transaction.cleanup.interval.ms',
-    3_600_000,
-    'How often to check for expired transactional ids.',
-    POSITIVE,
-  ),
-  boolean(
-    'transaction.partition.verification.enable',
-    'true',
-    'Whether a leader checks that a producer of version 1 has added the partition.',
-    { dynamic: true },
-  ),
-  int(
-    'transaction.state.log.num.partitions',
-    50,
-    'Partition count of the transaction topic.',
-    POSITIVE,
-  ),
-  short(
-    'transaction.state.log.replication.factor',
-    3,
-    'Replication factor of the transaction topic. A smaller cluster reaches it as brokers join.',
-    POSITIVE,
-  ),
-  int(
-    'transaction.state.log.min.isr',
-    2,
-    'Write quorum of the transaction topic, if it is above a majority of the replicas.',
-    POSITIVE,
-  ),
-  int(
-    'transaction.state.log.segment.bytes',
-    104_857_600,
-    'Segment size of the transaction topic, at least 1 MiB.',
-    { min: 1, floor: MiB },
-  ),
-]
-
-const groups: readonly Setting[] = [
-  int('group.initial.rebalance.delay.ms', 3000, 'How long a new group waits for more members.', {
-    floor: 0,
-  }),
-  int('group.min.session.timeout.ms', 6000, 'Minimum session timeout of a group member.', {
-    floor: 1,
-  }),
-  int('group.max.session.timeout.ms', 1_800_000, 'Maximum session timeout of a group member.', {
-    floor: 1,
-  }),
-  int('group.max.size', INT_MAX, 'Maximum number of members in a classic group.', { min: 1 }),
-  int('group.share.max.size', 200, 'Maximum number of members in a share group.', {
-    min: 1,
-    max: 1000,
-  }),
-  int('group.consumer.max.size', INT_MAX, 'Maximum members of a consumer-protocol group.', {
-    min: 1,
-  }),
-  int('group.streams.max.size', INT_MAX, 'Maximum members of a streams group.', { min: 1 }),
-  list('group.consumer.assignors', 'uniform,range', 'Server assignors. The first is the default.'),
-  string(
-    'group.consumer.migration.policy',
-    'bidirectional',
-    'Conversions of live groups: bidirectional, upgrade, downgrade or disabled.',
-    {
-      check: (value) =>
-        /^(bidirectional|upgrade|downgrade|disabled)$/i.test(value.trim())
-          ? null
-          : 'it must be bidirectional, upgrade, downgrade or disabled',
-    },
-  ),
-  int(
-    'group.consumer.regex.refresh.interval.ms',
-    600_000,
-    'How often subscribed patterns are checked against the ACLs again.',
-    { min: 10_000 },
-  ),
-  int('offset.metadata.max.bytes', 4096, 'Maximum metadata size in an offset commit.', {
-    floor: 0,
-  }),
-  int('offsets.topic.num.partitions', 50, 'Partition count of the offsets topic.', {
-    min: 1,
-  }),
-  short(
-    'offsets.topic.replication.factor',
-    3,
-    'Replication factor of the offsets topic. A smaller cluster reaches it as brokers join.',
-    {
-      min: 1,
-    },
-  ),
-  int(
-    'offsets.topic.segment.bytes',
-    104_857_600,
-    'Segment size of the offsets topic, at least 1 MiB.',
-    {
-      min: 1,
-      floor: MiB,
-    },
-  ),
-  int('offsets.retention.minutes', 10_080, 'How long the offsets of an empty group are kept.', {
-    min: 1,
-  }),
-  long('offsets.retention.check.interval.ms', 600_000, 'How often to check for expired offsets.', {
-    min: 1,
-  }),
-  int('offsets.commit.timeout.ms', 5000, 'Timeout for replicating an offset commit.', { min: 1 }),
-]
-
 /** All broker settings, sorted by name. */
 export const BROKER_SETTINGS: readonly Setting[] = [
   ...processSettings,
   ...network,
   ...tier,
   ...topics,
-  ...groups,
-  ...transactions,
+  ...GROUP_LIMITS,
+  ...TRANSACTION_SETTINGS,
   ...GROUP_DEFAULTS,
   ...LOG_SETTINGS,
   ...SECURITY_TABLES.flatMap(({ settings }) => settings),

@@ -2,12 +2,10 @@
 // tasks. Inherited rows are derived from the synonyms in topic-settings.ts and are all dynamic. If
 // Kafka offers a setting in several units, only the variant in hours has a default.
 import type { Setting, SettingExtras } from './setting.ts'
-import { rowsOf } from './setting.ts'
+import { ROWS, rowsOf } from './setting.ts'
 import { TOPIC_SETTINGS } from './topic-settings.ts'
 
-const int = rowsOf('int')
-const long = rowsOf('long')
-const boolean = rowsOf('boolean')
+const { boolean, int, long } = ROWS
 const double = rowsOf('double')
 
 /** As in Kafka, any negative value means unlimited and 0 is invalid. */

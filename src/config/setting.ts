@@ -247,3 +247,13 @@ export const rowsOf =
     doc,
     ...extras,
   })
+
+/** The factories of the common types. */
+export const ROWS = {
+  boolean: rowsOf('boolean'),
+  string: rowsOf('string'),
+  int: rowsOf('int'),
+  short: rowsOf('short'),
+  long: rowsOf('long'),
+  list: rowsOf('list'),
+}

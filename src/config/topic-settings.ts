@@ -1,21 +1,16 @@
 // The table of topic settings: all those of Kafka 4.3, plus Stratalog's own. Defaults are defined
 // only here and in the broker table. An ignored Kafka setting is marked with `noEffect`. A value
 // that requests a guarantee the broker cannot give is rejected.
-import { indexesFault } from '../services/tables/core/indexes.ts'
-import { STRATEGY_FAULT, strategyOf } from './resources/schema-rules.ts'
-import type { Setting } from './setting.ts'
-import { INT_MAX, LONG_MAX, listItems, rowsOf } from './setting.ts'
+import { ICEBERG_SETTINGS } from '../services/iceberg/settings.ts'
+import { QUEUE_SETTINGS } from '../services/queues/settings.ts'
+import { SCHEMA_SETTINGS } from '../services/schemas/settings.ts'
+import { TABLE_SETTINGS } from '../services/tables/settings.ts'
+import { INT_MAX, LONG_MAX, listItems, ROWS, rowsOf, type Setting } from './setting.ts'
 
-const boolean = rowsOf('boolean')
-const string = rowsOf('string')
-const int = rowsOf('int')
-const long = rowsOf('long')
+const { boolean, string, int, long, list } = ROWS
 const double = rowsOf('double')
-const list = rowsOf('list')
 
 const HOUR_MS = 3_600_000
-/** A hundred years. A time plus this much is still an exact number. */
-const TABLE_MS_MAX = 876_000 * HOUR_MS
 const FIXED_LEVEL =
   'The broker recompresses at a fixed level. ' +
   'Set the level in the producer and use compression.type=producer instead.'
@@ -372,89 +367,6 @@ const tier: readonly Setting[] = [
   ),
 ]
 
-const registry = boolean(
-  'schema.registry.enable',
-  'false',
-  'Whether the topic _schemas holds the built-in schema registry. Clients can then only read it.',
-)
-/** The names and values are those of Confluent Server, except the last. */
-const validation: readonly Setting[] = [
-  ...(['key', 'value'] as const).flatMap((part) => [
-    boolean(
-      `confluent.${part}.schema.validation`,
-      'false',
-      `Whether the broker refuses a ${part} that does not fit a schema of the registry.`,
-    ),
-    string(
-      `confluent.${part}.subject.name.strategy`,
-      'TopicNameStrategy',
-      `The subject that must hold the schema of a ${part}.`,
-      { check: (value) => (strategyOf(value) === undefined ? STRATEGY_FAULT : null) },
-    ),
-  ]),
-  string(
-    'confluent.schema.validation.context.name',
-    'default',
-    "The context of the registry that holds the topic's schemas, such as .staging.",
-    { check: (value) => (/^[\w.-]{1,200}$/.test(value.trim()) ? null : 'it must name a context') },
-  ),
-  boolean(
-    'schema.plain.json',
-    'false',
-    'Whether validation also accepts JSON without a schema id, if it fits the latest schema.',
-  ),
-]
-
-const table: readonly Setting[] = [
-  boolean('table.enable', 'false', 'Whether a compacted topic can be read and written by key.'),
-  string(
-    'table.conflicts',
-    'ordered',
-    'How a table treats concurrent writers. It cannot change while the topic is a table.',
-    { oneOf: ['ordered', 'siblings', 'last-write-wins'] },
-  ),
-  long('table.ttl.ms', 0, 'Time to live of the keys that have none of their own; 0 is unlimited.', {
-    min: 0,
-    max: TABLE_MS_MAX,
-  }),
-  long('table.history.ms', 0, 'How long a replaced value of a table stays readable.', {
-    min: 0,
-    max: TABLE_MS_MAX,
-  }),
-  list('table.indexes', '', 'Secondary indexes of a table, each as name:$.json.path.', {
-    check: (value) => indexesFault(listItems(value)),
-  }),
-]
-
-const queue: readonly Setting[] = [
-  string('queue.topic', '', 'The topic whose dead jobs this one holds. Only brokers set it.'),
-  long('queue.retry.offset', 0, 'Dead jobs below it were sent back. Only brokers set it.', {
-    min: 0,
-  }),
-]
-
-const iceberg: readonly Setting[] = [
-  boolean('iceberg.enable', 'false', 'Whether the topic is also an Iceberg table in its bucket.'),
-  long('iceberg.commit.interval.ms', 60_000, 'Time between two commits to the Iceberg table.', {
-    min: 1_000,
-    max: 24 * HOUR_MS,
-  }),
-  long('iceberg.rebuild.id', 0, 'Raising it rebuilds the Iceberg table from the log.', {
-    min: 0,
-    max: Number.MAX_SAFE_INTEGER,
-  }),
-  long('iceberg.rebuild.lossy.id', 0, 'The rebuild that may turn rows into dead letters.', {
-    min: 0,
-    max: Number.MAX_SAFE_INTEGER,
-  }),
-  long(
-    'iceberg.snapshot.retention.ms',
-    HOUR_MS,
-    'How long a replaced snapshot of the Iceberg table stays readable.',
-    { min: 1_000 },
-  ),
-]
-
 /** All topic settings, sorted by name. */
 export const TOPIC_SETTINGS: readonly Setting[] = [
   ...retention,
@@ -462,11 +374,10 @@ export const TOPIC_SETTINGS: readonly Setting[] = [
   ...records,
   ...durability,
   ...tier,
-  ...validation,
-  ...table,
-  ...queue,
-  registry,
-  ...iceberg,
+  ...SCHEMA_SETTINGS,
+  ...TABLE_SETTINGS,
+  ...QUEUE_SETTINGS,
+  ...ICEBERG_SETTINGS,
 ].sort((a, b) => (a.name < b.name ? -1 : 1))
 
 const byName = new Map(TOPIC_SETTINGS.map((setting) => [setting.name, setting]))

@@ -34,6 +34,7 @@ const LAYERS: Readonly<Record<string, number>> = {
 const SERVICE_SIDES: Readonly<Record<string, string>> = {
   ports: 'src/ports',
   'declaration.ts': 'src/broker',
+  'settings.ts': 'src/config',
   broker: 'src/broker',
   routes: 'edge',
   commands: 'src/cli',
