@@ -1,11 +1,12 @@
 // The admin routes and their OpenAPI description. The first request loads the handler.
 import { lazy } from '../../src/flow/lazy.ts'
+import { GROUPS } from '../../src/services/groups/routes/admin.ts'
+import { TRANSACTIONS } from '../../src/services/transactions/routes/admin.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import type { Route } from '../route.ts'
 import { CLUSTER } from './cluster.ts'
 import type { Description } from './description.ts'
-import { GROUPS, TRANSACTIONS } from './groups.ts'
 import { SECURITY } from './security.ts'
 import { TOPICS } from './topics.ts'
 

@@ -2,7 +2,7 @@
 import type { GatewayDeps } from '../../../../edge/deps.ts'
 import { JSON_TYPE } from '../../../../edge/media-types.ts'
 import type { Parameter, Route } from '../../../../edge/route.ts'
-import { DEAD_COUNT, DEAD_JOBS, RECEIVED, SETTLED, SETTLEMENTS } from '../../../../edge/schemas.ts'
+import { DEAD_COUNT, DEAD_JOBS, RECEIVED, SETTLED, SETTLEMENTS } from './bodies.ts'
 import {
   RANGES,
   SUSPECTS,

@@ -4,7 +4,6 @@
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import { attempt, demand, record, type Actor, type Change } from '../../../../broker/admin/actor.ts'
-import { LISTED_MAX, type Part } from '../../../../broker/admin/coordinated-part.ts'
 import { orKafkaError } from '../../../../broker/admin/request-error.ts'
 import { replacedTopic, unknownPartition } from '../../../../broker/cluster-log/partition-lookup.ts'
 import { isHiddenTopic } from '../../../../cluster/topic-name.ts'
@@ -19,6 +18,7 @@ import type { GroupEntry } from '../../core/shard.ts'
 import type { StreamsGroup } from '../../core/streams/group.ts'
 import type { GroupFilter, GroupSummary, NewOffset } from '../../ports/admin.ts'
 import { hasPartition, topicLookup } from '../group-topics.ts'
+import { LISTED_MAX, type Part } from './part.ts'
 
 const { GROUP, TOPIC } = ResourceType
 

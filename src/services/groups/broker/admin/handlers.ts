@@ -6,7 +6,6 @@ import { demand } from '../../../../broker/admin/actor.ts'
 import { orKafkaError } from '../../../../broker/admin/request-error.ts'
 import { unknownPartition, unknownTopic } from '../../../../broker/cluster-log/partition-lookup.ts'
 import { task, type AdminCall, type Area, type Task } from '../../../../broker/http-admin/call.ts'
-import { gather, placeOf } from '../../../../broker/http-admin/coordinators.ts'
 import { OFFSETS_TOPIC, isHiddenTopic } from '../../../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../../../flow/for-each.ts'
 import { UNCOMMITTED, type Bounds, type Place } from '../../../../ports/upstream.ts'
@@ -16,6 +15,7 @@ import { standingsOf, type Position } from '../../core/progress.ts'
 import { RESET_MAX } from '../../ports/admin.ts'
 import type * as api from '../../ports/admin.ts'
 import { check } from './coordinated.ts'
+import { gather, placeOf } from './gather.ts'
 
 const { GROUP, TOPIC } = ResourceType
 

@@ -1,24 +1,32 @@
-// Describes the admin routes of groups and of transactions.
+// Describes the admin routes of groups.
 import {
-  GROUP_TYPES,
-  PARTITION_ORDERS,
-  RESET_MAX,
-  RESET_TARGETS,
-} from '../../src/services/groups/ports/admin.ts'
-import type * as groups from '../../src/services/groups/ports/admin.ts'
-import type * as txn from '../../src/services/transactions/ports/admin.ts'
-import { FLAG, INTEGER, MISSING, TEXT, about, choice, integer, list } from './description.ts'
-import { nullable, object, text, type Descriptions } from './description.ts'
+  FLAG,
+  INTEGER,
+  MISSING,
+  TEXT,
+  about,
+  choice,
+  integer,
+  list,
+} from '../../../../edge/admin/description.ts'
+import { nullable, object, text, type Descriptions } from '../../../../edge/admin/description.ts'
+import { GROUP_TYPES, PARTITION_ORDERS, RESET_MAX, RESET_TARGETS } from '../ports/admin.ts'
+import type * as groups from '../ports/admin.ts'
 
-const INT64 = integer(0, Number.MAX_SAFE_INTEGER)
-const COUNT = nullable(INTEGER)
+/** An offset or an id. */
+export const INT64 = integer(0, Number.MAX_SAFE_INTEGER)
+/** A number that may be unknown. */
+export const COUNT = nullable(INTEGER)
 const TOPIC = text(1, 249)
-const PLACE = { topic: TOPIC, partition: integer(0) }
-const WINDOW = {
+/** The members that name a partition. */
+export const PLACE = { topic: TOPIC, partition: integer(0) }
+/** The parameters that select a page of a list. */
+export const WINDOW = {
   offset: about('Items to skip', integer(0), 0),
   limit: about('Maximum items', integer(1, 200), 50),
 }
-const GATHERED = {
+/** The members of a list that several coordinators contribute to. */
+export const GATHERED = {
   total: INTEGER,
   missing: MISSING,
   isPartial: about('A coordinator was unavailable', FLAG),
@@ -114,42 +122,5 @@ export const GROUPS: Descriptions<groups.GroupRoutes> = {
     body: object<groups.Reset>({
       offsets: list(object<groups.NewOffset>(NEW_OFFSET, 'topicId'), RESET_MAX),
     }),
-  },
-}
-
-const TRANSACTION = object<txn.TransactionRow>({
-  transactionalId: nullable(TEXT),
-  state: choice('Ongoing', 'PrepareCommit', 'PrepareAbort', 'Hanging'),
-  producerId: INTEGER,
-  producerEpoch: INTEGER,
-  ageMs: INTEGER,
-  timeoutMs: COUNT,
-  partitions: list(object(PLACE), 20),
-  partitionCount: INTEGER,
-  abort: about('The body that aborts it, if you may', nullable({ type: 'object' })),
-})
-
-/** The routes of transactions. */
-export const TRANSACTIONS: Descriptions<txn.TransactionRoutes> = {
-  'GET /v1/admin/transactions': {
-    summary: 'List the open transactions, hanging ones first',
-    query: WINDOW,
-    response: object<txn.TransactionList>({ transactions: list(TRANSACTION), ...GATHERED }),
-  },
-  'POST /v1/admin/transactions/abort': {
-    summary: 'Abort a transaction and fence its producer',
-    body: object<txn.LiveTransaction>({ transactionalId: text(1, 32_767), startedMs: INT64 }),
-  },
-  'POST /v1/admin/transactions/abort-hanging': {
-    summary: 'Abort a transaction that no coordinator knows, in one partition',
-    body: object<txn.HangingTransaction>(
-      {
-        ...PLACE,
-        producerId: INT64,
-        firstOffset: INT64,
-        force: about('Abort although a coordinator is unavailable', FLAG),
-      },
-      'force',
-    ),
   },
 }

@@ -1,10 +1,10 @@
 // Finds the coordinators of groups or transactions. They lead the partitions of an internal topic.
 // A list asks each of them once, and reports an unavailable one instead of waiting for it.
-import { partitionFor } from '../../coordinator/hash.ts'
-import type { Place } from '../../ports/upstream.ts'
-import type { Gathered } from '../../services/groups/ports/admin.ts'
-import { LISTED_MAX, type Part } from '../admin/coordinated-part.ts'
-import type { AdminCall, Task } from './call.ts'
+import type { AdminCall, Task } from '../../../../broker/http-admin/call.ts'
+import { partitionFor } from '../../../../coordinator/hash.ts'
+import type { Place } from '../../../../ports/upstream.ts'
+import type { Gathered } from '../../ports/admin.ts'
+import { LISTED_MAX, type Part } from './part.ts'
 
 /** Joins the parts of a list. An item that is moving to another broker may appear twice. */
 export async function gather<Input, Item>(
