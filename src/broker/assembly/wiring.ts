@@ -209,7 +209,7 @@ export async function wire(
     new AutoBalancer({ member, settings, clock, telemetry, supervisor, balancer, probes }),
   )
   const traffic = services.add(new TrafficHistory(ports))
-  const administered = { ...core, log, upstream, security, queueStates, traffic, api: deps }
+  const administered = { ...shared, upstream, security, queueStates, traffic, api: deps }
   const adminRoutes = services.add(httpAdmin(administered))
   // A registered broker that served no load reports would pass for an older release.
   balancer.start()

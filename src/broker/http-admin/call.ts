@@ -14,15 +14,13 @@ import type { Place, Upstream } from '../../ports/upstream.ts'
 import type { Rights } from '../../security/acl/guard.ts'
 import type { QueueStates } from '../../services/queues/broker/state/states.ts'
 import type { Admin } from '../admin/admin.ts'
-import type { Core } from '../assembly/core.ts'
-import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import type { Shared } from '../assembly/declaration.ts'
 import type { ApiDeps } from '../handlers/shared/api.ts'
 import type { Security } from '../security/security.ts'
 import type { TrafficHistory } from '../telemetry/traffic-history.ts'
 
 /** The parts of a broker that handlers and tasks use. */
-export interface HttpAdminDeps extends Core {
-  readonly log: ClusterLog
+export interface HttpAdminDeps extends Shared {
   readonly upstream: Upstream
   readonly security: Security
   readonly queueStates: QueueStates

@@ -16,14 +16,10 @@ import { shareGroupHeartbeatApi } from './broker/kafka/76-share-group-heartbeat.
 import { shareGroupDescribeApi } from './broker/kafka/77-share-group-describe.ts'
 import { shareFetchApi } from './broker/kafka/78-share-fetch.ts'
 import { shareAcknowledgeApi } from './broker/kafka/79-share-acknowledge.ts'
-import { initializeShareGroupStateApi } from './broker/kafka/83-initialize-share-group-state.ts'
-import { readShareGroupStateApi } from './broker/kafka/84-read-share-group-state.ts'
-import { writeShareGroupStateApi } from './broker/kafka/85-write-share-group-state.ts'
-import { deleteShareGroupStateApi } from './broker/kafka/86-delete-share-group-state.ts'
-import { readShareGroupStateSummaryApi } from './broker/kafka/87-read-share-group-state-summary.ts'
 import { describeShareGroupOffsetsApi } from './broker/kafka/90-describe-share-group-offsets.ts'
 import { alterShareGroupOffsetsApi } from './broker/kafka/91-alter-share-group-offsets.ts'
 import { deleteShareGroupOffsetsApi } from './broker/kafka/92-delete-share-group-offsets.ts'
+import { shareStateApis } from './broker/kafka/state-api.ts'
 import { openLeader, type QueueLeader } from './broker/leader/leader.ts'
 import { openStates, type QueueStates } from './broker/state/states.ts'
 import type { Queues } from './ports/queues.ts'
@@ -45,11 +41,7 @@ export const queueService: Declaration<QueueParts, GroupParts> = {
     shareGroupDescribeApi,
     shareFetchApi,
     shareAcknowledgeApi,
-    initializeShareGroupStateApi,
-    readShareGroupStateApi,
-    writeShareGroupStateApi,
-    deleteShareGroupStateApi,
-    readShareGroupStateSummaryApi,
+    ...shareStateApis,
     describeShareGroupOffsetsApi,
     alterShareGroupOffsetsApi,
     deleteShareGroupOffsetsApi,

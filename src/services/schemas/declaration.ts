@@ -6,7 +6,7 @@
 // versions and gives it an id. The response waits until the record is durable. broker/payloads/
 // then uses the schema to validate appends, and to convert records from and to JSON.
 import type { AppendCheck } from '../../broker/append/admission.ts'
-import type { Declaration } from '../../broker/assembly/declaration.ts'
+import type { Declaration, Shared } from '../../broker/assembly/declaration.ts'
 import { onDemand } from '../../broker/assembly/on-demand.ts'
 import { REGISTRY_OWNED } from '../../cluster/decide/internal-topics.ts'
 import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
@@ -41,7 +41,7 @@ export const schemaService: Declaration<SchemaParts> = {
   serve: (peers, { schemas }) => peers.handle(CALL_REGISTRY, ({ json }) => schemas.forwarded(json)),
 }
 
-function openRegistry(deps: loaded.SchemaServiceDeps): SchemaParts['schemas'] {
+function openRegistry(deps: Shared): SchemaParts['schemas'] {
   const { member, partitions, settings, supervisor } = deps
   const isOwned = (): boolean => {
     const topic = member.image().topicByName(SCHEMAS_TOPIC)

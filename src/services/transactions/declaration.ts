@@ -80,7 +80,9 @@ export const transactionService: Declaration<TransactionParts, GroupParts & Queu
   ],
   open(broker) {
     const { services, supervisor, member } = broker
-    const transactions = services.add(new Transactions(broker))
+    const transactions = new Transactions(broker)
+    services.add(transactions.part)
+    services.add(transactions)
     const http = onDemand(supervisor, {
       name: 'HTTP transactions',
       code,

@@ -6,8 +6,7 @@
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import { MiB } from '../../../base/units.ts'
-import type { Core } from '../../../broker/assembly/core.ts'
-import type { ClusterLog } from '../../../broker/cluster-log/cluster-log.ts'
+import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
 import { REGISTRY_SETTING, RESTORES_PROPERTY, SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
 import { isRegistryTopic } from '../../../cluster/topic-name.ts'
@@ -20,11 +19,6 @@ import { topicPrefix } from '../ports/contexts.ts'
 import type { RegistryClient, RegistryRequest } from '../ports/schemas.ts'
 import { namesContext, serveClient } from './access.ts'
 import { CALL_REGISTRY } from './methods.ts'
-
-/** Dependencies of SchemaService. */
-export interface SchemaServiceDeps extends Core {
-  readonly log: ClusterLog
-}
 
 interface Leading extends StateMachine {
   readonly registry: Registry
@@ -64,11 +58,11 @@ const unavailable = (code: number): KafkaError =>
 
 /** The registry of one broker. */
 export class SchemaService {
-  readonly #deps: SchemaServiceDeps
+  readonly #deps: Shared
   readonly #runtime: CoordinatorRuntime<Leading>
   readonly #empty: Registry
 
-  constructor(deps: SchemaServiceDeps) {
+  constructor(deps: Shared) {
     this.#deps = deps
     this.#empty = this.#registry(() => {
       throw NO_TOPIC

@@ -1,9 +1,7 @@
 // The types and kinds of errors that the parts of the table service share.
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
-import type { Core } from '../../../broker/assembly/core.ts'
+import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { OnDemand } from '../../../broker/assembly/on-demand.ts'
-import type { ClusterLog } from '../../../broker/cluster-log/cluster-log.ts'
-import type { ProducerIds } from '../../../broker/metadata/producer-ids.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { Settings } from '../../../config/settings.ts'
 import type { HttpTransactions } from '../../transactions/broker/http/service.ts'
@@ -12,11 +10,9 @@ import type { Table } from '../core/entry.ts'
 import type { Consistency } from '../ports/tables.ts'
 
 /** The parts of a broker on which tables build. */
-export interface TablesDeps extends Core {
-  readonly log: ClusterLog
+export interface TablesDeps extends Shared {
   readonly transactions: Transactions
   readonly transactor: OnDemand<HttpTransactions>
-  readonly producerIds: ProducerIds
 }
 
 /** One attempt to run an operation on a replica. */

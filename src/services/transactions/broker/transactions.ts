@@ -6,7 +6,6 @@ import { KafkaError } from '../../../base/errors.ts'
 import { NO_TRANSACTION, type TransactionCheck } from '../../../broker/append/admission.ts'
 import { onDemand, type OnDemand } from '../../../broker/assembly/on-demand.ts'
 import { TRANSACTION_FEATURE } from '../../../cluster/decide/features.ts'
-import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
 import { lazy } from '../../../flow/lazy.ts'
 import type { Partition, Refusal } from '../../../replication/partition.ts'
@@ -32,12 +31,13 @@ export const NOT_ENABLED: { readonly code: number; readonly message: string } = 
 
 /** The transactions of one broker. */
 export class Transactions implements TransactionCheck {
+  /** Add it to the broker's services first. */
+  readonly part: OnDemand<TransactionService>
   readonly #deps: TransactionDeps
-  readonly #part: OnDemand<TransactionService>
 
   constructor(deps: TransactionDeps) {
     this.#deps = deps
-    this.#part = onDemand(deps.supervisor, {
+    this.part = onDemand(deps.supervisor, {
       name: 'transactions',
       code,
       open: ({ startTransactions }) => startTransactions(deps),
@@ -55,17 +55,9 @@ export class Transactions implements TransactionCheck {
     if (this.#isInUse) await this.service()
   }
 
-  onMetadata(delta: ImageDelta): void {
-    this.#part.onMetadata(delta)
-  }
-
-  close(isClean: boolean): Promise<void> | void {
-    return this.#part.close(isClean)
-  }
-
   /** Describes the transactions that have outlasted their timeout, or returns null. */
   overdue(): OverdueReport | null {
-    const names = this.#part.loaded()?.overdue() ?? []
+    const names = this.part.loaded()?.overdue() ?? []
     return names.length === 0
       ? null
       : { count: names.length, examples: names.slice(0, EXAMPLES_MAX) }
@@ -82,7 +74,7 @@ export class Transactions implements TransactionCheck {
 
   /** Returns the service. Loading it stores nothing. */
   service(): Promise<TransactionService> {
-    return this.#part.service()
+    return this.part.service()
   }
 
   /** Returns the broker's own transactional producer. Throws a KafkaError before the gate opens. */
@@ -113,13 +105,13 @@ export class Transactions implements TransactionCheck {
 
   prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null {
     if (this.#hasNoCoordinator) return null
-    const service = this.#part.loaded()
+    const service = this.part.loaded()
     if (service !== null) return service.verifier.prepare(to, batch, id, version)
     return this.service().then(({ verifier }) => verifier.prepare(to, batch, id, version))
   }
 
   refusal(to: Partition, batch: Uint8Array, id: string, version: number): Refusal | null {
-    const service = this.#part.loaded()
+    const service = this.part.loaded()
     if (this.#hasNoCoordinator || service === null) return NO_TRANSACTION
     return service.verifier.refusal(to, batch, id, version)
   }

@@ -4,6 +4,11 @@
 import { onCluster } from '../../../../broker/handlers/shared/access-rule.ts'
 import { defineApi, type Api } from '../../../../broker/handlers/shared/api.ts'
 import { Operation } from '../../../../security/acl/acl.ts'
+import * as reset from '../../../../wire/messages/83-initialize-share-group-state.ts'
+import * as read from '../../../../wire/messages/84-read-share-group-state.ts'
+import * as write from '../../../../wire/messages/85-write-share-group-state.ts'
+import * as remove from '../../../../wire/messages/86-delete-share-group-state.ts'
+import * as summary from '../../../../wire/messages/87-read-share-group-state-summary.ts'
 import type { Input, Schema } from '../../../../wire/schema.ts'
 import type { Step } from '../../core/state/shard.ts'
 import type { QueueState } from '../../ports/state.ts'
@@ -31,11 +36,7 @@ const respond = ({ topics }: Request, next: () => object | undefined): Input<Res
 })
 
 /** Declares the API that runs `step` on each partition of a request. */
-export function defineShareStateApi(
-  step: keyof typeof Step,
-  request: Schema<Request>,
-  response: Schema<Response>,
-): Api {
+function api(step: keyof typeof Step, request: Schema<Request>, response: Schema<Response>): Api {
   return defineApi<Request, Response>({
     key: request.key ?? -1,
     minVersion: request.min,
@@ -58,3 +59,16 @@ export function defineShareStateApi(
       },
   })
 }
+
+/** The APIs of KIP-932. Version 1 of 85 and 87 adds the delivery complete count (KIP-1226). */
+export const shareStateApis: readonly Api[] = [
+  api('RESET', reset.initializeShareGroupStateRequest, reset.initializeShareGroupStateResponse),
+  api('READ', read.readShareGroupStateRequest, read.readShareGroupStateResponse),
+  api('WRITE', write.writeShareGroupStateRequest, write.writeShareGroupStateResponse),
+  api('DELETE', remove.deleteShareGroupStateRequest, remove.deleteShareGroupStateResponse),
+  api(
+    'SUMMARY',
+    summary.readShareGroupStateSummaryRequest,
+    summary.readShareGroupStateSummaryResponse,
+  ),
+]

@@ -4,14 +4,13 @@ import { must } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import type { AppendCheck } from '../../../../broker/append/admission.ts'
-import type { Core } from '../../../../broker/assembly/core.ts'
+import type { Shared } from '../../../../broker/assembly/declaration.ts'
 import { onDemand } from '../../../../broker/assembly/on-demand.ts'
 import type { Service } from '../../../../broker/assembly/services.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { NO_SCHEMA_RULES } from '../../../../config/resources/schema-rules.ts'
 import { lazy } from '../../../../flow/lazy.ts'
-import type { Upstream } from '../../../../ports/upstream.ts'
 import { buildBatch } from '../../../../record/builder.ts'
 import { readBatch } from '../../../../record/reader.ts'
 import type { Partition } from '../../../../replication/partition.ts'
@@ -26,10 +25,8 @@ const code = lazy(() => import('./service.ts'))
 const LOADING = { code: ErrorCode.NOT_ENOUGH_REPLICAS, message: 'Validation is starting: retry' }
 
 /** Dependencies of `payloads`. */
-export interface PayloadsDeps extends Core {
+export interface PayloadsDeps extends Shared {
   readonly schemas: Schemas
-  readonly upstream: Pick<Upstream, 'read'>
-  readonly isGuarded: boolean
 }
 
 /** Returns the service behind validation and the gateway's JSON conversions. */
