@@ -9,6 +9,7 @@ import {
   isProduction,
   replicationProblems,
 } from './tidy/layers.ts'
+import { serviceProblems } from './tidy/services.ts'
 import {
   headerProblems,
   longFiles,
@@ -44,6 +45,10 @@ describe('the tree', () => {
 
   test('reaches leaders through Partition, and the replication core through Frozen', () => {
     expect(replicationProblems(parsed)).toEqual([])
+  })
+
+  test('gives all services one shape', () => {
+    expect(serviceProblems(parsed)).toEqual([])
   })
 
   test('has no import cycles', () => {
@@ -137,6 +142,22 @@ describe('replicationProblems()', () => {
     const text = "import type { Core } from './core/state.ts'\nlet a: Core\nlet b: Frozen<Core>"
     const problems = replicationProblems(planted('src/replication/a.ts', text))
     expect(problems).toEqual([expect.stringContaining('a.ts:2')])
+  })
+})
+
+describe('serviceProblems()', () => {
+  test('refuses a service that lacks a part, has another one, or is not listed', () => {
+    const problems = serviceProblems(planted('src/services/a/utils/b.ts', ''))
+    expect(problems).toContain('src/services/a lacks declaration.ts')
+    expect(problems).toContain('src/services/a/utils is no part of a service')
+    expect(problems).toContain('edge/gateway.ts does not list src/services/a/routes/')
+  })
+
+  test('lets the broker import only the ports of a service', () => {
+    const importing = (part: string): string[] =>
+      serviceProblems(planted('src/broker/a.ts', `import { b } from '../services/a/${part}/b.ts'`))
+    expect(importing('core')).toEqual([expect.stringContaining('src/broker/a.ts:1')])
+    expect(importing('ports')).toEqual([])
   })
 })
 

@@ -27,18 +27,14 @@ export async function run(argv: readonly string[], io: Io, services: Services): 
   }
 }
 
-type Loader = (io: Io, services: Services) => Promise<Command | null>
+type Loader = (io: Io, services: Services) => Promise<Command | undefined>
 
-/** Command factories. A factory returns null if its service is unavailable. */
+/** Command factories. A factory returns nothing if its service is unavailable. */
 const loaders: Readonly<Record<string, Loader>> = {
-  start: async (io, { startBroker }) => {
-    if (startBroker === undefined) return null
-    return (await import('./commands/start.ts')).startCommand(io, startBroker)
-  },
-  gateway: async (io, { gateway }) => {
-    if (gateway === undefined) return null
-    return (await import('./commands/gateway.ts')).gatewayCommand(io, gateway)
-  },
+  start: async (io, { startBroker }) =>
+    startBroker && (await import('./commands/start.ts')).startCommand(io, startBroker),
+  gateway: async (io, { gateway }) =>
+    gateway && (await import('./commands/gateway.ts')).gatewayCommand(io, gateway),
   topic: async (io) => (await import('./commands/topic.ts')).topicCommand(io),
   table: async (io) => (await import('../services/tables/commands/table.ts')).tableCommand(io),
   schema: async (io) => (await import('../services/schemas/commands/schema.ts')).schemaCommand(io),
@@ -47,25 +43,16 @@ const loaders: Readonly<Record<string, Loader>> = {
   group: async (io) => (await import('../services/groups/commands/group.ts')).groupCommand(io),
   queue: async (io) => (await import('../services/queues/commands/queue.ts')).queueCommand(io),
   txn: async (io) => (await import('../services/transactions/commands/txn.ts')).txnCommand(io),
-  produce: async (io, { recordTools }) => {
-    if (recordTools === undefined) return null
-    return (await import('./commands/produce.ts')).produceCommand(io, recordTools)
-  },
-  consume: async (io, { recordTools }) => {
-    if (recordTools === undefined) return null
-    return (await import('./commands/consume.ts')).consumeCommand(io, recordTools)
-  },
-  query: async (io, { tier, recordTools }) => {
-    if (tier === undefined || recordTools === undefined) return null
-    return (await import('../services/iceberg/commands/query.ts')).queryCommand(io, {
-      tier,
-      recordTools,
-    })
-  },
-  audit: async (io, { recordTools }) => {
-    if (recordTools === undefined) return null
-    return (await import('./commands/security/audit.ts')).auditCommand(io, recordTools)
-  },
+  produce: async (io, { recordTools }) =>
+    recordTools && (await import('./commands/produce.ts')).produceCommand(io, recordTools),
+  consume: async (io, { recordTools }) =>
+    recordTools && (await import('./commands/consume.ts')).consumeCommand(io, recordTools),
+  query: async (io, { tier, recordTools }) =>
+    tier &&
+    recordTools &&
+    (await import('../services/iceberg/commands/query.ts')).queryCommand(io, { tier, recordTools }),
+  audit: async (io, { recordTools }) =>
+    recordTools && (await import('./commands/security/audit.ts')).auditCommand(io, recordTools),
   bench: async (io, { recordTools }) => {
     if (recordTools !== undefined) {
       return (await import('./commands/bench.ts')).benchCommand(io, recordTools)
@@ -79,22 +66,14 @@ const loaders: Readonly<Record<string, Loader>> = {
   role: async (io) => (await import('./commands/security/role.ts')).roleCommand(io),
   quota: async (io) => (await import('./commands/security/quota.ts')).quotaCommand(io),
   token: async (io) => (await import('./commands/security/token.ts')).tokenCommand(io),
-  dump: async (io, { decoders }) => {
-    if (decoders === undefined) return null
-    return (await import('./commands/dump.ts')).dumpCommand(io, decoders)
-  },
-  tier: async (io, { tier }) => {
-    if (tier === undefined) return null
-    return (await import('./commands/tier/tier.ts')).tierCommand(io, tier)
-  },
-  key: async (io, { tier }) => {
-    if (tier === undefined) return null
-    return (await import('./commands/security/keys/key.ts')).keyCommand(io, tier)
-  },
-  config: async (io, { explainConfig }) => {
-    if (explainConfig === undefined) return null
-    return (await import('./commands/config.ts')).configCommand(io, explainConfig)
-  },
+  dump: async (io, { decoders }) =>
+    decoders && (await import('./commands/dump.ts')).dumpCommand(io, decoders),
+  tier: async (io, { tier }) =>
+    tier && (await import('./commands/tier/tier.ts')).tierCommand(io, tier),
+  key: async (io, { tier }) =>
+    tier && (await import('./commands/security/keys/key.ts')).keyCommand(io, tier),
+  config: async (io, { explainConfig }) =>
+    explainConfig && (await import('./commands/config.ts')).configCommand(io, explainConfig),
 }
 
 /** Builds a program with only the command `name`, or with all commands if `name` is unknown. */
@@ -107,7 +86,7 @@ export async function buildProgram(name: string, io: Io, services: Services): Pr
   const names = Object.hasOwn(loaders, name) ? [name] : Object.keys(loaders)
   for (const wanted of names) {
     const command = await loaders[wanted]?.(io, services)
-    if (command !== null && command !== undefined) program.addCommand(command)
+    if (command !== undefined) program.addCommand(command)
   }
   captureOutput(program, io)
   return program

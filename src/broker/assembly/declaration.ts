@@ -4,7 +4,7 @@
 //
 // Two other programs use a service, and neither may import a broker: the gateway also runs in a
 // Worker, and a command must start fast. They list its routes in edge/gateway.ts and its commands
-// in cli/program.ts.
+// in cli/program.ts. The command line also checks settings, so config/ lists its settings.ts.
 import type { Peers } from '../../peer/peers.ts'
 import type { Upstream } from '../../ports/upstream.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'

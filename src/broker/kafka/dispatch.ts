@@ -1,17 +1,18 @@
 // Routes a request to its handler by API key and encodes the response. An unsupported key or
 // version closes the connection, as in Kafka. ApiVersions is the exception and responds to newer
 // versions too. The supported APIs are listed in ../apis.ts.
+import { assert } from '../../base/assert.ts'
 import { UnservedError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
-import type { Histogram, Telemetry } from '../../ports/telemetry.ts'
-import { requestLatency } from '../telemetry/path-metrics.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { Histogram, Telemetry } from '../../ports/telemetry.ts'
 import { decode, hasLongList } from '../../wire/codec.ts'
 import { writeLongResponseFrame, writeResponseFrame } from '../../wire/frame.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
 import type { Input, Schema } from '../../wire/schema.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
+import { requestLatency } from '../telemetry/path-metrics.ts'
 
 /** An API key and its advertised versions, both inclusive. */
 export interface ApiRange {
@@ -80,6 +81,7 @@ export class Dispatch {
     this.#clock = clock
     this.#pause = () => new Promise((resolve) => void clock.after(0, resolve))
     for (const api of apis) {
+      assert(!this.#apis.has(api.key), 'Each API has its own key')
       this.#apis.set(api.key, api)
       this.#seconds.set(api.key, requestLatency(telemetry, api.key))
     }
