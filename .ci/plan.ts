@@ -1,7 +1,7 @@
 // Chooses the lanes of a CI run, because all of them together take longer than CI may.
 // `node .ci/plan.ts SECONDS [LANE...]` prints a line for each lane, the most urgent first:
 //
-//   LANE <tab> QUEUE <tab> SECONDS <tab> chosen or spare <tab> REASON <tab> COMMAND
+//   LANE <tab> QUEUE <tab> SECONDS <tab> chosen, spare or off <tab> REASON <tab> COMMAND
 //
 // The chosen lanes fit into SECONDS. .ci/run starts a spare lane only if time is left.
 import { spawnSync } from 'node:child_process'
@@ -22,6 +22,8 @@ export interface Lane {
   readonly name: string
   readonly queue: keyof typeof WIDTHS
   readonly seconds: number
+  /** Keeps the lane out of the rotation. */
+  readonly needsChange: boolean
   readonly words: readonly string[]
   readonly paths: readonly string[]
 }
@@ -29,7 +31,7 @@ export interface Lane {
 /** The decision on one lane. */
 export interface Choice {
   readonly lane: Lane
-  readonly isChosen: boolean
+  readonly state: 'chosen' | 'spare' | 'off'
   readonly reason: string
 }
 
@@ -39,12 +41,14 @@ export function parseLanes(table: string, names: readonly string[]): Lane[] {
   const lanes = new Map<string, Lane>()
   for (const row of [...names.map((name) => `${name} shared 120`), ...text.split(/\n+(?=\S)/)]) {
     const [head = [], ...rest] = row.split(/\n+/).map((line) => line.trim().split(/ +/))
-    const [name = '', queue = '', seconds, ...words] = head
+    const [name = '', queue = '', seconds, ...tail] = head
     if (!names.includes(name) || !(queue in WIDTHS) || !(Number(seconds) > 0)) {
       throw new Error(`Cannot read this row of .ci/lanes: ${row}`)
     }
     const paths = [`test/lanes/${name}`, ...rest.flat()]
-    lanes.set(name, { name, queue: queue as Lane['queue'], seconds: Number(seconds), words, paths })
+    const words = tail.filter((word) => word !== 'if-changed')
+    const timing = { queue: queue as Lane['queue'], seconds: Number(seconds) }
+    lanes.set(name, { name, ...timing, needsChange: words.length < tail.length, words, paths })
   }
   return [...lanes.values()]
 }
@@ -73,24 +77,25 @@ function secondsOf(lanes: readonly Lane[]): number {
  * 3. The other lanes, the shortest first.
  */
 export function choose(
-  lanes: readonly Lane[],
+  all: readonly Lane[],
   { changed, turn, budgetSeconds }: { changed: string[]; turn: number; budgetSeconds: number },
 ): Choice[] {
-  const changes = new Map(lanes.map((lane) => [lane, changed.find((file) => owns(lane, file))]))
-  const changeOf = (lane: Lane): string | undefined => changes.get(lane)
-  const rank = (lane: Lane): number => costOf(lane) / (changeOf(lane) ? CHANGE_WEIGHT : 1)
+  const changes = new Map(all.map((lane) => [lane, changed.find((file) => owns(lane, file))]))
+  const lanes = all.filter((lane) => !lane.needsChange || changes.get(lane))
+  const rank = (lane: Lane): number => costOf(lane) / (changes.get(lane) ? CHANGE_WEIGHT : 1)
   const ranked = lanes.toSorted((a, b) => rank(a) - rank(b))
-  const touched = ranked.filter(changeOf)
+  const touched = ranked.filter((lane) => changes.get(lane))
   let point = turn * costOf(...lanes)
   const due = lanes.filter((lane) => (point -= costOf(lane)) < 0).slice(0, 1)
   const first = secondsOf(touched) <= budgetSeconds ? touched : []
 
   const chosen: Lane[] = []
-  return [...new Set([...first, ...due, ...ranked])].map((lane) => {
+  return [...new Set([...first, ...due, ...ranked, ...all])].map((lane) => {
+    if (!lanes.includes(lane)) return { lane, state: 'off', reason: 'its files are unchanged' }
     const isAlways = lane.queue === 'background'
     const isChosen = isAlways || secondsOf([...chosen, lane]) <= budgetSeconds
     if (isChosen) chosen.push(lane)
-    const change = changeOf(lane)
+    const change = changes.get(lane)
     const reasons = [
       isAlways && 'always',
       due.includes(lane) && 'its turn',
@@ -98,7 +103,7 @@ export function choose(
       !isChosen && 'it does not fit',
     ]
     const reason = reasons.filter(Boolean).join(', ') || 'it fits'
-    return { lane, isChosen, reason }
+    return { lane, state: isChosen ? 'chosen' : 'spare', reason }
   })
 }
 
@@ -127,19 +132,20 @@ if (import.meta.main) {
   const [seconds, ...names] = process.argv.slice(2)
   // The same commit has the same turn, so a failure can be repeated.
   const seed = git(ROOT, 'rev-parse', 'HEAD') || String(Date.now())
+  const lanes = readLanes()
+  const named = lanes.filter(({ name }) => names.includes(name))
   const choices = choose(
-    readLanes().filter(({ name }) => names.length === 0 || names.includes(name)),
+    names.length === 0 ? lanes : named.map((lane) => ({ ...lane, needsChange: false })),
     {
       changed: changedFiles(ROOT, process.env['CI_BASE']),
       turn: createHash('sha256').update(seed).digest().readUInt32BE() / 2 ** 32,
       budgetSeconds: Number(seconds),
     },
   )
-  for (const { lane, isChosen, reason } of choices) {
+  for (const { lane, state, reason } of choices) {
     const variables = lane.words.filter((word) => /^[A-Z_]+=/.test(word))
     const script = `test/lanes/${lane.name}/run.sh`
     const command = ['env', ...variables, 'bash', script, ...lane.words.slice(variables.length)]
-    const state = isChosen ? 'chosen' : 'spare'
     console.log([lane.name, lane.queue, lane.seconds, state, reason, command.join(' ')].join('\t'))
   }
 }

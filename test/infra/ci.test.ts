@@ -15,8 +15,8 @@ const TURNS = Array.from({ length: 400 }, (_, index) => index / 400)
 const SLOW_BUDGET_SECONDS = 1_200
 
 const chosen = (changed: string[], turn: number, budgetSeconds = SLOW_BUDGET_SECONDS): Lane[] =>
-  choose(LANES, { changed, turn, budgetSeconds }).flatMap(({ lane, isChosen }) =>
-    isChosen ? [lane] : [],
+  choose(LANES, { changed, turn, budgetSeconds }).flatMap(({ lane, state }) =>
+    state === 'chosen' ? [lane] : [],
   )
 const names = (lanes: readonly Lane[]): string[] => lanes.map(({ name }) => name)
 
@@ -70,9 +70,10 @@ describe.each([
     expect(Math.min(...ends)).toBeGreaterThanOrEqual(budget / 2)
   })
 
-  test('gives every lane a turn on a slow machine', () => {
+  test('gives every lane of the rotation a turn on a slow machine', () => {
     const reached = new Set(TURNS.flatMap((turn) => names(chosen(changed, turn))))
-    expect([...reached].sort()).toEqual(names(LANES).sort())
+    const expected = LANES.filter(({ needsChange }) => !needsChange || changed === EVERYTHING)
+    expect([...reached].sort()).toEqual(names(expected).sort())
   })
 
   test('runs the simulations without any time', () => {
@@ -113,7 +114,7 @@ test('changedFiles() covers the commits of a push, and needs no history', () => 
 
 test.runIf(process.platform === 'linux')('.ci/run starts only the lanes that can end', () => {
   const lanes = { quick: 'echo "$N passed, 0 failed, $1 skipped"', idle: '', broken: 'exit 3' }
-  const scripts = Object.entries({ ...lanes, virtual: '', long: '', longer: '' })
+  const scripts = Object.entries({ ...lanes, virtual: '', held: '', long: '', longer: '' })
   const folder = folderOf({
     ...Object.fromEntries(scripts.map(([name, text]) => [`test/lanes/${name}/run.sh`, text])),
     'test/lanes/support/install.sh': '',
@@ -123,7 +124,7 @@ test.runIf(process.platform === 'linux')('.ci/run starts only the lanes that can
     '.ci/run': fs.readFileSync(join(ROOT, '.ci/run'), 'utf8'),
     '.ci/plan.ts': fs.readFileSync(join(ROOT, '.ci/plan.ts'), 'utf8'),
     '.ci/lanes': `quick shared 9 N=100 10\nidle alone 290\nvirtual background 9000
-long shared 950\nlonger alone 900000\n`,
+long shared 950\nlonger alone 900000\nheld shared 9 if-changed\n`,
   })
   const env = { PATH: `${folder}/bin:${process.env['PATH'] ?? ''}`, CI_BUDGET_SECONDS: '1200' }
   const run = (...words: string[]) =>
@@ -133,12 +134,13 @@ long shared 950\nlonger alone 900000\n`,
   expect(status).toBe(1)
   expect(stdout).toMatch(/^broken .* FAILED with exit code 3$/m)
   expect(stdout).toMatch(/^longer .* no time/m)
+  expect(stdout).toMatch(/^held .* its files are unchanged/m)
   // This lane would fit, but for the time that is reserved for the chosen one.
   expect(stdout).toMatch(/^chosen +idle /m)
   expect(stdout).toMatch(/^long .* no time/m)
-  expect(stdout).toMatch(/\n1\d\d passed, 1 failed, 12 skipped\n$/)
-  expect(run('longer')).toMatchObject({
+  expect(stdout).toMatch(/\n1\d\d passed, 1 failed, 13 skipped\n$/)
+  expect(run('longer', 'held')).toMatchObject({
     status: 0,
-    stdout: expect.stringMatching(/\n1 passed, 0 failed, 0 skipped\n$/),
+    stdout: expect.stringMatching(/\n2 passed, 0 failed, 0 skipped\n$/),
   })
 })

@@ -13,9 +13,7 @@ terraform_tools || skip_lane 'cannot install terraform'
 DEBIAN=$(debian_root systemd systemd-sysv dbus curl e2fsprogs) || skip_lane 'cannot build a Debian root'
 ARCHIVE=$(lane_release)
 # The cluster starts on this release and goes back to it, so move it on when a new format rules that out.
-release=06f7a25
-git -C "$root" cat-file -e "$release" 2>/dev/null || skip_lane "needs commit $release"
-OLDER_ARCHIVE=$(older_release "$release" 0.0.9) || skip_lane 'cannot build an older release'
+OLDER_ARCHIVE=$(older_release 06f7a25 0.0.9) || skip_lane 'cannot build an older release'
 terraform_copy
 
 cgroups=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET) || skip_lane 'needs cgroup v2'
