@@ -3,6 +3,7 @@
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { AdminRoutes } from '../../ports/admin/routes.ts'
 import type { Address } from '../../ports/network.ts'
+import type { Upstream } from '../../ports/upstream.ts'
 import type { Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../security/audit/audit-event.ts'
 import { groupService, type GroupParts } from '../../services/groups/declaration.ts'
@@ -54,9 +55,11 @@ export interface Wired extends Shared {
   /** The bound address of the Kafka listener. */
   readonly address: Address
   readonly security: Security
+  /** A gateway in the same process takes its ports from them. */
   readonly parts: Parts
-  readonly upstream: BrokerUpstream
+  readonly upstream: Upstream
   readonly probes: HealthProbes
+  /** Returns the Admin of one request. `security.guard.access` gives a principal's rights. */
   readonly admin: (access: Rights) => Admin
   readonly adminRoutes: AdminRoutes
   readonly traffic: TrafficHistory

@@ -1,7 +1,7 @@
 // The ports of the schema registry. `Schemas` gives codecs and tables the schemas that they need.
 // `SchemaRegistry` carries the requests of Confluent's REST API to the leader of the registry.
 //
-// Implemented by broker/entrance.ts. Both ports throw an OperatingError of kind `retry`
+// Implemented by declaration.ts. Both ports throw an OperatingError of kind `retry`
 // while no broker can serve the registry. `Schemas` checks no rights.
 
 /** The schema languages, by Confluent's names. */

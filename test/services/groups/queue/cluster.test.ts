@@ -347,7 +347,7 @@ test('after a restore, a group gets the archived records that were not done, and
     await storeOf(c).write(key, { ...(await stateOf(c, key, 9)), stateBatches })
     await c.sleep(10_000)
     // The next snapshots lack this coordinator, and must keep its states from an earlier one.
-    for (const { broker } of c.running) broker.queueStates.close(true)
+    for (const { broker } of c.running) await broker.queueStates.close(true)
     await c.client.createTopic('later')
     await c.sleep(3000)
 
