@@ -26,6 +26,11 @@ test.each<[string, Partial<Step>[]]>([
   ['Two writes', [{ revision: 2 }]],
   ['ignores its condition', [{ revision: 3, ifRevision: 1 }]],
   ['ignores its condition', [{ revision: 3, ifRevision: ABSENT }]],
+  ['ignores its condition', [{ ifRevision: 1 }, { revision: 4, ifRevision: 3 }]],
+  [
+    'ignores its condition',
+    [{ ifRevision: 2 }, { revision: 4, ifRevision: 3 }, { revision: 5, ifRevision: 3 }],
+  ],
   [
     'A read misses version 3.5',
     [

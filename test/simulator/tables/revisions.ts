@@ -42,14 +42,27 @@ export function violationOf(history: readonly Step[]): string | null {
         (revision ?? from) >= from &&
         (kind === 'delete' ? invokedAt : expiresAt) <= step.completedAt,
     )
+  /** Whether a put with an unknown outcome may have followed version `from` before `step`. */
+  const mayFollow = (from: number, step: Step): boolean =>
+    writes.some(
+      ({ kind, revision, invokedAt, ifRevision = ABSENT }) =>
+        kind === 'put' &&
+        revision === null &&
+        invokedAt <= step.completedAt &&
+        (ifRevision === ABSENT || ifRevision >= from),
+    )
   for (const write of writes) {
     const { revision, ifRevision } = write
     if (revision === null || revision === ABSENT) continue
     const others = writes.filter((other) => other !== write).map((other) => other.revision ?? -1)
     if (others.includes(revision)) return fault('Two writes have one revision', write)
     const previous = Math.max(ABSENT, ...others.filter((other) => other < revision))
-    const holds = ifRevision === ABSENT ? mayVanish(previous, write) : previous === ifRevision
-    if (ifRevision !== undefined && !holds) return fault('A write ignores its condition', write)
+    if (ifRevision === undefined) continue
+    // A failed condition tells the revision of a put, but not which put it was.
+    const isUnnamed = previous < ifRevision && ifRevision < revision && mayFollow(previous, write)
+    const holds =
+      ifRevision === ABSENT ? mayVanish(previous, write) : previous === ifRevision || isUnnamed
+    if (!holds) return fault('A write ignores its condition', write)
   }
   const placed: { completedAt: number; position: number }[] = []
   for (const step of history.toSorted((a, b) => a.invokedAt - b.invokedAt)) {
