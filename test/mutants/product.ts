@@ -1,5 +1,5 @@
 // Faults that once stood between the services, put back as deliberate bugs. Random seeds of
-// test/simulator/product must find each. The simulator lane replays the first seed that did, and
+// test/simulator/product must find each. The simulator lane replays a seed that did, and
 // searches again if a change of the product has given that seed another course.
 import type { Fault, FeatureName, Manner } from '../simulator/product/plan.ts'
 import { DIRECTED_MUTANTS } from './directed.ts'
@@ -7,7 +7,7 @@ import { ICEBERG_MUTANTS } from './iceberg.ts'
 import type { Mutant } from './load.ts'
 import { RESTORE_MUTANTS } from './restore.ts'
 
-/** A bug, and the first seed that has found it. */
+/** A bug, and a seed that has found it. */
 export interface ProductMutant {
   readonly seed: number
   /** A search skips the seeds that lack one of these, because they cannot reach the bug. */
@@ -28,15 +28,15 @@ const bug = (seed: number, needs: ProductMutant['needs'], edits: Mutant): Produc
 
 /** The mutants by name. */
 export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
-  'restore-tears-transactions': bug(1, ['transactions', 'restore'], known('restore-to-own-ends')),
-  'fencing-token-repeats': bug(1, ['pipeline', 'restore'], known('restore-without-gap')),
+  'restore-tears-transactions': bug(12, ['transactions', 'restore'], known('restore-to-own-ends')),
+  'fencing-token-repeats': bug(7, ['pipeline', 'restore'], known('restore-without-gap')),
   'restore-strands-intake': bug(
-    1,
+    61,
     ['restore'],
     edit('src/broker/tier/intake-drains', 'topicId: presentId(member, topicId)', 'topicId'),
   ),
   'restore-keeps-lost-rows': bug(
-    1,
+    11,
     ['iceberg', 'restore'],
     edit('src/services/iceberg/broker/restore', 'await attempt(ports, id, rollback)', '0'),
   ),
@@ -46,17 +46,17 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     edit('src/services/schemas/broker/barrier', 'registry.id === topicId || this.#isOpen', 'true'),
   ),
   'abort-swallows-next-write': bug(
-    1,
+    52,
     ['transactions', 'reuses after abort'],
     known('duplicate-of-ended-transaction'),
   ),
   'timeout-swallows-next-write': bug(
-    1,
+    8,
     ['transactions', 'reuses sequence'],
     known('duplicate-by-sequence-alone'),
   ),
   'commit-after-partial-abort': bug(
-    1,
+    8,
     ['transactions', 'aborts by hand'],
     [
       ...edit(
@@ -67,11 +67,14 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
       ...known('commit-unchecked'),
     ],
   ),
-  'cut-off-broker-holds-clients': bug(1, ['isolate'], known('cut-off-names-itself')),
+  'cut-off-broker-holds-clients': bug(277, ['isolate'], known('cut-off-names-itself')),
   'stalled-put-overwrites-newer': bug(
-    1,
+    9,
     ['keys', 'stalls request'],
-    edit('src/services/tables/routes/intake', 'isTimed ? acceptedMs : undefined', 'undefined'),
+    [
+      ...edit('src/services/tables/routes/intake', 'isTimed ? acceptedMs : undefined', 'undefined'),
+      ...edit('src/services/tables/routes/intake', 'leftMs > 0', 'false'),
+    ],
   ),
   'intake-accepts-then-rejects': bug(
     1,
@@ -79,17 +82,17 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     edit('edge/produce/broker-rules', '!validateBatch(', 'false && !validateBatch('),
   ),
   'update-drops-siblings': bug(
-    1,
+    5,
     ['keys'],
     edit('src/client/table/table', 'values.length < 2', 'true'),
   ),
   'bulk-load-half-written': bug(
-    1,
+    9,
     ['keys'],
     edit('src/services/tables/broker/writers/writes', 'divide(changes, room)', '[changes]'),
   ),
   'short-outage-discards-jobs': bug(
-    1,
+    2,
     ['queues'],
     edit('src/client/queue/work', '1000 * 2 ** deliveries', '0'),
   ),
@@ -103,7 +106,7 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     ),
   ),
   'json-multiple-of-cents': bug(
-    1,
+    23,
     ['schemas'],
     edit(
       'src/services/schemas/core/json/validator',
@@ -112,7 +115,7 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     ),
   ),
   'union-lossy-branch': bug(
-    1,
+    18,
     ['schemas'],
     edit(
       'src/services/schemas/core/codec/json-in',
@@ -121,7 +124,7 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     ),
   ),
   'latest-schema-stale': bug(
-    1,
+    3,
     ['schemas'],
     edit(
       'src/services/schemas/broker/payloads/service',
@@ -130,7 +133,7 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     ),
   ),
   'renamed-field-name-reused': bug(
-    1,
+    3,
     ['schemas', 'iceberg'],
     edit(
       'src/services/iceberg/core/rows/evolve',
@@ -139,7 +142,7 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     ),
   ),
   'column-changes-meaning': bug(
-    1,
+    3,
     ['schemas', 'iceberg'],
     edit(
       'src/services/iceberg/core/rows/evolve',
@@ -148,9 +151,9 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     ),
   ),
   'iceberg-no-deleted-entries': bug(
-    1,
+    3,
     ['iceberg'],
     ICEBERG_MUTANTS['no-deleted-entries']?.[1] ?? [],
   ),
-  'iceberg-snapshot-gaps': bug(1, ['iceberg'], ICEBERG_MUTANTS['no-resting-place']?.[1] ?? []),
+  'iceberg-snapshot-gaps': bug(3, ['iceberg'], ICEBERG_MUTANTS['no-resting-place']?.[1] ?? []),
 }

@@ -26,8 +26,13 @@ export async function intake(world: World): Promise<Feature> {
   world.topics.push({ name: NAME, isTiered })
   const book = world.book(NAME)
   const http = world.http(GATEWAY)
-  /** Returns whether the outcome is known. */
-  const send = async (write: Write, record: object, isKeyed: boolean): Promise<boolean> => {
+  /** Returns whether the response is final. */
+  const send = async (
+    write: Write,
+    record: object,
+    isKeyed: boolean,
+    isFirst: boolean,
+  ): Promise<boolean> => {
     const query = prng.chance(0.2) ? '?mode=intake' : ''
     const headers = {
       'content-type': 'application/json',
@@ -37,8 +42,10 @@ export async function intake(world: World): Promise<Feature> {
     const { status } = await http(`/v1/topics/${NAME}/records${query}`, init)
     if (status === 200 || status === 202) book.promise(write)
     if (status === 202) world.count('record in the intake')
-    if ([400, 413, 422].includes(status)) write.fate = 'refused'
-    return write.fate !== 'unknown'
+    const isRefused = [400, 413, 422].includes(status)
+    // An earlier attempt may yet arrive, and meet other settings.
+    if (isRefused && isFirst) write.fate = 'refused'
+    return isRefused || write.fate === 'promised'
   }
   const step = async (): Promise<void> => {
     const write = book.begin()
@@ -49,7 +56,9 @@ export async function intake(world: World): Promise<Feature> {
       ...(world.does('breaks limits', 0.05) && { timestamp: site.wallMs() + 2 * HOUR_MS }),
     }
     const isKeyed = prng.chance(0.7)
-    for (let left = isKeyed ? 3 : 1; left > 0; left--) if (await send(write, record, isKeyed)) break
+    for (let attempt = 0; attempt < (isKeyed ? 3 : 1); attempt++) {
+      if (await send(write, record, isKeyed, attempt === 0)) break
+    }
   }
   const check = async (): Promise<void> => {
     await drained(world)

@@ -1,12 +1,12 @@
 // Writes to tables through a gateway that falls back on the intake.
 //
 //   latest    With last write wins, the second write of a key replaces the first.
-//   latest    A load that is not atomic succeeds, is refused whole, or has an unknown outcome.
+//   latest    A load that is not atomic succeeds or is refused whole, if need be when repeated.
 //   baskets   With siblings, the client's `update` and `merge` keep every accepted element.
 import { StratalogError, connect } from '../../../../src/client/client.ts'
 import { pick } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
-import { call, persist } from '../../restore/site.ts'
+import { Unavailable, call, persist } from '../../restore/site.ts'
 import { GATEWAY, safeMsOf, type Feature, type World } from '../world.ts'
 import { BYTES_MAX, drained } from './intake.ts'
 
@@ -24,6 +24,8 @@ export async function keys(world: World): Promise<Feature> {
   const [loads, elements] = [world.book('latest'), world.book('baskets')]
   /** The value of each key whose two writes were both accepted. */
   const pairs = new Map<string, { value: string | undefined; begunMs: number; doneMs: number }>()
+  /** Repeats the loads with an unknown outcome. */
+  const unfinished: (() => Promise<void>)[] = []
   let next = 0
 
   const write = async (method: string, key: string, body: string | null): Promise<boolean> => {
@@ -46,9 +48,13 @@ export async function keys(world: World): Promise<Feature> {
     const bytesMax = world.does('breaks limits', 0.2) ? 1.2 * BYTES_MAX : BYTES_MAX / 2
     const changes = loaded.ids.map((key) => ({ key, value: 'x'.repeat(prng.below(bytesMax)) }))
     const init = { method: 'POST', headers: HEADERS, body: JSON.stringify({ changes }) }
-    const { status } = await http('/v1/tables/latest/batch?atomic=false', init)
-    if (status === 200) loads.promise(loaded)
-    else if (status !== 0 && status !== 504) loaded.fate = 'refused'
+    const send = async (isFirst = false): Promise<void> => {
+      const { status, text } = await http('/v1/tables/latest/batch?atomic=false', init)
+      if (status === 200) loads.promise(loaded)
+      else if (status === 413 || (status === 503 && isFirst)) loaded.fate = 'refused'
+      else throw new Unavailable(`A load got status ${status}: ${text}`)
+    }
+    await send(true).catch(() => unfinished.push(send))
     await site.sleep(prng.below(3000))
   }
   const baskets = connect({ url: GATEWAY, fetch }).table<string[]>('baskets')
@@ -74,6 +80,7 @@ export async function keys(world: World): Promise<Feature> {
 
   const check = async (): Promise<void> => {
     await drained(world)
+    for (const send of unfinished.splice(0)) await persist(site, send)
     const latest = new Map<string, unknown>()
     const kept = new Set<string>()
     await persist(site, () => call(http, 'GET tables/latest/keys?limit=1'))

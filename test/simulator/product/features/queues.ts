@@ -4,7 +4,6 @@
 import { Queue, type QueueRecord } from '../../../../src/client/client.ts'
 import { startProcess, type Process } from '../../../services/queues/process.ts'
 import { configure } from '../../../services/queues/consumer.ts'
-import { succeeded } from '../../client.ts'
 import { pick } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
 import { Violation } from '../../restore/site.ts'
@@ -34,10 +33,13 @@ export async function queues(world: World): Promise<Feature> {
   const { name: topic } = pick(prng, world.topics)
   const limit = { 'share.delivery.count.limit': String(DELIVERIES_MAX) }
   const group = { resourceType: 32, resourceName: GROUP }
-  succeeded({ errorCode: await configure(cluster.client, limit, group) })
+  // A new cluster refuses this until it has finalized its feature levels.
+  await cluster.until(async () => (await configure(cluster.client, limit, group)) === 0)
   const options = { url: pick(prng, [BROKER, GATEWAY]), topic, group: GROUP, fetch }
   const jobs = new Map<string, Job>()
   const running = new Map<Job, QueueRecord>()
+  /** The jobs that a crash has interrupted. They take longer, so the next one may do so too. */
+  const slow = new Set<Job>()
   let worker: Process | null = null
   let supervising = Promise.resolve()
   let [isWanted, hasKiller] = [false, false]
@@ -67,10 +69,12 @@ export async function queues(world: World): Promise<Feature> {
     running.set(job, record)
     const isSlow = job.kind === 'killer' || prng.chance(0.3)
     await cluster.sleep(prng.below(world.does('pauses', 0.02) ? 2 * LEASE_MS : isSlow ? 500 : 20))
-    running.delete(job)
+    if (slow.has(job)) await cluster.sleep(1000)
+    if (own.isAlive()) running.delete(job)
     if (!own.isAlive()) return null
     if (job.kind === 'killer') {
       for (const [other, held] of running) other.isBystander = held.deliveries >= DELIVERIES_MAX
+      for (const other of running.keys()) slow.add(other)
       running.clear()
       return own.crash()
     }
@@ -95,6 +99,7 @@ export async function queues(world: World): Promise<Feature> {
   const stop = (): Promise<void> => {
     isWanted = false
     worker?.crash()
+    running.clear()
     return supervising
   }
 
