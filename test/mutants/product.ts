@@ -147,7 +147,8 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     edit(
       'src/services/iceberg/core/rows/evolve',
       'const { form, source } = fit ??',
-      "if (!fit && columns.length > 0) throw new PayloadError('has another type')\nconst { form, source } = fit ??",
+      "if (!fit && columns.length > 0) throw new PayloadError('has another type')\n" +
+        'const { form, source } = fit ??',
     ),
   ),
   'iceberg-no-deleted-entries': bug(

@@ -3,7 +3,7 @@
 #   run.sh                                   1,100 seeds, then all mutants
 #   run.sh seeds [COUNT] [FIRST] [PROFILE]
 #   run.sh mutants [NAME...]
-# LANE_GATES=no omits the comparison of runtimes and the deliberate bug after the seeds.
+# LANE_GATES=no omits the comparison of runtimes and the deliberate bugs after the seeds.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 export PATH="$PWD/node_modules/.bin:$PATH"

@@ -2,7 +2,7 @@
 // the usage. A clean run of seeds counts only if it passes four gates:
 //
 //   - A seed gives the same trace in another process, on Node, Deno and Bun.
-//   - The simulation catches a deliberate bug.
+//   - The simulations catch a few deliberate bugs.
 //   - Records were acknowledged before and during the faults.
 //   - Every kind of fault, admin task and recovery has happened.
 import { fork, spawnSync } from 'node:child_process'
@@ -24,7 +24,7 @@ const WORKERS = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
 /** Stack traces are costly, and the replay of a seed prints them. */
 const WORKER_FLAGS = [...THROUGHPUT_FLAGS, '--stack-trace-limit=0']
 const KILL_RATE_MIN = 0.95
-const CANARY = 'ack-before-commit'
+const CANARIES = ['ack-before-commit', 'restore-tears-transactions', 'short-outage-discards-jobs']
 /** The number of seeds after which every event of EXPECTED must have happened. */
 const SEEDS_FOR_COVERAGE = 1000
 const EXPECTED = [
@@ -125,7 +125,7 @@ async function runSeeds([count = '1100', first = '1', name]: readonly string[]):
     (event) => results.findLast(({ counts }) => event in counts) ?? results[0],
   )
   for (const sample of new Set(samples)) if (sample !== undefined) compareRuntimes(sample)
-  await runMutants([CANARY])
+  await runMutants(CANARIES)
 }
 
 function compareRuntimes({

@@ -21,7 +21,7 @@ import { schemas } from './features/schemas.ts'
 import { settings, tiering } from './features/topics.ts'
 import { transactions } from './features/transactions.ts'
 import { drawPlan, type FeatureName } from './plan.ts'
-import { World, isOutage, type Feature } from './world.ts'
+import { World, type Feature } from './world.ts'
 
 const FEATURES: Record<FeatureName, (world: World) => Feature | Promise<Feature>> = {
   ...{ transactions, schemas, intake, keys, tables, pipeline },
@@ -121,7 +121,7 @@ async function withClients(world: World, features: Feature[], work: () => Promis
   const { cluster, prng, plan } = world
   const repeat = async (step: () => Promise<unknown>): Promise<void> => {
     while (world.isRough) {
-      await step().catch((error: unknown) => isOutage(error) || world.fail(error))
+      await step().catch(world.failUnlessOutage)
       await cluster.sleep(20 + prng.below(plan.pauseMs))
     }
   }

@@ -99,7 +99,9 @@ export class World {
       const result = await this.site.exchange(responding.catch(() => Response.error()))
       if (result.status === 0) end.abort()
       if (typeof init.body === 'string' || init.method === 'DELETE') {
-        const [sent, got] = [init.body, result.text].map((text) => String(text).slice(0, 160))
+        const [sent, got] = [init.body, result.text].map(
+          (text) => typeof text === 'string' && text.slice(0, 160),
+        )
         this.note('http write', { path, sent, status: result.status, got })
       }
       return result
@@ -128,6 +130,10 @@ export class World {
     this.cluster.scheduler.schedule(0, () => {
       throw error
     })
+  }
+
+  readonly failUnlessOutage = (error: unknown): void => {
+    if (!isOutage(error)) this.fail(error)
   }
 
   book(name: string): Book {

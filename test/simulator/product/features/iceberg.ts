@@ -46,7 +46,10 @@ export async function iceberg(world: World): Promise<Feature> {
     const stream = new Follower(store, topicId)
     streams.set(topicId, stream)
     const follow = async (): Promise<void> => {
-      for (; ; await cluster.sleep(1000)) await stream.poll()
+      for (;;) {
+        await stream.poll()
+        await cluster.sleep(1000)
+      }
     }
     follow().catch(world.fail)
     return stream

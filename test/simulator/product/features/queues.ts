@@ -7,7 +7,7 @@ import { configure } from '../../../services/queues/consumer.ts'
 import { pick } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
 import { Violation } from '../../restore/site.ts'
-import { BROKER, GATEWAY, isOutage, type Feature, type World } from '../world.ts'
+import { BROKER, GATEWAY, type Feature, type World } from '../world.ts'
 
 const GROUP = 'crew'
 const LEASE_MS = 3000
@@ -76,7 +76,8 @@ export async function queues(world: World): Promise<Feature> {
       for (const [other, held] of running) other.isBystander = held.deliveries >= DELIVERIES_MAX
       for (const other of running.keys()) slow.add(other)
       running.clear()
-      return own.crash()
+      own.crash()
+      return null
     }
     if (job.kind === 'flaky' && deliveries < DELIVERIES_MAX) {
       job.failed = { atMs: cluster.nowMs, deliveries }
@@ -92,7 +93,7 @@ export async function queues(world: World): Promise<Feature> {
       const queue = { ...options, leaseMs: LEASE_MS }
       const own: Process = startProcess([queue], (record) => handle(record, own), 6)
       worker = own
-      await own.ended.catch((error: unknown) => isOutage(error) || world.fail(error))
+      await own.ended.catch(world.failUnlessOutage)
       await cluster.sleep(prng.below(LEASE_MS))
     }
   }
