@@ -90,6 +90,9 @@ it('an undefined condition is an error, and does not match everything', async ()
   const lost = undefined as never
   await table.put('kept', 1)
   await expect(table.swap('kept', lost, 2)).rejects.toThrow(TypeError)
+  const stale = { ifRevision: 7 } as never
+  await expect(table.put('kept', 2, stale)).rejects.toMatchObject({ status: 412 })
+  await expect(table.increment('kept', 2, stale)).rejects.toMatchObject({ status: 412 })
   await expect(listOf(table.query({ user: lost }))).rejects.toThrow(TypeError)
   await expect(table.count({ $not: { n: { gt: 1, lt: lost } } })).rejects.toThrow(TypeError)
   expect(await table.get('kept')).toMatchObject({ value: 1 })

@@ -188,7 +188,7 @@ export class Table<T> {
 
   /** Returns the new revision, or -1 if the write waits in a gateway's intake. */
   async put(key: Key, value: T, options?: WriteOptions): Promise<number> {
-    return (await this.#write({ ...options, key, value }))?.revision as number
+    return (await this.#apply({ ...options, key, value })).revision as number
   }
 
   /** Returns the new revision, or null if the key exists. */
@@ -241,7 +241,7 @@ export class Table<T> {
 
   /** Adds to an integer and returns the sum. A missing key counts as 0. */
   async increment(key: Key, by: number | string = 1, options?: WriteOptions): Promise<number> {
-    return (await this.#write({ ...options, op: 'increment', key, by }))?.value as number
+    return (await this.#apply({ ...options, op: 'increment', key, by })).value as number
   }
 
   /** Applies all changes, or none if a condition fails. `atomic: false` is faster for loading. */
@@ -358,6 +358,14 @@ export class Table<T> {
   async #write(change: Change<T>): Promise<Result | undefined> {
     const { applied, results } = await this.batch([change])
     return applied ? results[0] : undefined
+  }
+
+  /** For a method whose result cannot report a condition. Plain JavaScript can pass one anyway. */
+  async #apply(change: Change<T>): Promise<Result> {
+    const result = await this.#write(change)
+    if (result !== undefined) return result
+    const detail = 'Nothing was written, because ifRevision does not hold: use swap() or batch().'
+    throw new StratalogError(412, { type: 'urn:stratalog:problem:condition-failed', detail })
   }
 
   async *#list<E>(left = Infinity, read: (paging: Paging) => Promise<PageJson>): AsyncGenerator<E> {
