@@ -97,7 +97,7 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
     edit('src/client/queue/work', '1000 * 2 ** deliveries', '0'),
   ),
   'bad-job-takes-others-along': bug(
-    1,
+    19,
     ['queues', 'crashes'],
     edit(
       'src/services/queues/core/window',

@@ -112,9 +112,7 @@ export async function queues(world: World): Promise<Feature> {
       const deadPlaces = new Set(dead.map(placeOf))
       const open = [...places].filter((one) => !jobs.get(one)?.isDone && !deadPlaces.has(one))
       if (open.length > 0 && cluster.nowMs < endMs) continue
-      const taken = dead.filter(
-        (one) => one.reason === 'timed out' && jobs.get(placeOf(one))?.isBystander,
-      )
+      const taken = dead.filter((one) => jobs.get(placeOf(one))?.isBystander)
       const problems = [
         ...open.map((one) => `Lost job: ${one} is ${JSON.stringify(jobs.get(one))}`),
         ...[...jobs.keys()].filter((one) => !places.has(one)).map((one) => `Foreign job: ${one}`),
