@@ -32,7 +32,8 @@ export class Totals implements Reporter {
     this.#files = files.length
   }
 
-  onTestModuleEnd(): void {
+  onTestModuleEnd(module: TestModule): void {
+    if (module.state() === 'failed') console.log(`${module.relativeModuleId} has failed`)
     if (++this.#done % PROGRESS_FILES === 0) console.log(`${this.#done} of ${this.#files} files`)
   }
 
