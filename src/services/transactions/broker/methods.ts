@@ -25,7 +25,7 @@ export interface Inquiry extends Session {
   readonly topics: readonly TopicPartitions[]
 }
 
-/** An error code, or partitions of the open transaction and its `updatedMs`. */
+/** An error code, or partitions of the open transaction. grants.ts explains the `stamp`. */
 export interface Membership {
   readonly code: number
   readonly stamp: number

@@ -83,7 +83,10 @@ export class Transactions implements TransactionCheck {
     return (await this.service()).client
   }
 
-  /** Returns a session as the group coordinator needs it. With `adds`, it speaks version 2. */
+  /**
+   * Returns a session as the group coordinator needs it. With `adds`, as in version 2, a commit of
+   * offsets adds their partition to the transaction.
+   */
   forOffsets(
     { transactionalId, producerId, producerEpoch }: Session,
     adds: boolean,
@@ -103,6 +106,7 @@ export class Transactions implements TransactionCheck {
     return { producerId, producerEpoch, verify }
   }
 
+  /** Before an append, asks the coordinator whether the batch's transaction is open. */
   prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null {
     if (this.#hasNoCoordinator) return null
     const service = this.part.loaded()
@@ -110,6 +114,7 @@ export class Transactions implements TransactionCheck {
     return this.service().then(({ verifier }) => verifier.prepare(to, batch, id, version))
   }
 
+  /** In the turn of the append, returns why the answer to `prepare` does not allow it, or null. */
   refusal(to: Partition, batch: Uint8Array, id: string, version: number): Refusal | null {
     const service = this.part.loaded()
     if (this.#hasNoCoordinator || service === null) return NO_TRANSACTION

@@ -1,5 +1,5 @@
-// Finds the coordinators of groups or transactions. They lead the partitions of an internal topic.
-// A list asks each of them once, and reports an unavailable one instead of waiting for it.
+// Lists groups or transactions across their coordinators, which lead the partitions of an internal
+// topic. A list asks each of them once, and reports an unavailable one instead of waiting for it.
 import type { AdminCall, Task } from '../../../../broker/http-admin/call.ts'
 import { partitionFor } from '../../../../coordinator/hash.ts'
 import type { Place } from '../../../../ports/upstream.ts'
