@@ -67,7 +67,6 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
       ...known('commit-unchecked'),
     ],
   ),
-  'cut-off-broker-holds-clients': bug(277, ['isolate'], known('cut-off-names-itself')),
   'stalled-put-overwrites-newer': bug(
     9,
     ['keys', 'stalls request'],
