@@ -188,7 +188,7 @@ export class Table<T> {
 
   /** Returns the new revision, or -1 if the write waits in a gateway's intake. */
   async put(key: Key, value: T, options?: WriteOptions): Promise<number> {
-    return (await this.#apply({ ...options, key, value })).revision as number
+    return (await this.#apply([{ ...options, key, value }])).results[0]?.revision as number
   }
 
   /** Returns the new revision, or null if the key exists. */
@@ -203,8 +203,10 @@ export class Table<T> {
     value: T,
     options?: WriteOptions,
   ): Promise<number | null> {
-    const change = { ...options, key, value, ifRevision: defined(ifRevision) }
-    return (await this.#write(change))?.revision ?? null
+    const { applied, results } = await this.batch([
+      { ...options, key, value, ifRevision: defined(ifRevision) },
+    ])
+    return applied ? (results[0]?.revision as number) : null
   }
 
   /**
@@ -236,23 +238,19 @@ export class Table<T> {
 
   /** Returns false if `ifRevision` does not hold. */
   async delete(key: Key, options?: Pick<Change<T>, 'ifRevision' | 'context'>): Promise<boolean> {
-    return (await this.#write({ ...options, op: 'delete', key })) !== undefined
+    return (await this.batch([{ ...options, key, op: 'delete' }])).applied
   }
 
   /** Adds to an integer and returns the sum. A missing key counts as 0. */
   async increment(key: Key, by: number | string = 1, options?: WriteOptions): Promise<number> {
-    return (await this.#apply({ ...options, op: 'increment', key, by })).value as number
+    return (await this.#apply([{ ...options, key, op: 'increment', by }])).results[0]
+      ?.value as number
   }
 
   /** Applies all changes, or none if a condition fails. `atomic: false` is faster for loading. */
   async batch(changes: readonly Change<T>[], options?: BatchOptions): Promise<Written> {
     try {
-      const json = await this.#send<object>(
-        BATCH,
-        { ...options },
-        { changes: changes.map(changeJson) },
-      )
-      return { applied: true, results: [{ revision: PENDING }], ...json }
+      return await this.#apply(changes, options)
     } catch (error) {
       const results = (error as Partial<StratalogError>).problem?.['results']
       if (results === undefined) throw error
@@ -348,24 +346,19 @@ export class Table<T> {
       const value = await next(entry?.values ?? [])
       const context = usesContext ? entry?.context : undefined
       const ifRevision = context ? undefined : (entry?.revision ?? 'absent')
-      if (await this.#write({ ...options, key, value, context, ifRevision })) return value
+      if ((await this.batch([{ ...options, key, value, context, ifRevision }])).applied)
+        return value
       await backOff(attempt - BACKOFF_SHIFT, this.#options.signal)
     }
     throw new StratalogError(412, { detail: 'The key changes too often.' })
   }
 
-  /** Returns undefined if the condition has failed. */
-  async #write(change: Change<T>): Promise<Result | undefined> {
-    const { applied, results } = await this.batch([change])
-    return applied ? results[0] : undefined
-  }
-
-  /** For a method whose result cannot report a condition. Plain JavaScript can pass one anyway. */
-  async #apply(change: Change<T>): Promise<Result> {
-    const result = await this.#write(change)
-    if (result !== undefined) return result
-    const detail = 'Nothing was written, because ifRevision does not hold: use swap() or batch().'
-    throw new StratalogError(412, { type: 'urn:stratalog:problem:condition-failed', detail })
+  /** Throws a 412 if a condition has failed. Plain JavaScript can give one to any method. */
+  async #apply(changes: readonly Change<T>[], options?: BatchOptions): Promise<Written> {
+    const json = await this.#send<object>(BATCH, options as Pick<BatchOptions, 'atomic'>, {
+      changes: changes.map(changeJson),
+    })
+    return { applied: true, results: [{ revision: PENDING }], ...json }
   }
 
   async *#list<E>(left = Infinity, read: (paging: Paging) => Promise<PageJson>): AsyncGenerator<E> {
