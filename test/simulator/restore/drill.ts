@@ -81,11 +81,13 @@ export async function checkRestore(
   shared: Drill,
   pipeline: Pipeline,
   archived: Logs,
-  { startedMs, lostMs, atMs, cutMs, warnings }: Loss & Restore,
+  { startedMs, lostMs, atMs, cutMs: found, warnings }: Loss & Restore,
 ): Promise<Contents> {
   const { site, layout, excused } = shared
   const { cutAgeMsMax } = layout
   const [lifeMs, marginMs] = [lostMs - startedMs, site.cutMarginMs]
+  // A cluster that is lost in its first second has neither a moment nor an archive.
+  const cutMs = found ?? ([...archived.values()].flat().length === 0 ? startedMs : null)
   if (cutMs === null) throw new Violation(`No cut: ${warnings.join('\n')}`)
   const contents = await persist(site, () => readContents(site.http))
   const bucket = await readBucket(site)
