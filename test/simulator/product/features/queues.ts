@@ -107,11 +107,14 @@ export async function queues(world: World): Promise<Feature> {
   const queue = new Queue(options)
   const check = async (): Promise<void> => {
     const places = new Set((await world.read(topic)).map(placeOf))
-    for (const endMs = cluster.nowMs + PATIENCE_MS; ; await cluster.sleep(2000)) {
+    for (const endMs = cluster.nowMs + PATIENCE_MS; ;) {
       const { jobs: dead } = await queue.deadJobs({ limit: 1000 })
       const deadPlaces = new Set(dead.map(placeOf))
       const open = [...places].filter((one) => !jobs.get(one)?.isDone && !deadPlaces.has(one))
-      if (open.length > 0 && cluster.nowMs < endMs) continue
+      if (open.length > 0 && cluster.nowMs < endMs) {
+        await cluster.sleep(2000)
+        continue
+      }
       const taken = dead.filter((one) => jobs.get(placeOf(one))?.isBystander)
       const problems = [
         ...open.map((one) => `Lost job: ${one} is ${JSON.stringify(jobs.get(one))}`),
