@@ -1,4 +1,4 @@
-// What a service tells the broker about itself. Each folder of src/services/ has one
+// A service declares its parts to the broker in one file. Each folder of src/services/ has one
 // declaration.ts, and wiring.ts names it in one line. Every broker loads that file, so it leaves
 // the heavy code to `onDemand`.
 //

@@ -1,4 +1,4 @@
-// What holds for each change of a record in a queue. The window asserts it, so a fault halts the
+// These rules hold for each change of a record. The window asserts them, so a fault halts the
 // broker before a job is lost or has two owners.
 //
 //   1. A record that is done stays done.

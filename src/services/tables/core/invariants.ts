@@ -1,4 +1,4 @@
-// What holds for each decision about keys. The leader asserts it, so a fault halts the broker
+// These rules hold for each decision on keys. The leader asserts them, so a fault halts the broker
 // before a condition is judged on a wrong row.
 //
 //   1. A decision that depends on rows has one for each of its keys.

@@ -1,4 +1,4 @@
-// What holds for each change of a transactional id. The shard asserts it before the change is
+// These rules hold for each change of a transactional id. The shard asserts them before it is
 // logged, so a fault in state.ts halts the broker before a marker can tear a transaction.
 //
 //   1. A decision is final. It leads only to its own completion.
