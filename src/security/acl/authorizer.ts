@@ -25,6 +25,7 @@ import {
 import { canonicalHost } from './hosts.ts'
 
 const DESCRIBING = (1 << Operation.DESCRIBE) | (1 << Operation.DESCRIBE_CONFIGS)
+const COPYING = DESCRIBING | (1 << Operation.READ)
 
 /** The authorization settings. */
 export interface AccessPolicy {
@@ -174,7 +175,8 @@ export class Authorizer {
   #allowed(subject: Subject, resourceType: number, name: string): number {
     if (!this.isEnabled || this.isSuperUser(subject.principal)) return EVERY_OPERATION
     this.#refresh()
-    // The rights to dead jobs are those to their queue. A wildcard must not reach around them.
+    // The rights to dead jobs are those to their queue. A wildcard must not reach around them, but
+    // an ACL that names their topic may let a link read it.
     const isKept = resourceType === ResourceType.TOPIC && name.startsWith(DEAD_JOBS_PREFIX)
     const possible = isKept ? DESCRIBING : EVERY_OPERATION
     const patterns = this.#indexOf(resourceType).covering(name)
@@ -182,10 +184,12 @@ export class Authorizer {
     let allowed = 0
     let denied = 0
     for (const { acl, operations } of this.#matching(subject, patterns)) {
-      if (acl.permission === Permission.ALLOW) allowed |= operations
+      const isNamed = isKept && acl.resourceName.startsWith(DEAD_JOBS_PREFIX)
+      if (acl.permission === Permission.ALLOW)
+        allowed |= operations & (isNamed ? COPYING : possible)
       else denied |= operations
     }
-    return allowed & ~denied & possible
+    return allowed & ~denied
   }
 
   /** Returns the rules that match the subject's principal and host. */

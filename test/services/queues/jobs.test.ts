@@ -420,7 +420,7 @@ test('Dead jobs survive a restore, also if their topic was tiered after them', (
 })
 
 test(
-  'A secured cluster keeps dead jobs without an ACL, and no wildcard opens their topic',
+  'A secured cluster keeps dead jobs without an ACL, and only one that names their topic opens it',
   secured(async ({ cluster, admin, login }) => {
     await admin.produce(await admin.createTopic('jobs'), ['secret'])
     await grant(admin, [acl({ resourceName: '*', operation: 2 })])
@@ -438,8 +438,19 @@ test(
       'A topic',
     )
     const alice = await login('alice')
-    const { responses } = await alice.call(1, Api.fetch, 16, fetchBody({ name, topicId }, 0))
-    expect(responses[0]?.partitions[0]?.errorCode).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    const fetchCode = async (): Promise<number | undefined> => {
+      const { responses } = await alice.call(1, Api.fetch, 16, fetchBody({ name, topicId }, 0))
+      return responses[0]?.partitions[0]?.errorCode
+    }
+    await grant(admin, [acl({ resourceName: '__', patternType: 4, operation: 2 })])
+    expect(await fetchCode()).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    await grant(admin, [acl({ resourceName: '__dead_jobs.', patternType: 4, operation: 2 })])
+    expect(await fetchCode()).toBe(ErrorCode.NONE)
+    const deleted = await alice.call(1, Api.deleteTopics, 5, {
+      topicNames: [name],
+      timeoutMs: 5000,
+    })
+    expect(deleted.responses[0]?.errorCode).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     const configs = [{ name: 'queue.topic', value: 'jobs' }]
     const topics = [{ name: '__dead_jobs.0', numPartitions: 1, replicationFactor: 1, configs }]
     const created = await admin.call(1, Api.createTopics, 7, { topics, timeoutMs: 5000 })
