@@ -41,7 +41,11 @@ export interface TlsPlan {
 /** Receives the connections that a listener closes before authentication. */
 export interface RejectionReporter {
   /** `reason` includes the remedy. It must not quote unverified input. */
-  rejected(from: { readonly listener: string; readonly host: string }, reason: string): void
+  rejected(
+    from: { readonly listener: string; readonly host: string },
+    reason: string,
+    level?: 'info' | 'warn',
+  ): void
 }
 
 /**

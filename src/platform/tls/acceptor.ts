@@ -13,7 +13,7 @@ import { RUNTIME } from '../process/runtime.ts'
 import { bindServer } from '../sockets/node-socket.ts'
 import { sendAlerts } from './alert.ts'
 import type { TlsEndpoint } from './certificates.ts'
-import { isPlaintext, serverFault } from './faults.ts'
+import { HUNG_UP, isPlaintext, serverFault } from './faults.ts'
 
 const HANDSHAKE_MS = 10_000
 /** The first byte of a TLS handshake record. */
@@ -187,7 +187,8 @@ class Acceptor {
     const { reporter = this.#endpoint.reporter } = this.#service
     this.#forget(pending)
     if (this.#bySocket.delete(pending.socket) && reason !== null) {
-      reporter.rejected({ listener: options.listener, host: pending.host }, reason)
+      const from = { listener: options.listener, host: pending.host }
+      reporter.rejected(from, reason, reason === HUNG_UP ? 'info' : 'warn')
     }
     pending.socket.destroy()
   }

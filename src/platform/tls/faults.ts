@@ -7,6 +7,11 @@ type Explanations = readonly (readonly [RegExp, string])[]
 
 const UNTRUSTED = /UNABLE_TO_|SELF_SIGNED|CERT_|INVALID_CA|UNSPECIFIED|invalid peer certificate/
 
+/** A healthy client does this too, if it has reached another server first or has waited too long. */
+export const HUNG_UP: string =
+  'The client hung up during the TLS handshake: if it cannot connect, check that it ' +
+  "trusts the server's CA, and that the certificate is valid and names the dialed host"
+
 const ON_SERVER: Explanations = [
   [
     /DID_NOT_RETURN_A_CERT|NO_CERTIFICATE/,
@@ -27,10 +32,11 @@ const ON_SERVER: Explanations = [
       'ssl.enabled.protocols and ssl.cipher.suites',
   ],
   [
-    /ALERT|ECONNRESET|BAD_RECORD_MAC/,
+    /ALERT|BAD_RECORD_MAC/,
     "The client ended the TLS handshake: check that it trusts the server's CA, and that the " +
       'certificate is valid and names the dialed host',
   ],
+  [/ECONNRESET/, HUNG_UP],
 ]
 
 const ON_CLIENT: Explanations = [

@@ -8,7 +8,7 @@ const PERIOD_MS = 60_000
 /** The maximum number of lines in a period. */
 const LINES_MAX = 64
 
-/** Logs rate-limited warnings about rejected connections. */
+/** Logs rejected connections at a limited rate. */
 export class RejectionLog implements RejectionReporter {
   readonly #telemetry: Pick<Telemetry, 'log' | 'counter'>
   readonly #clock: Pick<Clock, 'monotonicMs'>
@@ -20,7 +20,11 @@ export class RejectionLog implements RejectionReporter {
     this.#clock = clock
   }
 
-  rejected(from: { readonly listener: string; readonly host: string }, reason: string): void {
+  rejected(
+    from: { readonly listener: string; readonly host: string },
+    reason: string,
+    level: 'info' | 'warn' = 'warn',
+  ): void {
     const { listener, host } = from
     this.#telemetry.counter(
       'stratalog_handshakes_failed_total',
@@ -35,6 +39,6 @@ export class RejectionLog implements RejectionReporter {
     const key = `${listener} ${reason}`
     if (this.#logged.has(key) || this.#logged.size >= LINES_MAX) return
     this.#logged.add(key)
-    this.#telemetry.log('warn', 'connection rejected', { listener, from: host, reason })
+    this.#telemetry.log(level, 'connection rejected', { listener, from: host, reason })
   }
 }

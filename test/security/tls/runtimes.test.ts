@@ -278,6 +278,11 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
     expect((await exchange(connect('NEW'), bytes, bytes.length)).equals(bytes)).toBe(true)
   })
 
+  test('a client that hangs up during the handshake causes no warning', async () => {
+    await once(plain('REQUESTED').end('\x16\x03\x01\x01').resume(), 'close')
+    await logged(/hung up.*"info"/)
+  })
+
   test('plaintext, distrustful and stalled clients are closed and logged', async () => {
     await once(plain('REQUESTED').end().resume(), 'close')
     await exchange(plain('NEW'), '\0\0\0\x0a\0\x12\0\0')
