@@ -4,8 +4,8 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { freePort, scratch, startChild, type StoreServer } from './child.ts'
 
-/** Starts versitygw with one bucket. */
-export async function startVersityGw(): Promise<StoreServer> {
+/** Starts versitygw with one bucket, which is a folder of `directory`. */
+export async function startVersityGw(): Promise<StoreServer & { readonly directory: string }> {
   const directory = scratch('versitygw')
   const port = await freePort()
   fs.mkdirSync(join(directory, 'bucket'))
@@ -34,6 +34,7 @@ export async function startVersityGw(): Promise<StoreServer> {
   )
   return {
     url: `s3://bucket?endpoint=${endpoint}&region=us-east-1&pathStyle=true`,
+    directory,
     environment,
     wrongEnvironment: { ...environment, AWS_SECRET_ACCESS_KEY: 'another' },
     stop: async () => {

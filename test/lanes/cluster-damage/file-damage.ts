@@ -23,7 +23,8 @@ const CUT_PROGRESS_MS = 10_000
 
 type Comeback = () => void
 
-function snapshotOf(data: string, prefix = ''): Snapshot {
+/** Reads the files of a data directory whose paths have `prefix`. */
+export function snapshotOf(data: string, prefix = ''): Snapshot {
   const paths = readdirSync(data, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name))
@@ -32,7 +33,7 @@ function snapshotOf(data: string, prefix = ''): Snapshot {
 }
 
 /** Changes the file in place, so that a process that has it open sees the damage. */
-function apply(data: string, { path, content }: Corruption): void {
+export function applyDamage(data: string, { path, content }: Corruption): void {
   const file = join(data, path)
   if (content === null) return rmSync(file)
   writeFileSync(file, content, { flag: 'r+' })
@@ -71,7 +72,7 @@ export class FileDamage {
         drawCorruption(prng, snapshotOf(this.#dataOf(victim), prefix), earlier),
         'A broker has files',
       )
-      apply(this.#dataOf(victim), damage)
+      applyDamage(this.#dataOf(victim), damage)
       const { way, at, path, kind } = damage
       brokers.note(`damage: ${way} at ${at} of ${path} on broker ${victim} (${moment})`)
       for (const name of [kind, way, moment]) this.#count(name)

@@ -1,0 +1,114 @@
+// The end of a run. All of the east dies under load. The west takes over, and a new broker is
+// restored from the bucket. Each must hold a prefix of every stream, with whole transactions, and
+// with all that was at rest before. The processor and the queue then go on from there.
+import { deepStrictEqual, ok } from 'node:assert'
+import { rmSync } from 'node:fs'
+import { setTimeout as pause } from 'node:timers/promises'
+import { Queue, connect, type Log } from '../../../src/client/client.ts'
+import { GAP_OFFSETS_MIN } from '../../../src/tier/bucket/offset-gap.ts'
+import { until } from '../cluster/brokers.ts'
+import { awaitTotals, checkAccounts, checkProfiles, checkReached, recordsOf } from './audit.ts'
+import type { Load } from './load/load.ts'
+import { QUEUE } from './load/records.ts'
+import { Reading, STREAMS, type Item } from './load/tally.ts'
+import { EAST, GATEWAYS, RESTORED, UPLOAD_LAG_MS, WEST, WORKER } from './site.ts'
+import type { Region, Site } from './site.ts'
+
+type Counts = ReadonlyMap<string, number>
+
+/** An upload, the moment that follows it, and a margin. */
+const ARCHIVED_MS = 2 * UPLOAD_LAG_MS
+
+/** Restarts the held writers, and kills the east once their earlier records must be archived. */
+export async function lastMinute(load: Load): Promise<Counts> {
+  const rested = new Map(load.tally.acknowledged)
+  await load.hold(false)
+  await pause(ARCHIVED_MS)
+  return rested
+}
+
+/** Loses the east, and checks both ways back. Returns the acknowledged records that each lacks. */
+export async function loseTheEast(load: Load, rested: Counts): Promise<object> {
+  const { site } = load
+  load.end()
+  await site.stop([...EAST, ...GATEWAYS, WORKER], 'SIGKILL')
+  for (const name of EAST) rmSync(site.path('data', name), { recursive: true })
+  const lacking = (found: Counts): number =>
+    [...found].reduce(
+      (sum, [one, n]) => sum + Math.max(0, (load.tally.acknowledged.get(one) ?? 0) - n),
+      0,
+    )
+
+  site.note(await site.cli('west', ['link', 'failover', 'dr', '--yes']))
+  const failover = lacking(await checkSuccessor(site, WEST, 'west', rested))
+
+  const store = ['--store', site.storeOf('east'), '--key-file', 'east/broker-1/encryption.key']
+  site.note(await site.cli(null, ['tier', 'restore', ...store, '--data-dir', `data/${RESTORED}`]))
+  site.startBroker(RESTORED, 'east-1', [])
+  await site.healthy([RESTORED])
+  await site.apply('east')
+  const restore = lacking(await checkSuccessor(site, RESTORED, 'east', rested))
+  return { failover, restore }
+}
+
+/** Reads a topic from its start. Returns where each of its streams ends. */
+async function endsOf(log: Log, server: string, topic: string): Promise<Counts> {
+  const reading = new Reading(`${server}, in ${topic},`)
+  const { partitions = 0 } = (await log.topics()).find(({ name }) => name === topic) ?? {}
+  for (let at = 0; at < partitions; at++)
+    for await (const record of recordsOf(log, topic, at)) reading.see(record.json<Item>())
+  deepStrictEqual(new Set(reading.next.keys()), new Set(STREAMS[topic]))
+  return reading.next
+}
+
+async function checkSuccessor(
+  site: Site,
+  server: string,
+  as: Region,
+  rested: Counts,
+): Promise<Counts> {
+  const log = connect(site.access([server], as))
+  const [events, clicks, debits, credits, invoiced] = await Promise.all([
+    endsOf(log, server, 'events'),
+    endsOf(log, server, 'clicks'),
+    endsOf(log, server, 'debits'),
+    endsOf(log, server, 'credits'),
+    endsOf(log, server, 'invoices'),
+  ])
+  deepStrictEqual(credits, debits, `${server} has a torn transaction`)
+  const orders = await endsOf(log, server, 'orders')
+  // An order's offset is its number. The group stands right behind the last booking, or behind the
+  // gap if it has booked all orders that are left.
+  for (const { partition, offset } of await log.offsets('billing', 'orders')) {
+    const [booked = 0, left = 0] = [debits, orders].map((one) => one.get(`orders-${partition}`))
+    const isRight = offset === booked || (offset >= GAP_OFFSETS_MIN && booked >= left)
+    ok(isRight, `${server} has booked ${booked} of ${left} orders, but its group is at ${offset}`)
+  }
+  const states = [...(await checkProfiles(log)), ...(await checkAccounts(log))]
+  const found = new Map([...events, ...clicks, ...debits, ...orders, ...states])
+  for (const counts of [found, debits, invoiced]) checkReached(server, counts, rested)
+
+  site.startWorker([server], as)
+  const all = new Map([...orders].map(([one, n]) => [one, Math.max(n, invoiced.get(one) ?? 0)]))
+  await awaitTotals(log, all)
+  deepStrictEqual(await endsOf(log, server, 'invoices'), all)
+  await site.stop([WORKER], 'SIGTERM')
+  await drainJobs(new Queue({ ...site.access([server], as), ...QUEUE }), log, rested)
+  return found
+}
+
+/** No job from before the rest comes again, and the queue takes and delivers a new one. */
+async function drainJobs(queue: Queue, log: Log, rested: Counts): Promise<void> {
+  const left = new Set([0, 1])
+  for (const partition of left) await log.produce('jobs', [{ value: { n: -1 } }], { partition })
+  await until('the last jobs', async () => {
+    const jobs = await queue.receive({ limit: 1000, waitMs: 1000 })
+    for (const job of jobs) {
+      const { n } = job.json<Item>()
+      if (n === -1) left.delete(job.partition)
+      else ok(n >= (rested.get('jobs') ?? 0), `Job ${n} was settled long ago, and came again`)
+    }
+    await Promise.all(jobs.map((job) => queue.acknowledge(job)))
+    return [...left]
+  })
+}

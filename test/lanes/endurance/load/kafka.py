@@ -1,0 +1,161 @@
+# The librdkafka clients of the lane. The argument holds their settings as JSON. A line `hold` on
+# standard input stops the writers, and `go` starts them again. Each output line is a `Line` of
+# kafka.ts. An unexpected error ends the process.
+import faulthandler
+import hashlib
+import itertools
+import json
+import os
+import random
+import signal
+import sys
+import threading
+import time
+import traceback
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+settings = json.loads(sys.argv[1])
+going = threading.Event()
+output = threading.Lock()
+PROFILE_KEYS = 500
+
+
+def emit(**fields):
+    with output:
+        print(json.dumps(fields), flush=True)
+
+
+def item(stream, n):
+    return {'stream': stream, 'n': n, 'seal': hashlib.sha512(f'{stream}/{n}'.encode()).hexdigest()}
+
+
+def plain(stream, n):
+    return {'value': json.dumps(item(stream, n))}
+
+
+def profile(stream, n):
+    """Every seventh record is a tombstone, so the number travels in a header."""
+    value = None if n % 7 == 0 else json.dumps(item(stream, n))
+    return {'key': f'{stream}/{n % PROFILE_KEYS}', 'value': value, 'headers': {'n': str(n)}}
+
+
+def write(topic, partitions, per_tick, tick_s, record, **more):
+    """Gives no record up, so every record that is sent ends up acknowledged."""
+    producer = Producer({**settings, 'enable.idempotence': True, 'message.timeout.ms': 0,
+                         'linger.ms': 5, **more})
+    counts, latencies = [0] * partitions, []
+
+    def done(error, message):
+        if error:
+            raise KafkaException(error)
+        counts[message.partition()] += 1
+        if counts[message.partition()] % per_tick == 0:
+            latencies.append(round(message.latency() * 1000, 1))
+
+    def report():
+        streams = {f'{topic}-{at}': count for at, count in enumerate(counts)}
+        emit(kind='acknowledged', topic=topic, counts=streams, latenciesMs=latencies)
+        latencies.clear()
+
+    for tick in itertools.count():
+        if not going.is_set():
+            producer.flush()
+            report()
+            emit(kind='held')
+            going.wait()
+        due = time.monotonic() + tick_s
+        first = tick // partitions * per_tick
+        for n in range(first, first + per_tick):
+            at = tick % partitions
+            producer.produce(topic, partition=at, on_delivery=done, **record(f'{topic}-{at}', n))
+        while (left := due - time.monotonic()) > 0:
+            producer.poll(max(left, 0.001))
+        if tick % 3 == 0:
+            report()
+
+
+def read(topics, **more):
+    """A rebalance returns to the committed offsets, so known offsets are skipped."""
+    consumer = Consumer({**settings, 'group.id': f'readers-of-{topics[0]}', 'fetch.wait.max.ms': 1000,
+                         'fetch.min.bytes': 20000, 'auto.offset.reset': 'earliest', **more})
+    consumer.subscribe(topics)
+    ends = {}
+    while True:
+        runs = []
+        for message in consumer.consume(10000, 1):
+            place = message.topic(), message.partition()
+            if message.error():
+                print(f'{place}: {message.error()}', file=sys.stderr)
+            elif message.offset() >= ends.get(place, 0):
+                ends[place] = message.offset() + 1
+                value = json.loads(message.value())
+                stream, n = value['stream'], value['n']
+                assert value == item(stream, n), f'{place} has {value} at {message.offset()}'
+                if runs and runs[-1][:2] == [message.topic(), stream] and runs[-1][3] == n:
+                    runs[-1][3] += 1
+                else:
+                    runs.append([message.topic(), stream, n, n + 1])
+        emit(kind='read', runs=runs)
+
+
+def bill(consumer, producer):
+    """Books each order in two topics, exactly once. One transaction in ten is a decoy that aborts."""
+    producer.init_transactions(60)
+    positions = consumer.committed([TopicPartition('orders', at) for at in range(2)], 60)
+    for position in positions:
+        if position.error:
+            raise KafkaException(position.error)
+    consumer.assign([TopicPartition('orders', one.partition, max(one.offset, 0)) for one in positions])
+    while True:
+        orders = [one for one in consumer.consume(2000, 3) if not one.error()]
+        if not orders:
+            continue
+        if random.random() < 0.1:
+            producer.begin_transaction()
+            for topic in 'debits', 'credits':
+                producer.produce(topic, json.dumps({**item('transfers', 0), 'seal': 'aborted'}), partition=0)
+            producer.flush(30)
+            producer.abort_transaction(60)
+        producer.begin_transaction()
+        for order, topic in itertools.product(orders, ('debits', 'credits')):
+            producer.produce(topic, order.value(), partition=order.partition())
+        ends = {order.partition(): order.offset() + 1 for order in orders}
+        offsets = [TopicPartition('orders', at, end) for at, end in ends.items()]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 60)
+        producer.commit_transaction(60)
+        emit(kind='committed')
+
+
+def keep_billing():
+    """Starts anew from the committed offsets after any error, as an application that restarts."""
+    consumer = Consumer({**settings, 'group.id': 'billing', 'enable.auto.commit': False,
+                         'auto.offset.reset': 'error'})
+    while True:
+        try:
+            bill(consumer, Producer({**settings, 'transactional.id': 'biller', 'linger.ms': 20}))
+        except KafkaException as error:
+            print(f'The biller starts anew: {error}', file=sys.stderr)
+
+
+def crash(failure):
+    traceback.print_exception(failure.exc_value)
+    os._exit(1)
+
+
+threading.excepthook = crash
+# If a client hangs, SIGUSR1 shows where.
+faulthandler.register(signal.SIGUSR1)
+going.set()
+for job in [
+    lambda: write('events', 3, 50, 0.2, plain, **{'compression.type': 'lz4'}),
+    lambda: write('clicks', 3, 60, 0.6, plain, **{'client.id': 'web,stratalog_az=zone-1'}),
+    lambda: write('profiles', 2, 25, 1, profile, **{'compression.type': 'zstd'}),
+    lambda: read(['events', 'debits', 'invoices'], **{'group.protocol': 'consumer'}),
+    lambda: read(['clicks', 'credits'], **{'client.rack': 'zone-2'}),
+    keep_billing,
+]:
+    threading.Thread(target=job, daemon=True).start()
+for line in sys.stdin:
+    going.set() if line.strip() == 'go' else going.clear()
+os._exit(0)

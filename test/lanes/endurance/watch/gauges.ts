@@ -1,0 +1,59 @@
+// Measures the resources of the site. Memory and descriptors are those of the processes that no
+// fault restarts.
+import { readdir, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { MiB } from '../../../../src/base/units.ts'
+import { cpuSeconds, residentMib } from '../../../bench/process.ts'
+import { SURVIVORS } from '../faults.ts'
+import { EAST, WEST, type Site } from '../site.ts'
+
+/** Values by quantity and then by subject, such as `gauges['Memory, MiB']['east-3']`. */
+export type Gauges = Record<string, Record<string, number>>
+
+/** Returns the number and the allocated MiB of the files below a directory. They may vanish. */
+async function usageOf(
+  directory: string,
+  skipped: RegExp,
+): Promise<{ files: number; mib: number }> {
+  const usage = { files: 0, mib: 0 }
+  for (const entry of await readdir(directory, { withFileTypes: true }).catch(() => [])) {
+    if (skipped.test(entry.name)) continue
+    const path = join(directory, entry.name)
+    const below = entry.isDirectory() ? await usageOf(path, skipped) : null
+    const blocks = below === null ? ((await stat(path).catch(() => null))?.blocks ?? 0) : 0
+    usage.files += below?.files ?? 1
+    usage.mib += below?.mib ?? (blocks * 512) / MiB
+  }
+  return usage
+}
+
+/** Returns the function that measures. CPU is the mean since its last call. */
+export function gaugesOf(site: Site): () => Promise<Gauges> {
+  const used = new Map<number, { cpuMs: number; atMs: number }>()
+  return async () => {
+    const gauges: Gauges = {}
+    const set = (quantity: string, subject: string, value: number): void => {
+      ;(gauges[quantity] ??= {})[subject] = Math.round(value * 10) / 10
+    }
+    for (const name of SURVIVORS) {
+      const pid = site.pidOf(name)
+      if (pid === undefined) continue
+      set('Memory, MiB', name, residentMib(pid) ?? 0)
+      set('Descriptors', name, (await readdir(`/proc/${pid}/fd`).catch(() => [])).length)
+      const now = { cpuMs: (cpuSeconds(pid) ?? 0) * 1000, atMs: performance.now() }
+      const last = used.get(pid)
+      used.set(pid, now)
+      if (last)
+        set('CPU, % of a core', name, (100 * (now.cpuMs - last.cpuMs)) / (now.atMs - last.atMs))
+    }
+    // A broker keeps up to 1 GiB of damaged bytes for inspection.
+    for (const name of [...EAST, WEST])
+      set('Disk, MiB', name, (await usageOf(site.path('data', name), /^damaged$/)).mib)
+    for (const region of ['east', 'west']) {
+      const { files, mib } = await usageOf(join(site.bucket, region), /^\./)
+      set('Objects', region, files)
+      set('Bucket, MiB', region, mib)
+    }
+    return gauges
+  }
+}

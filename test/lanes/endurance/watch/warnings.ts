@@ -1,0 +1,101 @@
+// Finds the warnings and errors that no injected fault explains. A fault explains only the messages
+// that are listed for its kind, and only from its start until shortly after the site has healed.
+import type { Fault } from '../faults.ts'
+
+/** A request that began during a fault may fail this much later. */
+const AFTERMATH_MS = 20_000
+
+/** The workers reject some jobs on purpose. */
+const REJECTED_JOB = 'share group gave up records and kept them'
+const LINK = 'a link has a problem'
+const CUT = 'the cut for restores is not advancing'
+
+const BROKER_AWAY = [
+  'cannot reach a broker',
+  'fenced a broker',
+  'this broker is fenced',
+  'cannot write to the audit topic',
+  'replication has stalled and starts again',
+  ...['group', 'transaction', 'share-state'].flatMap((log) => [
+    `${log}.append-failed`,
+    `${log}.load-failed`,
+  ]),
+  LINK,
+  CUT,
+]
+const NO_QUORUM = [
+  ...BROKER_AWAY,
+  'no controller',
+  'cannot register with the controller',
+  'partitions cannot accept writes',
+  'cannot load the access rules',
+  'cannot write dead letters',
+  'cannot archive',
+]
+const DAMAGE = [
+  ...BROKER_AWAY,
+  'a damaged file was rewritten',
+  'a segment is damaged',
+  'a segment was repaired',
+  'a replica is incomplete',
+  'the data directory is damaged',
+  'the metadata log is damaged and is copied again',
+  'replicas may be incomplete until they catch up',
+  'partition quarantined',
+  'rebuilding a table index',
+  'cannot update a table index',
+  'cannot read',
+]
+const STORE_AWAY = [
+  'cannot archive',
+  'cannot read',
+  'cannot upload a pack',
+  'cannot collect packs',
+  'cannot write the order of diskless topics',
+  'cannot remove archives of deleted topics',
+  'cannot update an Iceberg table',
+  LINK,
+  CUT,
+]
+
+const EXPLAINED: Readonly<Record<Fault['kind'], readonly string[]>> = {
+  // The first requests of the clients create the coordinators, which delays the link's cut.
+  start: ['waiting for other brokers', LINK],
+  'kill a broker': BROKER_AWAY,
+  'kill two brokers': NO_QUORUM,
+  'restart a broker': BROKER_AWAY,
+  'pause a broker': BROKER_AWAY,
+  'kill a client side': [LINK],
+  'pause a client side': [LINK],
+  'damage a file': DAMAGE,
+  'store is down': STORE_AWAY,
+  'store has errors': STORE_AWAY,
+  'store is slow': STORE_AWAY,
+  'lose the east': [LINK, 'rebuilding a table index', 'starting without the configured peers'],
+}
+
+/** A line of a log, with the level `warn` or above. */
+export interface Warning {
+  readonly atMs: number
+  readonly message: string
+  readonly line: string
+}
+
+/** Returns the warnings in the log of a broker or gateway. */
+export function warningsOf(log: string): Warning[] {
+  return log
+    .split('\n')
+    .filter((line) => /^\{.*"level":"(warn|error|fatal)"/.test(line))
+    .map((line) => {
+      const { time, event } = JSON.parse(line) as { time: string; event: string }
+      return { atMs: Date.parse(time), message: event, line }
+    })
+}
+
+/** Whether one of the faults explains a warning. */
+export const isExplained = ({ atMs, message }: Warning, faults: readonly Fault[]): boolean =>
+  message === REJECTED_JOB ||
+  faults.some(
+    ({ kind, fromMs, toMs }) =>
+      fromMs <= atMs && atMs <= toMs + AFTERMATH_MS && EXPLAINED[kind].includes(message),
+  )
