@@ -63,9 +63,9 @@ export function listenerPolicies(
   const frames = new FrameMemory(UNAUTHENTICATED_BYTES)
   const log = new RejectionLog(ports.telemetry, ports.clock)
   const event = { action: 'Authenticate', resource: null }
-  const rejected: RejectionReporter['rejected'] = ({ listener, host }, detail) => {
+  const rejected: RejectionReporter['rejected'] = ({ listener, host }, detail, level) => {
     const identity = anonymousIdentity({ listener, host: unmapped(host) })
-    log.rejected(identity, detail)
+    log.rejected(identity, detail, level)
     audit.record({ ...event, identity, outcome: 'refused', detail })
   }
   const plain: Pick<Network, 'listen'> = {

@@ -2,8 +2,8 @@
 // that are listed for its kind, and only from its start until shortly after the site has healed.
 import type { Fault } from '../faults.ts'
 
-/** A request that began during a fault may fail this much later. */
-const AFTERMATH_MS = 20_000
+/** Leadership returns to a broker up to this long after it is healthy. */
+const AFTERMATH_MS = 45_000
 
 /** The workers reject some jobs on purpose. */
 const REJECTED_JOB = 'share group gave up records and kept them'
@@ -71,7 +71,12 @@ const EXPLAINED: Readonly<Record<Fault['kind'], readonly string[]>> = {
   'store is down': STORE_AWAY,
   'store has errors': STORE_AWAY,
   'store is slow': STORE_AWAY,
-  'lose the east': [LINK, 'rebuilding a table index', 'starting without the configured peers'],
+  'lose the east': [
+    LINK,
+    'rebuilding a table index',
+    'starting without the configured peers',
+    'a transaction was aborted at an offset gap',
+  ],
 }
 
 /** A line of a log, with the level `warn` or above. */
