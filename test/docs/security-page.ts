@@ -69,7 +69,13 @@ export class PageRun {
     }
     const running = this.exec('bash', '-eo', 'pipefail', '-c', this.#exports + text)
     this.#exports += text.match(/^export .*\n/gm)?.join('') ?? ''
-    if (words.includes('fails')) return assert.rejects(running, { code: 1, stderr: output })
+    if (words.includes('fails')) {
+      return assert.rejects(running, ({ code, stderr }: { code: number; stderr: string }) => {
+        // A command reports a slow broker, which a busy machine causes.
+        assert.deepEqual([code, stderr.replace(/^waiting for .*\n/gm, '')], [1, output])
+        return true
+      })
+    }
     const printed = await running
     if (output !== null) assert.equal(printed, output)
   }
