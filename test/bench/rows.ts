@@ -2,6 +2,7 @@
 // bytes is just over 16 KiB.
 import type { Row } from './bench.ts'
 import { defaultsRow } from './cluster/defaults.ts'
+import { growthRows } from './cluster/growth.ts'
 import { clusterScaleRows } from './cluster/scale.ts'
 import { clusterSpeedRows } from './cluster/speed.ts'
 import { clusterStabilityRows } from './cluster/stability.ts'
@@ -134,6 +135,7 @@ export const ROWS: readonly Row[] = [
   ...workloadRows,
   ...clusterStabilityRows,
   ...clusterScaleRows,
+  ...growthRows,
   ...tableSpeedRows,
   tableFailoverRow,
   ...tableSizeRows,

@@ -21,7 +21,7 @@ export async function withClient<T>(
 }
 
 /** Repeats `attempt` until it returns true. Throws after LIMIT_MS. */
-async function until(what: string, attempt: () => Promise<boolean>): Promise<void> {
+export async function until(what: string, attempt: () => Promise<boolean>): Promise<void> {
   const deadlineMs = performance.now() + LIMIT_MS
   let cause: unknown = 'no error'
   while (performance.now() < deadlineMs) {

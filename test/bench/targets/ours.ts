@@ -15,6 +15,8 @@ export interface OurOptions {
 /** A running Stratalog broker. */
 export interface OurTarget extends Target {
   readonly httpPort: number
+  /** Starts the stopped broker again, on the same files and with new ports for clients. */
+  again(): Promise<OurTarget>
 }
 
 /** Starts our broker and waits until it serves. */
@@ -43,6 +45,7 @@ export async function startOurs(options: OurOptions): Promise<OurTarget> {
     makeTopic: (topic) => makeTopic(port, topic, { 'ack.after': topic.ackAfter }),
     dropTopic: (name) => dropTopic(port, name),
     stop: running.stop,
+    again: () => startOurs({ ...options, directory }),
     remove: async () => {
       await running.stop()
       if (options.directory === undefined) removeDirectory(directory)
