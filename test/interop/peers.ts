@@ -1,13 +1,9 @@
 // Chooses the internal addresses of a cluster on loopback. `node peers.ts COUNT` prints the flags.
-import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
+import { freePorts } from './ports.ts'
 
 /** Returns the `--peer` flags for brokers 1 to `count`, on ports that are free now. */
 export async function peerFlags(count: number): Promise<string[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => once(server.close(), 'close')))
+  const ports = await freePorts(count)
   return ports.flatMap((port, index) => ['--peer', `${index + 1}@127.0.0.1:${port}`])
 }
 

@@ -3,7 +3,8 @@
 import { createRequire } from 'node:module'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
-import { freePort, scratch, startChild, type StoreServer } from './child.ts'
+import { freePort } from '../interop/ports.ts'
+import { scratch, startChild, type StoreServer } from './child.ts'
 
 /** The account and key that Azurite is documented to have. */
 const ACCOUNT = 'devstoreaccount1'

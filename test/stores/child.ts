@@ -2,7 +2,7 @@
 // cleans up its process and files even if the test run dies first.
 import { spawn, type ChildProcess } from 'node:child_process'
 import * as fs from 'node:fs'
-import { createServer, connect } from 'node:net'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -24,17 +24,6 @@ export interface StoreServer {
   readonly wrongEnvironment?: Readonly<Record<string, string>>
   stop(): Promise<void>
 }
-
-/** A port of the loopback that was free a moment ago. */
-export const freePort = (): Promise<number> =>
-  new Promise((resolve, reject) => {
-    const server = createServer()
-    server.once('error', reject)
-    server.listen(0, '127.0.0.1', () => {
-      const address = server.address()
-      server.close(() => resolve(typeof address === 'object' ? (address?.port ?? 0) : 0))
-    })
-  })
 
 /** A new empty directory. */
 export const scratch = (name: string): string => fs.mkdtempSync(join(tmpdir(), `store-${name}-`))

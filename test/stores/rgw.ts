@@ -5,7 +5,8 @@ import { execFile } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { freePort, scratch, startChild, type Child, type StoreServer } from './child.ts'
+import { freePort } from '../interop/ports.ts'
+import { scratch, startChild, type Child, type StoreServer } from './child.ts'
 
 const call = promisify(execFile)
 

@@ -5,7 +5,8 @@ import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { AwsClient } from 'aws4fetch'
-import { freePort, scratch, startChild, type StoreServer } from './child.ts'
+import { freePort } from '../interop/ports.ts'
+import { scratch, startChild, type StoreServer } from './child.ts'
 
 const ROOT = { accessKeyId: 'root-for-tests', secretAccessKey: 'secret-for-tests' }
 const VERSIONING = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'

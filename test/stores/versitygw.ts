@@ -2,7 +2,8 @@
 // conditions, multipart ones too. Found on the PATH; test/lanes/stores builds it.
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import { freePort, scratch, startChild, type StoreServer } from './child.ts'
+import { freePort } from '../interop/ports.ts'
+import { scratch, startChild, type StoreServer } from './child.ts'
 
 /** Starts versitygw with one bucket, which is a folder of `directory`. */
 export async function startVersityGw(): Promise<StoreServer & { readonly directory: string }> {

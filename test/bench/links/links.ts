@@ -17,9 +17,9 @@ import { withClient, writeToAll } from '../cluster/admin.ts'
 import { startOurCluster } from '../cluster/clusters.ts'
 import { KafkaHome } from '../kafka/kafka.ts'
 import { openLoadClient } from '../load/client.ts'
+import { freePorts } from '../../interop/ports.ts'
 import {
   cpuSeconds,
-  freePorts,
   peakResidentMib,
   run,
   sleep,

@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { must } from '../../../src/base/assert.ts'
 import { KafkaHome } from '../../bench/kafka/kafka.ts'
-import { freePort, run, sweep } from '../../bench/process.ts'
+import { freePort } from '../../interop/ports.ts'
+import { run, sweep } from '../../bench/process.ts'
 import { STRATALOG } from '../../bench/targets/target.ts'
 
 const [work = '', classpath = '', target = ''] = process.argv.slice(2)

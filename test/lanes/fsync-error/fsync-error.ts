@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { until } from '../cluster/brokers.ts'
-import { BrokerProcess, Load, cli, freePort } from '../support/durability.ts'
+import { freePort } from '../../interop/ports.ts'
+import { BrokerProcess, Load, cli } from '../support/durability.ts'
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } })
 const rounds = Number(values.rounds)

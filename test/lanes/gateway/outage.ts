@@ -10,7 +10,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { forEachConcurrent } from '../../../src/flow/for-each.ts'
 import { startStoreServer, type StoreServerName } from '../../stores/server.ts'
-import { BrokerProcess, freePort } from '../support/durability.ts'
+import { freePort } from '../../interop/ports.ts'
+import { BrokerProcess } from '../support/durability.ts'
 
 const [store = 'fake-s3', roundsText = '3'] = process.argv.slice(2)
 const ROUNDS = Number(roundsText)

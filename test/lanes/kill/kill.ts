@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
-import { BrokerProcess, freePort } from '../support/durability.ts'
+import { freePort } from '../../interop/ports.ts'
+import { BrokerProcess } from '../support/durability.ts'
 import { Workload } from '../support/workload.ts'
 
 const { values } = parseArgs({

@@ -22,7 +22,8 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
-import { BrokerProcess, freePort } from '../support/durability.ts'
+import { freePort } from '../../interop/ports.ts'
+import { BrokerProcess } from '../support/durability.ts'
 import { Workload } from '../support/workload.ts'
 
 const { values } = parseArgs({

@@ -14,7 +14,7 @@ import type { SharedBlocks } from '../../../src/ports/shared-cache.ts'
 import { until } from '../../broker/harness.ts'
 import { keptBlocksContract } from '../../contract/kept-blocks.ts'
 import { blockOf, same } from '../../contract/test-blocks.ts'
-import { freePort } from '../support/durability.ts'
+import { freePort } from '../../interop/ports.ts'
 import { startRedis, type RedisServer } from './server.ts'
 
 const clock = createClock()

@@ -13,7 +13,8 @@ import { peerFlags } from '../../interop/peers.ts'
 import { pick } from '../../simulator/plan.ts'
 import { Unavailable, persist } from '../../simulator/restore/site.ts'
 import type { Http, KafkaProducer, Restore, RestoreSite } from '../../simulator/restore/site.ts'
-import { BrokerProcess, freePort } from '../support/durability.ts'
+import { freePort } from '../../interop/ports.ts'
+import { BrokerProcess } from '../support/durability.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/stratalog')
 const TIMEOUT_MS = 15_000

@@ -1,7 +1,6 @@
 // Helpers for the durability lanes: a broker process, retrying producers that record every
 // acknowledgement, and a check of those records against the log.
 import { spawn, type ChildProcess } from 'node:child_process'
-import { createServer } from 'node:net'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -10,17 +9,6 @@ import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { must } from '../../../src/base/assert.ts'
 
 const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
-
-/** A port that is free now. */
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const address = server.address()
-  server.close()
-  await once(server, 'close')
-  if (address === null || typeof address === 'string') throw new Error('No port was given')
-  return address.port
-}
 
 /** Extra `start` flags and environment variables. */
 export interface BrokerLaunchOptions {

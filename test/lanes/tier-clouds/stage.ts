@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { startStoreServer, type StoreServer, type StoreServerName } from '../../stores/server.ts'
-import { BrokerProcess, freePort } from '../support/durability.ts'
+import { freePort } from '../../interop/ports.ts'
+import { BrokerProcess } from '../support/durability.ts'
 
 const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 

@@ -1,0 +1,30 @@
+// Chooses ports for servers that must know theirs before they start. The kernel hands out the ports
+// from 32768 on to every connection and to every listener on port 0, so one of those may be gone a
+// moment after it was free. These ports lie below.
+import { randomInt } from 'node:crypto'
+import { createServer } from 'node:net'
+
+const [FIRST, END] = [10_000, 20_000]
+/** A port that this process has chosen may not be bound yet, so the search only moves on. */
+let next = randomInt(FIRST, END)
+
+const isFree = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const server = createServer().on('error', () => resolve(false))
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)))
+  })
+
+/** Returns a port of loopback that is free now. */
+export async function freePort(): Promise<number> {
+  for (let tries = FIRST; tries < END; tries++) {
+    const port = next
+    // A random step keeps two processes from walking the same ports together.
+    next = FIRST + ((next - FIRST + randomInt(1, 50)) % (END - FIRST))
+    if (await isFree(port)) return port
+  }
+  throw new Error('No port is free')
+}
+
+/** Returns `count` distinct free ports. */
+export const freePorts = (count: number): Promise<number[]> =>
+  Promise.all(Array.from({ length: count }, freePort))
