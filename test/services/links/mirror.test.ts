@@ -147,6 +147,8 @@ test('A deletion follows only if the link says so', () =>
     expect(await committed(west, 'orders')).toEqual(['0:a'])
     await act(west, 'alter', { options: { deletions: true } })
     await until(west, ({ topics }) => topics.length === 0)
+    expect(west.logged('a link no longer copies a topic')).not.toEqual([])
+    expect(west.logged('a link has a problem')).toEqual([])
   }))
 
 test('Groups follow forwards and backwards, but not beyond the records or over a reader', () =>

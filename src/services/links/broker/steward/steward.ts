@@ -163,7 +163,9 @@ export class Steward {
       this.#logged.set(topic, problem.kind)
       if (before.get(topic) === problem.kind) continue
       const fields = { link: status.name, ...(topic !== '' && { topic }), ...problem }
-      this.#deps.ports.telemetry.log('warn', 'a link has a problem', fields)
+      const { telemetry } = this.#deps.ports
+      if (isHarmless(problem)) telemetry.log('info', 'a link no longer copies a topic', fields)
+      else telemetry.log('warn', 'a link has a problem', fields)
     }
   }
 }
