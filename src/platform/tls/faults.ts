@@ -7,7 +7,7 @@ type Explanations = readonly (readonly [RegExp, string])[]
 
 const UNTRUSTED = /UNABLE_TO_|SELF_SIGNED|CERT_|INVALID_CA|UNSPECIFIED|invalid peer certificate/
 
-/** A healthy client does this too, if it has reached another server first or has waited too long. */
+/** A healthy client does this too, if another server has answered first, or after a timeout. */
 export const HUNG_UP: string =
   'The client hung up during the TLS handshake: if it cannot connect, check that it ' +
   "trusts the server's CA, and that the certificate is valid and names the dialed host"

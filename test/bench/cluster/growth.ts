@@ -1,6 +1,6 @@
 // Measures three brokers with the usual number of partitions, groups, tables, schemas or links, and
-// with ten times as many. No cost may grow faster than that. Fixed costs would hide a quadratic one,
-// so the large cluster is also filled in ten steps, whose last must cost about as much as its second.
+// with ten times as many. No cost may grow faster than that. Fixed costs would hide a quadratic
+// one, so the large cluster fills in ten steps. The last must cost about as much as the second.
 import { must } from '../../../src/base/assert.ts'
 import { Transport } from '../../../src/client/transport.ts'
 import { requestLink, requestLinks } from '../../../src/services/links/commands/requests.ts'
@@ -136,7 +136,6 @@ async function measure(bench: Bench, kind: Kind, steps: number) {
   })
   const site = siteOf(first)
   await kind.prepare?.(site)
-  const emptyMib = totalOf(first, residentMib)
   const cpuOf = async (work: () => Promise<void>): Promise<number> => {
     const before = totalOf(first, cpuSeconds)
     await work()
@@ -150,7 +149,7 @@ async function measure(bench: Bench, kind: Kind, steps: number) {
   const idleMs = bench.plan.isQuick ? 1000 : IDLE_MS
   await sleep(idleMs)
   const idleSeconds = await cpuOf(() => sleep(idleMs))
-  const addedMib = totalOf(first, residentMib) - emptyMib
+  const mib = totalOf(first, residentMib)
   await Promise.all(first.map((broker) => broker.stop({ kill: true })))
   const killedMs = performance.now()
   const second = await Promise.all(first.map((broker) => broker.again()))
@@ -159,7 +158,7 @@ async function measure(bench: Bench, kind: Kind, steps: number) {
   const costs = {
     'seconds to fill': fillMs / 1000,
     'CPU seconds to fill': stepSeconds.reduce((sum, one) => sum + one),
-    'added MiB': addedMib,
+    MiB: mib,
     'idle CPU ms a second': (idleSeconds * 1e6) / idleMs,
     'seconds until all serve after SIGKILL': (performance.now() - killedMs) / 1000,
   }
@@ -174,7 +173,7 @@ async function measure(bench: Bench, kind: Kind, steps: number) {
 /** One row for each kind. */
 export const growthRows: readonly Row[] = KINDS.map((kind) => ({
   name: `growth-${kind.name}`,
-  title: `${formatNumber(kind.usual * (kind.each ?? 1))} ${kind.name} on three brokers, and ten times as many`,
+  title: `${kind.usual * (kind.each ?? 1)} ${kind.name} on three brokers, and ten times as many`,
   async run(bench) {
     const small = await measure(bench, kind, 1)
     const { costs, stepSeconds } = await measure(bench, kind, TIMES)

@@ -1,5 +1,5 @@
 // Injects one fault at a time, and waits until the site has healed. Kinds are dealt like cards, so
-// each gets its turn. A restart would hide a leak, so some processes are killed only early in a run.
+// each gets its turn. A restart would hide a leak, so some processes die only early in a run.
 import { setTimeout as pause } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
 import type { Prng } from '../../../src/base/prng.ts'

@@ -30,7 +30,8 @@ export function plot(samples: readonly Sample[], minutes: number): string {
 <text x="${LEFT}" y="16" font-weight="bold">${quantity}</text>
 <path d="M${x(0)},${y(top)}V${y(0)}H${x(STEPS)}" fill="none" stroke="#888"/>
 <g text-anchor="end"><text x="${LEFT - 4}" y="${y(top) + 8}">${Math.round(top)}</text>
-<text x="${LEFT - 4}" y="${y(0)}">0</text><text x="${x(STEPS)}" y="${y(0) + 14}">${minutes} min</text></g>
+<text x="${LEFT - 4}" y="${y(0)}">0</text>
+<text x="${x(STEPS)}" y="${y(0) + 14}">${minutes} min</text></g>
 ${lines.join('\n')}
 </g>`
   })

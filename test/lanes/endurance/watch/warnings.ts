@@ -8,6 +8,7 @@ const AFTERMATH_MS = 45_000
 /** The workers reject some jobs on purpose. */
 const REJECTED_JOB = 'share group gave up records and kept them'
 const LINK = 'a link has a problem'
+const SOURCE_AWAY = [`${LINK}: unready`, `${LINK}: unreachable`]
 const CUT = 'the cut for restores is not advancing'
 
 const BROKER_AWAY = [
@@ -20,7 +21,7 @@ const BROKER_AWAY = [
     `${log}.append-failed`,
     `${log}.load-failed`,
   ]),
-  LINK,
+  ...SOURCE_AWAY,
   CUT,
 ]
 const NO_QUORUM = [
@@ -54,25 +55,25 @@ const STORE_AWAY = [
   'cannot write the order of diskless topics',
   'cannot remove archives of deleted topics',
   'cannot update an Iceberg table',
-  LINK,
+  ...SOURCE_AWAY,
   CUT,
 ]
 
 const EXPLAINED: Readonly<Record<Fault['kind'], readonly string[]>> = {
   // The first requests of the clients create the coordinators, which delays the link's cut.
-  start: ['waiting for other brokers', LINK],
+  start: ['waiting for other brokers', ...SOURCE_AWAY],
   'kill a broker': BROKER_AWAY,
   'kill two brokers': NO_QUORUM,
   'restart a broker': BROKER_AWAY,
   'pause a broker': BROKER_AWAY,
-  'kill a client side': [LINK],
-  'pause a client side': [LINK],
+  'kill a client side': SOURCE_AWAY,
+  'pause a client side': SOURCE_AWAY,
   'damage a file': DAMAGE,
   'store is down': STORE_AWAY,
   'store has errors': STORE_AWAY,
   'store is slow': STORE_AWAY,
   'lose the east': [
-    LINK,
+    ...SOURCE_AWAY,
     'rebuilding a table index',
     'starting without the configured peers',
     'a transaction was aborted at an offset gap',
@@ -92,8 +93,8 @@ export function warningsOf(log: string): Warning[] {
     .split('\n')
     .filter((line) => /^\{.*"level":"(warn|error|fatal)"/.test(line))
     .map((line) => {
-      const { time, event } = JSON.parse(line) as { time: string; event: string }
-      return { atMs: Date.parse(time), message: event, line }
+      const { time, event, kind } = JSON.parse(line) as Record<'time' | 'event' | 'kind', string>
+      return { atMs: Date.parse(time), message: event === LINK ? `${event}: ${kind}` : event, line }
     })
 }
 
