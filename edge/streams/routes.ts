@@ -2,19 +2,19 @@
 // read it. The log holds all protocol state and gateways only cache it, so any gateway can serve
 // any stream.
 import { Hono, type Context } from 'hono'
-import { admit, callerOf, checkAllowed } from '../auth/guard.ts'
+import { lazy } from '../../src/flow/lazy.ts'
+import { admit, checkAllowed } from '../auth/guard.ts'
 import type { Need } from '../auth/needs.ts'
-import { appendToStream } from './append.ts'
-import { createStream } from './create.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE } from '../media-types.ts'
 import { missingStream, streamProblem } from './headers.ts'
-import { STREAMS_AT, streamPath, topicOfStream } from './names.ts'
-import { describeStream, readStream } from './read.ts'
+import { STREAMS_AT, isStreamTopic, streamPath, topicOfStream } from './names.ts'
 import { isTopicMissing } from './log/failures.ts'
-import { statusOf } from './log/state.ts'
-import { Streams } from './log/streams.ts'
+import type { Streams } from './log/streams.ts'
 import type { RelayRule } from '../upstream/relay.ts'
+
+const operations = lazy(() => import('./operations.ts'))
+type Operation = `${'create' | 'appendTo' | 'describe' | 'read' | 'delete'}Stream`
 
 const METHODS = 'GET, POST, PUT, DELETE, HEAD, OPTIONS'
 
@@ -62,7 +62,7 @@ const SECURITY_HEADERS: Readonly<Record<string, string>> = {
 
 /** The routes of streams, to be mounted at the root: `app.route('/', streamRoutes(deps))`. */
 export function streamRoutes(deps: GatewayDeps): Hono {
-  const streams = new Streams(deps)
+  let shared: Streams | undefined
   const app = new Hono()
   const at = `${STREAMS_AT}*`
   const { guard } = deps
@@ -82,31 +82,26 @@ export function streamRoutes(deps: GatewayDeps): Hono {
     for (const [name, value] of Object.entries(SECURITY_HEADERS))
       context.res.headers.set(name, value)
   })
-  const serve =
-    (handle: (streams: Streams, context: Context) => Promise<Response>) =>
-    (context: Context): Promise<Response> =>
-      handle(deps.isolated === true ? streams.forRequest() : streams, context).catch(
-        (error: unknown) => {
-          // The topic was deleted during the request.
-          throw isTopicMissing(error) ? missingStream('absent') : error
-        },
-      )
-  app.put(at, serve(createStream))
-  app.post(at, serve(appendToStream))
-  app.delete(at, serve(deleteStream))
+  const serve = async (operation: Operation, context: Context): Promise<Response> => {
+    const code = await operations()
+    shared ??= new code.Streams(deps)
+    const streams = deps.isolated === true ? shared.forRequest() : shared
+    return code[operation](streams, context).catch((error: unknown) => {
+      // The topic was deleted during the request.
+      throw isTopicMissing(error) ? missingStream('absent') : error
+    })
+  }
+  app.put(at, (context) => serve('createStream', context))
+  app.post(at, (context) => serve('appendToStream', context))
+  app.delete(at, (context) => serve('deleteStream', context))
   app.get(at, async (context, next) => {
     const isEvents = context.req.method === 'GET' && context.req.query('live') === 'sse'
     const response = isEvents ? await deps.relay?.get(context, RELAYED) : null
     return response ?? next()
   })
   // Hono hands HEAD to the route of GET.
-  app.get(
-    at,
-    serve((streams, context) =>
-      context.req.method === 'HEAD'
-        ? describeStream(streams, context)
-        : readStream(streams, context),
-    ),
+  app.get(at, (context) =>
+    serve(context.req.method === 'HEAD' ? 'describeStream' : 'readStream', context),
   )
   app.options(at, (context) =>
     context.body(null, 204, {
@@ -128,15 +123,7 @@ export function streamRoutes(deps: GatewayDeps): Hono {
  * Deletes expired streams, which are invisible to clients but still use space. Call it about
  * hourly. Several gateways may call it at once.
  */
-export const sweepStreams = (deps: GatewayDeps): Promise<void> => new Streams(deps).sweep()
-
-async function deleteStream(streams: Streams, context: Context): Promise<Response> {
-  const log = await streams.open(streamPath(context.req.path))
-  if (log === null) throw missingStream('absent')
-  if (log.follower.state.forks.size > 0) await streams.prune(log)
-  if (!(await streams.delete(log, 'live'))) {
-    throw missingStream(statusOf(log.follower.state, streams.deps.clock.wallMs()))
-  }
-  await callerOf(context)?.changed(`Topic:${log.follower.topic.name}`, 'deleted')
-  return context.body(null, 204)
+export async function sweepStreams(deps: GatewayDeps): Promise<void> {
+  const hasStreams = (await deps.upstream.topics()).some(({ name }) => isStreamTopic(name))
+  if (hasStreams) await new (await operations()).Streams(deps).sweep()
 }

@@ -4,8 +4,7 @@
 import { ServerResponse } from 'node:http'
 import type { IncomingMessage, Server } from 'node:http'
 import type { Duplex } from 'node:stream'
-import { WebSocketServer } from 'ws'
-import type { WebSocket } from 'ws'
+import type { WebSocket, WebSocketServer } from 'ws'
 import { GOING_AWAY, SOCKET_MESSAGE_BYTES_MAX } from '../../ports/web-socket.ts'
 import type { SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
 import type { HttpLimits } from './limits.ts'
@@ -29,7 +28,8 @@ const FRAGMENTS_MAX = 16
 
 /** The WebSockets of one server. */
 export class NodeSockets {
-  readonly #sockets: WebSocketServer
+  /** Created at the first upgrade. */
+  #sockets: WebSocketServer | undefined
   /** Upgrade connections, which node:http no longer tracks. */
   readonly #connections = new Set<Duplex>()
   /** Sockets that have not answered the last ping. */
@@ -46,9 +46,14 @@ export class NodeSockets {
       maxFragments: FRAGMENTS_MAX,
       closeTimeout: limits.graceMs,
     }
-    this.#sockets = new WebSocketServer(options)
-    // Without this listener, ws would send its own error response.
-    this.#sockets.on('wsClientError', () => undefined)
+    const load = async (): Promise<WebSocketServer> => {
+      const code = await import('ws')
+      // Without this listener, ws would send its own error response.
+      return (this.#sockets ??= new code.WebSocketServer(options).on(
+        'wsClientError',
+        () => undefined,
+      ))
+    }
     this.#timer = setInterval(() => this.#pingClients(), limits.idleMs / 2).unref()
     server.on('upgrade', (incoming, connection, head) => {
       this.#connections.add(connection)
@@ -63,23 +68,25 @@ export class NodeSockets {
       outgoing.assignSocket(incoming.socket)
       outgoing.shouldKeepAlive = false
       outgoing.on('finish', () => incoming.socket.destroySoon())
-      const upgrade = (handler: SocketHandler): Response | null => {
-        let isOpen = false
-        this.#sockets.handleUpgrade(incoming, connection, head, (socket) => {
-          isOpen = true
-          outgoing.detachSocket(incoming.socket)
-          this.#open(socket, handler)
-        })
-        return isOpen ? new Response(null, { headers: SENT }) : null
-      }
-      handle(incoming, outgoing, { upgrade })
+      const upgradeWith =
+        (sockets: WebSocketServer) =>
+        (handler: SocketHandler): Response | null => {
+          let isOpen = false
+          sockets.handleUpgrade(incoming, connection, head, (socket) => {
+            isOpen = true
+            outgoing.detachSocket(incoming.socket)
+            this.#open(socket, handler)
+          })
+          return isOpen ? new Response(null, { headers: SENT }) : null
+        }
+      void load().then((sockets) => handle(incoming, outgoing, { upgrade: upgradeWith(sockets) }))
     })
   }
 
   /** Closes all sockets with GOING_AWAY. */
   close(): void {
     clearInterval(this.#timer)
-    for (const socket of this.#sockets.clients) socket.close(...GOING_AWAY)
+    for (const socket of this.#sockets?.clients ?? []) socket.close(...GOING_AWAY)
   }
 
   /** Destroys the remaining connections. */
@@ -106,7 +113,7 @@ export class NodeSockets {
   }
 
   #pingClients(): void {
-    for (const socket of this.#sockets.clients) {
+    for (const socket of this.#sockets?.clients ?? []) {
       if (this.#awaitingPong.has(socket)) socket.terminate()
       else socket.ping()
       this.#awaitingPong.add(socket)
