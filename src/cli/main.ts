@@ -1,10 +1,12 @@
 // The entry point that bin/stratalog runs. It passes the process's arguments and streams to the CLI
 // and sets the exit code.
 import * as module from 'node:module'
+import { resolveOwnImports } from '../platform/process/resolver.ts'
 
 // Enable Node's compile cache before other modules load, which is why the imports below are
 // dynamic. Deno and Bun lack this function and use their own caches.
 ;(module as { enableCompileCache?: () => unknown }).enableCompileCache?.()
+resolveOwnImports()
 
 const { processIo } = await import('./io.ts')
 const { run } = await import('./program.ts')
