@@ -2,6 +2,9 @@
 // small objects are expensive to store and slow to read. The merged segment is built in memory from
 // verified bytes and gets a new trailer. It is then uploaded and checked like any other segment.
 // The replaced objects are deleted after the grace period.
+//
+// Retention deletes a segment with its newest record. A merged segment must therefore stay short,
+// or each merge would renew the records in it, and they would never expire.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -18,6 +21,7 @@ import {
 } from '../../log/segment/segment-format.ts'
 import { AbortedList } from '../../log/state/aborted.ts'
 import { Lineage } from '../../log/state/lineage.ts'
+import type { LogSettings } from '../../log/store/log-host.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectMemory } from '../../ports/object-store.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
@@ -41,28 +45,56 @@ export interface MergePlan {
   readonly to: number
 }
 
+/** The settings that bound a merged segment. */
+export type MergeSettings = Pick<
+  LogSettings,
+  'retentionMs' | 'retentionBytes' | 'segmentMs' | 'segmentBytes'
+>
+
+/** A merge delays retention no more than a local segment may, and by a quarter at most. */
+const limitOf = (retention: number, segment: number): number =>
+  retention < 0 ? Infinity : Math.min(segment, retention / 4)
+
 /**
  * Selects the oldest run of small segments worth merging, or returns null. Segments below
  * `compactedEnd` may have holes, which a merged segment cannot.
  */
-export function planMerge(entries: readonly SegmentEntry[], compactedEnd = 0): MergePlan | null {
+export function planMerge(
+  entries: readonly SegmentEntry[],
+  settings: MergeSettings,
+  compactedEnd = 0,
+): MergePlan | null {
+  const spanMsMax = limitOf(settings.retentionMs, settings.segmentMs)
+  const bytesMax = Math.min(
+    limitOf(settings.retentionBytes, settings.segmentBytes),
+    MERGED_BYTES_MAX,
+  )
   let from = 0
-  let bytes = 0
+  let run = NO_RUN
   for (let i = 0; i <= entries.length; i++) {
     const entry = entries[i]
     const isCandidate = entry !== undefined && entry.base >= compactedEnd && isMergeable(entry)
-    const offsets = isCandidate ? entry.end - (entries[from]?.base ?? entry.base) : 0
-    const fits = bytes + (entry?.dataLength ?? 0) <= MERGED_BYTES_MAX
-    if (isCandidate && fits && offsets <= SEGMENT_OFFSETS_MAX) {
-      bytes += entry.dataLength
-      continue
+    if (isCandidate) {
+      run = extended(run, entry)
+      const offsets = entry.end - (entries[from]?.base ?? entry.base)
+      const fits = run.bytes <= bytesMax && run.newestMs - run.oldestMs <= spanMsMax
+      if (fits && offsets <= SEGMENT_OFFSETS_MAX) continue
     }
     if (i - from >= COUNT_MIN) return { from, to: i }
     from = isCandidate ? i : i + 1
-    bytes = isCandidate ? entry.dataLength : 0
+    run = isCandidate ? extended(NO_RUN, entry) : NO_RUN
   }
   return null
 }
+
+/** The size and the times of adjacent segments. */
+const NO_RUN = { bytes: 0, oldestMs: Infinity, newestMs: -Infinity }
+
+const extended = (run: typeof NO_RUN, entry: SegmentEntry): typeof NO_RUN => ({
+  bytes: run.bytes + entry.dataLength,
+  oldestMs: entry.minTimestamp < 0 ? run.oldestMs : Math.min(run.oldestMs, entry.minTimestamp),
+  newestMs: Math.max(run.newestMs, entry.maxTimestamp),
+})
 
 /** Whether a segment is small and uses its whole object. Gaps stay separate to remain visible. */
 const isMergeable = ({ dataLength, objectBase, base, recordCount }: SegmentEntry): boolean =>

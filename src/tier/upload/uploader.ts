@@ -253,10 +253,13 @@ export class Uploader {
     if (this.#log.settings.compaction !== null) return false
     if (manifest !== this.#planned) {
       this.#planned = manifest
-      this.#mergePlan =
-        manifest === null ? null : planMerge(manifest.entries, manifest.compacted?.end)
+      this.#mergePlan = manifest && this.#planMerge(manifest)
     }
     return this.#mergePlan !== null
+  }
+
+  #planMerge({ entries, compacted }: Manifest): MergePlan | null {
+    return planMerge(entries, this.#log.settings, compacted?.end)
   }
 
   /**
@@ -266,7 +269,8 @@ export class Uploader {
   async mergeOnce(): Promise<readonly SegmentEntry[]> {
     const { crypto, store, memory: sending, readMemory: reading } = this.#deps
     const manifest = await this.#archive.load()
-    const plan = planMerge(manifest.entries, manifest.compacted?.end)
+    // The settings may have changed since `mergeable` made its plan.
+    const plan = (this.#mergePlan = this.#planMerge(manifest))
     if (plan === null) return []
     const merged = manifest.entries.slice(plan.from, plan.to)
     const identity = this.#archive.owner
