@@ -20,7 +20,7 @@ import type { AuditFinding } from './audit/audit-partition.ts'
 import type { AuditedBytes, ScrubbedArchive } from './audit/scrubber.ts'
 import { readLocalManifest, saveLocalManifest } from './bucket/local-manifest.ts'
 import { ArchiveCopy } from './compacted/archive-copy.ts'
-import { OrphanSweep } from './compacted/orphan-sweep.ts'
+import { OrphanSweeps } from './audit/orphan-sweep.ts'
 import { lineageOf } from './manifest/change.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
 import { archiveEnd, segmentsAfter, type Manifest } from './manifest/manifest.ts'
@@ -79,7 +79,7 @@ export class PartitionTier {
   /** The upload, cleanup, merge and orphan tasks, in that order. */
   readonly #primaryTasks: readonly TierTask[]
   readonly #mirrorTasks = new Map<Mirror | Sweep, TierTask>()
-  readonly #orphanSweeps = new Map<ScrubbedArchive, OrphanSweep>()
+  readonly #orphanSweeps: OrphanSweeps
   /** The manifest with which uploads began to delay compaction, and the monotonic time. */
   #delaying: { readonly nonce: string; readonly sinceMs: number } | null = null
   /** Uploads to `#primary`. */
@@ -99,6 +99,7 @@ export class PartitionTier {
     this.log = log
     this.owner = owner
     this.#context = { ...context, permit: this.#permit }
+    this.#orphanSweeps = new OrphanSweeps(context)
     this.#replicas = new ArchiveReplicaSet(this.#context, owner, log)
     this.#primary = this.#replicas.primary
     this.#uploader = this.#uploaderTo(this.#primary)
@@ -135,7 +136,7 @@ export class PartitionTier {
       this.#primaryTask({
         isSerial: false,
         hasWork: () => this.#isWritable && this.#hasOrphans(this),
-        step: () => done(this.#orphansOf(this).run(this)),
+        step: () => done(this.#sweep(this)),
       }),
     ]
   }
@@ -262,21 +263,22 @@ export class PartitionTier {
 
   async #mirror(mirror: Mirror): Promise<Uploaded> {
     const copied = await mirror.step()
-    if (mirror.isCurrent && this.#hasOrphans(mirror)) await this.#orphansOf(mirror).run(mirror)
+    if (mirror.isCurrent && this.#hasOrphans(mirror)) await this.#sweep(mirror)
     return copied
   }
 
-  /** Whether the archive is compacted, and a scan for its orphans is due. */
-  #hasOrphans(archive: ScrubbedArchive): boolean {
-    const { sequence = 0, compacted } = this.manifest ?? {}
-    const isCompacted = this.log.settings.compaction !== null || compacted !== undefined
-    return isCompacted && sequence > 0 && this.#orphansOf(archive).isDue
+  get #isCompacted(): boolean {
+    return this.log.settings.compaction !== null || this.manifest?.compacted !== undefined
   }
 
-  #orphansOf(archive: ScrubbedArchive): OrphanSweep {
-    const sweep = this.#orphanSweeps.get(archive) ?? new OrphanSweep(this.#context)
-    this.#orphanSweeps.set(archive, sweep)
-    return sweep
+  /** Whether the archive has garbage at all, and a scan for its orphans is due. */
+  #hasOrphans(archive: ScrubbedArchive): boolean {
+    const hasGarbage = this.#isCompacted || this.#primary.garbage.hasCollected
+    return hasGarbage && (this.manifest?.sequence ?? 0) > 0 && this.#orphanSweeps.of(archive).isDue
+  }
+
+  #sweep(archive: ScrubbedArchive): Promise<void> {
+    return this.#orphanSweeps.of(archive).run(archive, { isCompacted: this.#isCompacted })
   }
 
   /**
@@ -448,7 +450,7 @@ export class PartitionTier {
       for (const trimmed of uploader.takeTrimmed()) await garbage.addTrimmed(trimmed)
       uploaded = await this.#replace(limit, uploaded)
     } catch (error) {
-      this.#sweepOrphans()
+      this.#orphanSweeps.request()
       throw error
     }
     if (canMove) await this.#replicas.move()
@@ -475,19 +477,15 @@ export class PartitionTier {
     const { manifest } = this.archive
     this.#permit.check()
     if (manifest === null || !replacer.isDue(manifest)) {
-      if (replacer.pending.size > 0) this.#sweepOrphans()
+      if (replacer.pending.size > 0) this.#orphanSweeps.request()
       replacer.forget()
       return uploaded
     }
     const added = await replacer.step(manifest, limit)
     if (added === null) return uploaded
-    this.#sweepOrphans()
+    this.#orphanSweeps.request()
     const bytes = added.reduce((sum, { dataLength }) => sum + dataLength, uploaded.bytes)
     return { segments: uploaded.segments + added.length, bytes }
-  }
-
-  #sweepOrphans(): void {
-    for (const sweep of this.#orphanSweeps.values()) sweep.request()
   }
 
   /** Repairs objects, trims the manifest, caches it on disk and deletes expired garbage. */

@@ -24,6 +24,48 @@ async function resetTo(bed: Bed, base: number): Promise<void> {
   await bed.run(log.reset({ logStart: offset(0), base: offset(base), lineage, producers: null }))
 }
 
+/** A leader trims one segment and is replaced. Its successor then trims another. */
+async function withLeftover(): Promise<Bed> {
+  const bed = await archivedTo(18)
+  await bed.run(bed.harness.at(0).advanceLogStart(offset(6)))
+  await bed.step()
+  await bed.reopen(2)
+  await bed.run(bed.harness.at(0).advanceLogStart(offset(12)))
+  return bed
+}
+
+const basesIn = (bed: Bed): number[] =>
+  bed
+    .bucket()
+    .keys()
+    .flatMap((key) => /\/seg\/(\d+)/.exec(key)?.slice(1).map(Number) ?? [])
+
+it('deletes the garbage that the previous leader has left, and then lists no more', async () => {
+  const bed = await withLeftover()
+  await bed.quiesce()
+  expect(basesIn(bed)).toEqual([12])
+  const { list } = bed.bucket().requests
+  await bed.segment()
+  await bed.run(bed.harness.at(0).advanceLogStart(offset(18)))
+  await bed.quiesce()
+  expect([basesIn(bed), bed.bucket().requests.list]).toEqual([[18], list])
+})
+
+it('leaves the segments beyond the head, which a recovery may need', async () => {
+  const bed = await withLeftover()
+  const key = must(
+    bed
+      .bucket()
+      .keys()
+      .find((one) => one.includes('/seg/')),
+    'A segment',
+  )
+  const beyond = key.replace(/\/seg\/\d+/, `/seg/${'18'.padStart(20, '0')}`)
+  await bed.run(bed.bucket().connect().put(beyond, new Uint8Array(1)))
+  await bed.quiesce()
+  expect(basesIn(bed)).toEqual([12, 18])
+})
+
 it('fences the previous leader even with nothing to upload', async () => {
   const bed = await archivedTo(6)
   await bed.run((await bed.successor(2)).step(offset(6)))

@@ -1,7 +1,7 @@
 // Deferred deletion of objects that retention or a merge removed from the manifest. Readers may
 // still hold an older manifest, so the objects stay for a grace period. The leader then rereads the
-// manifest from the store before deleting them. The queue is in memory only. After a restart the
-// scrubber finds the remaining objects as orphans.
+// manifest from the store before deleting them. The queue is in memory only. The next leader
+// finds the remaining objects as orphans (audit/orphan-sweep.ts).
 import type { Clock } from '../../ports/clock.ts'
 import type { Offset } from '../../base/units.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -31,6 +31,8 @@ export class GarbageQueue {
   readonly #graceMs: number
   #queue: { readonly keys: readonly string[]; readonly dueMs: number }[] = []
   #count = 0
+  /** Whether this leader has deleted garbage, as its predecessor has probably done. */
+  hasCollected = false
 
   constructor(deps: GarbageDeps, identity: ArchiveIdentity, graceMs: number) {
     this.#deps = deps
@@ -100,6 +102,7 @@ export class GarbageQueue {
       if (!(await unlessDamaged(referenced, true))) keys.push(key)
     }
     await deleteKeys(this.#deps.store, keys)
+    this.hasCollected = true
     this.#queue = this.#queue.filter((group) => !due.includes(group))
     this.#count -= due.reduce((sum, group) => sum + group.keys.length, 0)
   }
