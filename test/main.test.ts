@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import type { Producer } from 'kafkajs'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { OperatingError, UsageError } from '../src/base/errors.ts'
 import { connect } from '../src/client/client.ts'
 import { startBroker } from '../src/main.ts'
@@ -291,4 +291,18 @@ describe('startBroker() rejects', () => {
     expect(error.message).toContain(file)
     expect(existsSync(join(folder, 'data'))).toBe(false)
   })
+})
+
+test('the counters of a topic end with it, and start anew with its successor', async () => {
+  const broker = await startBroker({ memory: true, logLevel: 'silent' })
+  onTestFinished(() => broker.close())
+  const url = `http://127.0.0.1:${broker.http.port}`
+  const counts = async (): Promise<string[]> =>
+    (await (await fetch(`${url}/metrics`)).text()).match(/(?<=produced_records_total)\{.*/g) ?? []
+  const log = connect({ url })
+  for (const topic of ['kept', 'brief']) await log.produce(topic, [{ value: 1 }, { value: 2 }])
+  await fetch(`${url}/v1/topics/brief`, { method: 'DELETE' })
+  expect(await counts()).toEqual(['{topic="kept"} 2'])
+  await log.produce('brief', [{ value: 3 }])
+  expect(await counts()).toEqual(['{topic="kept"} 2', '{topic="brief"} 1'])
 })

@@ -75,6 +75,15 @@ class PlatformTelemetry implements ProgramTelemetry {
     return seriesOf(family.series, labels, (pairs): CounterSeries => ({ labels: pairs, value: 0 }))
   }
 
+  forget(label: string, value: string): void {
+    for (const family of this.#families.values()) {
+      if (family.kind !== 'counter') continue
+      for (const [key, { labels }] of family.series) {
+        if (labels.some(([name, own]) => name === label && own === value)) family.series.delete(key)
+      }
+    }
+  }
+
   histogram(
     name: string,
     help: string,

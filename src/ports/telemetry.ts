@@ -24,6 +24,8 @@ export type Labels = Readonly<Record<string, string>>
 export interface Telemetry {
   /** Returns the counter with this name and these labels, creating it on first use. */
   counter(name: string, help: string, labels?: Labels): Counter
+  /** Drops the counters that have this value of a label, to make room for new ones. */
+  forget?(label: string, value: string): void
   /** Like `counter`, for a histogram. `buckets` are ascending upper bounds. */
   histogram(name: string, help: string, buckets: readonly number[], labels?: Labels): Histogram
   /** Registers a gauge that calls `read` on each scrape. The last registration of a name wins. */

@@ -112,6 +112,13 @@ export async function wire(
   }
   const tools = { crypto, compression }
   services.add(new Maintenance(partitions, { clock, telemetry, tools, settings, background }))
+  services.add({
+    onMetadata(delta) {
+      // The replicas of a topic that was made anew already count in the same series.
+      for (const { name } of delta.removedTopics)
+        if (delta.image.topicByName(name) === undefined) telemetry.forget?.('topic', name)
+    },
+  })
 
   // The tier's last snapshot reads these services, so they stop after it.
   const archived = new Assembly(shared)

@@ -14,6 +14,7 @@ export const withTopicNames = (
   nameOf: (topicId: string) => string | undefined,
 ): Telemetry => ({
   counter: (...args) => telemetry.counter(...args),
+  forget: (...args) => telemetry.forget?.(...args),
   histogram: (...args) => telemetry.histogram(...args),
   gauge: (...args) => telemetry.gauge(...args),
   log: (level, event, fields) =>
