@@ -4,7 +4,8 @@
 import { randomInt } from 'node:crypto'
 import { createServer } from 'node:net'
 
-const [FIRST, END] = [10_000, 20_000]
+/** `fetch` refuses some lower ports, the last of which is 10080. */
+const [FIRST, END] = [10_100, 20_000]
 /** A port that this process has chosen may not be bound yet, so the search only moves on. */
 let next = randomInt(FIRST, END)
 

@@ -9,6 +9,8 @@ const AFTERMATH_MS = 45_000
 const REJECTED_JOB = 'share group gave up records and kept them'
 const LINK = 'a link has a problem'
 const SOURCE_AWAY = [`${LINK}: unready`, `${LINK}: unreachable`]
+/** A paused process leaves its TLS handshakes unfinished. */
+const HANDSHAKE = 'connection rejected'
 const CUT = 'the cut for restores is not advancing'
 
 const BROKER_AWAY = [
@@ -17,6 +19,9 @@ const BROKER_AWAY = [
   'this broker is fenced',
   'cannot write to the audit topic',
   'replication has stalled and starts again',
+  // A starting broker serves before it has reached the store.
+  ...['cannot archive', 'cannot upload a pack', 'cannot update a replica'],
+  HANDSHAKE,
   ...['group', 'transaction', 'share-state'].flatMap((log) => [
     `${log}.append-failed`,
     `${log}.load-failed`,
@@ -31,7 +36,6 @@ const NO_QUORUM = [
   'partitions cannot accept writes',
   'cannot load the access rules',
   'cannot write dead letters',
-  'cannot archive',
 ]
 const DAMAGE = [
   ...BROKER_AWAY,
@@ -67,7 +71,7 @@ const EXPLAINED: Readonly<Record<Fault['kind'], readonly string[]>> = {
   'restart a broker': BROKER_AWAY,
   'pause a broker': BROKER_AWAY,
   'kill a client side': SOURCE_AWAY,
-  'pause a client side': SOURCE_AWAY,
+  'pause a client side': [...SOURCE_AWAY, HANDSHAKE],
   'damage a file': DAMAGE,
   'store is down': STORE_AWAY,
   'store has errors': STORE_AWAY,
