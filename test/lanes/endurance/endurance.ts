@@ -1,6 +1,7 @@
 // Runs the load with faults and audits, accounts for everything, and then loses the east. A run
 // that fails keeps its directory, and so does any run with LANE_KEEP. lane.txt tells its story.
 //   endurance.ts [--minutes N] [--calm-seconds N] [--outage-seconds N] [--seed S] [--out DIR]
+//                [--faults PATTERN]
 import {
   appendFileSync,
   mkdirSync,
@@ -19,7 +20,7 @@ import { until } from '../cluster/brokers.ts'
 import { createNetwork } from '../cluster/network.ts'
 import { Audit } from './audit.ts'
 import { lastMinute, loseTheEast } from './disaster.ts'
-import { Faults } from './faults.ts'
+import { Faults, KINDS } from './faults.ts'
 import { startKafkaClients } from './load/kafka.ts'
 import { Load } from './load/load.ts'
 import { startRecordClients } from './load/records.ts'
@@ -41,6 +42,7 @@ const { values } = parseArgs({
     'calm-seconds': { type: 'string', default: '100' },
     'outage-seconds': { type: 'string', default: '25' },
     seed: { type: 'string', default: '1' },
+    faults: { type: 'string', default: '' },
     out: { type: 'string' },
   },
 })
@@ -51,6 +53,7 @@ const faults = new Faults(
   site,
   new Prng(Number(values.seed)),
   Number(values['outage-seconds']) * 1000,
+  KINDS.filter((kind) => new RegExp(values.faults).test(kind)),
 )
 const load = new Load(site)
 const audit = new Audit(load)

@@ -51,9 +51,12 @@ export class Faults {
   readonly #site: Site
   readonly #prng: Prng
   readonly #outageMsMax: number
-  #deck: Kind[] = [...KINDS]
+  readonly #kinds: readonly Kind[]
+  #deck: Kind[]
 
-  constructor(site: Site, prng: Prng, outageMsMax: number) {
+  constructor(site: Site, prng: Prng, outageMsMax: number, kinds: readonly Kind[]) {
+    this.#kinds = kinds
+    this.#deck = [...kinds]
     this.#site = site
     this.#prng = prng
     this.#outageMsMax = outageMsMax
@@ -72,7 +75,7 @@ export class Faults {
 
   /** Injects the next fault. `recovered` resolves once the clients make progress again. */
   strike(recovered: () => Promise<void>): Promise<void> {
-    if (this.#deck.length === 0) this.#deck = sample(this.#prng, KINDS, Infinity)
+    if (this.#deck.length === 0) this.#deck = sample(this.#prng, this.#kinds, Infinity)
     const kind = must(this.#deck.shift(), 'The deck has a card')
     return this.during(kind, async () => {
       await this.#inject[kind]()

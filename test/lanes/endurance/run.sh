@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs the product as a company would, with every feature on and a fault every few minutes. It ends
 # with the loss of a region, a failover and a restore. A full run is `--minutes 120 --out DIR`, which
-# also judges whether resources level off, and leaves their plots in DIR. It needs Go on the first
-# run, and what ../cluster/run.sh needs.
+# also judges whether resources level off, and leaves their plots in DIR. `--faults REGEX` chooses
+# among the faults of faults.ts. It needs Go on the first run, and what ../cluster/run.sh needs.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
 root=$PWD

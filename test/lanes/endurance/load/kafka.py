@@ -19,6 +19,8 @@ settings = json.loads(sys.argv[1])
 going = threading.Event()
 output = threading.Lock()
 PROFILE_KEYS = 500
+# The timeout of each call of the biller.
+CALL_S = 20
 
 
 def emit(**fields):
@@ -99,43 +101,63 @@ def read(topics, **more):
         emit(kind='read', runs=runs)
 
 
-def bill(consumer, producer):
+def bill(alive):
     """Books each order in two topics, exactly once. One transaction in ten is a decoy that aborts."""
-    producer.init_transactions(60)
-    positions = consumer.committed([TopicPartition('orders', at) for at in range(2)], 60)
+    consumer = Consumer({**settings, 'group.id': 'billing', 'enable.auto.commit': False,
+                         'auto.offset.reset': 'error'})
+    producer = Producer({**settings, 'transactional.id': 'biller', 'linger.ms': 20})
+    producer.init_transactions(CALL_S)
+    positions = consumer.committed([TopicPartition('orders', at) for at in range(2)], CALL_S)
     for position in positions:
         if position.error:
             raise KafkaException(position.error)
     consumer.assign([TopicPartition('orders', one.partition, max(one.offset, 0)) for one in positions])
     while True:
-        orders = [one for one in consumer.consume(2000, 3) if not one.error()]
+        alive()
+        orders = consumer.consume(2000, 3)
+        for order in orders:
+            if order.error():
+                raise KafkaException(order.error())
         if not orders:
             continue
         if random.random() < 0.1:
             producer.begin_transaction()
             for topic in 'debits', 'credits':
                 producer.produce(topic, json.dumps({**item('transfers', 0), 'seal': 'aborted'}), partition=0)
-            producer.flush(30)
-            producer.abort_transaction(60)
+            producer.flush(CALL_S)
+            producer.abort_transaction(CALL_S)
+            alive()
         producer.begin_transaction()
         for order, topic in itertools.product(orders, ('debits', 'credits')):
             producer.produce(topic, order.value(), partition=order.partition())
         ends = {order.partition(): order.offset() + 1 for order in orders}
         offsets = [TopicPartition('orders', at, end) for at, end in ends.items()]
-        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 60)
-        producer.commit_transaction(60)
-        emit(kind='committed')
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), CALL_S)
+        producer.commit_transaction(CALL_S)
+        emit(kind='count', name='Kafka transactions')
 
 
 def keep_billing():
-    """Starts anew from the committed offsets after any error, as an application that restarts."""
-    consumer = Consumer({**settings, 'group.id': 'billing', 'enable.auto.commit': False,
-                         'auto.offset.reset': 'error'})
-    while True:
+    """Starts anew from the committed offsets after any error, as an application that restarts. It
+    also gives up a call that has outlasted its own timeout, which no broker can cause."""
+    def attempt(alive):
         try:
-            bill(consumer, Producer({**settings, 'transactional.id': 'biller', 'linger.ms': 20}))
+            bill(alive.set)
         except KafkaException as error:
             print(f'The biller starts anew: {error}', file=sys.stderr)
+            emit(kind='count', name='restarts of the biller')
+
+    while True:
+        alive = threading.Event()
+        thread = threading.Thread(target=attempt, args=[alive], daemon=True)
+        thread.start()
+        thread.join(3 * CALL_S)
+        while thread.is_alive() and alive.is_set():
+            alive.clear()
+            thread.join(3 * CALL_S)
+        if thread.is_alive():
+            faulthandler.dump_traceback()
+            emit(kind='count', name='hung calls of librdkafka')
 
 
 def crash(failure):

@@ -9,7 +9,7 @@ import type { Load } from './load.ts'
 type Line =
   | { kind: 'acknowledged'; topic: string; counts: Record<string, number>; latenciesMs: number[] }
   | { kind: 'read'; runs: [topic: string, stream: string, from: number, to: number][] }
-  | { kind: 'committed' }
+  | { kind: 'count'; name: string }
   | { kind: 'held' }
 
 const WRITERS = 3
@@ -43,7 +43,7 @@ export function startKafkaClients(load: Load): void {
   createInterface({ input: child.stdout as NodeJS.ReadableStream }).on('line', (text) => {
     const line = JSON.parse(text) as Line
     if (line.kind === 'held') load.writers--
-    else if (line.kind === 'committed') load.count('Kafka transactions')
+    else if (line.kind === 'count') load.count(line.name)
     else if (line.kind === 'read') {
       for (const [topic, ...run] of line.runs) tally.reading('Kafka', topic).seeRun(...run)
     } else {
