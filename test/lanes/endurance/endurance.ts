@@ -68,10 +68,8 @@ function fail(error: unknown): never {
 
 /** The west keeps the Iceberg table of the orders, once it has their schema. */
 async function startWest(): Promise<void> {
-  const { url, login, fetch: send = fetch } = site.access([WEST], 'west')
-  const headers = { authorization: `Basic ${btoa(`${login?.user}:${login?.password}`)}` }
   await until('the mirrors', async () => {
-    const subjects = await (await send(`${url}/subjects`, { headers })).text()
+    const subjects = await site.text(WEST, '/subjects')
     const topics = await connect(site.access([WEST], 'west')).topics()
     const hasMirrors = topics.some(({ name }) => name === 'totals')
     return hasMirrors && subjects.includes('orders-value') ? [] : [subjects]

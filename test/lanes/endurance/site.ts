@@ -147,6 +147,15 @@ export class Site {
     return { url, login, fetch: (target, init) => fetch(target.replace(url, any()), init) }
   }
 
+  /** Returns the response of a broker to its administrator, or '' if there is none in time. */
+  text(broker: string, path: string): Promise<string> {
+    const { login } = this.access([broker], broker === WEST ? 'west' : 'east')
+    const headers = { authorization: `Basic ${btoa(`${login?.user}:${login?.password}`)}` }
+    return fetch(`${URLS[broker]}${path}`, { headers, signal: AbortSignal.timeout(3000) })
+      .then((response) => response.text())
+      .catch(() => '')
+  }
+
   /** Runs a command as a region's administrator, or without a profile. Returns its output. */
   async cli(region: Region | null, words: readonly string[]): Promise<string> {
     const env = {

@@ -7,6 +7,8 @@ import { cpuSeconds, residentMib } from '../../../bench/process.ts'
 import { SURVIVORS } from '../faults.ts'
 import { EAST, WEST, type Site } from '../site.ts'
 
+const HEAP = /^stratalog_heap_bytes\{kind="(used|external)"\} (\d+)/gm
+
 /** Values by quantity and then by subject, such as `gauges['Memory, MiB']['east-3']`. */
 export type Gauges = Record<string, Record<string, number>>
 
@@ -40,6 +42,10 @@ export function gaugesOf(site: Site): () => Promise<Gauges> {
       if (pid === undefined) continue
       set('Memory, MiB', name, residentMib(pid) ?? 0)
       set('Descriptors', name, (await readdir(`/proc/${pid}/fd`).catch(() => [])).length)
+      // The heap tells a leak of objects from memory that the allocator keeps.
+      const metrics = name === WEST || EAST.includes(name) ? await site.text(name, '/metrics') : ''
+      for (const [, kind, bytes] of metrics.matchAll(HEAP))
+        set('Heap, MiB', `${name} ${kind}`, Number(bytes) / MiB)
       const now = { cpuMs: (cpuSeconds(pid) ?? 0) * 1000, atMs: performance.now() }
       const last = used.get(pid)
       used.set(pid, now)
