@@ -56,7 +56,7 @@ test('levelsOf() finds a leak and a rising p99, but not a cache that fills', () 
 
 test('isExplained() needs a fault of the right kind at the right time', () => {
   const line = (level: string, second: number): string =>
-    JSON.stringify({ level, time: new Date(second * 1000), event: 'cannot upload a pack' })
+    JSON.stringify({ level, time: new Date(second * 1000), event: 'cannot collect packs' })
   const log = [line('warn', 5), line('info', 12), line('error', 15), 'ready', line('warn', 100)]
   const explained = (kind: 'store is down' | 'kill a broker'): boolean[] =>
     warningsOf(log.join('\n')).map((one) =>
