@@ -151,6 +151,8 @@ const close = await faults.during('start', async () => {
   site.startWorker(GATEWAYS)
   for (const start of [startKafkaClients, startRecordClients, startTableClients]) start(load)
   await load.progress()
+  // The receipts of transactions have their own retention, of one day.
+  await site.cli('east', 'topic alter __http_transactions --config retention.ms=420000'.split(' '))
   return opened
 })
 await endure()

@@ -14,6 +14,7 @@ import type { ConnectOptions } from '../../../src/client/client.ts'
 import { startVersityGw } from '../../stores/versitygw.ts'
 import { until } from '../cluster/brokers.ts'
 import { Middlebox } from '../tier-clouds/middlebox.ts'
+import { AUDIT_RETENTION_MIB } from './watch/levels.ts'
 
 const LAUNCHER = resolve(import.meta.dirname, '../../../bin/stratalog')
 const PROXY_PORT = 9000
@@ -58,7 +59,7 @@ const SETTINGS = {
   'producer.id.expiration.ms': 420_000,
   'transaction.max.timeout.ms': 120_000,
   'audit.topic.retention.ms': 420_000,
-  'audit.log.retention.bytes': 8 * MiB,
+  'audit.log.retention.bytes': AUDIT_RETENTION_MIB * MiB,
   'offsets.topic.num.partitions': 3,
   'offsets.topic.segment.bytes': MiB,
   'transaction.state.log.num.partitions': 3,

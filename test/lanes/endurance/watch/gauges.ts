@@ -6,6 +6,7 @@ import { MiB } from '../../../../src/base/units.ts'
 import { cpuSeconds, residentMib } from '../../../bench/process.ts'
 import { SURVIVORS } from '../faults.ts'
 import { EAST, WEST, type Site } from '../site.ts'
+import { AUDIT } from './levels.ts'
 
 const HEAP = /^stratalog_heap_bytes\{kind="(used|external)"\} (\d+)/gm
 
@@ -53,8 +54,10 @@ export function gaugesOf(site: Site): () => Promise<Gauges> {
         set('CPU, % of a core', name, (100 * (now.cpuMs - last.cpuMs)) / (now.atMs - last.atMs))
     }
     // A broker keeps up to 1 GiB of damaged bytes for inspection.
-    for (const name of [...EAST, WEST])
-      set('Disk, MiB', name, (await usageOf(site.path('data', name), /^damaged$/)).mib)
+    for (const name of [...EAST, WEST]) {
+      set('Disk, MiB', name, (await usageOf(site.path('data', name), /^(damaged|audit)$/)).mib)
+      set(AUDIT, name, (await usageOf(site.path('data', name, 'audit'), /^\./)).mib)
+    }
     for (const region of ['east', 'west']) {
       const { files, mib } = await usageOf(join(site.bucket, region), /^\./)
       set('Objects', region, files)

@@ -7,6 +7,9 @@ import type { Gauges } from './gauges.ts'
 export const GROWTH_MAX = 1.1
 /** The quantity of the latencies. */
 export const P99 = 'p99 between faults, ms'
+/** The audit files take longer than a run to fill their smallest retention, so that judges them. */
+export const AUDIT = 'Audit files, MiB'
+export const AUDIT_RETENTION_MIB = 8
 
 /** One measurement. */
 export interface Sample {
@@ -57,4 +60,5 @@ export function levelsOf(samples: readonly Sample[], minutes: number): Level[] {
 }
 
 /** Whether a series has grown too much, or has no late value. */
-export const hasGrown = ({ early, late }: Level): boolean => !(late <= early * GROWTH_MAX)
+export const hasGrown = ({ quantity, early, late }: Level): boolean =>
+  !(late <= (quantity === AUDIT ? AUDIT_RETENTION_MIB : early * GROWTH_MAX))
