@@ -57,6 +57,8 @@ export interface ScrubberOptions {
 }
 
 const FAULTS: readonly AuditFault[] = ['missing', 'mismatched', 'orphaned', 'overlapping']
+/** The longest delay of the first round. A broker may restart more often than the interval. */
+const FIRST_MS = 3_600_000
 /** Maximum size of the set of logged faults. The set is cleared when full. */
 const LOGGED_MAX = 10_000
 /** Maximum segments read per partition and round. The next round continues from there. */
@@ -112,7 +114,7 @@ export class Scrubber {
 
   /** Schedules the first round. */
   start(): void {
-    this.#schedule()
+    this.#schedule(Math.min(FIRST_MS, this.#options.intervalMs))
   }
 
   /** Stops the scrubber and waits for the current round to exit. */
@@ -163,9 +165,9 @@ export class Scrubber {
     this.#logged.clear()
   }
 
-  #schedule(): void {
+  #schedule(delayMs = this.#options.intervalMs): void {
     if (this.#closed) return
-    this.#cancel = this.#deps.clock.after(this.#options.intervalMs, () => {
+    this.#cancel = this.#deps.clock.after(delayMs, () => {
       this.#running = this.round().finally(() => this.#schedule())
       this.#deps.background('scrub archives', this.#running)
     })

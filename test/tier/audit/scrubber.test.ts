@@ -67,7 +67,7 @@ class Rig {
   readonly lines: string[] = []
   known = false
 
-  constructor(archives: readonly Archive[], bytesPerSecond: number) {
+  constructor(archives: readonly Archive[], bytesPerSecond: number, intervalMs = INTERVAL_MS) {
     const log = (level: string, event: string, fields?: unknown): void => {
       this.lines.push(`${level} ${event} ${JSON.stringify(fields)}`)
     }
@@ -79,7 +79,7 @@ class Rig {
         background: () => undefined,
         isKnown: () => this.known,
       },
-      { intervalMs: INTERVAL_MS, bytesPerSecond },
+      { intervalMs, bytesPerSecond },
     )
   }
 
@@ -167,6 +167,16 @@ describe('Scrubber', () => {
     await rig.round()
     expect(two.read).toEqual([0])
     expect(rig.lines).toEqual(['warn cannot scrub {"archive":"one","reason":"No"}'])
+  })
+
+  it('begins within an hour, so that daily restarts do not prevent its rounds', async () => {
+    const hourMs = 3_600_000
+    const rig = new Rig([new Archive('one', 1)], MiB, 24 * hourMs)
+    rig.scrubber.start()
+    await rig.scheduler.advance(24 * hourMs - 1)
+    expect(rig.count('scrub_rounds_total')).toBe(1)
+    await rig.scheduler.advance(2 * hourMs)
+    expect(rig.count('scrub_rounds_total')).toBe(2)
   })
 
   it('repeats rounds and can be closed during one', async () => {
