@@ -69,7 +69,7 @@ export class StoreSharing {
       absent.length === 1 ? `broker ${absent.join()} has` : `brokers ${absent.join(', ')} have`
     this.#bucket.hold =
       `Cannot archive to ${this.#bucket.store.traits.url}: ${subject} not reached this store, ` +
-      'so records stay on local disk; check their access to it, and ' +
+      'so records stay on local disk; if this lasts, check their access to it, and ' +
       'give all brokers the same --store and --mirror'
   }
 
