@@ -3,10 +3,10 @@ import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 
-/** Returns a first port with room for four brokers, below the range of ephemeral ports. */
+/** Returns a first port with room for four brokers, between `freePort`'s and the ephemeral. */
 export async function freeBasePort(): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {
-    const base = randomInt(12_000, 30_000)
+    const base = randomInt(20_000, 32_000)
     const servers = [0, 100, 200, 300].flatMap((offset) =>
       [0, 1, 2, 3].map((index) => createServer().listen(base + offset + index, '127.0.0.1')),
     )
