@@ -273,12 +273,15 @@ export class PartitionTier {
 
   /** Whether the archive has garbage at all, and a scan for its orphans is due. */
   #hasOrphans(archive: ScrubbedArchive): boolean {
-    const hasGarbage = this.#isCompacted || this.#primary.garbage.hasCollected
-    return hasGarbage && (this.manifest?.sequence ?? 0) > 0 && this.#orphanSweeps.of(archive).isDue
+    const { sequence = 0, logStart = 0 } = this.manifest ?? {}
+    const isTrimmed = logStart > 0 && this.#orphanSweeps.isSettled
+    const hasGarbage = this.#isCompacted || this.#primary.garbage.hasCollected || isTrimmed
+    return hasGarbage && sequence > 0 && this.#orphanSweeps.of(archive).isDue
   }
 
   #sweep(archive: ScrubbedArchive): Promise<void> {
-    return this.#orphanSweeps.of(archive).run(archive, { isCompacted: this.#isCompacted })
+    const scope = { isCompacted: this.#isCompacted, logStart: this.manifest?.logStart ?? 0 }
+    return this.#orphanSweeps.of(archive).run(archive, scope)
   }
 
   /**

@@ -51,6 +51,15 @@ it('deletes the garbage that the previous leader has left, and then lists no mor
   expect([basesIn(bed), bed.bucket().requests.list]).toEqual([[18], list])
 })
 
+it.each([6, 18])('deletes that garbage in a quiet partition that starts at %i', async (start) => {
+  const bed = await archivedTo(18)
+  await bed.run(bed.harness.at(0).advanceLogStart(offset(start)))
+  await bed.step()
+  await bed.reopen(2)
+  await bed.quiesce()
+  expect(basesIn(bed)).toEqual([6, 12].filter((base) => base >= start))
+})
+
 it('leaves the segments beyond the head, which a recovery may need', async () => {
   const bed = await withLeftover()
   const key = must(

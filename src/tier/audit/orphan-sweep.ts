@@ -15,13 +15,26 @@ interface SweepDeps {
   readonly graceMs: number
 }
 
+interface Scope {
+  readonly isCompacted: boolean
+  /** The start in the primary's head. It is also the end of an archive without segments. */
+  readonly logStart: number
+}
+
 /** The sweeps of one partition, by archive. */
 export class OrphanSweeps {
   readonly #deps: SweepDeps
   readonly #sweeps = new Map<ScrubbedArchive, OrphanSweep>()
+  readonly #sinceMs: number
 
   constructor(deps: SweepDeps) {
     this.#deps = deps
+    this.#sinceMs = deps.clock.monotonicMs()
+  }
+
+  /** Whether the takeover is a grace period ago. Until then, listings would burden a failover. */
+  get isSettled(): boolean {
+    return this.#deps.clock.monotonicMs() >= this.#sinceMs + this.#deps.graceMs
   }
 
   of(archive: ScrubbedArchive): OrphanSweep {
@@ -60,12 +73,12 @@ export class OrphanSweep {
   }
 
   /** Scans `archive` once. Propagates store errors, and then stays due. */
-  async run(archive: ScrubbedArchive, { isCompacted }: { isCompacted: boolean }): Promise<void> {
+  async run(archive: ScrubbedArchive, scope: Scope): Promise<void> {
     this.#dueMs = Infinity
     try {
-      const orphans = await orphansOf(archive, isCompacted)
+      const orphans = await orphansOf(archive, scope)
       if ((await archive.collectOrphans(orphans)) === orphans.length) return
-      if (++this.#scans >= 2 && !isCompacted) return
+      if (++this.#scans >= 2 && !scope.isCompacted) return
       this.#dueMs = Math.min(this.#dueMs, this.#clock.monotonicMs() + this.#graceMs)
     } catch (error) {
       this.request()
@@ -74,15 +87,15 @@ export class OrphanSweep {
   }
 }
 
-async function orphansOf(archive: ScrubbedArchive, isCompacted: boolean): Promise<string[]> {
+async function orphansOf(archive: ScrubbedArchive, scope: Scope): Promise<string[]> {
   const orphans: string[] = []
-  let end = 0
+  let end = scope.logStart
   let isWhole = true
   for await (const finding of archive.audit((entry) => (end = Math.max(end, entry.end)))) {
     if (finding.fault === 'orphaned') orphans.push(finding.key)
     isWhole &&= !isHarmful(finding)
   }
-  if (isCompacted) return orphans
+  if (scope.isCompacted) return orphans
   return orphans.filter((key) => {
     const parsed = parseKey(key)
     return isWhole && parsed?.kind === 'segment' && parsed.name.base < end
