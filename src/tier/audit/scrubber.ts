@@ -1,22 +1,21 @@
 // The scrubber verifies all archives periodically at a limited rate. It checks that every object
 // exists with the right size and content, exports findings as metrics and deletes orphans. An
 // unreachable store ends the round early and does not count as damage.
+//
+// A round checks all listings first, and then reads content for at most one interval. If that is
+// too short, the next round follows without the usual pause, and goes on with the next archive.
 import { OperatingError } from '../../base/errors.ts'
-import { offset, type Offset } from '../../base/units.ts'
+import type { Offset } from '../../base/units.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import { parseKey } from '../keys.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import type { AuditFault, AuditFinding } from './audit-partition.ts'
+import { ContentScan, type AuditedBytes } from './content-scan.ts'
 import { isHarmful } from './report.ts'
 
-/** The result of verifying one segment's bytes. */
-export interface AuditedBytes {
-  readonly finding: AuditFinding | null
-  readonly bytes: number
-  readonly next: Offset
-}
+export type { AuditedBytes }
 
 /** The operations that the scrubber needs from an archive. */
 export interface ScrubbedArchive {
@@ -46,6 +45,8 @@ export interface ScrubberDeps {
   background(name: string, work: Promise<void>): void
   /** Whether the same failure has already been logged. */
   isKnown(error: OperatingError): boolean
+  /** Returns a number in [0, 1). */
+  readonly random: () => number
 }
 
 /** The scrubber's rate limits. */
@@ -59,10 +60,10 @@ export interface ScrubberOptions {
 const FAULTS: readonly AuditFault[] = ['missing', 'mismatched', 'orphaned', 'overlapping']
 /** The longest delay of the first round. A broker may restart more often than the interval. */
 const FIRST_MS = 3_600_000
+/** The pause after a round that has left content unread. */
+const PAUSE_MS = 1000
 /** Maximum size of the set of logged faults. The set is cleared when full. */
 const LOGGED_MAX = 10_000
-/** Maximum segments read per partition and round. The next round continues from there. */
-const SEGMENTS_PER_ROUND = 10_000
 
 const isGone = (archive: ScrubbedArchive): boolean => archive.isGone === true
 
@@ -79,8 +80,10 @@ export class Scrubber {
   readonly #logged = new Set<string>()
   /** The orphan count of the previous round. */
   #lastOrphanCount = 0
-  /** The offset at which content verification resumes, by archive name. */
-  readonly #resumeOffsets = new Map<string, Offset>()
+  /** By archive name. */
+  #scans = new Map<string, ContentScan>()
+  /** The index of the archive whose content is read first. */
+  #turn: number | null = null
   #cancel: Cancel = () => undefined
   #running: Promise<void> | null = null
   #closed = false
@@ -124,31 +127,61 @@ export class Scrubber {
     await this.#running?.catch(() => undefined)
   }
 
-  /** One round over all archives. */
-  async round(): Promise<void> {
+  /** One round over all archives. Resolves to false if it has left content for the next one. */
+  async round(): Promise<boolean> {
+    const { clock, random } = this.#deps
     const faultCounts = new Map<AuditFault, number>()
-    for (const archive of this.#deps.archives()) {
-      if (this.#closed) return
-      if (isGone(archive)) continue
-      try {
-        await this.#scrub(archive, faultCounts)
-      } catch (error) {
-        if (!(error instanceof OperatingError)) throw error
-        if (isGone(archive)) continue
-        if (!this.#deps.isKnown(error)) {
-          // Uploads and reads already report transient outages and newer leaders.
-          const level = error.kind === 'retry' || error.kind === 'fenced' ? 'info' : 'warn'
-          this.#deps.telemetry.log(level, 'cannot scrub', {
-            archive: archive.name,
-            reason: error.message,
-          })
-        }
-        if (error.kind === 'retry') return
-      }
+    const untilMs = clock.monotonicMs() + this.#options.intervalMs
+    const all = Array.from(this.#deps.archives(), (archive) => {
+      return { archive, scan: this.#scans.get(archive.name) ?? new ContentScan() }
+    })
+    this.#scans = new Map(all.map(({ archive, scan }) => [archive.name, scan]))
+    const listed: typeof all = []
+    for (const { archive, scan } of all) {
+      const isListed = await this.#attempt(archive, () => this.#audit(archive, scan, faultCounts))
+      if (isListed === 'stop') return true
+      if (isListed === true && this.#options.bytesPerSecond > 0) listed.push({ archive, scan })
+    }
+    const first = (this.#turn ?? Math.floor(random() * listed.length)) % (listed.length || 1)
+    let isWhole = true
+    for (const [at, { archive, scan }] of [
+      ...listed.slice(first),
+      ...listed.slice(0, first),
+    ].entries()) {
+      const isOver = (): boolean =>
+        this.#closed || isGone(archive) || clock.monotonicMs() >= untilMs
+      if (!isOver()) this.#turn = first + at + 1
+      const read = await this.#attempt(archive, () =>
+        scan.run((offset) => this.#verify(archive, offset, faultCounts), isOver),
+      )
+      if (read === 'stop') return true
+      isWhole &&= read !== false || isGone(archive)
     }
     this.#faultCounts = faultCounts
     this.#rounds.value++
     this.#logSummary(faultCounts)
+    return isWhole
+  }
+
+  /** Returns the result of `work`, null if the archive is skipped, or `stop` to end the round. */
+  async #attempt(
+    archive: ScrubbedArchive,
+    work: () => Promise<boolean>,
+  ): Promise<boolean | null | 'stop'> {
+    if (this.#closed) return 'stop'
+    try {
+      return isGone(archive) ? null : await work()
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error
+      if (isGone(archive)) return null
+      if (!this.#deps.isKnown(error)) {
+        // Uploads and reads already report transient outages and newer leaders.
+        const level = error.kind === 'retry' || error.kind === 'fenced' ? 'info' : 'warn'
+        const fields = { archive: archive.name, reason: error.message }
+        this.#deps.telemetry.log(level, 'cannot scrub', fields)
+      }
+      return error.kind === 'retry' ? 'stop' : null
+    }
   }
 
   /** Logs a changed orphan count, and logs when all earlier damage has disappeared. */
@@ -165,55 +198,48 @@ export class Scrubber {
     this.#logged.clear()
   }
 
-  #schedule(delayMs = this.#options.intervalMs): void {
+  #schedule(delayMs: number): void {
     if (this.#closed) return
+    const { intervalMs } = this.#options
     this.#cancel = this.#deps.clock.after(delayMs, () => {
-      this.#running = this.round().finally(() => this.#schedule())
+      this.#running = this.round().then((isWhole) =>
+        this.#schedule(isWhole ? intervalMs : Math.min(intervalMs, PAUSE_MS)),
+      )
       this.#deps.background('scrub archives', this.#running)
     })
   }
 
-  async #scrub(archive: ScrubbedArchive, faultCounts: Map<AuditFault, number>): Promise<void> {
+  /** Checks the listing and collects orphans. Returns false if the archive is gone. */
+  async #audit(
+    archive: ScrubbedArchive,
+    scan: ContentScan,
+    faultCounts: Map<AuditFault, number>,
+  ): Promise<boolean> {
     const orphans: string[] = []
-    let first: Offset | null = null
-    const audit = archive.audit((entry) => {
-      first ??= entry.base
-    })
-    for await (const finding of audit) {
+    const add = scan.list(this.#deps.random)
+    for await (const finding of archive.audit(({ base }) => add(base))) {
       // The next leader may have deleted objects that the audited manifest references.
-      if (isGone(archive)) return
+      if (isGone(archive)) return false
       if (finding.fault === 'orphaned') orphans.push(finding.key)
       this.#report(archive, finding, faultCounts)
     }
     this.#removed.value += await archive.collectOrphans(orphans)
-    if (first !== null && this.#options.bytesPerSecond > 0) {
-      await this.#scrubBytes(archive, first, faultCounts)
-    }
+    return true
   }
 
-  /** Verifies segment contents from where the last round stopped. Starts over after the end. */
-  async #scrubBytes(
+  async #verify(
     archive: ScrubbedArchive,
-    first: Offset,
+    at: Offset,
     faultCounts: Map<AuditFault, number>,
-  ): Promise<void> {
-    const { clock } = this.#deps
-    let at = offset(Math.max(this.#resumeOffsets.get(archive.name) ?? 0, first))
-    for (let count = 0; count < SEGMENTS_PER_ROUND && !this.#closed; count++) {
-      const beganMs = clock.monotonicMs()
-      const audited = await archive.auditBytes(at)
-      if (audited === null || isGone(archive)) {
-        this.#resumeOffsets.delete(archive.name)
-        return
-      }
-      const { finding, bytes, next } = audited
-      if (finding !== null) this.#report(archive, finding, faultCounts)
-      this.#segments.value++
-      this.#bytes.value += bytes
-      at = next
-      this.#resumeOffsets.set(archive.name, at)
-      await this.#pauseUntil(beganMs + (bytes / this.#options.bytesPerSecond) * 1000)
-    }
+  ): Promise<AuditedBytes | null> {
+    const beganMs = this.#deps.clock.monotonicMs()
+    const audited = this.#closed ? null : await archive.auditBytes(at)
+    if (audited === null || isGone(archive)) return null
+    if (audited.finding !== null) this.#report(archive, audited.finding, faultCounts)
+    this.#segments.value++
+    this.#bytes.value += audited.bytes
+    await this.#pauseUntil(beganMs + (audited.bytes / this.#options.bytesPerSecond) * 1000)
+    return audited
   }
 
   #report(

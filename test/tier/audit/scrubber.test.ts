@@ -1,6 +1,7 @@
 // Tests the scrubber against scripted archives: metrics, rate limit, resumption and store outages.
 import { describe, expect, it } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
+import { Prng } from '../../../src/base/prng.ts'
 import { offset, type Offset } from '../../../src/base/units.ts'
 import type { AuditFinding } from '../../../src/tier/audit/audit-partition.ts'
 import {
@@ -66,6 +67,8 @@ class Rig {
   readonly scrubber: Scrubber
   readonly lines: string[] = []
   known = false
+  /** By default a scan begins at the first segment. */
+  random = (): number => 0.999
 
   constructor(archives: readonly Archive[], bytesPerSecond: number, intervalMs = INTERVAL_MS) {
     const log = (level: string, event: string, fields?: unknown): void => {
@@ -78,12 +81,13 @@ class Rig {
         archives: () => archives,
         background: () => undefined,
         isKnown: () => this.known,
+        random: () => this.random(),
       },
       { intervalMs, bytesPerSecond },
     )
   }
 
-  round(): Promise<void> {
+  round(): Promise<boolean> {
     return this.scheduler.settle(this.scrubber.round())
   }
 
@@ -135,7 +139,7 @@ describe('Scrubber', () => {
 
   it('respects the rate limit', async () => {
     const one = new Archive('one', 8)
-    const rig = new Rig([one], MiB / 2)
+    const rig = new Rig([one], MiB / 2, 2 * INTERVAL_MS)
     await rig.round()
     expect(rig.scheduler.nowMs).toBeGreaterThanOrEqual(16_000)
     expect(rig.scheduler.nowMs).toBeLessThan(17_000)
@@ -167,6 +171,35 @@ describe('Scrubber', () => {
     await rig.round()
     expect(two.read).toEqual([0])
     expect(rig.lines).toEqual(['warn cannot scrub {"archive":"one","reason":"No"}'])
+  })
+
+  it('checks every listing before any content, and gives each archive its turn', async () => {
+    const [one, two] = [new Archive('one', 25), new Archive('two', 25)]
+    for (const archive of [one, two]) archive.findings = [finding('missing', archive.name)]
+    const rig = new Rig([one, two], MiB)
+    expect(await rig.round()).toBe(false)
+    expect([one.damages, two.damages]).toEqual([['one'], ['two']])
+    for (let round = 1; round < 6; round++) await rig.round()
+    const circle = Array.from({ length: 30 }, (_, at) => at % 25)
+    expect([one.read, two.read]).toEqual([circle, circle])
+  })
+
+  it('keeps reporting damage that a short round does not reach', async () => {
+    const one = new Archive('one', 50)
+    one.bad.add(3)
+    const rig = new Rig([one], MiB)
+    for (let round = 0; round < 2; round++) await rig.round()
+    expect(rig.lines).toEqual([expect.stringContaining('archive is damaged')])
+    one.bad.clear()
+    await rig.round()
+    expect(rig.lines.at(-1)).toContain('archive damage is resolved')
+  })
+
+  it('reaches every segment although it starts anew each time (Redpanda 13884)', async () => {
+    const [one, prng] = [new Archive('one', 50), new Prng(1)]
+    for (let start = 0; start < 40; start++)
+      await Object.assign(new Rig([one], MiB), { random: () => prng.float() }).round()
+    expect(new Set(one.read).size).toBe(50)
   })
 
   it('begins within an hour, so that daily restarts do not prevent its rounds', async () => {

@@ -164,6 +164,7 @@ export class ChaosBroker implements Leading {
         clock,
         telemetry,
         background: (name, work) => this.#supervisor.watch(name, work),
+        random: () => 0.5,
         isKnown: (error) => this.tier.failureLog.wasLogged(error),
         archives: () =>
           Array.from(
