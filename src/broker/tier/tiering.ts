@@ -192,6 +192,7 @@ export class Tiering {
         clock,
         telemetry,
         background,
+        random: () => this.#ports.crypto.random(),
         isKnown: (error) => this.tier.failureLog.wasLogged(error),
         archives: () =>
           Array.from(tieredPartitions(partitions)).flatMap(({ tier }) => tier.scrubbed),
@@ -285,6 +286,8 @@ export class Tiering {
     for (const { name } of this.#ports.member.isController ? delta.removedTopics : []) {
       for (const hints of this.#hints) hints.remove(name)
     }
+    for (const { id } of delta.removedTopics)
+      for (const { meter } of this.tier.stores) meter.forget(id)
     if (delta.brokers.length > 0) for (const sharing of this.#sharing) sharing.update()
   }
 

@@ -21,7 +21,7 @@ import type { OneStoreMetrics, StoreMetrics, StoreOperation } from './store-metr
 
 /** The scope of requests that belong to no topic. */
 const NO_SCOPE = '-'
-/** The shared scope of topics beyond `scopesMax`. */
+/** The shared scope of deleted topics, and of those beyond `scopesMax`. */
 const OTHER_SCOPES = 'other'
 
 /** Usage of a store. Requests are counted when they start. */
@@ -67,6 +67,8 @@ export interface MeteredStore extends ObjectStore {
    * `scopesMax`. A view shares this store's lifetime, and its `close` does nothing.
    */
   scoped(scope: string): ObjectStore
+  /** Ends the scope of a deleted topic. Its counts and its late requests go to the shared one. */
+  forget(scope: string): void
   /** Yields the counts of each scope, starting with the scope for no topic. */
   scopes(): Iterable<readonly [scope: string, counts: StoreCounts]>
 }
@@ -87,14 +89,17 @@ export function metered(store: ObjectStore, options: MeteredOptions): MeteredSto
       if (scope === name) views.set(name, view)
       return view
     },
+    forget(name: string): void {
+      if (views.delete(name)) meter.forget(name)
+    },
     scopes: () => meter.scopes(),
   })
 }
 
 /** The usage of one scope. */
 interface Scope {
-  readonly name: string
-  readonly tally: Tally
+  name: string
+  tally: Tally
 }
 
 const newTally = (): Tally => ({
@@ -131,6 +136,15 @@ class Meter {
     const scope = { name, tally: newTally() }
     this.#scopes.set(name, scope)
     return scope
+  }
+
+  forget(name: string): void {
+    const [scope, other] = [this.scope(name), this.scope(OTHER_SCOPES)]
+    for (const field of Object.keys(scope.tally) as (keyof Tally)[])
+      other.tally[field] += scope.tally[field]
+    Object.assign(scope, other)
+    this.#scopes.delete(name)
+    this.#metrics.forget(name)
   }
 
   *scopes(): Generator<readonly [string, StoreCounts]> {

@@ -15,6 +15,8 @@ export interface OneStoreMetrics {
   bytes(direction: 'up' | 'down'): Counter
   scopeRequests(scope: string, operation: StoreOperation): Counter
   scopeBytes(scope: string, direction: 'up' | 'down'): Counter
+  /** Drops the counters of a scope, in all stores. */
+  forget(scope: string): void
 }
 
 /** Registers the metrics of each named store. */
@@ -65,6 +67,7 @@ export class StoreMetrics {
           'Bytes of objects sent and received, by topic id.',
           { store, scope, direction },
         ),
+      forget: (scope) => telemetry.forget?.('scope', scope),
     }
   }
 }

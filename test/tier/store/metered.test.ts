@@ -119,6 +119,18 @@ describe('metered()', () => {
     expect(store.scoped('a')).toBe(store.scoped('a'))
   })
 
+  it('gives the place and the counts of a forgotten scope away', async () => {
+    const { scheduler, store, sample } = make()
+    const views = ['a', 'b', 'c'].map((topic) => store.scoped(topic))
+    await scheduler.settle(Promise.all(views.map((view) => view.get('x'))))
+    store.forget('a')
+    await scheduler.settle(Promise.all([views[0]?.get('x'), store.scoped('d').get('x')]))
+    const gets = Object.fromEntries([...store.scopes()].map(([name, { get }]) => [name, get]))
+    expect(gets).toEqual({ '-': 0, b: 1, c: 1, d: 1, other: 2 })
+    const labels = { scope: 'a', operation: 'get' }
+    expect(sample('stratalog_store_scope_requests_total', labels)).toBeUndefined()
+  })
+
   it('counts the parts that a large put is made of', async () => {
     const { scheduler, store } = make({ requestsOfPut: (size) => Math.ceil(size / 100) + 2 })
     await scheduler.settle(store.put('k', new Uint8Array(250)))
