@@ -7,6 +7,7 @@ import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { OFFSETS_TOPIC } from '../../../cluster/topic-name.ts'
 import type { KeyValue } from '../../../coordinator/batches.ts'
+import { sleep } from '../../../flow/backoff.ts'
 import type { Peers } from '../../../peer/peers.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { GroupCoordinator } from '../core/coordinator.ts'
@@ -14,6 +15,8 @@ import { AWAIT_GROUPS, READ_GROUPS } from './peer-methods.ts'
 
 /** Time limit of a call to another coordinator. */
 const CALL_MS = 2_000
+/** Reading a partition with this many records ends the turn. */
+const TURN_RECORDS = 100
 
 /** Dependencies of Coordinators. */
 export interface CoordinatorsDeps {
@@ -83,6 +86,7 @@ export class Coordinators {
 
   /** Reads the groups of all brokers. */
   async collect(): Promise<CollectedGroups> {
+    const { peers, clock } = this.#deps
     const length = this.#deps.image().topicByName(OFFSETS_TOPIC)?.partitions.size ?? 0
     const collected = Array.from({ length }, (): CollectedGroups[number] => null)
     await Promise.all(
@@ -91,6 +95,9 @@ export class Coordinators {
           const response = await atBroker(this.#deps, leader, READ_GROUPS, { partition }, CALL_MS)
           if (response === null) return
           collected[partition] = response.records
+          // A call to this broker gives its clients no turn.
+          if (leader === peers.selfId && (response.records?.length ?? 0) >= TURN_RECORDS)
+            await sleep(clock, 0)
         }
       }),
     )

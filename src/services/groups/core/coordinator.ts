@@ -273,7 +273,8 @@ export class GroupCoordinator {
   /** Deletes all offsets of the given topics. */
   topicsDeleted(topics: ReadonlySet<string>): void {
     const isDeleted = (topic: string): boolean => topics.has(topic)
-    for (const partition of this.runtime.loaded().values()) partition.deleteTopicOffsets(isDeleted)
+    for (const partition of this.runtime.loaded().values())
+      partition.deleteTopicOffsets(isDeleted, topics)
   }
 
   async #complete(index: number, marker: Marker): Promise<number> {

@@ -2,6 +2,7 @@
 // replaces the previous one in log order, so replay reproduces the live state [O9]. The caller
 // writes the tombstones. pending-offsets.ts holds the commits of open transactions.
 import { ErrorCode } from '../../../base/error-codes.ts'
+import type { KeyValue } from '../../../coordinator/batches.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic/subscription.ts'
 
 /** A position that a group committed. */
@@ -29,6 +30,8 @@ export interface TopicPartition {
 export class GroupOffsets {
   readonly #topics = new Map<string, Map<number, CommittedOffset>>()
   #size = 0
+  /** A cache of the offsets as records. Each change clears it. */
+  encoded: readonly KeyValue[] | null = null
 
   /** How many partitions have an offset. */
   get size(): number {
@@ -53,6 +56,7 @@ export class GroupOffsets {
     }
     if (!partitions.has(partition)) this.#size++
     partitions.set(partition, committed)
+    this.encoded = null
   }
 
   /** Deletes a partition's offset. Returns false if it had none. */
@@ -61,6 +65,7 @@ export class GroupOffsets {
     if (partitions === undefined || !partitions.delete(partition)) return false
     if (partitions.size === 0) this.#topics.delete(topic)
     this.#size--
+    this.encoded = null
     return true
   }
 

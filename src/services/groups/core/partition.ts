@@ -28,7 +28,7 @@ import type { GroupLimits, GroupPorts } from './options.ts'
 import { decodeRecord, encodeRecord, MODERN_RECORDS } from './records.ts'
 import type { GroupRecord, ModernRecord, OffsetRecord } from './records.ts'
 import { isPortable, isStored, modernTombstones, modernTypeOf } from './shard.ts'
-import { placeholderGroup, Shard } from './shard.ts'
+import { offsetRecordsOf, ownRecordsOf, placeholderGroup, Shard } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
 /** The client-supplied fields of a JoinGroup. */
@@ -102,9 +102,17 @@ export class GroupPartition implements StateMachine {
     for (const record of this.shard.records()) yield encodeRecord(record)
   }
 
-  /** The records that belong in a snapshot. */
+  /** The records that belong in a snapshot. Commits wait for it, so it reuses encoded offsets. */
   portableRecords(): KeyValue[] {
-    return [...this.shard.records()].filter(isPortable).map(encodeRecord)
+    const records: KeyValue[] = []
+    for (const entry of [...this.shard.entries(), ...this.shard.strays()]) {
+      for (const record of ownRecordsOf(entry)) {
+        if (isPortable(record)) records.push(encodeRecord(record))
+      }
+      entry.offsets.encoded ??= Array.from(offsetRecordsOf(entry), encodeRecord)
+      for (const record of entry.offsets.encoded) records.push(record)
+    }
+    return records
   }
 
   *settledRecords(): Generator<KeyValue | null, void, undefined> {
@@ -307,8 +315,8 @@ export class GroupPartition implements StateMachine {
   }
 
   /** Deletes all offsets of deleted topics. */
-  deleteTopicOffsets(isDeleted: GroupPorts['isDeleted']): void {
-    const records = this.shard.deleteTopicOffsets(isDeleted)
+  deleteTopicOffsets(isDeleted: GroupPorts['isDeleted'], among?: ReadonlySet<string>): void {
+    const records = this.shard.deleteTopicOffsets(isDeleted, among)
     this.write(records)
     for (const groupId of new Set(records.map((record) => record.groupId))) {
       const entry = this.shard.get(groupId)

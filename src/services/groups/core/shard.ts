@@ -275,13 +275,17 @@ export class Shard {
     return records
   }
 
-  /** Removes the offsets of deleted topics. Returns the records to write. */
-  deleteTopicOffsets(isDeleted: GroupPorts['isDeleted']): GroupRecord[] {
+  /** Removes the offsets of deleted topics, which are all `among`. Returns the records to write. */
+  deleteTopicOffsets(
+    isDeleted: GroupPorts['isDeleted'],
+    among?: ReadonlySet<string>,
+  ): GroupRecord[] {
     const records: GroupRecord[] = []
     for (const entry of this.#entries.values()) {
       const { groupId, offsets } = entry
       const before = records.length
       for (const [topic, partitions] of offsets.topics()) {
+        if (among?.has(topic) === false) continue
         for (const [partition, { topicId }] of partitions) {
           if (!isDeleted(topic, topicId)) continue
           const record = { kind: 'offset', groupId, topic, partition, committed: null } as const
@@ -350,9 +354,18 @@ function supersedes(record: GroupRecord, local: GroupEntry | undefined): boolean
 
 /** Yields a group's live records. */
 export function* recordsOf(entry: GroupEntry): Generator<GroupRecord, void, undefined> {
-  const { groupId, stored, offsets } = entry
+  yield* ownRecordsOf(entry)
+  yield* offsetRecordsOf(entry)
+}
+
+/** Yields the records of the group itself. */
+export function* ownRecordsOf({ groupId, stored, modern }: GroupEntry): Generator<GroupRecord> {
   if (stored !== null) yield { kind: 'group', groupId, group: stored }
-  yield* entry.modern?.values() ?? []
+  yield* modern?.values() ?? []
+}
+
+/** Yields the records of its offsets. */
+export function* offsetRecordsOf({ groupId, offsets }: GroupEntry): Generator<GroupRecord> {
   for (const [topic, partitions] of offsets.topics()) {
     for (const [partition, committed] of partitions) {
       yield { kind: 'offset', groupId, topic, partition, committed }
