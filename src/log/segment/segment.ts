@@ -87,7 +87,7 @@ export class Segment {
     this.#sealed = init.sealed
     this.#tail = init.tail
     if (init.builder !== null && init.builder.batchCount > 0)
-      this.firstAppendMs = init.builder.minTimestamp
+      this.firstAppendMs = Math.max(init.builder.minTimestamp, 0)
   }
 
   /** Creates an empty active segment. The first flush creates its file. */

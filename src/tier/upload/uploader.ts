@@ -304,7 +304,6 @@ export class Uploader {
       const start = trimmed(manifest, this.#log.logStart)
       const { manifest: kept } = start
       const end = endOf(kept)
-      // Segments that fell below the log start during the upload become orphans.
       const retained = uploaded.filter((entry) => entry.end > kept.logStart)
       const first = retained[0]
       if (first === undefined) return null
@@ -316,6 +315,12 @@ export class Uploader {
       return withLineage(withSegments(kept, retained), lineage)
     })
     if (removed !== null) this.#trimmed.push(removed)
+    // These fell below the log start during their upload, and no manifest has listed them.
+    const entries = uploaded.filter(
+      ({ end, nonce }) =>
+        end <= this.#log.logStart && !after.entries.some((listed) => listed.nonce === nonce),
+    )
+    if (entries.length > 0) this.#trimmed.push({ manifest: after, pages: [], entries })
     return after
   }
 }
