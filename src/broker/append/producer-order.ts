@@ -10,6 +10,7 @@
 //
 // A new leader cannot know what its predecessor rejected, so a takeover counts as a failure.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { precedes } from '../../log/state/producers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import * as header from '../../record/header.ts'
 import { NAMED_PRODUCER_ID_MIN } from '../../record/named-producers.ts'
@@ -69,13 +70,13 @@ export class ProducerOrder {
    */
   overtakes(batch: Uint8Array, leader: Partition): boolean {
     const sequence = sequenceOf(batch)
-    if (sequence <= 0) return false
+    if (sequence < 0) return false
     const producerId = header.uncheckedProducerId(batch, 0)
     if (producerId < 0 || leader.log.state.producers.has(producerId)) return false
     const reroutedMs = leader.log.settings.mayHavePlaceholders ? this.#reroutedMs : -Infinity
     const isNewRoute =
       Math.max(leader.takeoverMs, reroutedMs) + MEMORY_MS >= this.#clock.monotonicMs()
-    return isNewRoute || this.followsRejected(batch, leader.index)
+    return (isNewRoute && sequence > 0) || this.followsRejected(batch, leader.index)
   }
 
   /** Whether this broker has lately rejected an earlier batch of the same producer. */
@@ -121,7 +122,7 @@ export class ProducerOrder {
 
   #awaitsEarlier(key: string, sequence: number): boolean {
     const earliest = this.#rejected.get(key)
-    if (earliest === undefined || earliest.sequence >= sequence) return false
+    if (earliest === undefined || !precedes(earliest.sequence, sequence)) return false
     return earliest.untilMs >= this.#clock.monotonicMs()
   }
 }

@@ -6,6 +6,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, asError } from '../../base/errors.ts'
 import { eraIn } from '../../cluster/decide/storage-mode.ts'
+import { precedes } from '../../log/state/producers.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import type { Counter, Histogram } from '../../ports/telemetry.ts'
 import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
@@ -148,7 +149,7 @@ export class Writer implements BucketWriter {
   hasPredecessor(to: PartitionIdentity, batch: Uint8Array): boolean {
     const sequence = header.baseSequence(batch, 0)
     const own = this.#lanes.get(keyOf(to))?.sequences.get(header.uncheckedProducerId(batch, 0))
-    if (own?.some((earlier) => earlier < sequence) === true) return true
+    if (own?.some((earlier) => precedes(earlier, sequence)) === true) return true
     return this.#broker.partitions.admission.order.followsRejected(batch, to.index)
   }
 

@@ -82,6 +82,12 @@ export function advanceSequence(sequence: number, count: number): number {
   return sum > 0x7fffffff ? sum - 0x80000000 : sum
 }
 
+/** Whether the sequence `earlier` comes before `later`, also across the wrap. */
+export function precedes(earlier: number, later: number): boolean {
+  const distance = (later - earlier) & 0x7fffffff
+  return distance > 0 && distance < 0x40000000
+}
+
 interface MutableVerdict {
   code: number
   duplicate: boolean
