@@ -10,8 +10,10 @@ import type { CompactedPartition, CompactorOptions } from '../../log/compaction/
 import { Compactor } from '../../log/compaction/compactor.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import { IdleSweeper } from '../../log/retention/idle-sweeper.ts'
+import { Rounds } from '../../log/retention/rounds.ts'
 import type { SweptPartition } from '../../log/retention/sweeper.ts'
 import { RetentionSweeper } from '../../log/retention/sweeper.ts'
+import { UptimeFile } from '../../log/retention/uptime.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Replica } from '../../replication/replica.ts'
@@ -29,6 +31,8 @@ export interface MaintenanceDeps {
 /** Background opening pauses for PAUSE_MS after this many partitions. */
 const OPENED_MAX = 16
 const PAUSE_MS = 5
+/** A quiet broker saves its uptime at every so many rounds of retention. */
+const SAVE_ROUNDS = 2
 
 /** Background work of one broker. */
 export class Maintenance {
@@ -57,20 +61,31 @@ export class Maintenance {
         if (++opened % OPENED_MAX === 0) await sleep(this.#ports.clock, PAUSE_MS)
       }
     }
+    const { store } = this.#partitions
+    const uptime = new UptimeFile(store.disk)
+    const resumed = await uptime.read()
     if (this.#closed) return
     const { clock, telemetry, tools, settings } = this.#ports
     const checkMs = settings.broker.retentionCheckMs
-    const { store } = this.#partitions
     const background = (name: string, work: Promise<void>): void => store.background(name, work)
     const partitions = (): Iterable<SweptReplica> =>
       sweptPartitions(this.#partitions, stampedTopics(this.#partitions.image(), settings))
-    const sweeper = new RetentionSweeper({ clock, telemetry, background, partitions }, { checkMs })
+    const shared = { clock, telemetry, background, partitions, resumed }
+    const sweeper = new RetentionSweeper(shared, { checkMs })
+    const save = async (): Promise<false> => {
+      const reached = sweeper.reached(checkMs)
+      if (reached !== null) await uptime.write(reached)
+      return false
+    }
+    const schedule = { name: 'save the uptime', everyMs: SAVE_ROUNDS * checkMs, pauseMs: 0 }
+    const saver = new Rounds(clock, { ...schedule, background }, save)
     const idle = new IdleSweeper({ clock, background, logs: () => store.logs() })
     const compactor = new Compactor(
-      { clock, telemetry, tools, background, partitions, isFull: () => store.full },
+      { ...shared, tools, isFull: () => store.full },
       compactorOptions(settings),
     )
-    this.#sweepers = [sweeper, idle, compactor]
+    this.#sweepers = [sweeper, idle, compactor, saver]
+    saver.start()
     sweeper.start()
     idle.start()
     if (settings.broker.isCompactionEnabled) compactor.start()

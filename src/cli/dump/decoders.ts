@@ -13,6 +13,7 @@ import {
   metaDecoder,
   purgeOffsetDecoder,
   replicasDecoder,
+  uptimeDecoder,
   tipDecoder,
 } from './small-files.ts'
 import { tailDecoder } from './tail.ts'
@@ -21,6 +22,7 @@ import { tailDecoder } from './tail.ts'
 export const fileDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   metaDecoder,
   replicasDecoder,
+  uptimeDecoder,
   tipDecoder,
   logStartDecoder,
   purgeOffsetDecoder,

@@ -1,4 +1,4 @@
-// Decodes the single-row files: `meta.json`, `replicas.json` and `journal.tip` of a data directory,
+// Decodes the single-row files: the JSON files and `journal.tip` of a data directory,
 // and a partition's `log-start` and `purge-offset`.
 import { FormatError } from '../../base/errors.ts'
 import { parseMeta } from '../../broker/data-directory.ts'
@@ -37,6 +37,17 @@ export const replicasDecoder: FileDecoder = {
       if (file === null) throw new FormatError('the file is not a list of replicas')
       return { what: 'replicas', ...file }
     }),
+}
+
+/** Decodes the time that a quiet broker has reached. */
+export const uptimeDecoder: FileDecoder = {
+  name: 'uptime.json',
+  matches: (name) => /^uptime\.json(\.copy)?(\.new)?$/.test(name),
+  dump: (path) =>
+    dumpWhole(path, META_BYTES_MAX, (bytes) => ({
+      what: 'uptime',
+      ...parseTwin(verified(bytes))?.value,
+    })),
 }
 
 /** Decodes the log start offset of a partition. */

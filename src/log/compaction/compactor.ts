@@ -16,7 +16,7 @@ import type { CompactionSettings } from '../store/log-host.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import { Rounds } from '../retention/rounds.ts'
 import { sampleTime } from '../retention/sweeper.ts'
-import { TrustedTime } from '../retention/trusted-time.ts'
+import { TrustedTime, type RecordTimes } from '../retention/trusted-time.ts'
 import type { CleanerTools } from './cleaner.ts'
 import { Cleaner, viewOf } from './cleaner.ts'
 import { CompactionJob } from './job.ts'
@@ -48,6 +48,8 @@ export interface CompactorDeps {
   isFull(): boolean
   /** Supervises a slice. See `LogStore.background`. */
   background(name: string, work: Promise<void>): void
+  /** The times that the last process had reached. */
+  readonly resumed?: RecordTimes
 }
 
 /** Resource limits of a Compactor. They are reread on each use. */
@@ -126,7 +128,7 @@ export class Compactor {
   }
 
   #sampleTime(partitions: readonly CompactedPartition[]): void {
-    this.#time.observe(sampleTime(partitions, this.#deps.clock))
+    this.#time.observe(sampleTime(partitions, this.#deps))
   }
 
   /** Runs one slice. Returns the pause before the next in ms, or false at the end of the round. */

@@ -10,7 +10,7 @@ import { planRetention } from './plan.ts'
 import type { RetentionPlan, RetentionReason } from './plan.ts'
 import { Rounds } from './rounds.ts'
 import type { TimeSample } from './trusted-time.ts'
-import { TrustedTime } from './trusted-time.ts'
+import { NO_TIMES, TrustedTime, type RecordTimes } from './trusted-time.ts'
 
 /** A partition as seen by the retention sweeper. */
 export interface SweptPartition {
@@ -43,6 +43,8 @@ export interface SweeperDeps {
   partitions(): Iterable<SweptPartition>
   /** Supervises a slice. See `LogStore.background`. */
   background(name: string, work: Promise<void>): void
+  /** The times that the last process had reached. */
+  readonly resumed?: RecordTimes
 }
 
 /** Limits per slice on partitions visited and segments deleted. */
@@ -126,10 +128,20 @@ export class RetentionSweeper {
     return this.#rounds.close()
   }
 
+  /** The times for the next process, or null if its records are less than `gainMs` behind. */
+  reached(gainMs: number): RecordTimes | null {
+    const { clock } = this.#deps
+    const own = sampleTime(this.#deps.partitions(), { clock })
+    const reached = this.#time.advancedTo(own.monotonicMs)
+    const name = own.newestMs >= 0 ? 'newestMs' : 'stampedMs'
+    const ownMs = own[name] ?? -1
+    return ownMs >= 0 && reached[name] - ownMs >= gainMs ? reached : null
+  }
+
   #beginRound(): void {
     this.#round = [...this.#deps.partitions()]
     this.#next = 0
-    this.#time.observe(sampleTime(this.#round, this.#deps.clock))
+    this.#time.observe(sampleTime(this.#round, this.#deps))
   }
 
   async #slice(): Promise<boolean> {
@@ -244,7 +256,7 @@ export class RetentionSweeper {
       [start]: plan.dropBelow,
       segments: plan.count,
       bytes,
-      ...plan.reasons,
+      reasons: plan.reasons,
     })
   }
 }
@@ -252,7 +264,7 @@ export class RetentionSweeper {
 /** Samples the clocks and the newest record timestamps for TrustedTime. */
 export function sampleTime(
   partitions: Iterable<Pick<SweptPartition, 'log' | 'isStampedHere'>>,
-  clock: Clock,
+  { clock, resumed = NO_TIMES }: Pick<SweeperDeps, 'clock' | 'resumed'>,
 ): TimeSample {
   const wallMs = clock.wallMs()
   let newestMs = -1
@@ -264,6 +276,11 @@ export function sampleTime(
     if (isStampedHere === true) stampedMs = Math.max(stampedMs, newest)
     else newestMs = Math.max(newestMs, newest)
   }
+  // A saved time stands for records that have aged, so it does not count without any.
+  const aged = (ownMs: number, savedMs: number): number =>
+    ownMs >= 0 && savedMs <= wallMs + FUTURE_MAX_MS ? Math.max(ownMs, savedMs) : ownMs
+  newestMs = aged(newestMs, resumed.newestMs)
+  stampedMs = aged(stampedMs, resumed.stampedMs)
   return { wallMs, monotonicMs: clock.monotonicMs(), newestMs, stampedMs }
 }
 

@@ -7,7 +7,7 @@
 //
 // A record appended while the clock was correct is then really older than R. A forward jump takes
 // effect after it has lasted for R, and never if it is reverted. At startup, time resumes from the
-// newest record on disk, so downtime also takes effect only after R.
+// newest record on disk and the uptime since (uptime.ts), so downtime takes effect only after R.
 //
 // Trusted time also never passes the newest record's timestamp, advanced by monotonic time, because
 // lagging producer timestamps suggest that the clock is ahead. Broker-assigned timestamps count
@@ -23,6 +23,15 @@ const STEP_MS = 1000
 
 /** Maximum number of tracked jumps. Beyond it the oldest two merge at the later one's time. */
 const JUMPS_MAX = 256
+
+/** The newest timestamps of producers and of the broker, or -1. */
+export interface RecordTimes {
+  readonly newestMs: number
+  readonly stampedMs: number
+}
+
+/** The times of a broker without records. */
+export const NO_TIMES: RecordTimes = { newestMs: -1, stampedMs: -1 }
 
 /** One sample of the clocks and the newest record timestamps. */
 export interface TimeSample {
@@ -91,6 +100,13 @@ export class TrustedTime {
     const period = this.#periods.find(({ untilMs }) => untilMs >= sinceMs)
     assert(period !== undefined, 'The clocks have been sampled')
     return this.#monotonicMs + period.offsetMs
+  }
+
+  /** The newest timestamps of all samples, advanced to `monotonicMs`. */
+  advancedTo(monotonicMs: number): RecordTimes {
+    const advance = (offsetMs: number | null): number =>
+      offsetMs === null ? -1 : Math.floor(offsetMs + monotonicMs)
+    return { newestMs: advance(this.#newestMs), stampedMs: advance(this.#stampedMs) }
   }
 
   /** How far the wall clock was ahead of the trusted time at the latest sample, in ms. */
