@@ -560,9 +560,11 @@ export class PartitionTier {
     return this.#primary.auditBytes(at)
   }
 
-  /** Collects orphans in the primary. See ArchiveReplica.collectOrphans(). */
+  /** Collects orphans in the primary, unless its head lacks records that have left this disk. */
   collectOrphans(keys: readonly string[]): Promise<number> {
-    return this.#primary.collectOrphans(keys)
+    const { logStart, localStart } = this.log
+    const end = Math.max(this.manifest === null ? 0 : archiveEnd(this.manifest), logStart)
+    return this.#primary.collectOrphans(end < localStart ? [] : keys)
   }
 
   /** Queues a damaged object for repair from a mirror, or from a compacted log. */

@@ -5,7 +5,8 @@ import { asError } from '../../src/base/errors.ts'
 import { Reader } from '../../src/base/reader.ts'
 import { offset } from '../../src/base/units.ts'
 import { UNLIMITED_PRODUCERS, decodeProducers } from '../../src/log/state/producer-snapshot.ts'
-import { Bed, endBeds } from './bed.ts'
+import { headKey } from '../../src/tier/keys.ts'
+import { Bed, GRACE_MS, endBeds } from './bed.ts'
 
 afterEach(endBeds)
 
@@ -74,6 +75,28 @@ it('leaves the segments beyond the head, which a recovery may need', async () =>
   await bed.quiesce()
   expect(basesIn(bed)).toEqual([12, 18])
 })
+
+it.each(['lost', 'rolled back'])(
+  'keeps the only copy of records if the head is %s',
+  async (how) => {
+    const bed = await Bed.fresh()
+    const [store, key] = [bed.bucket().connect(), headKey(bed.tier.owner)]
+    for (let i = 0; i < 3; i++) await bed.segment()
+    // Without a cleanup this disk caches no head, like that of a follower.
+    await bed.run(bed.tier.step(offset(6)))
+    const old = Uint8Array.from(must(await bed.run(store.get(key)), 'A head').bytes)
+    await bed.run(bed.tier.step(offset(18)))
+    await bed.run<unknown>(how === 'lost' ? store.delete([key]) : store.put(key, old))
+    await resetTo(bed, 18)
+    const leader = await bed.successor(2)
+    for (let scan = 0; scan < 3; scan++) {
+      const findings = await bed.run(Array.fromAsync(leader.audit(() => undefined)))
+      await bed.run(leader.collectOrphans(findings.map((finding) => finding.key)))
+      await bed.pass(GRACE_MS)
+    }
+    expect(basesIn(bed)).toEqual([0, 6, 12])
+  },
+)
 
 it('fences the previous leader even with nothing to upload', async () => {
   const bed = await archivedTo(6)
