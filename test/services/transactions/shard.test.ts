@@ -26,6 +26,7 @@ async function start(limits: Partial<ShardLimits> = {}) {
   const ports: ShardPorts = {
     clock,
     nextProducerId: () => Promise.resolve(ids++),
+    mayPredict: () => true,
     checkParts: () => Promise.resolve('whole'),
     writeMarkers: (state) => Promise.resolve(void marked.push(state)),
     background: (work) => void work,
@@ -200,10 +201,10 @@ test('A successor knows a partition without its own record, and its stamp', asyn
 
 test('A change of the protocol is logged even with a usual partition', async () => {
   const { shard, run, reload, add } = await startWithHabit()
-  await run(add(0, 1))
-  await run(add(1, 2))
+  await run(add(0, 2))
+  await run(add(1, 1))
   await reload()
-  expect(shard().get('a')?.version).toBe(2)
+  expect(shard().get('a')?.version).toBe(1)
 })
 
 test('A record lists no partition that its id has not added for ten seconds', async () => {

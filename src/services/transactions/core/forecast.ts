@@ -3,7 +3,10 @@
 // the partitions that its id has lately added late, and adding one of those needs no new record.
 //
 // A decision lists only the real partitions. A coordinator that loads an open transaction cannot
-// tell them apart, and writes a marker to each. Such a marker ends nothing, and takes one offset.
+// tell them apart, so it checks each and writes a marker to each. Such a marker ends nothing, and
+// takes one offset. Only partitions that survive what the coordinator survives are predicted, or
+// an unused one would block the commit. Version 1 gets no prediction, because a late batch of an
+// aborted transaction could then join the next one.
 import { topicsOf, withPartitions, type TopicPartitions, type Transaction } from './state.ts'
 
 /** How long a partition is remembered, at most. */
@@ -12,12 +15,20 @@ const WINDOW_MS = 10_000
 const ID_PARTITIONS_MAX = 128
 const PARTITIONS_MAX = 4096
 
+/** Whether a partition may be listed for an id that does not use it. */
+export type MayPredict = (id: string, topic: string, partition: number) => boolean
+
 /** The recent partitions of the ids of one shard. */
 export class Forecast {
   /** Each item has one partition. */
   readonly #recent = new Map<string, TopicPartitions[]>()
   #count = 0
   #untilMs = -Infinity
+  readonly #mayPredict: MayPredict
+
+  constructor(mayPredict: MayPredict) {
+    this.#mayPredict = mayPredict
+  }
 
   /** Learns from a change, and returns the state to log for it. `nowMs` is monotonic. */
   logged(
@@ -26,7 +37,7 @@ export class Forecast {
     after: Transaction,
     nowMs: number,
   ): Transaction {
-    if (after.status !== 'Ongoing') return after
+    if (after.status !== 'Ongoing' || after.version < 2) return after
     if (nowMs >= this.#untilMs) {
       this.#recent.clear()
       this.#count = 0
@@ -45,7 +56,9 @@ export class Forecast {
     const added = topicsOf(after)
       .flatMap(({ topic, partitions }) =>
         partitions
-          .filter((index) => known.get(topic)?.has(index) !== true)
+          .filter(
+            (index) => known.get(topic)?.has(index) !== true && this.#mayPredict(id, topic, index),
+          )
           .map((index) => ({ topic, partitions: [index] })),
       )
       .slice(0, room)

@@ -12,7 +12,7 @@ import type { KeyValue } from '../../../coordinator/batches.ts'
 import type { StateMachine } from '../../../coordinator/options.ts'
 import type { Writer } from '../../../coordinator/writer.ts'
 import type { Cancel, Clock } from '../../../ports/clock.ts'
-import { Forecast } from './forecast.ts'
+import { Forecast, type MayPredict } from './forecast.ts'
 import { checkChange } from './invariants.ts'
 import { decodeRecord, encodeRecord } from './records.ts'
 import * as transitions from './state.ts'
@@ -55,6 +55,7 @@ export interface ShardPorts {
   readonly clock: Clock
   /** Resolves to an unused producer id, or to -1 if none is available now. */
   nextProducerId(): Promise<number>
+  readonly mayPredict: MayPredict
   /** Asks the partitions of an open transaction. Resolves in bounded time. */
   checkParts(state: Transaction): Promise<Condition>
   /** Resolves once all markers of a decided transaction are durable, or `isOver` returns true. */
@@ -92,7 +93,7 @@ export class Shard implements StateMachine {
   readonly #held = new Map<string, Set<() => void>>()
   /** The ids whose completion is not logged yet. */
   readonly #unlogged = new Set<string>()
-  readonly #forecast = new Forecast()
+  readonly #forecast: Forecast
   #cancelLogging: Cancel | null = null
   #cancelExpiry: Cancel | null = null
   #bytes = 0
@@ -103,6 +104,7 @@ export class Shard implements StateMachine {
     this.#writer = writer
     this.#ports = ports
     this.#limits = limits
+    this.#forecast = new Forecast(ports.mayPredict)
   }
 
   replay(record: KeyValue): void {
