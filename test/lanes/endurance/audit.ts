@@ -89,6 +89,23 @@ export function checkReached(
     )
 }
 
+/** Waits until exactly the bad ones of the counted jobs are dead. */
+export async function checkDeadJobs(
+  queue: Queue,
+  counts: ReadonlyMap<string, number>,
+): Promise<void> {
+  const jobs = Array.from({ length: counts.get('jobs') ?? 0 }, (_, n) => n)
+  await until('the dead jobs', async () => {
+    const dead = new Set<number>()
+    for (let from: number | null = 0; from !== null;) {
+      const page = await queue.deadJobs({ from })
+      for (const job of page.jobs) dead.add(job.json<Item>().n)
+      from = page.next
+    }
+    return jobs.filter((n) => dead.has(n) !== isBad(n))
+  })
+}
+
 /** The audits of a running load. */
 export class Audit {
   readonly #load: Load
@@ -126,7 +143,7 @@ export class Audit {
       return [...this.#rows.next].filter(([one, n]) => n !== acknowledged.get(one)).map(String)
     }
     await until('the rows', lacking, ROWS_MS)
-    await this.#checkDeadJobs()
+    await checkDeadJobs(new Queue({ ...site.access(GATEWAYS), ...QUEUE }), acknowledged)
   }
 
   /** The table must hold each order of a range once, and the range must join the last one. */
@@ -160,20 +177,5 @@ export class Audit {
     writeFileSync(site.path('campaign.yaml'), resources.join('\n---\n'))
     await site.cli('east', ['apply', 'campaign.yaml', '--prune', '--yes'])
     await connect(site.access(GATEWAYS)).produce(name, [{ value: name }])
-  }
-
-  async #checkDeadJobs(): Promise<void> {
-    const { site, tally } = this.#load
-    const queue = new Queue({ ...site.access(GATEWAYS), ...QUEUE })
-    const jobs = Array.from({ length: tally.acknowledged.get('jobs') ?? 0 }, (_, n) => n)
-    await until('the dead jobs', async () => {
-      const dead = new Set<number>()
-      for (let from: number | null = 0; from !== null;) {
-        const page = await queue.deadJobs({ from })
-        for (const job of page.jobs) dead.add(job.json<Item>().n)
-        from = page.next
-      }
-      return jobs.filter((n) => dead.has(n) !== isBad(n))
-    })
   }
 }

@@ -7,7 +7,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Queue, connect, type Log } from '../../../src/client/client.ts'
 import { GAP_OFFSETS_MIN } from '../../../src/tier/bucket/offset-gap.ts'
 import { until } from '../cluster/brokers.ts'
-import { awaitTotals, checkAccounts, checkProfiles, checkReached, recordsOf } from './audit.ts'
+import { awaitTotals, checkAccounts, checkDeadJobs } from './audit.ts'
+import { checkProfiles, checkReached, recordsOf } from './audit.ts'
 import type { Load } from './load/load.ts'
 import { QUEUE } from './load/records.ts'
 import { Reading, STREAMS, type Item } from './load/tally.ts'
@@ -18,6 +19,8 @@ type Counts = ReadonlyMap<string, number>
 
 /** An upload, the moment that follows it, and a margin. */
 const ARCHIVED_MS = 2 * UPLOAD_LAG_MS
+/** A stream begins at least this long ago: the retention, less the longest pause of a writer. */
+const KEPT_MS = 240_000
 
 /** Restarts the held writers, and kills the east once their earlier records must be archived. */
 export async function lastMinute(load: Load): Promise<Counts> {
@@ -56,7 +59,15 @@ async function endsOf(log: Log, server: string, topic: string): Promise<Counts> 
   const reading = new Reading(`${server}, in ${topic},`)
   const { partitions = 0 } = (await log.topics()).find(({ name }) => name === topic) ?? {}
   for (let at = 0; at < partitions; at++)
-    for await (const record of recordsOf(log, topic, at)) reading.see(record.json<Item>())
+    for await (const record of recordsOf(log, topic, at)) {
+      const item = record.json<Item>()
+      const mayFollow = reading.next.has(item.stream) || item.n === 0
+      ok(
+        mayFollow || record.timestamp < Date.now() - KEPT_MS,
+        `${reading.name} starts at ${item.n}`,
+      )
+      reading.see(item)
+    }
   deepStrictEqual(new Set(reading.next.keys()), new Set(STREAMS[topic]))
   return reading.next
 }
@@ -79,7 +90,9 @@ async function checkSuccessor(
   const orders = await endsOf(log, server, 'orders')
   // An order's offset is its number. The group stands right behind the last booking, or behind the
   // gap if it has booked all orders that are left.
-  for (const { partition, offset } of await log.offsets('billing', 'orders')) {
+  const places = await log.offsets('billing', 'orders')
+  deepStrictEqual(places.length, orders.size, `${server} lacks offsets of the billing group`)
+  for (const { partition, offset } of places) {
     const [booked = 0, left = 0] = [debits, orders].map((one) => one.get(`orders-${partition}`))
     const isRight = offset === booked || (offset >= GAP_OFFSETS_MIN && booked >= left)
     ok(isRight, `${server} has booked ${booked} of ${left} orders, but its group is at ${offset}`)
@@ -93,7 +106,9 @@ async function checkSuccessor(
   await awaitTotals(log, all)
   deepStrictEqual(await endsOf(log, server, 'invoices'), all)
   await site.stop([WORKER], 'SIGTERM')
-  await drainJobs(new Queue({ ...site.access([server], as), ...QUEUE }), log, rested)
+  const queue = new Queue({ ...site.access([server], as), ...QUEUE })
+  await checkDeadJobs(queue, rested)
+  await drainJobs(queue, log, rested)
   return found
 }
 
