@@ -93,7 +93,8 @@ async function sample(minute: () => number): Promise<void> {
     const sinceMs = Date.now()
     await pause(SAMPLE_MS)
     const taken = load.takeLatencies()
-    const latenciesMs = calmSinceMs <= sinceMs ? taken : {}
+    // The first seconds of a calm still acknowledge the writes that the fault has held up.
+    const latenciesMs = calmSinceMs <= sinceMs - SAMPLE_MS ? taken : {}
     samples.push({ minute: minute(), gauges: await measure(), latenciesMs })
     appendFileSync(join(out, 'samples.ndjson'), `${JSON.stringify(samples.at(-1))}\n`)
   }

@@ -14,7 +14,6 @@ import type { ConnectOptions } from '../../../src/client/client.ts'
 import { startVersityGw } from '../../stores/versitygw.ts'
 import { until } from '../cluster/brokers.ts'
 import { Middlebox } from '../tier-clouds/middlebox.ts'
-import { AUDIT_RETENTION_MIB } from './watch/levels.ts'
 
 const LAUNCHER = resolve(import.meta.dirname, '../../../bin/stratalog')
 const PROXY_PORT = 9000
@@ -41,6 +40,8 @@ export const BOOTSTRAP = '127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094'
 /** How long a record stays on a disk, and how long it may wait for the archive. */
 export const LOCAL_RETENTION_MS = 30_000
 export const UPLOAD_LAG_MS = 30_000
+/** The smallest retention of the audit files. */
+export const AUDIT_RETENTION_MIB = 8
 
 /** Short times and small caches, so that everything turns over many times. */
 const SETTINGS = {

@@ -6,8 +6,9 @@ import { MiB } from '../../../../src/base/units.ts'
 import { cpuSeconds, residentMib } from '../../../bench/process.ts'
 import { SURVIVORS } from '../faults.ts'
 import { EAST, WEST, type Site } from '../site.ts'
-import { AUDIT } from './levels.ts'
 
+/** The audit files take longer than a run to fill their smallest retention, so that judges them. */
+export const AUDIT = 'Audit files, MiB'
 const HEAP = /^stratalog_heap_bytes\{kind="(used|external)"\} (\d+)/gm
 
 /** Values by quantity and then by subject, such as `gauges['Memory, MiB']['east-3']`. */

@@ -1,15 +1,13 @@
 // Judges whether the resources of a run level off. It compares the last quarter of the run with
 // the second, because caches and retention fill up during the first.
 import { median } from '../../../bench/report.ts'
-import type { Gauges } from './gauges.ts'
+import { AUDIT_RETENTION_MIB } from '../site.ts'
+import { AUDIT, type Gauges } from './gauges.ts'
 
 /** The growth that still counts as level. */
 export const GROWTH_MAX = 1.1
 /** The quantity of the latencies. */
 export const P99 = 'p99 between faults, ms'
-/** The audit files take longer than a run to fill their smallest retention, so that judges them. */
-export const AUDIT = 'Audit files, MiB'
-export const AUDIT_RETENTION_MIB = 8
 
 /** One measurement. */
 export interface Sample {

@@ -301,7 +301,9 @@ test('a power cut at any step of a join or a deletion leaves no state missing or
       const exists = (await describe(c)).errorCode === 0
       seen.add(`${name} ${exists} ${(await stateCount(c)) > 0} ${(await offsets(c)).length > 0}`)
     }
-    for (let delayMs = 0; delayMs < 30; delayMs += 1.5) {
+    // A step can be shorter than the distance of two cuts, so further passes may be needed.
+    for (let round = 0; round < 20 || (seen.size < 8 && round < 200); round++) {
+      const delayMs = 1.5 * (round % 20)
       await interrupt('join', delayMs, (by) => beat(by, 'a'))
       // Half of the rounds finish the interrupted work, and the others reverse it.
       if (delayMs % 3 === 0) {
