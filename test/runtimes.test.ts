@@ -2,12 +2,12 @@
 // records must survive `kill -9`, and SIGTERM must give exit code 0.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { services } from '../src/cli/wiring.ts'
 import { Queue } from '../src/client/client.ts'
 import { runCli } from './cli/harness.ts'
@@ -31,9 +31,9 @@ interface Running {
   readonly ended: Promise<{ code: number | null; signal: string | null; err: string }>
 }
 
-function start(runtime: string, dataDir: string): Promise<Running> {
+function start(runtime: string, dataDir: string, more: object = {}): Promise<Running> {
   const args = ['start', '--data-dir', dataDir, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
-  const env = { ...process.env, STRATALOG_RUNTIME: runtime }
+  const env = { ...process.env, STRATALOG_RUNTIME: runtime, ...more }
   const child = spawn(launcher, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   let out = ''
   let err = ''
@@ -156,4 +156,15 @@ describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
       expect(await second.ended).toMatchObject({ code: 0, signal: null })
     },
   )
+})
+
+test('A running broker saves its compile cache, so that it starts fast after a kill', async () => {
+  const cache = join(folder, 'compiled')
+  const { child, ended } = await start('node', join(folder, 'cold'), { NODE_COMPILE_CACHE: cache })
+  onTestFinished(async () => {
+    child.kill('SIGKILL')
+    await ended
+  })
+  const saved = async (): Promise<number> => (await readdir(cache, { recursive: true })).length
+  await expect.poll(saved).toBeGreaterThan(1000)
 })

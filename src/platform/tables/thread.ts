@@ -1,6 +1,7 @@
 // The two ends of the thread that holds the indexes of tables. It knows nothing of their messages.
 import { Worker, parentPort, workerData } from 'node:worker_threads'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import { saveCompiledCode } from '../process/resolver.ts'
 
 /** Rows live for one call, so a small young generation frees them early. */
 const NURSERY_MIB = 8
@@ -48,6 +49,7 @@ export async function serveThread(
 ): Promise<void> {
   const port = parentPort
   if (port === null) return
+  saveCompiledCode()
   // Not every runtime keeps the messages that arrive before the first listener.
   const early: unknown[] = []
   let receive = (message: never): void => void early.push(message)
