@@ -16,7 +16,7 @@ const SETTINGS = {
 }
 const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
 
-const run = (steps: (cluster: SimCluster) => Promise<void>, brokers = 1): Promise<unknown> =>
+const run = (steps: (cluster: SimCluster) => Promise<void>, brokers = 1): Promise<void> =>
   SimCluster.run({ brokers, limitMs: 1e8, settings: SETTINGS }, steps)
 
 async function restartEvery(cluster: SimCluster, periodMs: number, count: number): Promise<void> {

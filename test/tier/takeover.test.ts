@@ -89,9 +89,13 @@ it.each(['lost', 'rolled back'])(
     await bed.run<unknown>(how === 'lost' ? store.delete([key]) : store.put(key, old))
     await resetTo(bed, 18)
     const leader = await bed.successor(2)
+    const scrub = async (): Promise<number> => {
+      const orphans: string[] = []
+      for await (const finding of leader.audit(() => undefined)) orphans.push(finding.key)
+      return leader.collectOrphans(orphans)
+    }
     for (let scan = 0; scan < 3; scan++) {
-      const findings = await bed.run(Array.fromAsync(leader.audit(() => undefined)))
-      await bed.run(leader.collectOrphans(findings.map((finding) => finding.key)))
+      await bed.run(scrub())
       await bed.pass(GRACE_MS)
     }
     expect(basesIn(bed)).toEqual([0, 6, 12])

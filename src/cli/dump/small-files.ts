@@ -46,7 +46,7 @@ export const uptimeDecoder: FileDecoder = {
   dump: (path) =>
     dumpWhole(path, META_BYTES_MAX, (bytes) => ({
       what: 'uptime',
-      ...parseTwin(verified(bytes))?.value,
+      ...verified(bytes),
     })),
 }
 
