@@ -73,6 +73,8 @@ test(
   tiered({ brokers: 4 }, async (model) => {
     const { it } = model
     await straddle(model)
+    // A new leader that has not read the archive's end yet sends all that it has on disk.
+    await it.cluster.until(() => [2, 3].every((id) => logOf(it, id).localStart === 15))
     await it.moveTo([4, 2, 3])
     await elect(it)
     await it.cluster.until(() => it.replica(4)?.leader !== undefined)
