@@ -264,12 +264,6 @@ const TRANSACTIONS = {
     'if (!isSame(holderOf(state), request)) {',
     "if (status !== 'Ongoing' && !isSame(holderOf(state), request)) {",
   ),
-  'add-without-record': bug(
-    'transactions',
-    'services/transactions/core/state',
-    'includes(logged, topicsOf(state))',
-    'true',
-  ),
   'forget-transactions-on-load': bug(
     'transactions',
     'services/transactions/core/shard',

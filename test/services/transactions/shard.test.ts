@@ -26,7 +26,6 @@ async function start(limits: Partial<ShardLimits> = {}) {
   const ports: ShardPorts = {
     clock,
     nextProducerId: () => Promise.resolve(ids++),
-    mayPredict: () => true,
     checkParts: () => Promise.resolve('whole'),
     writeMarkers: (state) => Promise.resolve(void marked.push(state)),
     background: (work) => void work,
@@ -145,73 +144,4 @@ test('Markers are written again after a failover, until the completion is logged
   await clock.pass(100)
   await reload()
   expect([marked.length, shard().get('a')?.status]).toEqual([2, 'CompleteCommit'])
-})
-
-/** A producer of version 2 that has added partitions 0, 1 and 2 one by one, and has committed. */
-async function startWithHabit() {
-  const started = await start()
-  const { shard, run, init } = started
-  let producer = (await run(init('a'))) as Transaction
-  const add = (index: number, version = 2) =>
-    shard().add('a', { ...producer, topics: [{ topic: 't', partitions: [index] }], version })
-  const commit = async (): Promise<void> => {
-    producer = (await run(shard().end('a', { ...producer, commit: true }))) as Transaction
-  }
-  for (const index of [0, 1, 2]) await run(add(index))
-  await commit()
-  const lastMarked = (): number[] => [...(started.marked.at(-1)?.partitions.get('t') ?? [])].sort()
-  return { ...started, add, commit, lastMarked }
-}
-
-test('A usual partition needs no record of its own, and only real ones get markers', async () => {
-  const { log, run, add, commit, lastMarked } = await startWithHabit()
-  const before = log.appends
-  for (const index of [0, 2]) await run(add(index))
-  expect(log.appends - before).toBe(1)
-  await run(add(3))
-  expect(log.appends - before).toBe(2)
-  await commit()
-  expect(lastMarked()).toEqual([0, 2, 3])
-})
-
-test('A partition without its own record waits for the record that lists it', async () => {
-  const { clock, log, add } = await startWithHabit()
-  log.holds = true
-  const responses: unknown[] = []
-  for (const index of [0, 1]) void add(index).then((outcome) => responses.push(outcome))
-  await clock.settle()
-  expect(responses).toEqual([])
-  log.release()
-  await clock.settle()
-  expect(responses.length).toBe(2)
-})
-
-test('A successor knows a partition without its own record, and its stamp', async () => {
-  const { clock, shard, run, reload, add, commit, lastMarked } = await startWithHabit()
-  await run(add(0))
-  await clock.pass(50)
-  const { updatedMs } = (await run(add(2))) as Transaction
-  const [compacted] = [...shard().records()].map(decodeRecord)
-  await reload()
-  expect(shard().get('a')).toMatchObject({ updatedMs })
-  expect(compacted?.state).toEqual(shard().get('a'))
-  await commit()
-  expect(lastMarked()).toEqual([0, 1, 2])
-})
-
-test('A change of the protocol is logged even with a usual partition', async () => {
-  const { shard, run, reload, add } = await startWithHabit()
-  await run(add(0, 2))
-  await run(add(1, 1))
-  await reload()
-  expect(shard().get('a')?.version).toBe(1)
-})
-
-test('A record lists no partition that its id has not added for ten seconds', async () => {
-  const { clock, run, reload, add, commit, lastMarked } = await startWithHabit()
-  await clock.pass(10_000)
-  await run(add(0))
-  await reload()
-  await commit()
-  expect(lastMarked()).toEqual([0])
 })

@@ -26,6 +26,3 @@ export interface TransactionDeps {
   readonly groups: GroupCoordinator
   readonly producerIds: ProducerIds
 }
-
-/** Begins the transactional ids that the HTTP requests of all users share. */
-export const HTTP_ID_PREFIX = '__http-'

@@ -15,7 +15,7 @@ import { isStorable } from '../../groups/core/records.ts'
 import { Shard, type Outcome, type ShardLimits, type ShardPorts } from '../core/shard.ts'
 import { holderOf, includes, topicsOf, type TopicPartitions } from '../core/state.ts'
 import { CommitGate } from './commit-gate.ts'
-import { HTTP_ID_PREFIX, type TransactionDeps } from './context.ts'
+import type { TransactionDeps } from './context.ts'
 import type { Integrity } from './integrity.ts'
 import type { MarkerSender } from './marker-sender.ts'
 import type { Branch, Census, Continuation, Inquiry, Membership, Session } from './methods.ts'
@@ -191,15 +191,6 @@ export class TransactionCoordinator {
     return { hasCommitted }
   }
 
-  /** Whether a partition keeps its records and a leader through all that a shard survives. */
-  #isAsSafe(topic: string, index: number, shard: number): boolean {
-    const other = this.#deps.member.image().topicByName(topic)?.partitions.get(index)
-    const own = this.#topic?.partitions.get(shard)?.quorum
-    if (other === undefined || own === undefined) return false
-    const { write, seal } = other.quorum
-    return write + seal > other.copyset.length && write >= own.write && seal >= own.seal
-  }
-
   #createShard(writer: Writer, index: number): Shard {
     const { ports, settings, supervisor, producerIds } = this.#deps
     const epoch = (): number => this.#topic?.partitions.get(index)?.leaderEpoch ?? -1
@@ -209,8 +200,6 @@ export class TransactionCoordinator {
         const id = await orKafkaError(producerIds.next())
         return id instanceof KafkaError ? -1 : id
       },
-      mayPredict: (id, topic, partition) =>
-        !id.startsWith(HTTP_ID_PREFIX) && this.#isAsSafe(topic, partition, index),
       checkParts: (state) => this.#integrity.check(state),
       writeMarkers: (state, isOver) => this.#markers.send(state, epoch, isOver),
       background: (work) => supervisor.watch('end a transaction', work),

@@ -12,11 +12,10 @@ import type { KeyValue } from '../../../coordinator/batches.ts'
 import type { StateMachine } from '../../../coordinator/options.ts'
 import type { Writer } from '../../../coordinator/writer.ts'
 import type { Cancel, Clock } from '../../../ports/clock.ts'
-import { Forecast, type MayPredict } from './forecast.ts'
 import { checkChange } from './invariants.ts'
 import { decodeRecord, encodeRecord } from './records.ts'
 import * as transitions from './state.ts'
-import { isCoveredBy, isIdle, isPrepared } from './state.ts'
+import { isIdle, isPrepared } from './state.ts'
 import type { Context, Producer, Step, Transaction } from './state.ts'
 
 const { CONCURRENT_TRANSACTIONS, COORDINATOR_NOT_AVAILABLE, NONE } = ErrorCode
@@ -55,7 +54,6 @@ export interface ShardPorts {
   readonly clock: Clock
   /** Resolves to an unused producer id, or to -1 if none is available now. */
   nextProducerId(): Promise<number>
-  readonly mayPredict: MayPredict
   /** Asks the partitions of an open transaction. Resolves in bounded time. */
   checkParts(state: Transaction): Promise<Condition>
   /** Resolves once all markers of a decided transaction are durable, or `isOver` returns true. */
@@ -67,8 +65,6 @@ export interface ShardPorts {
 
 interface Entry {
   readonly state: Transaction
-  /** The state in the log, if it lists further partitions (forecast.ts). */
-  readonly logged?: Transaction
   readonly bytes: number
   /** Resolves to 0 once the state is durable, or to an error code. */
   readonly written: Promise<number> | number
@@ -93,7 +89,6 @@ export class Shard implements StateMachine {
   readonly #held = new Map<string, Set<() => void>>()
   /** The ids whose completion is not logged yet. */
   readonly #unlogged = new Set<string>()
-  readonly #forecast: Forecast
   #cancelLogging: Cancel | null = null
   #cancelExpiry: Cancel | null = null
   #bytes = 0
@@ -104,7 +99,6 @@ export class Shard implements StateMachine {
     this.#writer = writer
     this.#ports = ports
     this.#limits = limits
-    this.#forecast = new Forecast(ports.mayPredict)
   }
 
   replay(record: KeyValue): void {
@@ -117,7 +111,7 @@ export class Shard implements StateMachine {
   *records(): Generator<KeyValue> {
     for (const id of [...this.#entries.keys()]) {
       const entry = this.#entries.get(id)
-      if (entry !== undefined) yield encodeRecord(id, entry.logged ?? entry.state)
+      if (entry !== undefined) yield encodeRecord(id, entry.state)
     }
   }
 
@@ -271,32 +265,20 @@ export class Shard implements StateMachine {
         if (!(await this.settled(id, leftMs))) return step
       } else if (step === NONE || step === CONCURRENT_TRANSACTIONS) {
         return step
-      } else if (typeof step === 'number') {
+      } else if (typeof step === 'number' || (step === state && !isGuarded)) {
         return (await this.confirm()) || step
       } else {
-        const isLogged = step === state || this.#adopt(id, step)
-        if (isLogged && !isGuarded) return (await this.confirm()) || step
-        const refusal = isLogged ? NONE : this.#store(id, step)
+        const refusal = step === state ? NONE : this.#store(id, step)
         return refusal || ((await this.#entries.get(id)?.written) ?? NONE) || step
       }
     }
-  }
-
-  /** Applies a transition and returns true if the last record of the id has foreseen it. */
-  #adopt(id: string, state: Transaction): boolean {
-    const entry = this.#entries.get(id)
-    if (entry?.logged === undefined || !isCoveredBy(state, entry.logged)) return false
-    checkChange(entry.state, state)
-    this.#set(id, { ...entry, state })
-    return true
   }
 
   /** Applies and logs a transition. Returns an error code if it does not fit. */
   #store(id: string, state: Transaction): number {
     checkChange(this.get(id), state)
     if (this.#writer.isFull) return COORDINATOR_NOT_AVAILABLE
-    const logged = this.#forecast.logged(id, this.get(id), state, this.#ports.clock.monotonicMs())
-    const record = encodeRecord(id, logged)
+    const record = encodeRecord(id, state)
     const bytes = bytesOf(record)
     // A decision needs no room, or a full shard could never drain.
     if (!isPrepared(state)) {
@@ -304,7 +286,7 @@ export class Shard implements StateMachine {
       if (!this.#makeRoom(id, bytes)) return COORDINATOR_NOT_AVAILABLE
     }
     this.#writer.append([record])
-    const entry = { state, logged, bytes, written: this.#writer.durable() }
+    const entry = { state, bytes, written: this.#writer.durable() }
     this.#set(id, entry)
     this.#drive(id, entry)
     return NONE

@@ -106,26 +106,6 @@ export const includes = (
 ): boolean =>
   topics.every((one) => one.partitions.every((index) => partitions.get(one.topic)?.has(index)))
 
-/** Returns the partitions of a transaction together with `topics`. */
-export function withPartitions(
-  state: Transaction,
-  topics: readonly TopicPartitions[],
-): Transaction['partitions'] {
-  const partitions = new Map(state.partitions)
-  for (const [topic, lists] of Map.groupBy(topics, (one) => one.topic)) {
-    const all = [...(partitions.get(topic) ?? []), ...lists.flatMap((one) => one.partitions)]
-    if (all.length > 0) partitions.set(topic, new Set(all))
-  }
-  return partitions
-}
-
-/** Whether the record `logged` of an open transaction stands for `state` too. */
-export const isCoveredBy = (state: Transaction, logged: Transaction): boolean =>
-  state.status === 'Ongoing' &&
-  logged.status === 'Ongoing' &&
-  state.version === logged.version &&
-  includes(logged, topicsOf(state))
-
 /**
  * Starts a new instance of the producer. `current` is set if a live one asks for a new epoch. An
  * open transaction is aborted first, and the caller repeats the request once that is complete.
@@ -168,14 +148,18 @@ export function add(
   if (isPrepared(state)) return CONCURRENT_TRANSACTIONS
   const isOpen = state.status === 'Ongoing'
   if (isOpen && includes(state, request.topics)) return state
+  const partitions = new Map(state.partitions)
+  for (const [topic, lists] of Map.groupBy(request.topics, (one) => one.topic)) {
+    const all = [...(partitions.get(topic) ?? []), ...lists.flatMap((one) => one.partitions)]
+    if (all.length > 0) partitions.set(topic, new Set(all))
+  }
   return {
     ...state,
     status: 'Ongoing',
     previousProducerId: -1,
-    partitions: withPartitions(state, request.topics),
+    partitions,
     startedMs: isOpen ? state.startedMs : nowMs,
-    // A later partition may get no record (forecast.ts), and only a logged stamp may be granted.
-    updatedMs: isOpen ? state.updatedMs : Math.max(nowMs, state.updatedMs),
+    updatedMs: Math.max(nowMs, state.updatedMs),
     version: request.version,
   }
 }

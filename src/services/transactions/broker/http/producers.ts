@@ -8,7 +8,6 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { backoffMs } from '../../../../flow/backoff.ts'
 import type { Session } from '../methods.ts'
-import { HTTP_ID_PREFIX } from '../context.ts'
 import type { ConditionalOffsetsDeps } from './conditional-offsets.ts'
 
 /** Concurrent transactions of one runner. */
@@ -36,8 +35,7 @@ export class Producers {
   constructor(deps: ConditionalOffsetsDeps, partition: number) {
     this.#deps = deps
     this.#all = Array.from({ length: IDS_MAX }, (_, index) => {
-      const transactionalId = `${HTTP_ID_PREFIX}${partition}-${index}`
-      return { transactionalId, isFree: true, session: null }
+      return { transactionalId: `__http-${partition}-${index}`, isFree: true, session: null }
     })
   }
 
