@@ -92,7 +92,9 @@ export class Watcher {
       (failure instanceof KafkaError && failure.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
     const isBrief =
       this.#deps.ports.clock.monotonicMs() - this.#heardMs < QUIET_FAILURES * INTERVAL_MS
-    if (failure === null || (isBrief && !isRejected)) return null
+    // A new topic can fail one moment, and a slow step alone can outlast the brief time.
+    const isSingle = failure instanceof KafkaError && this.#loop.failures === 1
+    if (failure === null || ((isBrief || isSingle) && !isRejected)) return null
     // A KafkaError is a response, so the source is not gone.
     const kind = isRejected ? 'rejected' : failure instanceof KafkaError ? 'unready' : 'unreachable'
     return linkProblem(kind, this.#link.name, failure.message)
