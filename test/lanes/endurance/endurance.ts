@@ -135,6 +135,7 @@ function judge(): string[] {
   load.count('warnings', warnings.length)
   const unexplained = warnings.filter((warning) => !isExplained(warning, faults.history))
   return [
+    ...('stalled readers' in load.counts ? ['A reader has stalled: see librdkafka.txt'] : []),
     ...grown.map((level) => `This has not levelled off: ${JSON.stringify(level)}`),
     ...unexplained.map(({ name, line }) => `No fault explains this line of ${name}: ${line}`),
   ]

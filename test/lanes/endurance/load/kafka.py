@@ -1,6 +1,7 @@
 # The librdkafka clients of the lane. The argument holds their settings as JSON. A line `hold` on
 # standard input stops the writers, and `go` starts them again. Each output line is a `Line` of
 # kafka.ts. An unexpected error ends the process.
+import collections
 import faulthandler
 import hashlib
 import itertools
@@ -21,6 +22,8 @@ output = threading.Lock()
 PROFILE_KEYS = 500
 # The timeout of each call of the biller.
 CALL_S = 20
+# A reader without records for this long has stalled. It exceeds every fault.
+STALL_S = 60
 
 
 def emit(**fields):
@@ -77,15 +80,41 @@ def write(topic, partitions, per_tick, tick_s, record, **more):
             report()
 
 
-def read(topics, **more):
-    """A rebalance returns to the committed offsets, so known offsets are skipped."""
-    consumer = Consumer({**settings, 'group.id': f'readers-of-{topics[0]}', 'fetch.wait.max.ms': 1000,
-                         'fetch.min.bytes': 20000, 'auto.offset.reset': 'earliest', **more})
-    consumer.subscribe(topics)
+class Trace(collections.deque):
+    """The last debug lines of a client, as its logger."""
+
+    def log(self, _level, text, *values):
+        self.append(f'{time.time():.3f} {text % values}')
+
+
+def keep_reading(topics, **more):
+    """Replaces a reader that has stalled, so that the run goes on. Its end then reports that."""
     ends = {}
+    for attempt in itertools.count():
+        trace, heard, replaced = Trace(maxlen=5000), [time.monotonic()], threading.Event()
+        config = {**more, 'group.id': f'readers-of-{topics[0]}-{attempt}', 'debug': 'cgrp', 'logger': trace}
+        threading.Thread(target=read, args=[topics, config, ends, heard, replaced], daemon=True).start()
+        while time.monotonic() < heard[0] + STALL_S:
+            time.sleep(1)
+        replaced.set()
+        print(f'The reader of {topics} has stalled after:', *trace.copy(), sep='\n', file=sys.stderr)
+        faulthandler.dump_traceback()
+        emit(kind='count', name='stalled readers')
+
+
+def read(topics, config, ends, heard, replaced):
+    """A rebalance returns to the committed offsets, so known offsets are skipped."""
+    consumer = Consumer({**settings, 'fetch.wait.max.ms': 1000, 'fetch.min.bytes': 20000,
+                         'auto.offset.reset': 'earliest', **config})
+    consumer.subscribe(topics)
     while True:
         runs = []
-        for message in consumer.consume(10000, 1):
+        messages = consumer.consume(10000, 1)
+        if replaced.is_set():
+            return
+        if messages or not going.is_set():
+            heard[0] = time.monotonic()
+        for message in messages:
             place = message.topic(), message.partition()
             if message.error():
                 print(f'{place}: {message.error()}', file=sys.stderr)
@@ -173,8 +202,8 @@ for job in [
     lambda: write('events', 3, 50, 0.2, plain, **{'compression.type': 'lz4'}),
     lambda: write('clicks', 3, 60, 0.6, plain, **{'client.id': 'web,stratalog_az=zone-1'}),
     lambda: write('profiles', 2, 25, 1, profile, **{'compression.type': 'zstd'}),
-    lambda: read(['events', 'debits', 'invoices'], **{'group.protocol': 'consumer'}),
-    lambda: read(['clicks', 'credits'], **{'client.rack': 'zone-2'}),
+    lambda: keep_reading(['events', 'debits', 'invoices'], **{'group.protocol': 'consumer'}),
+    lambda: keep_reading(['clicks', 'credits'], **{'client.rack': 'zone-2'}),
     keep_billing,
 ]:
     threading.Thread(target=job, daemon=True).start()
