@@ -647,6 +647,20 @@ describe('deleting', () => {
     expect(again.state()).toEqual(broker.state())
   })
 
+  test('topics and a commit show in the next snapshot, which reuses all else', async () => {
+    const broker = await new Broker().lead()
+    const snapshot = () =>
+      broker.coordinator.runtime.states().flatMap((one) => one.portableRecords())
+    for (const topic of ['gone', 'kept'])
+      await commit(broker, commitRequest(1, { groupId: 'a', topic }))
+    const [first] = snapshot()
+    expect(snapshot()[0]).toBe(first)
+    await commit(broker, commitRequest(2, { groupId: 'a', topic: 'gone' }))
+    expect(snapshot()[0]?.value).not.toEqual(first?.value)
+    broker.coordinator.topicsDeleted(new Set(['gone']))
+    expect(snapshot()).toHaveLength(1)
+  })
+
   test('unused offsets happens after their retention [O8]', async () => {
     const broker = await new Broker({ expiryIntervalMs: 86_400_000 }).lead()
     broker.coordinator.start()
