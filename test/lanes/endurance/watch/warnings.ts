@@ -69,7 +69,8 @@ const EXPLAINED: Readonly<Record<Fault['kind'], readonly string[]>> = {
   'kill a broker': BROKER_AWAY,
   'kill two brokers': NO_QUORUM,
   'restart a broker': BROKER_AWAY,
-  'pause a broker': BROKER_AWAY,
+  // A leader that wakes up finds its writes stalled, before it learns of its successor.
+  'pause a broker': [...BROKER_AWAY, 'partitions cannot accept writes'],
   'kill a client side': SOURCE_AWAY,
   'pause a client side': [...SOURCE_AWAY, HANDSHAKE],
   'damage a file': DAMAGE,
