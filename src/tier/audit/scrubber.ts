@@ -131,7 +131,6 @@ export class Scrubber {
   async round(): Promise<boolean> {
     const { clock, random } = this.#deps
     const faultCounts = new Map<AuditFault, number>()
-    const untilMs = clock.monotonicMs() + this.#options.intervalMs
     const all = Array.from(this.#deps.archives(), (archive) => {
       return { archive, scan: this.#scans.get(archive.name) ?? new ContentScan() }
     })
@@ -143,11 +142,10 @@ export class Scrubber {
       if (isListed === true && this.#options.bytesPerSecond > 0) listed.push({ archive, scan })
     }
     const first = (this.#turn ?? Math.floor(random() * listed.length)) % (listed.length || 1)
+    const turns = [...listed.slice(first), ...listed.slice(0, first)]
+    const untilMs = clock.monotonicMs() + this.#options.intervalMs
     let isWhole = true
-    for (const [at, { archive, scan }] of [
-      ...listed.slice(first),
-      ...listed.slice(0, first),
-    ].entries()) {
+    for (const [at, { archive, scan }] of turns.entries()) {
       const isOver = (): boolean =>
         this.#closed || isGone(archive) || clock.monotonicMs() >= untilMs
       if (!isOver()) this.#turn = first + at + 1

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { offset, type Offset } from '../../../src/base/units.ts'
+import { sleep } from '../../../src/flow/backoff.ts'
 import type { AuditFinding } from '../../../src/tier/audit/audit-partition.ts'
 import {
   Scrubber,
@@ -182,6 +183,15 @@ describe('Scrubber', () => {
     for (let round = 1; round < 6; round++) await rig.round()
     const circle = Array.from({ length: 30 }, (_, at) => at % 25)
     expect([one.read, two.read]).toEqual([circle, circle])
+  })
+
+  it('reads content even if the listings take longer than the interval', async () => {
+    const one = new Archive('one', 3)
+    const rig = new Rig([one], MiB)
+    const clock = new SimClock(rig.scheduler)
+    one.collectOrphans = () => sleep(clock, 2 * INTERVAL_MS).then(() => 0)
+    await rig.round()
+    expect(one.read).toEqual([0, 1, 2])
   })
 
   it('keeps reporting damage that a short round does not reach', async () => {
