@@ -1,7 +1,7 @@
 // The two ends of the thread that holds the indexes of tables. It knows nothing of their messages.
 import { Worker, parentPort, workerData } from 'node:worker_threads'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import { saveCompiledCode } from '../process/resolver.ts'
+import { saveCompiledCode } from '../process/compile-cache.ts'
 
 /** Rows live for one call, so a small young generation frees them early. */
 const NURSERY_MIB = 8
