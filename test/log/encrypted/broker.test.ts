@@ -32,12 +32,17 @@ const filesOf = (root: string): string[] =>
     .map((entry) => path.relative(root, path.join(entry.parentPath, entry.name)))
     .filter((name) => !name.startsWith('store/'))
 
-const foldersWith = (root: string, text: string): Set<string | undefined> =>
-  new Set(
-    filesOf(root)
-      .filter((name) => fs.readFileSync(path.join(root, name)).includes(text))
-      .map((name) => name.split('/')[0]),
-  )
+/** A running broker may rename a file that is listed. The search then starts again. */
+function foldersWith(root: string, text: string): Set<string | undefined> {
+  const names = filesOf(root)
+  try {
+    const found = names.filter((name) => fs.readFileSync(path.join(root, name)).includes(text))
+    return new Set(found.map((name) => name.split('/')[0]))
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    return foldersWith(root, text)
+  }
+}
 
 test('A master key hides old and new records and names, and dump reads them with it', async () => {
   const lab = await Lab.disk()
