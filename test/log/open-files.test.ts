@@ -1,4 +1,5 @@
 // Tests the open file limit: it is never exceeded, eviction is LRU, and no caller starves.
+import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { OpenFiles } from '../../src/log/cache/open-files.ts'
@@ -29,7 +30,9 @@ function counting(direct = false): {
     size: () => file.size(),
     sync: async () => {
       calls.push(`sync ${file.path}`)
-      if (file.path.includes('bad')) throw new Error('the device failed')
+      if (!file.path.includes('bad')) return
+      await setImmediate()
+      throw new Error('the device failed')
     },
     close: async () => {
       calls.push(`close ${file.path}`)
@@ -109,7 +112,7 @@ describe('OpenFiles', () => {
     for (const one of files) await one.write(0, block(1))
     const letGo = await (files[0] as SegmentFile).hold()
     openFiles.relieve()
-    await new Promise((resolve) => setImmediate(resolve))
+    await setImmediate()
     expect([open(), openFiles.count]).toEqual([3, 3])
     letGo()
     await Promise.all(files.map((one) => one.close()))
@@ -156,5 +159,32 @@ describe('SegmentFile', () => {
     await expect(bad.sync()).rejects.toThrow('the device failed')
     await expect(bad.write(0, block(1))).rejects.toThrow('the device failed')
     expect(await bad.read(0, new Uint8Array(4096))).toBe(4096)
+  })
+})
+
+describe('Early syncs', () => {
+  const MEBIBYTE = new Uint8Array(1 << 20)
+  const fill = async (file: SegmentFile, mebibytes: number): Promise<void> => {
+    for (let at = 0; at < mebibytes; at++) await file.write(at << 20, MEBIBYTE)
+  }
+
+  test.each([
+    { kind: 'direct', syncsEachWrite: false, syncs: 2 },
+    { kind: 'direct', syncsEachWrite: true, syncs: 0 },
+    { kind: 'buffered', syncsEachWrite: false, syncs: 0 },
+  ])('20 MiB of $kind writes cause $syncs, if each is synced: $syncsEachWrite', async (it) => {
+    const { file, calls } = bed(2, it.kind === 'direct')
+    await fill(Object.assign(file('a'), { syncsEachWrite: it.syncsEachWrite }), 20)
+    expect(calls).toHaveLength(it.syncs)
+  })
+
+  test('a failure is reported, and also fails the sync that was asked for meanwhile', async () => {
+    const { file, calls, failures } = bed(2, true)
+    const bad = file('bad')
+    await fill(bad, 8)
+    await expect(bad.sync()).rejects.toThrow('the device failed')
+    await bad.close()
+    expect(calls).toEqual(['sync d/bad', 'close d/bad'])
+    expect(failures).toEqual([new Error('the device failed')])
   })
 })

@@ -30,6 +30,8 @@ import { StagedFrames } from './staged-frames.ts'
 export const JOURNAL_DIRECTORY = 'journal'
 /** One block of the file system. */
 const ZERO_BLOCK = new Uint8Array(4 * KiB)
+/** A new file is synced in steps, because one sync of all of it would stall other writes. */
+const FILL_SYNC_BYTES = 4 * MiB
 
 /** Path of a journal file by its slot number. */
 export const journalPath = (slot: number): string =>
@@ -542,6 +544,7 @@ export class Journal {
       for (let at = 0; at < this.#options.fileBytes; at += MiB) {
         await file.writeBehind(at, zeros.subarray(0, Math.min(MiB, this.#options.fileBytes - at)))
         if (this.#closed) break
+        if ((at + MiB) % FILL_SYNC_BYTES === 0) await file.sync()
       }
       await file.sync()
       await this.#disk.syncDirectory(JOURNAL_DIRECTORY)

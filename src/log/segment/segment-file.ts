@@ -9,11 +9,17 @@
 // If that sync fails, the host is notified at once and the next write or sync throws.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
-import { alignUp } from '../../base/units.ts'
+import { MiB, alignUp } from '../../base/units.ts'
 import { DIRECT_ALIGNMENT, type DamageHandler, type DiskFile } from '../../ports/disk.ts'
 import type { OpenFiles, SuspendableFile } from '../cache/open-files.ts'
 import { openOrReplace, writeOrPad, type LostFileHost } from './lost-file.ts'
 import type { SpareSegment } from '../recycling/spare-segment.ts'
+
+/**
+ * An early sync follows this many bytes of direct writes. A device stalls all writes while it
+ * empties its cache, so many short syncs delay producers less than the long one of a checkpoint.
+ */
+const EARLY_SYNC_BYTES = 8 * MiB
 
 /** The location of a segment file, relative to the data directory. */
 export interface SegmentFileLocation {
@@ -43,6 +49,11 @@ export class SegmentFile implements SuspendableFile {
   #recentlyUsed = false
   /** Whether the page cache may hold unsynced writes of this handle. */
   #unsynced = false
+  /** The bytes of direct writes since the last sync began. */
+  #cachedBytes = 0
+  #runningSyncs = 0
+  /** Pending during an early sync. It never rejects. */
+  #earlySync: Promise<void> | null = null
   /** Pending while the handle is being closed. */
   #suspending: Promise<void> | null = null
   /** Set after a failed sync or a fatal write error. The file's content is then unknown. */
@@ -107,16 +118,23 @@ export class SegmentFile implements SuspendableFile {
       } finally {
         this.#unsynced ||= !file.direct
       }
+      if (file.direct && !this.#handleSyncsEachWrite) this.#cachedBytes += bytes.length
+      if (this.#cachedBytes >= EARLY_SYNC_BYTES) this.#syncEarly(file)
     })
+  }
+
+  /** No caller relies on this sync. It runs alone, so that it cannot hide the failure of another. */
+  #syncEarly(file: DiskFile): void {
+    if (this.#runningSyncs > 0 || this.#earlySync !== null || this.#closed) return
+    this.#earlySync = this.#use(() => this.#sync(file))
+      .catch(this.#onFailure)
+      .finally(() => (this.#earlySync = null))
   }
 
   /** Makes all completed writes durable. */
   sync(): Promise<void> {
     this.#isWritten = true
-    return this.#use((file) => {
-      this.#throwIfFailed()
-      return this.#sync(file)
-    })
+    return this.#use((file) => this.#sync(file))
   }
 
   /** Durably ends a recycled file with the block that holds its first `length` bytes. */
@@ -130,13 +148,19 @@ export class SegmentFile implements SuspendableFile {
   }
 
   async #sync(file: DiskFile): Promise<void> {
-    // Clear the flag first, because the sync does not cover concurrent writes.
-    this.#unsynced = false
+    this.#runningSyncs++
     try {
+      if (this.#earlySync !== null) await this.#earlySync
+      this.#throwIfFailed()
+      // Clear these first, because the sync does not cover concurrent writes.
+      this.#unsynced = false
+      this.#cachedBytes = 0
       await file.sync()
     } catch (error) {
       this.#failure ??= asError(error)
       throw error
+    } finally {
+      this.#runningSyncs--
     }
   }
 
