@@ -46,8 +46,8 @@ const explicitRows: readonly Setting[] = [
   boolean('log.cleaner.enable', 'true', 'Whether log compaction runs.'),
   long(
     'log.cleaner.dedupe.buffer.size',
-    134_217_728,
-    'Maximum size of the compaction key map in bytes.',
+    67_108_864,
+    'Maximum size of the compaction key map in bytes. A key takes 16, and 24 in Kafka.',
     {
       min: 1024,
       dynamic: true,

@@ -436,7 +436,7 @@ function drawPlainPlan(prng: Prng, profile: PlainProfile): Plan {
     'cache.bytes': 2 << 20,
     'log.retention.check.interval.ms': 3000,
     'log.cleaner.backoff.ms': 4000,
-    'log.cleaner.dedupe.buffer.size': 65_536,
+    'log.cleaner.dedupe.buffer.size': 43_680,
     'tier.delete.grace.ms': 20_000,
     'tier.snapshot.interval.ms': 20_000,
     'tier.scrub.interval.ms': 40_000,

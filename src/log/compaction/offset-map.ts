@@ -1,17 +1,21 @@
-// A fixed-size map from each record key to its latest offset. It uses open addressing over two
-// typed arrays, with 24 bytes per slot. A full map rejects new keys, and the caller stops there.
+// A fixed-size map from each record key to its latest offset. It uses open addressing over one
+// typed array. A full map rejects new keys, and the caller stops there.
 //
-// Keys are identified by 128 bits of their SHA-256. A collision would delete the latest value of
-// the older key. Clients choose the keys, so the hash must resist deliberate collisions.
+// A key is identified by its SHA-256: 32 bits choose the slot, which stores 96 others. A collision
+// would delete the latest value of the older key. Clients choose the keys, so the hash must resist
+// deliberate collisions.
 import { assert } from '../../base/assert.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 
-/** Bytes of memory per slot: four words of hash and an offset. */
-export const SLOT_BYTES = 24
+/** A slot has three words of hash, and the distance of its offset from the map's base. */
+const SLOT_WORDS = 4
+/** Bytes of memory per slot. */
+export const SLOT_BYTES = SLOT_WORDS * 4
 /** Minimum number of slots. */
 const SLOTS_MIN = 16
-/** Marks an empty slot. */
-const EMPTY = -1
+/** The distance in an empty slot. */
+const EMPTY = 0
+const DISTANCE_MAX = 2 ** 32 - 1
 
 /** Size limits of an OffsetMap. */
 export interface OffsetMapSize {
@@ -28,13 +32,10 @@ export class OffsetMap {
   readonly #crypto: Pick<Crypto, 'sha256'>
   readonly #slots: number
   readonly #keysMax: number
-  readonly #hashes: Uint32Array
-  readonly #offsets: Float64Array
+  readonly #words: Uint32Array
   #size = 0
-  #h0 = 0
-  #h1 = 0
-  #h2 = 0
-  #h3 = 0
+  /** The offset before the first one in the map. */
+  #base = 0
 
   constructor(crypto: Pick<Crypto, 'sha256'>, size: OffsetMapSize) {
     assert(size.loadFactor > 0, 'The load factor is positive')
@@ -45,8 +46,7 @@ export class OffsetMap {
     this.#slots = Math.max(SLOTS_MIN, slots)
     // Keep at least one slot empty, so that every probe terminates.
     this.#keysMax = Math.min(Math.floor(this.#slots * size.loadFactor), this.#slots - 1)
-    this.#hashes = new Uint32Array(this.#slots * 4)
-    this.#offsets = new Float64Array(this.#slots).fill(EMPTY)
+    this.#words = new Uint32Array(this.#slots * SLOT_WORDS)
     assert(this.#keysMax > 0, 'A map has room for a key')
   }
 
@@ -62,59 +62,52 @@ export class OffsetMap {
 
   /**
    * Sets the latest offset of `key`. Offsets must increase between calls. Returns false and changes
-   * nothing if the key is new and the map is full.
+   * nothing if the key is new and the map is full, or if the offset is too far beyond the first.
    */
   put(key: Uint8Array, offset: number): boolean {
     assert(offset >= 0, 'An offset is not negative')
-    const slot = this.#find(key)
-    const known = this.#offsets[slot] as number
+    if (this.#size === 0) this.#base = offset - 1
+    const distance = offset - this.#base
+    if (distance > DISTANCE_MAX) return false
+    const words = this.#words
+    const hash = this.#crypto.sha256(key)
+    const at = this.#find(hash)
+    const known = words[at] as number
+    assert(distance > known, 'The offsets of a key increase')
     if (known === EMPTY) {
       if (this.#size === this.#keysMax) return false
       this.#size++
-      const at = slot * 4
-      this.#hashes[at] = this.#h0
-      this.#hashes[at + 1] = this.#h1
-      this.#hashes[at + 2] = this.#h2
-      this.#hashes[at + 3] = this.#h3
+      for (let word = 1; word < SLOT_WORDS; word++) words[at + word] = wordAt(hash, word)
     }
-    assert(offset > known, 'The offsets of a key increase')
-    this.#offsets[slot] = offset
+    words[at] = distance
     return true
   }
 
   /** Returns the latest offset of `key`, or -1 if the key is absent. */
   get(key: Uint8Array): number {
-    return this.#offsets[this.#find(key)] as number
+    const distance = this.#words[this.#find(this.#crypto.sha256(key))] as number
+    return distance === EMPTY ? -1 : this.#base + distance
   }
 
-  /** Returns the slot of `key`, or the empty slot for it. Stores its hash in `#h0` to `#h3`. */
-  #find(key: Uint8Array): number {
-    const hash = this.#crypto.sha256(key)
-    this.#h0 = wordAt(hash, 0)
-    this.#h1 = wordAt(hash, 4)
-    this.#h2 = wordAt(hash, 8)
-    this.#h3 = wordAt(hash, 12)
-    let slot = this.#h0 % this.#slots
-    while (this.#offsets[slot] !== EMPTY) {
-      const at = slot * 4
-      if (
-        this.#hashes[at] === this.#h0 &&
-        this.#hashes[at + 1] === this.#h1 &&
-        this.#hashes[at + 2] === this.#h2 &&
-        this.#hashes[at + 3] === this.#h3
-      ) {
-        return slot
-      }
-      slot = slot + 1 === this.#slots ? 0 : slot + 1
+  /** Returns the first word of the slot that has `hash`, or of the empty slot for it. */
+  #find(hash: Uint8Array): number {
+    const words = this.#words
+    const h1 = wordAt(hash, 1)
+    const h2 = wordAt(hash, 2)
+    const h3 = wordAt(hash, 3)
+    let at = (wordAt(hash, 0) % this.#slots) * SLOT_WORDS
+    while (words[at] !== EMPTY) {
+      if (words[at + 1] === h1 && words[at + 2] === h2 && words[at + 3] === h3) break
+      at = (at + SLOT_WORDS) % words.length
     }
-    return slot
+    return at
   }
 }
 
-/** Reads a big-endian uint32. */
-const wordAt = (bytes: Uint8Array, at: number): number =>
-  (((bytes[at] as number) << 24) |
-    ((bytes[at + 1] as number) << 16) |
-    ((bytes[at + 2] as number) << 8) |
-    (bytes[at + 3] as number)) >>>
+/** Reads the big-endian uint32 with this index. */
+const wordAt = (bytes: Uint8Array, index: number): number =>
+  (((bytes[index * 4] as number) << 24) |
+    ((bytes[index * 4 + 1] as number) << 16) |
+    ((bytes[index * 4 + 2] as number) << 8) |
+    (bytes[index * 4 + 3] as number)) >>>
   0

@@ -42,6 +42,14 @@ describe('OffsetMap', () => {
     expect(map.get(utf8('k'))).toBe(2 ** 45 + 1)
   })
 
+  test('is full for all keys once the offsets span 32 bits', () => {
+    const map = sized(10)
+    const [first, last] = [5, 5 + 2 ** 32 - 2]
+    expect([map.put(utf8('a'), first), map.put(utf8('b'), last)]).toEqual([true, true])
+    expect([map.put(utf8('a'), last + 1), map.put(utf8('c'), last + 2)]).toEqual([false, false])
+    expect(['a', 'b', 'c'].map((key) => map.get(utf8(key)))).toEqual([first, last, -1])
+  })
+
   test('takes no more memory than its keys need', () => {
     expect(sized(100).memoryBytes).toBeLessThan(120 * SLOT_BYTES)
     expect(sized(0).memoryBytes).toBe(16 * SLOT_BYTES)
