@@ -3,10 +3,19 @@
 import type { Bench, Row } from '../bench.ts'
 import { atLeast, formatNumber, median, STORES } from '../report.ts'
 import type { RowReport, StoreFigures, StoreName } from '../report.ts'
-import { loadStore, programOf, startStore, type Store, type StoreLoad } from './stores.ts'
+import { atLeader, loadStore, programOf, startStore } from './stores.ts'
+import type { Store, StoreLoad } from './stores.ts'
 
 /** V8 compiles the path of a request under load. The peers are compiled ahead. */
 const WARM_UP_SECONDS = { ours: 9, etcd: 1, nats: 1 }
+
+interface Comparison {
+  readonly mode: StoreLoad['mode']
+  /** Whether all clients use the leader. Otherwise each member has a third of them. */
+  readonly isDirect?: true
+  readonly peer: StoreName
+  readonly times: number
+}
 
 let shared: Store[] | null = null
 
@@ -29,12 +38,14 @@ async function release(): Promise<void> {
 async function compare(
   bench: Bench,
   program: string,
-  mode: StoreLoad['mode'],
+  { mode, isDirect }: Comparison,
 ): Promise<NonNullable<RowReport['stores']>> {
   const { rounds, seconds } = bench.plan
-  const runs = new Map(
-    (shared ?? (await startAll(bench, program))).map((one) => [one, Array<StoreFigures>()]),
-  )
+  const started = shared ?? (await startAll(bench, program))
+  const stores = isDirect
+    ? await Promise.all(started.filter(({ name }) => name !== 'nats').map(atLeader))
+    : started
+  const runs = new Map(stores.map((one) => [one, Array<StoreFigures>()]))
   for (let round = -1; round < rounds; round++) {
     for (const [store, all] of runs) {
       const load = { mode, seconds: round < 0 ? WARM_UP_SECONDS[store.name] : seconds }
@@ -53,14 +64,15 @@ async function compare(
   return Object.fromEntries([...runs].map(([{ name }, all]) => [name, medians(all)]))
 }
 
-const row = (mode: StoreLoad['mode'], title: string, peer: StoreName, times: number): Row => ({
-  name: `table-${mode}`,
+const row = (name: string, title: string, comparison: Comparison): Row => ({
+  name: `table-${name}`,
   title: `three replicas, 64 clients, ${title}`,
   release,
   run: async (bench) => {
     const program = await programOf(bench, 'load')
     if (program === null) return { figures: {}, checks: [], skipped: 'it needs Go' }
-    const stores = await compare(bench, program, mode)
+    const stores = await compare(bench, program, comparison)
+    const { peer, times } = comparison
     const [ours, theirs] = [stores.ours?.perSecond ?? NaN, stores[peer]?.perSecond]
     const check =
       theirs === undefined
@@ -70,9 +82,14 @@ const row = (mode: StoreLoad['mode'], title: string, peer: StoreName, times: num
   },
 })
 
+const PUT = { mode: 'put', peer: 'etcd', times: 2 } as const
+const GET = { ...PUT, mode: 'get' } as const
+
 /** The rows. */
 export const tableSpeedRows: readonly Row[] = [
-  row('put', 'durable puts of 100 bytes', 'etcd', 2),
-  row('get', 'linearizable gets', 'etcd', 2),
-  row('batch', 'batches of 100 puts', 'nats', 1),
+  row('put', 'durable puts of 100 bytes', PUT),
+  row('put-leader', 'the same at the leader', { ...PUT, isDirect: true }),
+  row('get', 'linearizable gets', GET),
+  row('get-leader', 'the same at the leader', { ...GET, isDirect: true }),
+  row('batch', 'batches of 100 puts', { mode: 'batch', peer: 'nats', times: 1 }),
 ]

@@ -129,6 +129,21 @@ export async function startStore(bench: Bench, name: StoreName): Promise<Store |
   return { name, ports, pids: running.map(({ pid }) => pid), remove }
 }
 
+async function leads({ name, ports }: Store, port: number): Promise<boolean> {
+  const url = `http://127.0.0.1:${port}`
+  if (name === 'etcd')
+    return /^etcd_server_is_leader 1$/m.test(await (await fetch(`${url}/metrics`)).text())
+  const response = await fetch(`${url}/v1/topics/${TABLE}`)
+  const { placement } = (await response.json()) as { placement: { leader: number }[] }
+  return placement[0]?.leader === IDS[ports.indexOf(port)]
+}
+
+/** Returns Stratalog or etcd with only the port of its leader. */
+export async function atLeader(store: Store): Promise<Store> {
+  for (const port of store.ports) if (await leads(store, port)) return { ...store, ports: [port] }
+  throw new Error(`${store.name} has no leader`)
+}
+
 /** Runs a load. An operation is one key, and the p99 is that of whole requests. */
 export async function loadStore(
   program: string,
