@@ -26,6 +26,7 @@ import { VERSION } from './base/version.ts'
 import type { ValidationPorts } from './broker/append/prevalidator.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
+import { startStreamSweeps } from './broker/http/stream-sweeps.ts'
 import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
@@ -44,7 +45,6 @@ import { Settings } from './config/settings.ts'
 import { loadKeyring } from './encryption/key-list.ts'
 import type { Keyring } from './encryption/keyring.ts'
 import { haltingClock } from './flow/halting.ts'
-import { Rounds } from './log/retention/rounds.ts'
 import { createCipher, yieldingCipher } from './platform/cipher.ts'
 import { createClock } from './platform/clock.ts'
 import { decompressFast } from './platform/codecs/fast-path.ts'
@@ -108,9 +108,6 @@ export interface RunningBroker {
   /** Drains and flushes; idempotent. */
   close(): Promise<void>
 }
-
-/** The interval between sweeps for expired streams. */
-const SWEEP_MS = 3_600_000
 
 /**
  * Starts a broker and resolves once it accepts requests. Throws UsageError for invalid settings,
@@ -437,18 +434,13 @@ function servingApp(
     openParquet,
   }
   const gateway = createGateway({ ...gatewayDeps, ...services, ...guard?.gateway })
-  const sweeps = {
-    name: 'sweep streams',
-    everyMs: SWEEP_MS,
-    pauseMs: 1,
-    background: (name: string, work: Promise<void>): void => supervisor.watch(name, work),
-  }
-  const sweeper = new Rounds(ports.clock, sweeps, async () => {
-    if (broker.member.isController) await sweepStreams(gatewayDeps)
-    return false
+  const sweeper = startStreamSweeps({
+    clock: ports.clock,
+    background: (name, work) => supervisor.watch(name, work),
+    isController: () => broker.member.isController,
+    sweep: () => sweepStreams(gatewayDeps),
   })
   cleanups.push(() => sweeper.close())
-  sweeper.start()
   broker.traffic.record()
   const app = createHttpApp({
     ...deps,
