@@ -133,7 +133,9 @@ export class EpochMonitor {
     if (lead.stage === 'preparing')
       return 'the end of the archive is unknown; check the object store'
     if (wantsSettle(core)) return 'the controller does not respond; start a majority of the voters'
-    const behind = placement.copyset.filter((id) => heldBy(core, id) < core.log.end)
+    // Under load every replica lacks the newest records, so only the next one to commit counts.
+    const needed = Math.min(core.state.highWatermark + 1, core.log.end)
+    const behind = placement.copyset.filter((id) => heldBy(core, id) < needed)
     return `too few replicas acknowledge; check broker ${behind.join(' and ')}`
   }
 

@@ -102,3 +102,21 @@ test(
     expect(cluster.logged(STALLED)).toEqual([])
   }),
 )
+
+test('A stalled leader names the replicas that hold back the commit, and not itself', () =>
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    const leader = must(it.replica(1), 'The replica is open')
+    const acks = ignore(it, 1, 'ack')
+    const writes = [it.produce('b')]
+    await cluster.until(() => leader.blockage !== null, 10_000)
+    const { end } = leader.core.log
+    writes.push(it.produce('c'))
+    const reasons = new Set<string | null>()
+    for (let steps = 0; steps < 200; steps++, await cluster.sleep(0.05))
+      reasons.add(leader.blockage)
+    expect(leader.core.log.end).toBeGreaterThan(end)
+    expect([...reasons]).toEqual(['too few replicas acknowledge; check broker 2 and 3'])
+    acks.restore()
+    await Promise.allSettled(writes)
+  })())
