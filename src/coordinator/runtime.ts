@@ -335,7 +335,8 @@ export class CoordinatorRuntime<State extends StateMachine> {
     const kind = kindOf(cause)
     if (kind !== 'fenced' && slot.failures % LOAD_ATTEMPTS_MAX === 0) {
       const level = kind === 'retry' ? 'warn' : 'error'
-      this.#ports.telemetry.log(level, `${name}.load-failed`, { partition: slot.index, cause })
+      const fields = { partition: slot.index, cause: loggable(cause) }
+      this.#ports.telemetry.log(level, `${name}.load-failed`, fields)
     }
     slot.failures++
     this.#reload(slot, kind === 'fenced' ? COORDINATOR_LOAD_IN_PROGRESS : COORDINATOR_NOT_AVAILABLE)
@@ -346,7 +347,7 @@ export class CoordinatorRuntime<State extends StateMachine> {
     const kind = kindOf(cause)
     // A fenced partition is reloaded too, unless `resign` follows. A handover can be abandoned.
     if (kind === 'fenced' || kind === 'closed') return this.#reload(slot, NOT_COORDINATOR)
-    const fields = { partition: slot.index, kind, cause }
+    const fields = { partition: slot.index, kind, cause: loggable(cause) }
     this.#ports.telemetry.log('warn', `${name}.append-failed`, fields)
     this.#reload(slot, COORDINATOR_NOT_AVAILABLE)
   }
@@ -363,3 +364,7 @@ export class CoordinatorRuntime<State extends StateMachine> {
     )
   }
 }
+
+/** An outage passes, and its stack would make it look like a bug. */
+const loggable = (cause: unknown): unknown =>
+  cause instanceof OperatingError && cause.kind === 'retry' ? cause.message : cause
