@@ -57,6 +57,16 @@ export interface ScrubberOptions {
   readonly bytesPerSecond: number
 }
 
+interface Round {
+  readonly faultCounts: Map<AuditFault, number>
+  isAbandoned: boolean
+}
+
+interface Scanned {
+  readonly archive: ScrubbedArchive
+  readonly scan: ContentScan
+}
+
 const FAULTS: readonly AuditFault[] = ['missing', 'mismatched', 'orphaned', 'overlapping']
 /** The longest delay of the first round. A broker may restart more often than the interval. */
 const FIRST_MS = 3_600_000
@@ -129,18 +139,34 @@ export class Scrubber {
 
   /** One round over all archives. Resolves to false if it has left content for the next one. */
   async round(): Promise<boolean> {
-    const { clock, random } = this.#deps
-    const faultCounts = new Map<AuditFault, number>()
+    const round: Round = { faultCounts: new Map(), isAbandoned: false }
+    const listed = await this.#checkListings(round)
+    const isWhole = await this.#readContent(round, this.#options.bytesPerSecond > 0 ? listed : [])
+    if (round.isAbandoned) return true
+    this.#faultCounts = round.faultCounts
+    this.#rounds.value++
+    this.#logSummary(round.faultCounts)
+    return isWhole
+  }
+
+  /** Returns the archives whose listing is checked. */
+  async #checkListings(round: Round): Promise<Scanned[]> {
     const all = Array.from(this.#deps.archives(), (archive) => {
       return { archive, scan: this.#scans.get(archive.name) ?? new ContentScan() }
     })
     this.#scans = new Map(all.map(({ archive, scan }) => [archive.name, scan]))
-    const listed: typeof all = []
+    const listed: Scanned[] = []
     for (const { archive, scan } of all) {
-      const isListed = await this.#attempt(archive, () => this.#audit(archive, scan, faultCounts))
-      if (isListed === 'stop') return true
-      if (isListed === true && this.#options.bytesPerSecond > 0) listed.push({ archive, scan })
+      await this.#attempt(round, archive, async () => {
+        if (await this.#audit(archive, scan, round.faultCounts)) listed.push({ archive, scan })
+      })
     }
+    return listed
+  }
+
+  /** Reads the archives in turn. Returns false if the interval was too short for all of them. */
+  async #readContent(round: Round, listed: readonly Scanned[]): Promise<boolean> {
+    const { clock, random } = this.#deps
     const first = (this.#turn ?? Math.floor(random() * listed.length)) % (listed.length || 1)
     const turns = [...listed.slice(first), ...listed.slice(0, first)]
     const untilMs = clock.monotonicMs() + this.#options.intervalMs
@@ -148,37 +174,32 @@ export class Scrubber {
     for (const [at, { archive, scan }] of turns.entries()) {
       const isOver = (): boolean =>
         this.#closed || isGone(archive) || clock.monotonicMs() >= untilMs
-      if (!isOver()) this.#turn = first + at + 1
-      const read = await this.#attempt(archive, () =>
-        scan.run((offset) => this.#verify(archive, offset, faultCounts), isOver),
-      )
-      if (read === 'stop') return true
-      isWhole &&= read !== false || isGone(archive)
+      await this.#attempt(round, archive, async () => {
+        if (!isOver()) this.#turn = first + at + 1
+        const verify = (offset: Offset): Promise<AuditedBytes | null> =>
+          this.#verify(archive, offset, round.faultCounts)
+        if (!(await scan.run(verify, isOver)) && !isGone(archive)) isWhole = false
+      })
     }
-    this.#faultCounts = faultCounts
-    this.#rounds.value++
-    this.#logSummary(faultCounts)
     return isWhole
   }
 
-  /** Returns the result of `work`, null if the archive is skipped, or `stop` to end the round. */
-  async #attempt(
-    archive: ScrubbedArchive,
-    work: () => Promise<boolean>,
-  ): Promise<boolean | null | 'stop'> {
-    if (this.#closed) return 'stop'
+  /** Runs `work`. A failure skips the archive, and an unreachable store abandons the round. */
+  async #attempt(round: Round, archive: ScrubbedArchive, work: () => Promise<void>): Promise<void> {
+    round.isAbandoned ||= this.#closed
+    if (round.isAbandoned || isGone(archive)) return
     try {
-      return isGone(archive) ? null : await work()
+      await work()
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error
-      if (isGone(archive)) return null
+      if (isGone(archive)) return
       if (!this.#deps.isKnown(error)) {
         // Uploads and reads already report transient outages and newer leaders.
         const level = error.kind === 'retry' || error.kind === 'fenced' ? 'info' : 'warn'
         const fields = { archive: archive.name, reason: error.message }
         this.#deps.telemetry.log(level, 'cannot scrub', fields)
       }
-      return error.kind === 'retry' ? 'stop' : null
+      round.isAbandoned = error.kind === 'retry'
     }
   }
 
