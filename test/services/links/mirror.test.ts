@@ -1,5 +1,8 @@
 // A link keeps exact copies of its source's topics, and its groups follow.
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
+import { KafkaError } from '../../../src/base/errors.ts'
+import { SourceCluster } from '../../../src/services/links/broker/source/cluster.ts'
 import { Api, fetchBody } from '../../broker/requests.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { encodeBatch } from '../../simulator/records.ts'
@@ -236,6 +239,27 @@ test('A source that responds with errors is not called unreachable', () =>
     east.heal()
     expect((await caughtUp(west)).problem).toBeNull()
   }))
+
+test.each([
+  { failures: 1, warnings: 0 },
+  { failures: 2, warnings: 1 },
+])('$failures slow steps that fail cause $warnings warnings', ({ failures, warnings }) =>
+  regions({}, async (east, west) => {
+    await east.client.createTopic('orders')
+    await link(west, east)
+    const ask = vi.spyOn(SourceCluster.prototype, 'ask')
+    onTestFinished(() => ask.mockRestore())
+    for (let n = 0; n < failures; n++) {
+      ask.mockImplementationOnce(async () => {
+        await west.sleep(4000)
+        throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, 'A topic is new')
+      })
+    }
+    await west.sleep(15_000)
+    expect(ask.mock.settledResults.filter(({ type }) => type === 'rejected')).toHaveLength(failures)
+    expect(west.logged('a link has a problem')).toHaveLength(warnings)
+  }),
+)
 
 test('The limit on bandwidth holds for the whole link', () =>
   regions({}, async (east, west) => {
