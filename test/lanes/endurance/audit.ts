@@ -1,6 +1,7 @@
 // The checks that read a whole state rather than a stream: the compacted topic, the Iceberg table,
 // the tables, the dead jobs and the declared resources.
 import { deepStrictEqual, ok } from 'node:assert'
+import { hash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { Queue, connect, type Log, type LogRecord } from '../../../src/client/client.ts'
 import { until } from '../cluster/brokers.ts'
@@ -13,6 +14,10 @@ import { GATEWAYS, WEST } from './site.ts'
 /** As in kafka.py. */
 const PROFILE_KEYS = 500
 const ROWS_MS = 120_000
+
+/** A summary of the rows of one stream. */
+type Rows = Record<'first' | 'last' | 'count' | 'unlike', number> &
+  Record<'stream' | 'seals', string>
 
 const textOf = (bytes?: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()
 
@@ -89,6 +94,17 @@ export function checkReached(
     )
 }
 
+/** Returns the numbers of the dead jobs. */
+export async function deadJobsOf(queue: Queue): Promise<Set<number>> {
+  const dead = new Set<number>()
+  for (let from: number | null = 0; from !== null;) {
+    const page = await queue.deadJobs({ from })
+    for (const job of page.jobs) dead.add(job.json<Item>().n)
+    from = page.next
+  }
+  return dead
+}
+
 /** Waits until exactly the bad ones of the counted jobs are dead. */
 export async function checkDeadJobs(
   queue: Queue,
@@ -96,12 +112,7 @@ export async function checkDeadJobs(
 ): Promise<void> {
   const jobs = Array.from({ length: counts.get('jobs') ?? 0 }, (_, n) => n)
   await until('the dead jobs', async () => {
-    const dead = new Set<number>()
-    for (let from: number | null = 0; from !== null;) {
-      const page = await queue.deadJobs({ from })
-      for (const job of page.jobs) dead.add(job.json<Item>().n)
-      from = page.next
-    }
+    const dead = await deadJobsOf(queue)
     return jobs.filter((n) => dead.has(n) !== isBad(n))
   })
 }
@@ -146,17 +157,22 @@ export class Audit {
     await checkDeadJobs(new Queue({ ...site.access(GATEWAYS), ...QUEUE }), acknowledged)
   }
 
-  /** The table must hold each order of a range once, and the range must join the last one. */
+  /** The table must hold each order of a range once and intact, and the range must join the last one. */
   async #readRows(): Promise<void> {
     const { site } = this.#load
     const sql = `SELECT stream, min(n)::INT AS first, max(n)::INT AS last, count(*)::INT AS count,
-      count(DISTINCT n)::INT AS unlike FROM orders GROUP BY stream`
+      count(DISTINCT n)::INT AS unlike, md5(string_agg(seal, '' ORDER BY n)) AS seals
+      FROM orders GROUP BY stream`
     const flags = ['--store', site.storeOf('west'), '--format', 'ndjson', '--strict']
     for (const line of (await site.cli(null, ['query', sql, ...flags])).split('\n')) {
       if (line === '') continue
-      type Range = Record<'first' | 'last' | 'count' | 'unlike', number> & { stream: string }
-      const { stream, first, last, count, unlike } = JSON.parse(line) as Range
-      deepStrictEqual([count, unlike], [last - first + 1, count], `The Iceberg table has ${line}`)
+      const { stream, first, last, count, unlike, seals } = JSON.parse(line) as Rows
+      const all = Array.from(
+        { length: last - first + 1 },
+        (_, at) => itemOf(stream, first + at).seal,
+      )
+      const expected = [all.length, all.length, hash('md5', all.join(''))]
+      deepStrictEqual([count, unlike, seals], expected, `The Iceberg table has ${line}`)
       const next = this.#rows.next.get(stream) ?? 0
       ok(last + 1 >= next, `The Iceberg table had ${next} rows, and now has ${line}`)
       this.#rows.seeRun(stream, Math.max(first, next), last + 1)

@@ -8,12 +8,12 @@ import { Queue, connect, type Log } from '../../../src/client/client.ts'
 import { GAP_OFFSETS_MIN } from '../../../src/tier/bucket/offset-gap.ts'
 import { until } from '../cluster/brokers.ts'
 import { awaitTotals, checkAccounts, checkDeadJobs } from './audit.ts'
-import { checkProfiles, checkReached, recordsOf } from './audit.ts'
+import { checkProfiles, checkReached, deadJobsOf, recordsOf } from './audit.ts'
 import type { Load } from './load/load.ts'
 import { QUEUE } from './load/records.ts'
-import { Reading, STREAMS, type Item } from './load/tally.ts'
+import { Reading, STREAMS, type Item, type Jobs } from './load/tally.ts'
 import { EAST, GATEWAYS, RESTORED, UPLOAD_LAG_MS, WEST, WORKER } from './site.ts'
-import type { Region, Site } from './site.ts'
+import type { Region } from './site.ts'
 
 type Counts = ReadonlyMap<string, number>
 
@@ -25,6 +25,7 @@ const KEPT_MS = 240_000
 /** Restarts the held writers, and kills the east once their earlier records must be archived. */
 export async function lastMinute(load: Load): Promise<Counts> {
   const rested = new Map(load.tally.acknowledged)
+  load.jobs.neglectedFrom = rested.get('jobs') ?? 0
   await load.hold(false)
   await pause(ARCHIVED_MS)
   return rested
@@ -43,14 +44,14 @@ export async function loseTheEast(load: Load, rested: Counts): Promise<object> {
     )
 
   site.note(await site.cli('west', ['link', 'failover', 'dr', '--yes']))
-  const failover = lacking(await checkSuccessor(site, WEST, 'west', rested))
+  const failover = lacking(await checkSuccessor(load, WEST, 'west', rested))
 
   const store = ['--store', site.storeOf('east'), '--key-file', 'east/broker-1/encryption.key']
   site.note(await site.cli(null, ['tier', 'restore', ...store, '--data-dir', `data/${RESTORED}`]))
   site.startBroker(RESTORED, 'east-1', [])
   await site.healthy([RESTORED])
   await site.apply('east')
-  const restore = lacking(await checkSuccessor(site, RESTORED, 'east', rested))
+  const restore = lacking(await checkSuccessor(load, RESTORED, 'east', rested))
   return { failover, restore }
 }
 
@@ -73,7 +74,7 @@ async function endsOf(log: Log, server: string, topic: string): Promise<Counts> 
 }
 
 async function checkSuccessor(
-  site: Site,
+  { site, jobs }: Load,
   server: string,
   as: Region,
   rested: Counts,
@@ -108,22 +109,30 @@ async function checkSuccessor(
   await site.stop([WORKER], 'SIGTERM')
   const queue = new Queue({ ...site.access([server], as), ...QUEUE })
   await checkDeadJobs(queue, rested)
-  await drainJobs(queue, log, rested)
+  await drainJobs(queue, log, jobs)
   return found
 }
 
-/** No job from before the rest comes again, and the queue takes and delivers a new one. */
-async function drainJobs(queue: Queue, log: Log, rested: Counts): Promise<void> {
-  const left = new Set([0, 1])
-  for (const partition of left) await log.produce('jobs', [{ value: { n: -1 } }], { partition })
-  await until('the last jobs', async () => {
-    const jobs = await queue.receive({ limit: 1000, waitMs: 1000 })
-    for (const job of jobs) {
-      const { n } = job.json<Item>()
-      if (n === -1) left.delete(job.partition)
-      else ok(n >= (rested.get('jobs') ?? 0), `Job ${n} was settled long ago, and came again`)
+/** No job from before the rest comes again. Each neglected one does, and so does a new one. */
+async function drainJobs(queue: Queue, log: Log, jobs: Jobs): Promise<void> {
+  const owed = new Set<number>()
+  for (const partition of [0, 1]) {
+    await log.produce('jobs', [{ value: { n: -1 - partition } }], { partition })
+    for await (const record of recordsOf(log, 'jobs', partition)) {
+      const { n } = record.json<Item>()
+      if (n < 0 || jobs.isNeglected(n)) owed.add(n)
     }
-    await Promise.all(jobs.map((job) => queue.acknowledge(job)))
-    return [...left]
+  }
+  await until('the last jobs', async () => {
+    const leased = await queue.receive({ limit: 1000, waitMs: 1000 })
+    for (const job of leased) {
+      const { n } = job.json<Item>()
+      ok(n < 0 || n >= jobs.neglectedFrom, `Job ${n} was settled long ago, and came again`)
+      owed.delete(n)
+    }
+    await Promise.all(leased.map((job) => queue.acknowledge(job)))
+    // A neglected job can use up its deliveries.
+    if (leased.length === 0) for (const n of await deadJobsOf(queue)) owed.delete(n)
+    return [...owed]
   })
 }

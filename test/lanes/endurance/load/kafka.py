@@ -136,11 +136,20 @@ def bill(alive):
                          'auto.offset.reset': 'error'})
     producer = Producer({**settings, 'transactional.id': 'biller', 'linger.ms': 20})
     producer.init_transactions(CALL_S)
-    positions = consumer.committed([TopicPartition('orders', at) for at in range(2)], CALL_S)
-    for position in positions:
-        if position.error:
-            raise KafkaException(position.error)
-    consumer.assign([TopicPartition('orders', one.partition, max(one.offset, 0)) for one in positions])
+
+    def committed():
+        positions = consumer.committed([TopicPartition('orders', at) for at in range(2)], CALL_S)
+        for position in positions:
+            if position.error:
+                raise KafkaException(position.error)
+        return {one.partition: max(one.offset, 0) for one in positions}
+
+    def send_offsets(ends):
+        offsets = [TopicPartition('orders', at, end) for at, end in ends.items()]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), CALL_S)
+
+    booked = committed()
+    consumer.assign([TopicPartition('orders', at, end) for at, end in booked.items()])
     while True:
         alive()
         orders = consumer.consume(2000, 3)
@@ -149,20 +158,23 @@ def bill(alive):
                 raise KafkaException(order.error())
         if not orders:
             continue
+        ends = {order.partition(): order.offset() + 1 for order in orders}
         if random.random() < 0.1:
             producer.begin_transaction()
             for topic in 'debits', 'credits':
                 producer.produce(topic, json.dumps({**item('transfers', 0), 'seal': 'aborted'}), partition=0)
             producer.flush(CALL_S)
+            send_offsets(ends)
+            alive()
             producer.abort_transaction(CALL_S)
+            assert (found := committed()) == booked, f'An abort has moved {booked} to {found}'
             alive()
         producer.begin_transaction()
         for order, topic in itertools.product(orders, ('debits', 'credits')):
             producer.produce(topic, order.value(), partition=order.partition())
-        ends = {order.partition(): order.offset() + 1 for order in orders}
-        offsets = [TopicPartition('orders', at, end) for at, end in ends.items()]
-        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), CALL_S)
+        send_offsets(ends)
         producer.commit_transaction(CALL_S)
+        booked.update(ends)
         emit(kind='count', name='Kafka transactions')
 
 

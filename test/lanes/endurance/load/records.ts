@@ -88,6 +88,7 @@ function work(load: Load, gateway: string): void {
   const handle = async (job: QueueRecord, askedMs: number): Promise<void> => {
     const { n } = job.json<Item>()
     jobs.delivered(n, askedMs)
+    if (jobs.isNeglected(n)) return
     if (n % 20 === 0 && job.deliveries === 1) {
       await load.persist(() => queue.release(job, { delayMs: 2000 }))
       return

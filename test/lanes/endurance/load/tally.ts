@@ -93,6 +93,8 @@ export class Tally {
 
 /** Accounts for jobs, which may come in any order, and again until they are settled. */
 export class Jobs {
+  /** From this job on, the workers leave some unsettled. */
+  neglectedFrom: number = Infinity
   /** All jobs below it are done. */
   #floor = 0
   readonly #done = new Set<number>()
@@ -104,6 +106,10 @@ export class Jobs {
   /** The number of jobs that are done, without a gap. */
   get done(): number {
     return this.#floor
+  }
+
+  isNeglected(n: number): boolean {
+    return n >= this.neglectedFrom && n % 10 === 1
   }
 
   /** Throws if a receive that began at `askedMs` has delivered a job that was settled by then. */
