@@ -87,7 +87,9 @@ export class SegmentBytes implements ChunkOwner {
     this.#unverifiedTo = state.unverifiedTo ?? 0
     this.synced = state.synced
     this.issuedTo = state.length
-    this.#file = new SegmentFile(host, location, state.exists, (error) => this.#fail(error))
+    this.#file = new SegmentFile(host, location, state.exists, (error) =>
+      this.#onFileFailure(error),
+    )
     this.#appendOnly = host.disk.appendOnly === true
     this.#partialBlock = state.stub
   }
@@ -520,6 +522,13 @@ export class SegmentBytes implements ChunkOwner {
     }
     this.#issueWrites()
     this.host.onFlushed()
+  }
+
+  /** A failed sync counts even after `close`, because a truncation keeps the file. */
+  #onFileFailure(error: unknown): void {
+    const isBroken = error instanceof OperatingError && error.kind === 'broken'
+    if (this.#closed && isBroken) this.host.onWriteFailure(this, error)
+    else this.#fail(error)
   }
 
   #fail(error: unknown): void {
