@@ -1,6 +1,7 @@
 // Tests compaction of one partition: the surviving records, concurrent reads and the files on disk.
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
+import { FormatError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { offset } from '../../../src/base/units.ts'
 import { SLOT_BYTES } from '../../../src/log/compaction/offset-map.ts'
@@ -8,6 +9,7 @@ import { verifySegment } from '../../../src/log/segment/segment-verify.ts'
 import { findMaxTimestamp, findTimestamp } from '../../../src/log/partition/timestamp-search.ts'
 import { CODECS } from '../../../src/ports/compression.ts'
 import * as header from '../../../src/record/header.ts'
+import { build, utf8 } from '../../record/support.ts'
 import { crypto, joined, MemoryFile } from '../batches.ts'
 import { CompactedBed, runToEnd, cleanerTools, compacted, recordsOf, split } from './bed.ts'
 
@@ -24,6 +26,18 @@ async function fill(bed: CompactedBed, count: number, keys = ['a', 'b', 'c']): P
 }
 
 describe('Cleaner', () => {
+  test.each(['a', 'b'])('refuses a copied record beyond its batch, before key %s', async (key) => {
+    const bed = await CompactedBed.fresh()
+    const batch = build([{ timestampMs: 1, key: utf8('a'), value: utf8('old'), offsetDelta: 5 }])
+    const view = new DataView(batch.buffer, batch.byteOffset)
+    view.setInt32(header.Field.lastOffsetDelta, 0)
+    view.setUint32(header.Field.crc, crypto.crc32c(batch.subarray(header.Field.attributes)))
+    bed.log.append(batch, 1)
+    bed.append([[key, 'new']])
+    await bed.roll()
+    await expect(bed.compact()).rejects.toThrow(FormatError)
+  })
+
   test('keeps the last record of each key, with its offset and time [D1]', async () => {
     const bed = await CompactedBed.fresh()
     bed.append([
