@@ -63,7 +63,7 @@ export class Maintenance {
     }
     const { store } = this.#partitions
     const uptime = new UptimeFile(store.disk)
-    const resumed = await uptime.read()
+    const resumed = await uptime.read(this.#ports.clock.wallMs())
     if (this.#closed) return
     const { clock, telemetry, tools, settings } = this.#ports
     const checkMs = settings.broker.retentionCheckMs

@@ -10,7 +10,7 @@ import { planRetention } from './plan.ts'
 import type { RetentionPlan, RetentionReason } from './plan.ts'
 import { Rounds } from './rounds.ts'
 import type { TimeSample } from './trusted-time.ts'
-import { NO_TIMES, TrustedTime, type RecordTimes } from './trusted-time.ts'
+import { FUTURE_MAX_MS, NO_TIMES, TrustedTime, type RecordTimes } from './trusted-time.ts'
 
 /** A partition as seen by the retention sweeper. */
 export interface SweptPartition {
@@ -50,9 +50,6 @@ export interface SweeperDeps {
 /** Limits per slice on partitions visited and segments deleted. */
 const PARTITIONS_PER_SLICE = 256
 const SEGMENTS_PER_SLICE = 32
-
-/** Timestamps further ahead of the wall clock than this are ignored as evidence of the time. */
-const FUTURE_MAX_MS = 3_600_000
 
 /** Pause between two slices, mainly to limit disk load. */
 const PAUSE_MS = 20

@@ -15,6 +15,9 @@
 // records more than a day old as a backfill.
 import { assert } from '../../base/assert.ts'
 
+/** Timestamps further ahead of the wall clock than this are ignored as evidence of the time. */
+export const FUTURE_MAX_MS = 3_600_000
+
 /** On a previously empty broker, older records are a backfill and do not limit the clock. */
 const BACKFILL_AGE_MS = 24 * 3_600_000
 

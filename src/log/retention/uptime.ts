@@ -3,11 +3,11 @@
 // more often than its retention would never delete anything.
 //
 // `uptime.json` holds the newest timestamps plus the uptime since. It only hastens deletion, so a
-// file that is lost, old or cannot be written is harmless.
+// file that is lost, behind or cannot be written is harmless.
 import { OperatingError } from '../../base/errors.ts'
 import { TwinFile } from '../../flow/twin-file.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { NO_TIMES, type RecordTimes } from './trusted-time.ts'
+import { FUTURE_MAX_MS, NO_TIMES, type RecordTimes } from './trusted-time.ts'
 
 const UPTIME_FILE = 'uptime.json'
 
@@ -26,11 +26,14 @@ export class UptimeFile {
     this.#file = new TwinFile(disk, UPTIME_FILE)
   }
 
-  /** Call it before `write`. */
-  async read(): Promise<RecordTimes> {
+  /** Call it before `write`. Erases future times, which a later wrong clock would confirm. */
+  async read(wallMs: number): Promise<RecordTimes> {
     const fields = await this.#file.read().catch(ignoreOperating)
     if (fields === null) return NO_TIMES
-    return { newestMs: timeOf(fields['newestMs']), stampedMs: timeOf(fields['stampedMs']) }
+    const times = { newestMs: timeOf(fields['newestMs']), stampedMs: timeOf(fields['stampedMs']) }
+    if (Math.max(times.newestMs, times.stampedMs) <= wallMs + FUTURE_MAX_MS) return times
+    await this.write(NO_TIMES)
+    return NO_TIMES
   }
 
   async write(times: RecordTimes): Promise<void> {
