@@ -42,3 +42,22 @@ test(
     expect(cluster.nowMs - killedMs).toBeLessThan(600)
   }),
 )
+
+test.each(['dies without a controller', 'hangs'])(
+  'A leader that %s is listed for two seconds after it is fenced',
+  (fault) =>
+    scenario({}, async (it, cluster) => {
+      await it.produce('a')
+      if (fault === 'hangs') cluster.machine(1).pause()
+      else {
+        for (const id of [1, 3]) cluster.machine(id).kill()
+        await cluster.sleep(10_000)
+        await cluster.machine(3).start()
+      }
+      await cluster.until(() => !cluster.machine(2).broker.member.image().isLive(1))
+      expect((await askBroker2(cluster)).listed).toContain(1)
+      await cluster.sleep(2000)
+      expect((await askBroker2(cluster)).listed).toEqual([2, 3])
+      if (fault === 'hangs') cluster.machine(1).resume()
+    })(),
+)

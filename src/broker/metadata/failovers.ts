@@ -4,7 +4,9 @@
 //
 // - It waits until the controller has fenced the broker, and therefore names the new leaders.
 // - It still lists the dead broker. If a response moves a partition and also removes its old leader
-//   from the list, librdkafka 2.16 forgets the new leader.
+//   from the list, librdkafka 2.16 forgets the new leader, and a consumer can deadlock. The time
+//   counts from the fencing, which comes late for a broker that hangs or without a controller.
+import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import { sleep } from '../../flow/backoff.ts'
@@ -30,7 +32,7 @@ export function watchFailovers(clock: Clock, member: ClusterMember): Failovers {
     () => member.isProbing,
   )
   member.peers.onDown((id) => failovers.onDown(id))
-  member.subscribe(() => failovers.onMetadata())
+  member.subscribe((delta) => failovers.onMetadata(delta))
   return failovers
 }
 
@@ -40,6 +42,7 @@ export class Failovers {
   readonly #image: () => ClusterImage
   readonly #isProbing: () => boolean
   readonly #deaths = new Map<number, Death>()
+  readonly #fencedMs = new Map<number, number>()
   #wait: { readonly done: Promise<void>; readonly end: Cancel } | null = null
 
   constructor(clock: Clock, image: () => ClusterImage, isProbing: () => boolean) {
@@ -55,8 +58,15 @@ export class Failovers {
     this.#deaths.set(id, { brokerEpoch: broker.epoch, atMs: this.#clock.monotonicMs() })
   }
 
-  /** Ends the wait if the new metadata shows the failover. */
-  onMetadata(): void {
+  /** Notes a failover in the new metadata, and ends the wait for it. */
+  onMetadata({ before, image, brokers, partitions }: ImageDelta): void {
+    for (const id of brokers) {
+      if (!before.isLive(id) || image.isLive(id)) continue
+      const hasFailed =
+        this.#deaths.get(id)?.brokerEpoch === before.broker(id)?.epoch ||
+        partitions.some(({ topicId, index }) => before.partition(topicId, index)?.leader === id)
+      if (hasFailed) this.#fencedMs.set(id, this.#clock.monotonicMs())
+    }
     if (this.#waitMs() === 0) this.#wait?.end()
   }
 
@@ -98,7 +108,7 @@ export class Failovers {
 
   /** Whether a fenced broker stays in the list of brokers. */
   isListed(id: number): boolean {
-    return this.#clock.monotonicMs() < (this.#deaths.get(id)?.atMs ?? -Infinity) + LISTED_MS
+    return this.#clock.monotonicMs() < (this.#fencedMs.get(id) ?? -Infinity) + LISTED_MS
   }
 
   #waitMs(): number {

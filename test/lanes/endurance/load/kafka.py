@@ -180,7 +180,7 @@ def bill(alive):
 
 def keep_billing():
     """Starts anew from the committed offsets after any error, as an application that restarts. It
-    also gives up a call that has outlasted its own timeout, which no broker can cause."""
+    also gives up a call that has outlasted its own timeout, as in librdkafka's issue 5511."""
     def attempt(alive):
         try:
             bill(alive.set)
