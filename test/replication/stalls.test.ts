@@ -113,8 +113,10 @@ test('A stalled leader names the replicas that hold back the commit, and not its
     const { end } = leader.core.log
     writes.push(it.produce('c'))
     const reasons = new Set<string | null>()
-    for (let steps = 0; steps < 200; steps++, await cluster.sleep(0.05))
+    for (let steps = 0; steps < 200; steps++) {
       reasons.add(leader.blockage)
+      await cluster.sleep(0.05)
+    }
     expect(leader.core.log.end).toBeGreaterThan(end)
     expect([...reasons]).toEqual(['too few replicas acknowledge; check broker 2 and 3'])
     acks.restore()
