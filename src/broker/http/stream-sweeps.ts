@@ -1,5 +1,5 @@
 // Schedules the sweeps for expired Durable Streams, which only the controller makes. A broker's
-// first sweep comes soon after it starts or is elected, because it may not keep the role for an hour.
+// first sweep comes soon after it starts or is elected, because it may not keep the role for long.
 import { Rounds } from '../../log/retention/rounds.ts'
 import type { Clock } from '../../ports/clock.ts'
 

@@ -123,7 +123,7 @@ export class SegmentFile implements SuspendableFile {
     })
   }
 
-  /** No caller relies on this sync. It runs alone, so that it cannot hide the failure of another. */
+  /** No caller relies on this sync. It runs alone, so it cannot hide the failure of another. */
   #syncEarly(file: DiskFile): void {
     if (this.#runningSyncs > 0 || this.#earlySync !== null || this.#closed) return
     this.#earlySync = this.#use(() => this.#sync(file))

@@ -157,7 +157,7 @@ export class Audit {
     await checkDeadJobs(new Queue({ ...site.access(GATEWAYS), ...QUEUE }), acknowledged)
   }
 
-  /** The table must hold each order of a range once and intact, and the range must join the last one. */
+  /** The table must hold each order of a range once and intact. The range must join the last. */
   async #readRows(): Promise<void> {
     const { site } = this.#load
     const sql = `SELECT stream, min(n)::INT AS first, max(n)::INT AS last, count(*)::INT AS count,
