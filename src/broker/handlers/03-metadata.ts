@@ -149,7 +149,7 @@ export const metadata =
     const asksCluster = request.includeClusterAuthorizedOperations
     const usable = view.all().filter(({ id, fenced }) => !fenced || deps.failovers?.isListed(id))
     // All brokers are fenced while a cluster stops. An empty list makes librdkafka forget them all.
-    const listed = usable.length > 0 ? usable : view.all()
+    const listed = usable.some(({ fenced }) => !fenced) ? usable : view.all()
     return {
       brokers: listed.map(({ id, host, port, rack }) => ({ nodeId: id, host, port, rack })),
       clusterId: image.clusterId,
