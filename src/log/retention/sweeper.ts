@@ -10,7 +10,7 @@ import { planRetention } from './plan.ts'
 import type { RetentionPlan, RetentionReason } from './plan.ts'
 import { Rounds } from './rounds.ts'
 import type { TimeSample } from './trusted-time.ts'
-import { FUTURE_MAX_MS, NO_TIMES, TrustedTime, type RecordTimes } from './trusted-time.ts'
+import { FUTURE_MAX_MS, NO_TIMES, TrustedTime, isFuture, type RecordTimes } from './trusted-time.ts'
 
 /** A partition as seen by the retention sweeper. */
 export interface SweptPartition {
@@ -130,6 +130,8 @@ export class RetentionSweeper {
     const { clock } = this.#deps
     const own = sampleTime(this.#deps.partitions(), { clock })
     const reached = this.#time.advancedTo(own.monotonicMs)
+    // The clock was ahead. A later wrong clock would confirm these times, so they are erased.
+    if (isFuture(reached, own.wallMs)) return NO_TIMES
     const name = own.newestMs >= 0 ? 'newestMs' : 'stampedMs'
     const ownMs = own[name] ?? -1
     return ownMs >= 0 && reached[name] - ownMs >= gainMs ? reached : null

@@ -36,6 +36,10 @@ export interface RecordTimes {
 /** The times of a broker without records. */
 export const NO_TIMES: RecordTimes = { newestMs: -1, stampedMs: -1 }
 
+/** Whether one of the times is too far ahead of the wall clock to be evidence. */
+export const isFuture = ({ newestMs, stampedMs }: RecordTimes, wallMs: number): boolean =>
+  Math.max(newestMs, stampedMs) > wallMs + FUTURE_MAX_MS
+
 /** One sample of the clocks and the newest record timestamps. */
 export interface TimeSample {
   /** Milliseconds since 1970. */

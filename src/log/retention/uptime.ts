@@ -7,7 +7,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import { TwinFile } from '../../flow/twin-file.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { FUTURE_MAX_MS, NO_TIMES, type RecordTimes } from './trusted-time.ts'
+import { NO_TIMES, isFuture, type RecordTimes } from './trusted-time.ts'
 
 const UPTIME_FILE = 'uptime.json'
 
@@ -31,7 +31,7 @@ export class UptimeFile {
     const fields = await this.#file.read().catch(ignoreOperating)
     if (fields === null) return NO_TIMES
     const times = { newestMs: timeOf(fields['newestMs']), stampedMs: timeOf(fields['stampedMs']) }
-    if (Math.max(times.newestMs, times.stampedMs) <= wallMs + FUTURE_MAX_MS) return times
+    if (!isFuture(times, wallMs)) return times
     await this.write(NO_TIMES)
     return NO_TIMES
   }

@@ -8,6 +8,7 @@ import type { PartitionLog } from '../../../src/log/partition/partition-log.ts'
 import { IdleSweeper } from '../../../src/log/retention/idle-sweeper.ts'
 import { RetentionSweeper } from '../../../src/log/retention/sweeper.ts'
 import type { SweptArchive, SweptPartition } from '../../../src/log/retention/sweeper.ts'
+import { NO_TIMES } from '../../../src/log/retention/trusted-time.ts'
 import { createMemoryDisk } from '../../../src/platform/memory-disk.ts'
 import { createTelemetry } from '../../../src/platform/telemetry.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
@@ -256,6 +257,21 @@ describe('RetentionSweeper', () => {
     expect([first.logStart, first.sizeBytes, second.logStart]).toEqual([99, 561, 3])
     expect(at.metric('stratalog_retention_segments_deleted_total', 'size')).toBe(99)
     expect(at.metric('stratalog_retention_rounds_total')).toBe(1)
+    await sweeper.close()
+  })
+
+  test('saves no time from a clock that was ahead and has been corrected', async () => {
+    const at = bed()
+    const log = await at.log(0)
+    at.clock.jumpWall(365 * DAY_MS)
+    at.segment(log, 0)
+    const sweeper = at.sweeper()
+    sweeper.start()
+    at.clock.jumpWall(-365 * DAY_MS)
+    expect(sweeper.reached(CHECK_MS)).toEqual(NO_TIMES)
+    for (let count = 0; count < 2; count++) at.segment(log, 0)
+    await at.scheduler.advance(CHECK_MS)
+    expect(sweeper.reached(CHECK_MS)).toEqual(NO_TIMES)
     await sweeper.close()
   })
 
