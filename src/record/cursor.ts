@@ -28,6 +28,7 @@ export class RecordCursor {
   headersAt = 0
   readonly #end: number
   readonly #count: number
+  readonly #lastDelta: number
   readonly #allowsTrailingBytes: boolean
   #at: number
 
@@ -37,6 +38,7 @@ export class RecordCursor {
     this.recordEnd = section.from
     this.#end = section.end
     this.#count = section.count
+    this.#lastDelta = section.lastDelta
     this.#allowsTrailingBytes = section.allowsTrailingBytes
   }
 
@@ -60,6 +62,9 @@ export class RecordCursor {
     this.timestampDelta = this.#varlong(stop)
     const offsetDelta = this.#length(stop)
     if (offsetDelta <= this.offsetDelta) throw new FormatError('A record is out of order')
+    // A link copies batches without reading their records.
+    if (offsetDelta > this.#lastDelta)
+      throw new FormatError('A record lies beyond the end of its batch')
     this.offsetDelta = offsetDelta
     this.keyLength = this.#length(stop)
     this.keyAt = this.#skip(this.keyLength, stop)

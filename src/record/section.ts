@@ -3,7 +3,15 @@
 import { FormatError } from '../base/errors.ts'
 import type { Compression } from '../ports/compression.ts'
 import type { Crypto } from '../ports/crypto.ts'
-import { HEADER_BYTES, MAGIC, batchLength, codec, magic, recordCount } from './header.ts'
+import {
+  HEADER_BYTES,
+  MAGIC,
+  batchLength,
+  codec,
+  lastOffsetDelta,
+  magic,
+  recordCount,
+} from './header.ts'
 
 /** The ports needed to build and validate batches. */
 export interface RecordTools {
@@ -24,6 +32,8 @@ export interface Section {
   readonly from: number
   readonly end: number
   readonly count: number
+  /** The batch's last offset, relative to its first. */
+  readonly lastDelta: number
   /** Whether bytes may follow the last record. Kafka tolerates some in compressed batches. */
   readonly allowsTrailingBytes: boolean
 }
@@ -44,8 +54,10 @@ export function recordsSection(bytes: Uint8Array, at: number, source: SectionSou
   const from = at + HEADER_BYTES
   const end = at + length
   const name = codec(bytes, at)
-  if (name === 'none' || count === 0) return { bytes, from, end, count, allowsTrailingBytes: false }
+  const lastDelta = lastOffsetDelta(bytes, at)
+  if (name === 'none' || count === 0)
+    return { bytes, from, end, count, lastDelta, allowsTrailingBytes: false }
   const view = bytes.subarray(from, end)
   const plain = source.compression.decompress(name, view, source.decompressedMax)
-  return { bytes: plain, from: 0, end: plain.length, count, allowsTrailingBytes: true }
+  return { bytes: plain, from: 0, end: plain.length, count, lastDelta, allowsTrailingBytes: true }
 }

@@ -252,7 +252,8 @@ function checkRecords(
   }
   const keyless = rules.compacted && walk.nullKeyIndex >= 0
   if (keyless || !timestampsInRange(base + walk.minDelta, max, rules)) {
-    const section = { bytes: plain, from, end: plain.length, count, allowsTrailingBytes: false }
+    const records = { bytes: plain, from, end: plain.length, count }
+    const section = { ...records, lastDelta: count - 1, allowsTrailingBytes: false }
     if (!checkEach(section, base, rules, verdict)) return false
   }
   verdict.maxTimestamp = Math.max(max, header.NONE)

@@ -14,6 +14,14 @@ const timed = (times: number[], codec: (typeof CODECS)[number] = 'none'): Uint8A
   )
 
 describe('readBatch()', () => {
+  test.each(['none', 'lz4'] as const)('rejects a record beyond its batch, with %s', (codec) => {
+    const short = (view: DataView): void => view.setInt32(header.Field.lastOffsetDelta, 1)
+    const batch = altered(timed([1, 2, 3], codec), short)
+    expect(() => readAll(batch)).toThrow('A record lies beyond the end of its batch')
+    expect(() => findTimestampInBatch(batch, 0, 3, source)).toThrow(FormatError)
+    expect(() => maxTimestampInBatch(batch, 0, source)).toThrow(FormatError)
+  })
+
   test('rejects every truncation and every wrong length or count', () => {
     const batch = build(plainRecords(3))
     for (let end = 0; end < batch.length; end++) {

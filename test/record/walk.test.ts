@@ -18,6 +18,7 @@ function referenceWalk(bytes: Uint8Array, count: number): object | null {
     from: 0,
     end: bytes.length,
     count,
+    lastDelta: count - 1,
     allowsTrailingBytes: false,
   })
   const deltas: number[] = []

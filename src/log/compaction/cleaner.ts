@@ -4,7 +4,7 @@
 //
 // The caller may pause or abort between steps. After an abort, groups already replaced stay valid.
 import { assert } from '../../base/assert.ts'
-import { FormatError, OperatingError } from '../../base/errors.ts'
+import { OperatingError } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
 import type { Offset } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -175,11 +175,8 @@ export class Cleaner {
     const source = { compression, decompressedMax: DECOMPRESSED_MAX }
     const cursor = new RecordCursor(recordsSection(bytes, at, source))
     const base = header.baseOffset(bytes, at)
-    const end = header.nextOffset(bytes, at)
     while (cursor.next()) {
       const record = base + cursor.offsetDelta
-      // A link copies batches without reading their records.
-      if (record >= end) throw new FormatError('A record lies beyond the end of its batch')
       const key = cursor.key()
       if (record < this.#plan.firstDirty || key === null) continue
       if (!map.put(key, record)) return offset(record)
