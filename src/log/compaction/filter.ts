@@ -168,18 +168,20 @@ interface Kept {
   readonly section: Section
   readonly keep: Uint8Array
   readonly horizonMs: number | null
+  /** Whether the base timestamp and the records' deltas stay as they are. */
+  readonly keepsBase?: boolean
 }
 
 /** Re-encodes the batch with only the kept records. */
 function rebuildBatch(bytes: Uint8Array, at: number, kept: Kept, tools: RecordTools): Uint8Array {
-  const { section, keep, horizonMs } = kept
+  const { section, keep, horizonMs, keepsBase = false } = kept
   const cursor = new RecordCursor(section)
   const oldBase = header.baseTimestamp(bytes, at)
   const isAppend = header.timestampType(bytes, at) === 'append'
   const appendMs = isAppend ? header.maxTimestamp(bytes, at) : null
   const out = new Writer(header.HEADER_BYTES + section.end - section.from)
   out.reserve(header.HEADER_BYTES)
-  let base = horizonMs
+  let base = keepsBase ? oldBase : horizonMs
   let maxTimestamp: number = header.NONE
   let count = 0
   while (cursor.next()) {
@@ -187,7 +189,13 @@ function rebuildBatch(bytes: Uint8Array, at: number, kept: Kept, tools: RecordTo
     const timestamp = appendMs ?? oldBase + cursor.timestampDelta
     base ??= timestamp
     if (timestamp > maxTimestamp) maxTimestamp = timestamp
-    putRecord(out, cursor, timestamp - base)
+    const delta = keepsBase ? cursor.timestampDelta : timestamp - base
+    if (!Number.isSafeInteger(delta)) {
+      // Nobody could read this delta. The batch gets no horizon, so its tombstones stay.
+      const unmoved = { ...kept, horizonMs: horizonOf(bytes, at), keepsBase: true }
+      return rebuildBatch(bytes, at, unmoved, tools)
+    }
+    putRecord(out, cursor, delta)
     count++
   }
   assert(count > 0, 'A rebuilt batch has records')

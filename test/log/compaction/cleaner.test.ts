@@ -38,6 +38,25 @@ describe('Cleaner', () => {
     await expect(bed.compact()).rejects.toThrow(FormatError)
   })
 
+  const FAR_MS = Number.MAX_SAFE_INTEGER
+  test.each([
+    { times: [0, -FAR_MS], value: null, deleteRetentionMs: 1000 },
+    { times: [0, -1], value: null, deleteRetentionMs: FAR_MS },
+    { times: [0, -FAR_MS, 5], value: utf8('value'), deleteRetentionMs: 1000 },
+  ])('keeps the times $times readable, however far their new base', async (shape) => {
+    const { times, value, deleteRetentionMs } = shape
+    const bed = await CompactedBed.fresh(compacted({}, { deleteRetentionMs }))
+    const records = times.map((timestampMs, at) => ({ timestampMs, key: utf8(`${at}`), value }))
+    bed.log.append(build(records), 1)
+    for (const round of ['first', 'second']) {
+      bed.append([['0', round]])
+      await bed.roll()
+      await bed.compact()
+    }
+    const kept = (await bed.records()).slice(0, -1)
+    expect(kept.map(({ timestampMs }) => timestampMs)).toEqual(times.slice(1))
+  })
+
   test('keeps the last record of each key, with its offset and time [D1]', async () => {
     const bed = await CompactedBed.fresh()
     bed.append([
