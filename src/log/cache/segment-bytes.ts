@@ -328,6 +328,7 @@ export class SegmentBytes implements ChunkOwner {
     const unverifiedTo = Math.min(this.cachedFrom, flushed)
     const state = { length: flushed, synced, exists: flushed > 0, stub, unverifiedTo }
     const next = new SegmentBytes(this.host, { directory: this.directory, path: this.path }, state)
+    this.#file.isKept = true
     this.restrict(0)
     next.restrict(0)
     next.append(rest.subarray(flushed - from))

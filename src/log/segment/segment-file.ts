@@ -66,6 +66,8 @@ export class SegmentFile implements SuspendableFile {
   /** An old file to use instead of a new one. */
   spare: Pick<SpareSegment, 'moveTo'> | null = null
   #hasOldBytes = false
+  /** Whether a successor keeps the file after `close`, and so relies on its unsynced writes. */
+  isKept = false
 
   /** `onFailure` receives the errors of background syncs and closes. */
   constructor(
@@ -229,7 +231,7 @@ export class SegmentFile implements SuspendableFile {
     if (file === null) return
     this.#host.openFiles.used(this)
     try {
-      await file.close()
+      await (this.isKept ? this.#closeHandle(file) : file.close())
     } finally {
       this.#host.openFiles.closed()
     }

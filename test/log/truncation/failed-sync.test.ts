@@ -52,3 +52,21 @@ test.each([
   const disk = must(image, 'image')
   await (await Harness.open({ scheduler: h.scheduler, disk }, h.models, options)).verify(0)
 })
+
+test.each([false, true])('A truncation syncs a buffered file (fails: %s)', async (fails) => {
+  const settings = [{ segmentBytes: 64 * MiB }]
+  const h = await Harness.fresh({ settings, options, disk: { direct: false } })
+  const model = must(h.models[0], 'model')
+  for (let count = 0; count < 4; count++) h.append(0, { size: 500_000 })
+  await h.scheduler.advance(10)
+  const { bytes } = h.at(0).active
+  await h.run(bytes.flush())
+  h.append(0, { size: 100 })
+  expect(bytes.synced).toBeLessThan(bytes.flushed)
+  if (fails) h.disk.faults.failNth('sync', 1, 'EIO', '.seg')
+  const sync = vi.spyOn(SimFile.prototype, 'sync')
+  onTestFinished(() => sync.mockRestore())
+  await h.run(Promise.allSettled([h.at(0).truncate(offset(model.end - 1), 0)]))
+  expect((sync.mock.contexts as SimFile[]).map(({ path }) => path)).toContain(bytes.path)
+  expect(h.failures).toHaveLength(fails ? 1 : 0)
+})
