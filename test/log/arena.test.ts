@@ -28,6 +28,17 @@ function flushed(arena: Arena, owner: Owner): Chunk | null {
 }
 
 describe('Arena', () => {
+  it.each(['released', 'evicted'])('forgets %s chunks, and keeps the order of the rest', (end) => {
+    const arena = new Arena(8 * MiB)
+    const owner = new Owner()
+    for (let i = 0; i < 10_000; i++) {
+      expect(flushed(arena, owner)).not.toBeNull()
+      if (end === 'released') for (const chunk of owner.chunks.splice(3)) arena.release(chunk)
+    }
+    expect(arena.listedChunks).toBeLessThan(1100)
+    for (let i = 0; i < 20; i++) expect(flushed(arena, owner)).not.toBeNull()
+  })
+
   it('take() evicts past a pinned chunk to later chunks of its owner', () => {
     const arena = new Arena(8 * MiB)
     const owner = new Owner()

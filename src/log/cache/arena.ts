@@ -127,6 +127,11 @@ export class Arena {
     return this.#openChunks
   }
 
+  /** The length of the eviction list, with the released chunks that it still has. */
+  get listedChunks(): number {
+    return this.#evictable.length
+  }
+
   /** Adjusts `unflushedBytes`. `count` is positive for appends and negative for flushes. */
   account(count: number): void {
     this.#unflushedBytes += count
@@ -207,6 +212,12 @@ export class Arena {
     assert(!chunk.evictable, 'A chunk is marked evictable once')
     chunk.evictable = true
     this.#heldBytes -= chunk.bytes.length
+    // A cache that never fills evicts nothing, so the list is pruned where it grows.
+    if (this.#staleEntries > 1024 && this.#staleEntries * 2 > this.#evictable.length) {
+      this.#evictable = this.#evictable.filter((chunk) => chunk.owner !== null)
+      this.#head = 0
+      this.#staleEntries = 0
+    }
     this.#evictable.push(chunk)
   }
 
@@ -292,11 +303,6 @@ export class Arena {
 
   /** Evicts the oldest chunks until one frees memory. Returns false if none does. */
   #evictOldest(): boolean {
-    if (this.#staleEntries > 1024 && this.#staleEntries * 2 > this.#evictable.length) {
-      this.#evictable = this.#evictable.filter((chunk) => chunk.owner !== null)
-      this.#head = 0
-      this.#staleEntries = 0
-    }
     while (this.#head < this.#evictable.length) {
       const chunk = must(this.#evictable[this.#head++], 'evictable chunk')
       const owner = chunk.owner
