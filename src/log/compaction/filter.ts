@@ -191,7 +191,7 @@ function rebuildBatch(bytes: Uint8Array, at: number, kept: Kept, tools: RecordTo
     if (timestamp > maxTimestamp) maxTimestamp = timestamp
     const delta = keepsBase ? cursor.timestampDelta : timestamp - base
     if (!Number.isSafeInteger(delta)) {
-      // Nobody could read this delta. The batch gets no horizon, so its tombstones stay.
+      // RecordCursor rejects such a delta. The batch gets no new horizon, so its tombstones stay.
       const unmoved = { ...kept, horizonMs: horizonOf(bytes, at), keepsBase: true }
       return rebuildBatch(bytes, at, unmoved, tools)
     }
