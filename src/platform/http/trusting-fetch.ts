@@ -5,6 +5,7 @@ import * as https from 'node:https'
 import { Readable } from 'node:stream'
 import { UsageError } from '../../base/errors.ts'
 import { RUNTIME } from '../process/runtime.ts'
+import { sharedContext } from '../tls/client.ts'
 
 /** Idle connections close before a server would, so no request is sent on a closing one. */
 const IDLE_MS = 4_000
@@ -48,13 +49,13 @@ export function trustingFetch(ca: string, identity: Identity = {}): TrustingFetc
 }
 
 function nodeFetch(ca: string, identity: Identity): TrustingFetch {
-  const agent = new https.Agent({ keepAlive: true, timeout: IDLE_MS, allowPartialTrustChain: true })
+  const agent = new https.Agent({ keepAlive: true, timeout: IDLE_MS })
+  const context = { ca, ...identity, allowPartialTrustChain: true }
   const send = (url: string, { method, headers, body, signal }: RequestInit): Promise<Response> =>
     new Promise((resolve, reject) => {
       const options = {
         agent,
-        ca,
-        ...identity,
+        ...sharedContext(context),
         method,
         headers: Object.fromEntries(new Headers(headers)),
       }

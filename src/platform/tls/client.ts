@@ -41,13 +41,27 @@ export function tlsConnector(credentials: ClientTls): Network['connect'] {
     throw new UsageError('The CA file must hold a PEM certificate')
   }
   const trust = { ca, allowPartialTrustChain: ca !== undefined }
-  if (RUNTIME !== 'deno') return connectorOf(() => ({ ...own, ...trust, minVersion: 'TLSv1.2' }))
+  const context = { ...own, ...trust, minVersion: 'TLSv1.2' } as const
+  if (RUNTIME !== 'deno') return connectorOf(() => context)
   // Deno's node:tls does not check the signature of an X.509 version 1 certificate.
   const options = { ...own, caCerts: ca === undefined ? [] : [ca] }
   return (address, open, signal) =>
     denoConnectTls({ ...address, ...options }, open, signal).catch((error: unknown) => {
       throw failureOf(address, error)
     })
+}
+
+const contexts = new WeakMap<tls.SecureContextOptions, tls.SecureContext>()
+
+/**
+ * Lets Node's connections with the same `options` object share one context. Each context holds
+ * native memory that V8 does not count, so retries during an outage would pile up tens of MiB.
+ */
+export function sharedContext(options: tls.SecureContextOptions): tls.ConnectionOptions {
+  if (RUNTIME !== 'node') return options
+  const secureContext = contexts.get(options) ?? tls.createSecureContext(options)
+  contexts.set(options, secureContext)
+  return { secureContext }
 }
 
 /** Returns a `connect` that calls `context` for each connection. `advice` replaces all remedies. */
@@ -57,7 +71,7 @@ export function connectorOf(
 ): Network['connect'] {
   return async ({ host, port }, open, signal) => {
     const socket = tls.connect({
-      ...context(),
+      ...sharedContext(context()),
       host,
       port,
       rejectUnauthorized: true,
