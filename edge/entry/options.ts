@@ -47,6 +47,8 @@ export interface GatewayOptions {
   readonly open?: boolean
   /** URL of the Redis shared between gateways, or null to cache only in memory. */
   readonly cache: string | null
+  /** The memory for archive blocks. Defaults to 64 MiB. */
+  readonly cacheBytes?: number
   readonly environment: Readonly<Record<string, string | undefined>>
   failed: GatewayDeps['failed']
   readonly log: Telemetry['log']

@@ -50,7 +50,7 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
     auth,
     limits: GATEWAY_LIMITS,
     failed,
-    cacheBytes: 64 * MiB,
+    cacheBytes: options.cacheBytes ?? 64 * MiB,
     isLocal: isOpen && open !== true,
     ...security.toBrokers,
     allowsAnonymous: auth === null && open === true,

@@ -107,6 +107,7 @@ export interface GatewayStart {
   readonly security?: GatewaySecurity
   readonly open: boolean
   readonly cache: string | null
+  readonly cacheBytes?: number
 }
 
 /** Dependencies of the `gateway` commands. */

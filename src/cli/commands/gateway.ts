@@ -3,9 +3,10 @@
 import { Command, Option } from 'commander'
 import type { GatewaySecurity } from '../../../edge/entry/options.ts'
 import { UsageError } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
 import type { Io } from '../io.ts'
 import type { Services } from '../services.ts'
-import { hostPort, hostPortText } from '../values.ts'
+import { byteCount, hostPort, hostPortText } from '../values.ts'
 import { collect, waitForStop } from './common.ts'
 
 const SECURITY_FLAGS = ['user', 'passwordFile', 'apiKeyFile', 'tlsCa', 'httpsCert', 'httpsKey']
@@ -20,6 +21,7 @@ interface Flags extends GatewaySecurity {
   readonly auth?: string
   readonly keyFile?: string
   readonly cache?: string
+  readonly cacheBytes?: number
   readonly discovery: boolean
   readonly open: boolean
 }
@@ -46,6 +48,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         'STRATALOG_CACHE',
       ),
     )
+    .option('--cache-bytes <size>', 'memory for archive blocks (default: 64MiB)', cacheSize)
     .option('--user <name>', "the gateway's user at secured brokers")
     .option('--password-file <file>', "file with that user's password")
     .option('--api-key-file <file>', 'file with an API key of the brokers, instead of --user')
@@ -84,6 +87,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         ...(security.length > 0 && { security: Object.fromEntries(security) }),
         open: flags.open,
         cache: flags.cache ?? null,
+        ...(flags.cacheBytes !== undefined && { cacheBytes: flags.cacheBytes }),
       })
       const metrics = server.metrics ? ` metrics=${hostPortText(server.metrics)}` : ''
       await io.out.write(`ready http=${hostPortText(server)}${metrics}\n`)
@@ -97,6 +101,13 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
 function zoneName(text: string): string {
   if (/^[ -~]*$/.test(text)) return text
   throw new UsageError(`--zone takes a broker.rack in ASCII, such as eu-west-1a, not '${text}'`)
+}
+
+/** The cache must hold one block. */
+function cacheSize(text: string): number {
+  const bytes = byteCount(text, '--cache-bytes')
+  if (bytes >= MiB) return bytes
+  throw new UsageError(`--cache-bytes takes at least 1MiB, not '${text}'`)
 }
 
 function keyCommand(io: Io, services: NonNullable<Services['gateway']>): Command {

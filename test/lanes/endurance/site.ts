@@ -257,7 +257,7 @@ export class Site {
       ...['--https-cert', 'east/gateways/127.0.0.1/gateway.pem', '--tls-ca', 'east/ca.crt'],
       ...['--brokers', EAST.map((one) => URLS[one]).join(), '--store', this.storeOf('east')],
       ...['--user', 'gateway', '--password-file', 'password'],
-      ...['--key-file', 'east/broker-1/encryption.key'],
+      ...['--key-file', 'east/broker-1/encryption.key', '--cache-bytes', '16MiB'],
     ])
   }
 
