@@ -31,6 +31,7 @@ describe('a usage error', () => {
     [['start', '--cores', '0'], '--cores takes a whole number from 1'],
     [['gateway'], 'A gateway needs --store, --brokers or both'],
     [['gateway', '--brokers', 'b:8080'], '--brokers takes http://HOST:PORT'],
+    [['gateway', '--cache-bytes', '64'], '--cache-bytes takes at least 1MiB'],
     [['gateway', 'key', 'joe'], 'such as --grant read:orders'],
   ])('of %j reads well', async (argv, sentence) => {
     const services = {

@@ -140,6 +140,26 @@ test('A gateway reads and exports with the key, and explains a missing or wrong 
   expect(await read(await gateway(keyringOf(9)), 0)).toMatch(NEEDS_KEY)
 })
 
+test.each([
+  { size: '16MiB', isKept: true },
+  { size: '1MiB', isKept: false },
+])('--cache-bytes $size bounds the blocks that a gateway keeps', async ({ size, isKept }) => {
+  const { url: store, file } = await copy(`cache-${size}`)
+  const stop = new AbortController()
+  const ready = Promise.withResolvers<string>()
+  const flags = ['--store', store, '--key-file', keyFile, '--cache-bytes', size]
+  const options = { services, stopped: stop.signal, onOut: ready.resolve }
+  const running = runCli(['gateway', '--http', '127.0.0.1:0', ...flags], options)
+  onTestFinished(async () => {
+    stop.abort()
+    await running
+  })
+  const url = (await ready.promise).trim().replace('ready http=', 'http://')
+  for (const at of [0, 8, 16]) expect(await read(url, at)).toContain(valueOf(at))
+  fs.rmSync(file('.enc'))
+  expect((await read(url, 0)).includes(valueOf(0))).toBe(isKept)
+})
+
 test('A plan has all that a client needs to decrypt its signed URLs', async () => {
   const url = await gateway(await openKeyring(keyFile))
   const response = await send(`${url}/v1/plans`, { topic: 'planted', partition: 0, fromOffset: 17 })
