@@ -31,6 +31,7 @@ import { collect } from './shared/collect.ts'
 import { ResponseError, redactedCause } from './shared/failure.ts'
 import { bareEtag } from './shared/http.ts'
 import { nodeHttp } from './shared/node-http.ts'
+import { defaultTrust } from './shared/tls-context.ts'
 
 const SOCKETS_MAX = 128
 /** Token lifetime reported to the SDK. Our cache refreshes tokens five minutes before expiry. */
@@ -76,7 +77,10 @@ export function openAzureFromEnvironment(
 /** Implements AzureApi with the SDK. */
 function sdkApi({ account, container, endpoint, credentials }: AzureLocation): AzureApi {
   const limits = { keepAlive: true, maxSockets: SOCKETS_MAX }
-  const agents = { plain: new http.Agent(limits), tls: new https.Agent(limits) }
+  const agents = {
+    plain: new http.Agent(limits),
+    tls: new https.Agent({ ...limits, ...defaultTrust() }),
+  }
   const service = (endpoint ?? `https://${account}.blob.core.windows.net`).replace(/\/$/, '')
   const sasQuery = credentials.kind === 'sas' ? `?${credentials.sas}` : ''
   const agent = service.startsWith('https:') ? agents.tls : agents.plain

@@ -30,6 +30,7 @@ import { DirectHttp, readsDirectly, type DirectResponse } from './shared/direct-
 import { ResponseError } from './shared/failure.ts'
 import { bareEtag, encodeStrictly } from './shared/http.ts'
 import { nativeCrc32c } from './shared/native-crc32c.ts'
+import { defaultTrust } from './shared/tls-context.ts'
 
 /** Location, credentials and upload options of a bucket. */
 export interface S3Options extends S3StoreOptions {
@@ -70,7 +71,8 @@ export async function openS3Store(options: S3Options): Promise<ObjectStore> {
       connectionTimeout: CONNECT_MS,
       socketTimeout: SOCKET_TIMEOUT_MS,
       httpAgent: agent,
-      httpsAgent: agent,
+      // An Agent instead of options would stop the SDK from waiting for `100 Continue`.
+      httpsAgent: { ...agent, ...(!endpoint?.startsWith('http:') && defaultTrust()) },
     },
   } satisfies S3ClientConfig)
   const checksums = new PartChecksums(await nativeCrc32c(), isSecureEndpoint(endpoint))

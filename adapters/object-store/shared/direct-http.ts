@@ -11,6 +11,7 @@ import * as net from 'node:net'
 import * as tls from 'node:tls'
 import { ResponseError } from './failure.ts'
 import type { ReadTarget } from './http.ts'
+import { IS_NODE, defaultTrust, type Trust } from './tls-context.ts'
 
 /** A GET request. Header names are lower case, and `host` defaults to the URL's host. */
 export interface DirectRequest extends ReadTarget {
@@ -36,14 +37,14 @@ const IDLE_MAX = 32
 const POOLED_BYTES_MIN = 64 * 1024
 
 /** Whether this runtime supports the `onread` socket option. */
-export const readsDirectly: boolean =
-  process.versions['bun'] === undefined && process.versions['deno'] === undefined
+export const readsDirectly: boolean = IS_NODE
 
 /** The client and connection pool of one store. */
 export class DirectHttp {
   /** Idle connections by origin, most recently used last. */
   readonly #idle = new Map<string, Connection[]>()
   readonly #all = new Set<Connection>()
+  #trust: Trust | undefined
   #closed = false
 
   /**
@@ -81,7 +82,8 @@ export class DirectHttp {
       if (next.isReusable) return { connection: next, isReused: true }
     }
     if (this.#closed) throw transportError('ECONNRESET')
-    const connection = new Connection(url, () => this.#all.delete(connection))
+    const trust = url.protocol === 'http:' ? {} : (this.#trust ??= defaultTrust())
+    const connection = new Connection(url, trust, () => this.#all.delete(connection))
     this.#all.add(connection)
     return { connection, isReused: false }
   }
@@ -116,7 +118,7 @@ class Connection {
   #keepAlive = true
   #received = false
 
-  constructor(url: URL, onClose: () => void) {
+  constructor(url: URL, trust: Trust, onClose: () => void) {
     const isPlain = url.protocol === 'http:'
     const host = url.hostname.replace(/^\[|\]$/g, '')
     const address = { host, port: Number(url.port) || (isPlain ? 80 : 443) }
@@ -126,7 +128,7 @@ class Connection {
     }
     // tls.connect also accepts `onread`, although its types omit it.
     const options = { ...address, onread, noDelay: true }
-    const secured = { ...options, ...(net.isIP(host) === 0 && { servername: host }) }
+    const secured = { ...options, ...trust, ...(net.isIP(host) === 0 && { servername: host }) }
     this.#socket = isPlain ? net.connect(options) : tls.connect(secured)
     this.#socket.setTimeout(CONNECT_MS, () => this.#fail(transportError('ETIMEDOUT')))
     this.#socket.on('connect', () => this.#socket.setTimeout(SOCKET_TIMEOUT_MS))

@@ -7,6 +7,7 @@ import { collect } from './collect.ts'
 import { DirectHttp, readsDirectly } from './direct-http.ts'
 import { ResponseError } from './failure.ts'
 import { bodyLength, type Http, type HttpResponse, type HttpRequest } from './http.ts'
+import { defaultTrust } from './tls-context.ts'
 
 const SOCKETS_MAX = 128
 const SOCKET_TIMEOUT_MS = 30_000
@@ -15,7 +16,8 @@ const SOCKET_TIMEOUT_MS = 30_000
 export function nodeHttp(): Http {
   const options = { keepAlive: true, maxSockets: SOCKETS_MAX }
   const direct = new DirectHttp()
-  const agents = { 'http:': new http.Agent(options), 'https:': new https.Agent(options) }
+  const secured = { ...options, ...defaultTrust() }
+  const agents = { 'http:': new http.Agent(options), 'https:': new https.Agent(secured) }
   return {
     send: async (request, signal) => {
       const { url, headers, into } = request

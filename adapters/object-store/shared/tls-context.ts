@@ -1,0 +1,14 @@
+// Lets the connections of one client share a TLS context. Node builds one for each attempt, in
+// native memory that V8 does not count, so retries during an outage would pile up tens of MiB.
+import * as tls from 'node:tls'
+
+/** Whether the runtime is Node, and not Deno or Bun. */
+export const IS_NODE: boolean =
+  process.versions['bun'] === undefined && process.versions['deno'] === undefined
+
+/** Options of an agent or a socket. */
+export type Trust = Pick<tls.ConnectionOptions, 'secureContext'>
+
+/** Builds one context that trusts the runtime's authorities. */
+export const defaultTrust = (): Trust =>
+  IS_NODE ? { secureContext: tls.createSecureContext() } : {}
