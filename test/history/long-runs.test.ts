@@ -1,6 +1,8 @@
 // Faults that need days or restarts, after public reports on other systems. Times are scaled down.
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
+import { NO_TIMES } from '../../src/log/retention/trusted-time.ts'
+import { UptimeFile } from '../../src/log/retention/uptime.ts'
 import { headKey, topicPrefix } from '../../src/tier/keys.ts'
 import { decodeHead } from '../../src/tier/manifest/head.ts'
 import { archiveEnd } from '../../src/tier/manifest/manifest.ts'
@@ -63,6 +65,23 @@ test('The time that a quiet broker saves does not count its downtime', () =>
     await cluster.machine(1).start()
     await restartEvery(cluster, 10_000, 3)
     expect(await startOf(cluster, topic)).toBe(0)
+  }))
+
+test('A stop erases the time that a broker saved while its clock was ahead', () =>
+  run(async (cluster) => {
+    const [machine, aheadMs] = [cluster.machine(1), 365 * 86_400_000]
+    const saved = () => new UptimeFile(machine.disk).read(cluster.clock.wallMs() + 2 * aheadMs)
+    machine.clock.jumpWall(aheadMs)
+    const topic = await cluster.client.createTopic('orders')
+    await cluster.client.produce(
+      topic,
+      encodeBatch([{ key: 'k', value: 'v' }], machine.clock.wallMs()),
+    )
+    await cluster.sleep(10_000)
+    expect((await saved()).newestMs).toBeGreaterThan(cluster.clock.wallMs())
+    machine.clock.jumpWall(-aheadMs)
+    await machine.stop()
+    expect(await saved()).toEqual(NO_TIMES)
   }))
 
 test('Restarts do not keep a deleted value in the bucket', () =>

@@ -13,6 +13,7 @@ import { IdleSweeper } from '../../log/retention/idle-sweeper.ts'
 import { Rounds } from '../../log/retention/rounds.ts'
 import type { SweptPartition } from '../../log/retention/sweeper.ts'
 import { RetentionSweeper } from '../../log/retention/sweeper.ts'
+import { NO_TIMES } from '../../log/retention/trusted-time.ts'
 import { UptimeFile } from '../../log/retention/uptime.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -84,7 +85,11 @@ export class Maintenance {
       { ...shared, tools, isFull: () => store.full },
       compactorOptions(settings),
     )
-    this.#sweepers = [sweeper, idle, compactor, saver]
+    // The clock may have been corrected since the last save.
+    const erase = async (): Promise<void> => {
+      if (sweeper.reached(checkMs) === NO_TIMES) await uptime.write(NO_TIMES)
+    }
+    this.#sweepers = [sweeper, idle, compactor, saver, { close: erase }]
     saver.start()
     sweeper.start()
     idle.start()
