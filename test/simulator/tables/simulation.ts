@@ -51,7 +51,9 @@ export async function disturb(table: SimTable): Promise<void> {
   const { prng, client, machines } = cluster
   const [name, values] = pick(prng, Object.entries(CHANGES))
   await alter(cluster, TABLE, { [name]: pick(prng, values) })
-  table.replica(pick(prng, machines).id, prng.below(2))?.applier.rebuild('a test')
+  const [victim, partition] = [pick(prng, machines), prng.below(2)]
+  if (cluster.running.includes(victim))
+    table.replica(victim.id, partition)?.applier.rebuild('a test')
   const replicas = sample(prng, machines, 3).map(({ id }) => id)
   const topics = [{ name: topic.name, partitions: [{ partitionIndex: prng.below(2), replicas }] }]
   const body = { timeoutMs: 5000, topics }
