@@ -188,3 +188,27 @@ test(
     expect(await it.values()).toEqual(['c', 'd', 'e'])
   }),
 )
+
+test(
+  'A follower heals if its journal has only the end of a segment that a full disk deleted',
+  scenario({ configs: { 'segment.ms': '5000' } }, async (it, cluster) => {
+    const machine = cluster.machine(2)
+    await it.produce('a')
+    await it.caughtUp(2)
+    await machine.stop()
+    await machine.start()
+    await it.produce('b').then(() => cluster.sleep(6000))
+    await it.produce('c')
+    await it.caughtUp(2)
+    const free = machine.disk.faults.fill('')
+    await deleteRecords(it, 2)
+    await cluster.until(() => cluster.logged('save the log start').length > 0)
+    machine.kill()
+    free()
+    await machine.start()
+    expect(cluster.logged('partition quarantined')).toHaveLength(1)
+    await it.caughtUp(2)
+    await it.moveTo([2])
+    expect(await it.values()).toEqual(['c'])
+  }),
+)

@@ -63,7 +63,9 @@ export class Monitor {
     const { damagedHosts, cluster } = this.#run
     if (INJECTED.test(text) || this.#missesDeletedArchive(line)) return true
     if ('packErrors' in this.#run.counts && text.includes('.pack is damaged')) return true
-    if (this.#unsavedStarts.has(line.host) && line.fields['finder'] === 'recovery') return true
+    // Recovery bridges the deleted segments, or gives up the log if no later segment has a file.
+    const isGap = line.fields['finder'] === 'recovery' || text.includes('are damaged or missing')
+    if (this.#unsavedStarts.has(line.host) && isGap) return true
     if (damagedHosts.has(line.host) || (damagedHosts.size > 0 && DAMAGE.test(text))) return true
     // Of two processes with one id, either may be the one that is refused.
     if (cluster.replaced.length > 0 && text.includes('is in use by the broker')) return true
