@@ -1,5 +1,5 @@
-// A TLS context costs about 36 KB that V8 does not count, and half a millisecond. A client that built
-// one for each attempt would grow by tens of MiB while its peer is down.
+// A TLS context costs about 36 KB that V8 does not count, and half a millisecond. A client that
+// built one for each attempt would grow by tens of MiB while its peer is down.
 import { syncBuiltinESMExports } from 'node:module'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
