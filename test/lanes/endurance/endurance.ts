@@ -20,7 +20,7 @@ import { until } from '../cluster/brokers.ts'
 import { createNetwork } from '../cluster/network.ts'
 import { Audit } from './audit.ts'
 import { lastMinute, loseTheEast } from './disaster.ts'
-import { Faults, KINDS } from './faults.ts'
+import { Faults, KINDS, SURVIVORS } from './faults.ts'
 import { startKafkaClients } from './load/kafka.ts'
 import { Load } from './load/load.ts'
 import { startRecordClients } from './load/records.ts'
@@ -150,7 +150,9 @@ createNetwork([])
 const close = await faults.during('start', async () => {
   const opened = await site.open()
   await startWest()
-  site.startWorker(GATEWAYS)
+  // A worker stays with one gateway until that fails, which would move the load that is judged.
+  const isSpared = (name: string): boolean => SURVIVORS.includes(name)
+  site.startWorker(minutes < LEVEL_MINUTES_MIN ? GATEWAYS : GATEWAYS.filter(isSpared))
   for (const start of [startKafkaClients, startRecordClients, startTableClients]) start(load)
   await load.progress()
   // The receipts of transactions have their own retention, of one day.
