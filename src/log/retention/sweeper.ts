@@ -55,6 +55,10 @@ const SEGMENTS_PER_SLICE = 32
 const PAUSE_MS = 20
 
 const REASONS: readonly RetentionReason[] = ['start', 'size', 'time']
+const EVENTS = {
+  logStart: 'segments deleted by retention',
+  localStart: 'archived segments removed from disk',
+}
 
 /** Periodically deletes the expired segments of all partitions. */
 export class RetentionSweeper {
@@ -177,17 +181,11 @@ export class RetentionSweeper {
       countMax,
     })
     if (plan.count === 0) return 0
-    this.#report(log, plan, 'segments deleted by retention', 'logStart')
     if (plan.roll) log.roll()
     // Segments below the current log start are leftovers of an interrupted deletion.
-    const work =
-      plan.dropBelow > log.logStart
-        ? partition.advance(plan.dropBelow)
-        : log.dropSegmentsBelow(plan.dropBelow)
-    await work.catch((error: unknown) => {
-      // Ignore the error if the topic was deleted concurrently.
-      if (!log.closed) throw error
-    })
+    await this.#delete(log, plan, 'logStart', (to) =>
+      to > log.logStart ? partition.advance(to) : log.dropSegmentsBelow(to),
+    )
     return plan.count
   }
 
@@ -201,14 +199,11 @@ export class RetentionSweeper {
     countMax: number,
   ): Promise<number> {
     const { log } = partition
-    const ignoreIfClosed = (error: unknown): void => {
-      if (!log.closed) throw error
-    }
     const expired = await archive.expiredTo(this.#time.nowFor(log.settings.retentionMs))
     // Unarchived local records can be expired but still uncommitted.
     const limit = partition.limit()
     const start = expired < limit ? expired : limit
-    if (start > log.logStart) await partition.advance(start).catch(ignoreIfClosed)
+    if (start > log.logStart) await unlessClosed(log, partition.advance(start))
     const { archivedEnd } = archive
     const local = log.settings.archive
     // Keep the newest sealed segment. Crash recovery reads producers and epochs from it.
@@ -227,29 +222,30 @@ export class RetentionSweeper {
       countMax: log.localStart < purgedTo ? Infinity : countMax,
     })
     if (plan.count === 0 || plan.dropBelow < purgedTo) return 0
-    this.#report(log, plan, 'archived segments removed from disk', 'localStart')
-    await log.dropArchivedBelow(plan.dropBelow).catch(ignoreIfClosed)
+    await this.#delete(log, plan, 'localStart', (to) => log.dropArchivedBelow(to))
     return Math.min(plan.count, countMax)
   }
 
-  /** Updates the metrics and logs `event`. `start` names the start offset that advanced. */
-  #report(
+  /** Carries out a plan, and then reports it. `start` names the start offset that advances. */
+  async #delete(
     log: PartitionLog,
     plan: RetentionPlan,
-    event: string,
-    start: 'logStart' | 'localStart',
-  ): void {
+    start: keyof typeof EVENTS,
+    dropBelow: (to: Offset) => Promise<unknown>,
+  ): Promise<void> {
+    const sizes = log.segments.slice(0, plan.count).map((segment) => segment.dataLength)
+    await unlessClosed(log, dropBelow(plan.dropBelow))
     let at = 0
     let bytes = 0
     for (const reason of REASONS) {
       const count = plan.reasons[reason]
       let reasonBytes = 0
-      for (const end = at + count; at < end; at++) reasonBytes += log.segments[at]?.dataLength ?? 0
+      for (const end = at + count; at < end; at++) reasonBytes += sizes[at] ?? 0
       this.#deletedSegments[reason].value += count
       this.#deletedBytes[reason].value += reasonBytes
       bytes += reasonBytes
     }
-    this.#deps.telemetry.log('info', event, {
+    this.#deps.telemetry.log('info', EVENTS[start], {
       topicId: log.identity.topicId,
       partition: log.identity.index,
       [start]: plan.dropBelow,
@@ -259,6 +255,12 @@ export class RetentionSweeper {
     })
   }
 }
+
+/** Ignores the error if the topic was deleted concurrently. */
+const unlessClosed = (log: PartitionLog, work: Promise<unknown>): Promise<unknown> =>
+  work.catch((error: unknown) => {
+    if (!log.closed) throw error
+  })
 
 /** Samples the clocks and the newest record timestamps for TrustedTime. */
 export function sampleTime(

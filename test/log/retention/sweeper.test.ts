@@ -1,6 +1,7 @@
 // Tests the retention and idle sweepers against a real LogStore, with an in-memory disk and virtual
 // time. Checks when segments leave the disk, the log and memory.
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { OperatingError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import type { LogSettings } from '../../../src/log/store/log-host.ts'
 import { LogStore } from '../../../src/log/store/log-store.ts'
@@ -151,6 +152,25 @@ describe('RetentionSweeper', () => {
     expect(at.metric('stratalog_retention_segments_deleted_total', 'time')).toBe(2)
     expect(at.metric('stratalog_retention_bytes_deleted_total', 'time')).toBe(2 * 561)
     expect(at.lines.join()).toContain('segments deleted by retention')
+    await sweeper.close()
+  })
+
+  test('reports a deletion once, after an attempt that could not save the log start', async () => {
+    const at = bed()
+    const log = await at.log(0)
+    for (const days of [9, 8, 0]) at.segment(log, days * DAY_MS)
+    const full = new OperatingError('full', 'No space')
+    vi.spyOn(log, 'advanceLogStart').mockRejectedValueOnce(full)
+    const deletions = (): string[] => at.lines.filter((line) => line.includes('segments deleted'))
+    const sweeper = at.sweeper()
+    sweeper.start()
+    await at.scheduler.advance(CHECK_MS + 1_000)
+    expect(await at.files(0)).toHaveLength(3)
+    expect(deletions()).toEqual([])
+    await at.scheduler.advance(CHECK_MS)
+    expect(await at.files(0)).toHaveLength(1)
+    expect(deletions()).toHaveLength(1)
+    expect(at.metric('stratalog_retention_segments_deleted_total', 'time')).toBe(2)
     await sweeper.close()
   })
 
