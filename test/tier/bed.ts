@@ -5,7 +5,7 @@ import { Prng } from '../../src/base/prng.ts'
 import { KiB, MiB, leaderEpoch, offset } from '../../src/base/units.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
 import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
-import type { LogSettings } from '../../src/log/store/log-host.ts'
+import { partitionDirectory, type LogSettings } from '../../src/log/store/log-host.ts'
 import { PartitionTier } from '../../src/tier/partition-tier.ts'
 import { BlockReader } from '../../src/tier/read/block-reader.ts'
 import { PageCache } from '../../src/tier/read/page-cache.ts'
@@ -97,6 +97,11 @@ export class Bed {
   /** Opens the archive as a cluster's next leader, whose log is `replica`. Others keep running. */
   successor(epoch: number, replica = this.harness.at(0)): Promise<PartitionTier> {
     return openTier(this.harness, this.buckets, epoch, this.#starts, replica)
+  }
+
+  /** Deletes the head that this disk caches. A follower's disk has none. */
+  dropCachedHead(): Promise<void> {
+    return this.run(this.harness.disk.remove(`${partitionDirectory(partition(0))}/archive`))
   }
 
   /** The named bucket, by default the first. */

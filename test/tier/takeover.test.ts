@@ -102,6 +102,31 @@ it.each(['lost', 'rolled back'])(
   },
 )
 
+it('keeps a merged segment if the head is rolled back to its deleted parts', async () => {
+  const bed = await Bed.fresh()
+  const [store, key] = [bed.bucket().connect(), headKey(bed.tier.owner)]
+  for (let i = 0; i < 8; i++) await bed.segment()
+  await bed.step()
+  const old = Uint8Array.from(must(bed.bucket().peek(key), 'A head'))
+  await bed.quiesce()
+  expect(basesIn(bed)).toEqual([0])
+  await bed.run(store.put(key, old))
+  await resetTo(bed, 48)
+  await bed.dropCachedHead()
+  const leader = await bed.successor(2)
+  for (let scan = 0; scan < 3; scan++) {
+    const orphans: string[] = []
+    const scrub = async (): Promise<number> => {
+      for await (const { fault, key } of leader.audit(() => undefined))
+        if (fault === 'orphaned') orphans.push(key)
+      return leader.collectOrphans(orphans)
+    }
+    await bed.run(scrub())
+    await bed.pass(GRACE_MS)
+  }
+  expect(basesIn(bed)).toEqual([0])
+})
+
 it('fences the previous leader even with nothing to upload', async () => {
   const bed = await archivedTo(6)
   await bed.run((await bed.successor(2)).step(offset(6)))
