@@ -139,6 +139,21 @@ export class Mirror implements ScrubbedArchive {
     )
   }
 
+  /** Throws if the primary was rolled back, and the mirror has records that have left the disk. */
+  #checkRollback(from: Manifest, before: Manifest): void {
+    const { logStart = 0, localStart = 0 } = this.#deps.local?.log ?? {}
+    const end = Math.max(archiveEnd(from), logStart)
+    if (before.generation !== from.generation) return
+    if (end >= Math.min(archiveEnd(before), localStart)) return
+    const { owner, store } = this.replica
+    throw new OperatingError(
+      'corrupt',
+      `Cannot copy ${owner.topicName}-${owner.partition} to ${store.traits.url}: it has records ` +
+        `from offset ${end} that the primary's head lacks; copy them back, and rebuild that ` +
+        `head with "stratalog tier recover ${owner.topicName} --store URL"`,
+    )
+  }
+
   async #step(): Promise<Uploaded> {
     const { archive, garbage } = this.replica
     // A move may have promoted this replica while the step was queued.
@@ -146,6 +161,7 @@ export class Mirror implements ScrubbedArchive {
     const from = await this.#deps.primary().archive.load()
     const before = await archive.load()
     if (isConflictingPrimary(before, from)) throw this.#conflictError()
+    this.#checkRollback(from, before)
     let copied = NOTHING
     await runAllInOrder([
       async () => {

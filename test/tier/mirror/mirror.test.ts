@@ -287,6 +287,27 @@ describe('a partition whose stores contradict each other', () => {
     expect(bed.bucket('third').keys()).toEqual([])
   })
 
+  it('keeps the records that only the mirror has after a rollback of the primary', async () => {
+    const bed = await Bed.fresh(two)
+    const [main, key] = [bed.bucket('main'), headKey(bed.tier.owner)]
+    for (let i = 0; i < 3; i++) await bed.segment()
+    await bed.step(6)
+    const [old, backup] = [Uint8Array.from(main.peek(key) ?? []), main.keys()]
+    await bed.quiesce()
+    await bed.run(bed.harness.at(0).dropArchivedBelow(offset(12)))
+    await bed.run(main.connect().delete(main.keys().filter((one) => !backup.includes(one))))
+    await bed.run(main.connect().put(key, old))
+    await bed.dropCachedHead()
+    await bed.reopen(2)
+    for (let i = 0; i < 3; i++) {
+      await bed.round()
+      await bed.pass(GRACE_MS)
+    }
+    expect(segmentsIn(bed.bucket('cold'))).toHaveLength(3)
+    expect(await faultsIn(bed, 'cold')).toEqual([])
+    expect((await bed.round()).get('cold')).toMatchObject({ kind: 'corrupt' })
+  })
+
   it('is not archived if only a mirror is configured', async () => {
     const bed = await Bed.fresh(two)
     await bed.segment()
