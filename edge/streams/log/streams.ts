@@ -144,16 +144,27 @@ export class Streams {
   /** Deletes expired streams. Tries all of them and then throws the first failure. */
   async sweep(): Promise<void> {
     const failures: unknown[] = []
-    for (const { name, readOnly } of await this.deps.upstream.topics()) {
+    const topics = await this.deps.upstream.topics()
+    const ids = new Set(topics.map(idOf))
+    for (const { name, readOnly } of topics) {
       if (!isStreamTopic(name) || readOnly !== undefined) continue
-      await this.#sweepTopic(name).catch((error: unknown) => failures.push(error))
+      await this.#sweepTopic(name, ids).catch((error: unknown) => failures.push(error))
     }
     if (failures.length > 0) throw failures[0]
   }
 
-  async #sweepTopic(name: string): Promise<void> {
+  /** `ids` may be outdated, so it only selects the streams for which `prune` lists all topics. */
+  async #sweepTopic(name: string, ids: ReadonlySet<string>): Promise<void> {
     const log = await this.openTopic(name)
-    if (log !== null && this.#isDead(log)) await this.#clear(log)
+    if (log === null) return
+    const { state } = log.follower
+    const isGone = statusOf(state, this.deps.clock.wallMs()) === 'gone'
+    if (isGone && [...state.forks.keys()].some((fork) => !ids.has(fork))) {
+      await this.prune(log)
+      // The last release has removed the topic of a deleted stream.
+      if (state.deletedMs !== null) return
+    }
+    if (this.#isDead(log)) await this.#clear(log)
   }
 
   /** Whether the stream is deleted or expired and has no forks. */

@@ -76,6 +76,30 @@ test('a fork whose maker died does not keep its deleted source for ever', async 
   expect(await names()).toEqual([])
 })
 
+test.each(['deleted', 'expired'])(
+  'a sweep removes a source that is %s and has lost its fork',
+  async (how) => {
+    const source = client('source')
+    await source.create('text/plain', { 'stream-ttl': '60' })
+    await source.append('shared')
+    const lasting = { ...from('source'), 'stream-ttl': '86400' }
+    const [lost, kept] = [client('lost'), client('kept')]
+    for (const fork of [lost, kept]) await fork.create('text/plain', lasting)
+    if (how === 'deleted') await source.send('DELETE')
+    const sweepLater = (): Promise<void> => {
+      clock.lateMs += 120_000
+      return sweepStreams(depsOver(broker.upstream, { clock }))
+    }
+    await broker.upstream.deleteTopic(`stream.lost-${String(made)}`)
+    await sweepLater()
+    expect((await kept.all()).text).toBe('shared')
+    await broker.upstream.deleteTopic(`stream.kept-${String(made)}`)
+    await sweepLater()
+    expect(await names()).toEqual([])
+    expect((await source.create()).status).toBe(201)
+  },
+)
+
 test('forks of forks read through deleted streams, to the byte', async () => {
   const root = client('root')
   await root.create()
