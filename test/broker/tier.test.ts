@@ -224,3 +224,62 @@ describe('a fetch from a slow archive', () => {
     }
   })
 })
+
+describe.each([{ 'remote.storage.enable': 'false' }, { 'remote.log.copy.disable': 'true' }])(
+  'a topic that stops uploading with %o',
+  (stop) => {
+    async function alter(topic: TopicRef, values: object): Promise<void> {
+      const configs = Object.entries(values).map(([name, value]) => ({
+        name,
+        configOperation: 0,
+        value: String(value),
+      }))
+      const resources = [{ resourceType: 2, resourceName: topic.name, configs }]
+      const { responses } = await client.call(Api.incrementalAlterConfigs, 1, { resources })
+      expect(responses[0]?.errorCode).toBe(ErrorCode.NONE)
+    }
+
+    const gone = (pattern: RegExp): Promise<string[]> =>
+      until(
+        () => Promise.resolve(objects(pattern)),
+        (left) => left.length === 0,
+      )
+
+    test('loses all records and objects to retention, and can upload again', async () => {
+      const topic = await createTopic(client, { configs: TIERED })
+      await fill(topic)
+      await localStart(topic)
+      await alter(topic, stop)
+      await fill(topic)
+      expect(await place(topic, EARLIEST_PENDING)).toBeLessThanOrEqual(RECORDS)
+      await alter(topic, { 'retention.ms': 1 })
+      await until(
+        () => place(topic, -2),
+        (start) => start === 2 * RECORDS,
+      )
+      await gone(SEGMENT)
+      await alter(topic, { ...TIERED, 'remote.log.copy.disable': false, 'retention.ms': -1 })
+      await fill(topic)
+      await until(
+        () => place(topic, EARLIEST_LOCAL),
+        (offset) => offset > 2 * RECORDS,
+      )
+      expect(await fetchUntil(client, topic, 2 * RECORDS, 3 * RECORDS)).toHaveLength(RECORDS)
+    })
+
+    test('is gone from the bucket once it is deleted after a restart', async () => {
+      const topic = await createTopic(client, {
+        configs: { ...TIERED, 'local.retention.bytes': '-2' },
+      })
+      await fill(topic)
+      await until(
+        () => place(topic, LATEST_TIERED),
+        (offset) => offset > 0,
+      )
+      await alter(topic, stop)
+      client = await lab.restart()
+      await client.call(Api.deleteTopics, 6, { topics: [{ name: topic.name }], timeoutMs: 1000 })
+      await gone(new RegExp(topic.topicId))
+    })
+  },
+)

@@ -155,9 +155,11 @@ class SweptReplica implements SweptPartition, CompactedPartition {
   }
 
   get archive(): SweptPartition['archive'] {
-    // The archive of a compacted log also counts records that compaction has removed.
+    // The archive of a compacted log also counts records that compaction has removed. A log that
+    // has stopped uploading no longer rolls by time, so its active segment must expire too.
     const { settings, logStart, localStart } = this.log
-    return settings.compaction !== null && logStart === localStart ? null : this.#replica.view.tier
+    const prefersDisk = settings.compaction !== null || settings.archive === null
+    return prefersDisk && logStart === localStart ? null : this.#replica.view.tier
   }
 
   get isFollower(): boolean {

@@ -63,6 +63,9 @@ const REMOVAL_CONCURRENCY = 2
 /** Maximum queued removals. Files of further topics are removed at the next startup. */
 const REMOVALS_MAX = 1_000_000
 
+/** The settings with which a topic stops uploading. */
+const STOP_SETTINGS = ['remote.storage.enable', 'remote.log.copy.disable']
+
 const rewinding = lazy(() => import('./rewind-log.ts'))
 const utf8 = new TextEncoder()
 const decoder = new TextDecoder()
@@ -454,7 +457,9 @@ export class Partitions {
       replica !== undefined &&
       (replica.view.tier !== null || replica.log.logStart < replica.log.localStart)
     const isOpen = this.#topics.get(topicId)?.replicas.some(hasArchive)
-    return isOpen === true || this.#deps.settings.topic(topic.configs).isArchiving
+    // A topic that has stopped uploading opens no archive while its disk has all records.
+    const mayHaveStopped = STOP_SETTINGS.some((name) => topic.configs.has(name))
+    return isOpen === true || mayHaveStopped || this.#deps.settings.topic(topic.configs).isArchiving
   }
 
   /** Applies a change of the metadata. The broker's dynamic settings must already reflect it. */

@@ -183,7 +183,7 @@ export class Tiering {
       manifests: () => knownManifests(partitions),
       tables: () => this.tableSizes(),
     })
-    this.tier.start(() => tieredPartitions(partitions))
+    this.tier.start(() => archivedPartitions(partitions))
     const values = this.#settings.broker
     const { telemetry } = this.#ports
     const background = (name: string, work: Promise<void>): void => this.#background(name, work)
@@ -347,13 +347,19 @@ async function openCache(
   return new LayeredCache(memory, diskCache)
 }
 
-/** Yields the partitions that have archiving enabled and an open epoch on this broker. */
-function* tieredPartitions(partitions: Partitions): Generator<TieredPartition> {
+/** Yields the partitions that have an archive and an open epoch on this broker. */
+function* archivedPartitions(partitions: Partitions): Generator<TieredPartition> {
   for (const leader of partitions.archived()) {
-    const { tier, log } = leader
-    if (tier === null || tier.isGone || !leader.isOpen || log.settings.archive === null) continue
+    const { tier } = leader
+    if (tier === null || tier.isGone || !leader.isOpen) continue
     yield { tier, limit: () => leader.archiveLimit }
   }
+}
+
+/** Yields those of them that have archiving enabled. */
+function* tieredPartitions(partitions: Partitions): Generator<TieredPartition> {
+  for (const partition of archivedPartitions(partitions))
+    if (partition.tier.log.settings.archive !== null) yield partition
 }
 
 /** Yields the loaded manifests of open partitions, with their stores. */

@@ -97,6 +97,7 @@ export class Replacer {
 
   /** Whether `step` has something to do. */
   isDue(manifest: Manifest): boolean {
+    if (this.#log.settings.archive === null) return false
     if (this.isRequired(manifest)) return true
     const log = this.#log
     const { compaction } = log.settings

@@ -98,8 +98,14 @@ export class Uploader {
     return this.#trimmed.splice(0)
   }
 
+  /** Whether the topic has stopped uploading. Retention still applies to its archive. */
+  get #isStopped(): boolean {
+    return this.#log.settings.archive === null
+  }
+
   /** Whether a sealed segment below `limit` may need uploading. Sends no request. */
   hasWork(limit: Offset): boolean {
+    if (this.#isStopped) return false
     const known = this.#archive.manifest
     const end = known === null ? this.#log.logStart : endOf(known)
     const next = this.#log.segments.find((segment) => segment.end > (end ?? this.#log.logStart))
@@ -125,7 +131,7 @@ export class Uploader {
   #plan(manifest: Manifest, limit: Offset): UploadPlan {
     this.#deps.permit?.check()
     const { logStart } = this.#log
-    const segments = this.replacer.isRequired(manifest) ? [] : this.#log.segments
+    const segments = this.#isStopped || this.replacer.isRequired(manifest) ? [] : this.#log.segments
     const archivedEnd = endOf(trimmed(manifest, logStart).manifest)
     return planUpload(segments, { logStart, archivedEnd, limit, countMax: SEGMENTS_PER_STEP })
   }
@@ -250,7 +256,7 @@ export class Uploader {
   get mergeable(): boolean {
     const { manifest } = this.#archive
     // Compaction joins the small segments of its log.
-    if (this.#log.settings.compaction !== null) return false
+    if (this.#log.settings.compaction !== null || this.#isStopped) return false
     if (manifest !== this.#planned) {
       this.#planned = manifest
       this.#mergePlan = manifest && this.#planMerge(manifest)
