@@ -13,6 +13,9 @@ const REASONS: Readonly<Record<string, string>> = {
   EISDIR: 'it is a directory',
 }
 
+/** Words for the code of a failed read. */
+export const reasonFor = (code: string): string => REASONS[code] ?? code
+
 async function read(path: string, name: string): Promise<string> {
   const chunks: Uint8Array[] = []
   try {
@@ -23,7 +26,7 @@ async function read(path: string, name: string): Promise<string> {
     if (bytes.length <= FILE_BYTES_MAX) return textOf(bytes)
   } catch (cause) {
     const { code = 'error' } = cause as NodeJS.ErrnoException
-    const reason = cause instanceof TextError ? 'it is not UTF-8' : (REASONS[code] ?? code)
+    const reason = cause instanceof TextError ? 'it is not UTF-8' : reasonFor(code)
     throw new UsageError(`Cannot read ${name}: ${reason}`, { cause })
   }
   throw new UsageError(`Cannot read ${name}: it is larger than 1 MiB`)

@@ -8,6 +8,7 @@ import { hasKeyHeader } from '../../log/encrypted/file-keys.ts'
 import { isChunk } from '../../tier/encryption/chunks.ts'
 import type { Io } from '../io.ts'
 import type { DumpOptions, DumpRow, FileDecoder, Services } from '../services.ts'
+import { reasonFor } from '../text-files.ts'
 
 const HEAD_BYTES = 4096
 
@@ -101,6 +102,6 @@ async function readHead(file: string): Promise<Uint8Array> {
     }
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code ?? 'error'
-    throw new OperatingError('absent', `Cannot read ${file}: ${code}`, cause)
+    throw new OperatingError('absent', `Cannot read ${file}: ${reasonFor(code)}`, cause)
   }
 }
