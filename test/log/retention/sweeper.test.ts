@@ -1,6 +1,6 @@
 // Tests the retention and idle sweepers against a real LogStore, with an in-memory disk and virtual
 // time. Checks when segments leave the disk, the log and memory.
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, test } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import type { LogSettings } from '../../../src/log/store/log-host.ts'
@@ -45,6 +45,8 @@ class Bed {
   })
   readonly moved: number[] = []
   isFollower = false
+  /** So many of the next log starts find a full disk. */
+  refusals = 0
   store: LogStore | null = null
   limits = new Map<PartitionLog, number>()
   /** The archives of tiered partitions. */
@@ -91,6 +93,7 @@ class Bed {
         limit: () => offset(this.limits.get(log) ?? log.nextOffset),
         archive: this.archives.get(log) ?? null,
         advance: async (to) => {
+          if (this.refusals-- > 0) throw new OperatingError('full', 'No space')
           await log.advanceLogStart(to)
           this.moved.push(to)
         },
@@ -159,8 +162,7 @@ describe('RetentionSweeper', () => {
     const at = bed()
     const log = await at.log(0)
     for (const days of [9, 8, 0]) at.segment(log, days * DAY_MS)
-    const full = new OperatingError('full', 'No space')
-    vi.spyOn(log, 'advanceLogStart').mockRejectedValueOnce(full)
+    at.refusals = 1
     const deletions = (): string[] => at.lines.filter((line) => line.includes('segments deleted'))
     const sweeper = at.sweeper()
     sweeper.start()
