@@ -30,6 +30,8 @@ export class ArchiveReplica implements ScrubbedArchive {
   readonly store: ObjectStore
   readonly archive: PartitionArchive
   readonly garbage: GarbageQueue
+  /** Whether the last whole audit has missed an object that the head names. */
+  hasMissing = false
   readonly #context: ReplicaContext
   readonly #orphans: OrphanCollector
 
@@ -89,7 +91,13 @@ export class ArchiveReplica implements ScrubbedArchive {
     const { store } = this
     const { crypto } = this.#context
     const manifest = await this.archive.refresh()
-    yield* auditPartition({ crypto, store }, manifest, { depth: 'names', segment })
+    const findings = auditPartition({ crypto, store }, manifest, { depth: 'names', segment })
+    let hasMissing = false
+    for await (const finding of findings) {
+      hasMissing ||= finding.fault === 'missing'
+      yield finding
+    }
+    this.hasMissing = hasMissing
   }
 
   /** Verifies every byte of the segment that contains `at`. Returns null if there is none. */

@@ -94,8 +94,6 @@ export class PartitionTier {
   /** Nonce of the manifest that is cached on local disk. */
   #savedNonce: string | null = null
   #hasWarned = false
-  /** Whether the last whole audit has missed an object that the head names. */
-  #hasMissing = false
 
   private constructor(context: TierContext, owner: ArchiveOwner, log: PartitionLog) {
     this.log = log
@@ -554,12 +552,7 @@ export class PartitionTier {
     segment: (entry: SegmentEntry) => void,
   ): AsyncGenerator<AuditFinding, void, undefined> {
     await this.#loadPrimary()
-    let hasMissing = false
-    for await (const finding of this.#primary.audit(segment)) {
-      hasMissing ||= finding.fault === 'missing'
-      yield finding
-    }
-    this.#hasMissing = hasMissing
+    yield* this.#primary.audit(segment)
   }
 
   /** Verifies every byte of the segment that contains `at`. Returns null if there is none. */
@@ -571,7 +564,7 @@ export class PartitionTier {
   collectOrphans(keys: readonly string[]): Promise<number> {
     const { logStart, localStart } = this.log
     // A head from before a merge names the deleted parts, and their only copy is an orphan.
-    const manifest = this.#hasMissing ? null : this.manifest
+    const manifest = this.#primary.hasMissing ? null : this.manifest
     const end = Math.max(manifest === null ? 0 : archiveEnd(manifest), logStart)
     return this.#primary.collectOrphans(end < localStart ? [] : keys)
   }
