@@ -1,8 +1,11 @@
 // Tests a partition in two stores: mirroring, read failover, repair and live moves.
 import { afterEach, describe, expect, it } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
 import { asError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import { headKey } from '../../../src/tier/keys.ts'
+import { ManifestRecovery } from '../../../src/tier/repair/recover.ts'
+import { TOOLS } from '../../simulator/records.ts'
 import { Bed, endBeds, GRACE_MS } from '../bed.ts'
 import { faultsIn, manifestIn, segmentsIn } from './inspect.ts'
 
@@ -306,6 +309,18 @@ describe('a partition whose stores contradict each other', () => {
     expect(segmentsIn(bed.bucket('cold'))).toHaveLength(3)
     expect(await faultsIn(bed, 'cold')).toEqual([])
     expect((await bed.round()).get('cold')).toMatchObject({ kind: 'corrupt' })
+
+    // The remedy that the error names.
+    const store = main.connect()
+    for (const lost of segmentsIn(bed.bucket('cold')))
+      await bed.run(store.put(lost, Uint8Array.from(bed.bucket('cold').peek(lost) ?? [])))
+    const recovery = new ManifestRecovery({ ...TOOLS, store }, 0)
+    const plan = must(await bed.run(recovery.plan(bed.tier.owner, () => 0)), 'A plan')
+    await bed.run(recovery.write(plan, 1000))
+    await bed.segment()
+    await bed.quiesce()
+    expect(await bed.readAll()).toEqual(bed.appended(0, 24))
+    expect(segmentsIn(bed.bucket('cold'))).toEqual(segmentsIn(main))
   })
 
   it('is not archived if only a mirror is configured', async () => {
