@@ -13,8 +13,11 @@ const REASONS: Readonly<Record<string, string>> = {
   EISDIR: 'it is a directory',
 }
 
-/** Words for the code of a failed read. */
-export const reasonFor = (code: string): string => REASONS[code] ?? code
+/** Says in words why a file could not be read. */
+export function reasonFor(cause: unknown): string {
+  const { code, message } = cause as NodeJS.ErrnoException
+  return code === undefined ? message : (REASONS[code] ?? code)
+}
 
 async function read(path: string, name: string): Promise<string> {
   const chunks: Uint8Array[] = []
@@ -25,8 +28,7 @@ async function read(path: string, name: string): Promise<string> {
     const bytes = Buffer.concat(chunks)
     if (bytes.length <= FILE_BYTES_MAX) return textOf(bytes)
   } catch (cause) {
-    const { code = 'error' } = cause as NodeJS.ErrnoException
-    const reason = cause instanceof TextError ? 'it is not UTF-8' : reasonFor(code)
+    const reason = cause instanceof TextError ? 'it is not UTF-8' : reasonFor(cause)
     throw new UsageError(`Cannot read ${name}: ${reason}`, { cause })
   }
   throw new UsageError(`Cannot read ${name}: it is larger than 1 MiB`)

@@ -5,6 +5,7 @@ import { access, readFile } from 'node:fs/promises'
 import { OperatingError, UsageError } from '../base/errors.ts'
 import type { ParsedSettingsFile } from '../config/settings-file.ts'
 import type { Services } from './services.ts'
+import { reasonFor } from './text-files.ts'
 
 /** The production services. */
 export const services: Services = {
@@ -138,8 +139,7 @@ async function readSettings(
   try {
     bytes = await readFile(path)
   } catch (cause) {
-    const { code = 'error' } = cause as NodeJS.ErrnoException
-    const reason = code === 'ENOENT' ? 'there is no such file' : code
+    const reason = reasonFor(cause)
     throw new OperatingError('absent', `Cannot read settings from ${path}: ${reason}`, cause)
   }
   const isBroker = kind === 'broker'

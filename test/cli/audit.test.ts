@@ -74,7 +74,7 @@ test('audit verifies the topic and the files, and finds tampering', async () => 
 
 test('Bad input names the remedy', async () => {
   expect((await runCli(['audit', 'verify', root])).err).toContain('audit.log.enable=true')
-  expect((await runCli(['audit', 'verify', join(root, 'none')])).err).toContain('Cannot read')
+  expect((await runCli(['audit', 'verify', join(root, 'none')])).err).toContain('no such file')
   expect((await runCli(['audit', 'verify', root, '--expect', 'x'])).code).toBe(2)
   await expect(
     startBroker({ memory: true, settings: { 'audit.log.key': 'short' } }),

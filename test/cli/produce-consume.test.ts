@@ -119,6 +119,8 @@ describe('produce', () => {
     await runCli(['produce', 'orders', ...flags])
     await runCli(['produce', 'orders', ...flags, '--record-bytes', '4'])
     await rm(folder, { recursive: true })
+    for (const more of [[], ['--record-bytes', '4']])
+      expect((await runCli(['produce', 'orders', ...flags, ...more])).err).toContain('no such file')
     const { out } = await consumeAll('--format', 'json')
     const records = out
       .trim()

@@ -13,7 +13,7 @@ import { UsageError } from '../../base/errors.ts'
 import { textOf } from '../../base/text.ts'
 import type { Io } from '../io.ts'
 import { randomSecret, writeSecret } from '../secure/private-files.ts'
-import { readSecret, readText } from '../text-files.ts'
+import { readSecret, readText, reasonFor } from '../text-files.ts'
 import { parseDocuments, type Parsed } from './documents.ts'
 import type { Sources } from './model.ts'
 import { isRecord, resourceOf, type Fault, type Resource } from './resource.ts'
@@ -54,9 +54,8 @@ async function reading<Result>(path: string, work: () => Promise<Result>): Promi
   try {
     return await work()
   } catch (cause) {
-    const { code, message, path: failed = path } = cause as NodeJS.ErrnoException
-    const reason = code === 'ENOENT' ? 'there is no such file' : (code ?? message)
-    throw new UsageError(`Cannot read ${failed}: ${reason}`, { cause })
+    const { path: failed = path } = cause as NodeJS.ErrnoException
+    throw new UsageError(`Cannot read ${failed}: ${reasonFor(cause)}`, { cause })
   }
 }
 

@@ -101,7 +101,6 @@ async function readHead(file: string): Promise<Uint8Array> {
       await handle.close()
     }
   } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code ?? 'error'
-    throw new OperatingError('absent', `Cannot read ${file}: ${reasonFor(code)}`, cause)
+    throw new OperatingError('absent', `Cannot read ${file}: ${reasonFor(cause)}`, cause)
   }
 }

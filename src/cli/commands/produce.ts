@@ -18,6 +18,7 @@ import { LINE_KINDS, lineInput } from '../line-input.ts'
 import { forEachLine, forEachPiece } from '../lines.ts'
 import { printRows, startProgress } from '../output.ts'
 import type { Services } from '../services.ts'
+import { reasonFor } from '../text-files.ts'
 import { keyValue, oneOf, wholeNumber } from '../values.ts'
 import { collect, urlOption, withClient, withListing } from './common.ts'
 import type { ListingFlags } from './common.ts'
@@ -229,14 +230,21 @@ async function pieceBytes(flags: Flags): Promise<number> {
     return RECORD_BYTES_MAX
   } catch (cause) {
     if (cause instanceof UsageError) throw cause
-    const code = (cause as NodeJS.ErrnoException).code ?? 'error'
-    throw new OperatingError('absent', `Cannot read ${path}: ${code}`, cause)
+    throw unreadable(path, cause)
   }
 }
 
-function fileChunks(path: string): AsyncIterable<Uint8Array> {
-  return createReadStream(path, { highWaterMark: 256 * KiB })
+/** Opens the file at the first read, because an error before that would have no listener. */
+async function* fileChunks(path: string): AsyncIterable<Uint8Array> {
+  try {
+    yield* createReadStream(path, { highWaterMark: 256 * KiB }) as AsyncIterable<Uint8Array>
+  } catch (cause) {
+    throw unreadable(path, cause)
+  }
 }
+
+const unreadable = (path: string, cause: unknown): OperatingError =>
+  new OperatingError('absent', `Cannot read ${path}: ${reasonFor(cause)}`, cause)
 
 /** Returns the index of the first occurrence of `part` in `bytes`, or -1. */
 function indexOf(bytes: Uint8Array, part: Uint8Array): number {

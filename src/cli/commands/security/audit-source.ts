@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { concatBytes } from '../../../base/bytes.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
-import { errnoOf } from '../../../platform/disk-error.ts'
 import type { RecordTools } from '../../../record/section.ts'
 import { AUDIT_TOPIC } from '../../../security/audit/audit-event.ts'
 import { AUDIT_DIRECTORY } from '../../../security/audit/audit-files.ts'
@@ -13,6 +12,7 @@ import { LINE_BYTES_MAX, linesEnd, linesOf } from '../../../security/audit/chain
 import type { Client } from '../../client/client.ts'
 import { fetchRecords } from '../../client/fetcher.ts'
 import { resolvePosition } from '../../client/offsets.ts'
+import { reasonFor } from '../../text-files.ts'
 
 /** A line without its line break, and its place for messages. */
 export type AuditLine = readonly [lineView: Uint8Array, place: string]
@@ -36,7 +36,7 @@ async function* pathLines(paths: readonly string[]): AsyncGenerator<AuditLine> {
       for (const file of await filesOf(path)) yield* fileLines(file)
     } catch (cause) {
       if (cause instanceof OperatingError) throw cause
-      throw new OperatingError('absent', `Cannot read ${path}: ${errnoOf(cause)}`, cause)
+      throw new OperatingError('absent', `Cannot read ${path}: ${reasonFor(cause)}`, cause)
     }
   }
 }
