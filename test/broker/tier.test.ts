@@ -283,3 +283,21 @@ describe.each([{ 'remote.storage.enable': 'false' }, { 'remote.log.copy.disable'
     })
   },
 )
+
+test('a deleted topic leaves no objects after its setting for tiering was removed', async () => {
+  const topic = await createTopic(client, { configs: { ...TIERED, 'local.retention.bytes': '-2' } })
+  await fill(topic)
+  await until(
+    () => place(topic, LATEST_TIERED),
+    (offset) => offset > 0,
+  )
+  const configs = [{ name: 'remote.storage.enable', configOperation: 1, value: null }]
+  const resources = [{ resourceType: 2, resourceName: topic.name, configs }]
+  await client.call(Api.incrementalAlterConfigs, 1, { resources })
+  client = await lab.restart()
+  await fill(topic)
+  const own = new RegExp(`${topic.topicId}/.*seg$`)
+  expect(objects(own)).not.toEqual([])
+  await client.call(Api.deleteTopics, 6, { topics: [{ name: topic.name }], timeoutMs: 1000 })
+  await expect.poll(() => objects(own)).toEqual([])
+})

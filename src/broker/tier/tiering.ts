@@ -291,9 +291,12 @@ export class Tiering {
     if (delta.brokers.length > 0) for (const sharing of this.#sharing) sharing.update()
   }
 
-  /** Schedules the removal of a deleted topic's archive. */
-  topicRemoved(topicId: string): void {
-    for (const removed of this.#removed.values()) removed.add(topicId)
+  /** Schedules the removal of a deleted topic's archive. An untiered topic may have an old one. */
+  topicRemoved(topicId: string, wasTiered: boolean): void {
+    for (const [name, removed] of this.#removed) {
+      if (wasTiered) removed.add(topicId)
+      else if (this.#ports.member.isController && this.#removing.has(name)) removed.suspect(topicId)
+    }
   }
 
   /** Stops scheduling work and waits for running tasks. */

@@ -45,6 +45,8 @@ export class RemovedTopics {
   readonly #deps: RemovedTopicsDeps
   readonly #graceMs: number
   readonly #removals = new Map<string, Removal>()
+  /** Deleted topics that are not known to have objects. They get a marker only if they do. */
+  readonly #suspects = new Set<string>()
   #running: Promise<void> | null = null
   #cancel: Cancel = () => undefined
   /** Monotonic time at which the markers were last listed. */
@@ -67,6 +69,11 @@ export class RemovedTopics {
   add(topicId: string): void {
     const dueMs = this.#deps.clock.monotonicMs()
     this.#removals.set(topicId, { dueMs, wasEmpty: false, isMarked: false })
+  }
+
+  /** Like `add`, for a topic that probably has no objects. That costs one listing. */
+  suspect(topicId: string): void {
+    this.#suspects.add(topicId)
   }
 
   /** Runs a round every `checkMs`, with backoff after failures. The bucket must be claimed. */
@@ -105,6 +112,12 @@ export class RemovedTopics {
 
   async #round(): Promise<void> {
     const { store, clock, isOurs } = this.#deps
+    for (const topicId of this.#suspects) {
+      if (this.#closed) return
+      const { objects, next } = await store.list({ prefix: topicPrefix(topicId), limit: 1 })
+      if (objects.length > 0 || next !== null) this.add(topicId)
+      this.#suspects.delete(topicId)
+    }
     if (this.#deps.isResponsible?.() === false) return this.#handOver()
     if (clock.monotonicMs() - this.#listedMs > LIST_EVERY_MS) {
       for await (const { key } of listAll(store, GONE_PREFIX)) {
