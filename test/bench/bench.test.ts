@@ -1,4 +1,5 @@
 // Tests the bench's load generator, counting, bare server and checks. No test asserts a speed.
+import { spawnSync } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -50,6 +51,19 @@ describe('the load generator', () => {
     expect(parseLoadArgs(loadArgs(options))).toEqual(options)
     expect(() => parseLoadArgs(['--depth=deep'])).toThrow('--depth takes a number')
   })
+})
+
+test.each([
+  ['--row one-write --row nope', "No row starts with 'nope'"],
+  ['--systems ours,kafak', 'kafak'],
+  ['--rounds 0', '--rounds takes a number above 0'],
+  ['one-write', 'Unexpected argument'],
+])('npm run bench refuses %s', (words, message) => {
+  const argv = [join(import.meta.dirname, 'run.ts'), '--list', ...words.split(' ')]
+  const { status, stderr } = spawnSync(process.execPath, argv, { encoding: 'utf8' })
+  expect(status).toBe(2)
+  expect(stderr).toContain(message)
+  expect(stderr).not.toContain('    at ')
 })
 
 test('comparisonLines() shows a worse median as a ratio below 100 %', () => {

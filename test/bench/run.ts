@@ -1,9 +1,10 @@
 // Entry point of `npm run bench`. Runs each row and prints a Markdown table. It reports missing
 // tools (C compiler, Java, Maven) and continues without them. It exits with 1 if a row fails to
 // run. A missed target is only printed, because machines differ.
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, statfsSync, writeFileSync } from 'node:fs'
 import { availableParallelism, cpus, release, tmpdir, totalmem } from 'node:os'
 import { parseArgs } from 'node:util'
+import { oneOf } from '../../src/cli/values.ts'
 import type { Bench, Plan, Row } from './bench.ts'
 import { compareRow, COMPARISON_HEAD } from './compare.ts'
 import { KAFKA_VERSION, KafkaHome } from './kafka/kafka.ts'
@@ -17,7 +18,7 @@ import { ROOT, SYSTEMS } from './targets/target.ts'
 
 const HELP = `npm run bench -- [options]
   --row NAME     run only rows with this name prefix (repeatable); --list prints the names
-  --table        run the rows of docs/reference/benchmarks.md, and print its table
+  --table        run the rows of "Equal durability" in benchmarks.md, and print that table
   --quick        smoke test: run each row once for 3 seconds
   --sustained    measure for 20 seconds, to write more than the caches and journal hold
   --rounds N     report the median of N measurements (default: 5)
@@ -29,27 +30,47 @@ const HELP = `npm run bench -- [options]
   --against DIR  compare with the checkout in DIR instead of the bare server and Kafka
   --json FILE    also write the reports to FILE as JSON`
 
-const { values: flags } = parseArgs({
-  options: {
-    row: { type: 'string', multiple: true },
-    list: { type: 'boolean' },
-    table: { type: 'boolean' },
-    quick: { type: 'boolean' },
-    sustained: { type: 'boolean' },
-    rounds: { type: 'string' },
-    seconds: { type: 'string' },
-    'no-kafka': { type: 'boolean' },
-    systems: { type: 'string', default: SYSTEMS.join() },
-    load: { type: 'string' },
-    dir: { type: 'string' },
-    against: { type: 'string' },
-    json: { type: 'string' },
-    help: { type: 'boolean' },
-  },
-})
+const LOADS = ['native', 'node'] as const
+const TMPFS = 0x01021994
+const OPTIONS = {
+  row: { type: 'string', multiple: true },
+  list: { type: 'boolean' },
+  table: { type: 'boolean' },
+  quick: { type: 'boolean' },
+  sustained: { type: 'boolean' },
+  rounds: { type: 'string' },
+  seconds: { type: 'string' },
+  'no-kafka': { type: 'boolean' },
+  systems: { type: 'string', default: SYSTEMS.join() },
+  load: { type: 'string' },
+  dir: { type: 'string' },
+  against: { type: 'string' },
+  json: { type: 'string' },
+  help: { type: 'boolean', short: 'h' },
+} as const
 
 const say = (text: string): void => void process.stderr.write(`${text}\n`)
+const flags = readFlags()
 process.exitCode = await main()
+
+/** Exits with 2 for wrong arguments, before any row has taken its minutes. */
+function readFlags(): ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'] {
+  try {
+    const { values } = parseArgs({ options: OPTIONS })
+    for (const name of values.row ?? []) {
+      if (!ROWS.some((row) => row.name.startsWith(name)))
+        throw new Error(`No row starts with '${name}'; --list prints the names`)
+    }
+    for (const system of values.systems.split(',')) oneOf(SYSTEMS, system, '--systems')
+    if (values.load !== undefined) oneOf(LOADS, values.load, '--load')
+    positive(values.rounds, '--rounds')
+    positive(values.seconds, '--seconds')
+    return values
+  } catch (error) {
+    say((error as Error).message)
+    process.exit(2)
+  }
+}
 
 async function main(): Promise<number> {
   if (flags.help === true || flags.list === true) {
@@ -124,6 +145,8 @@ function makePlan(): Plan {
   const isQuick = flags.quick === true
   const { dir = tmpdir() } = flags
   mkdirSync(dir, { recursive: true })
+  if (statfsSync(dir).type === TMPFS)
+    say(`warning: ${dir} is in memory, where a sync costs nothing; name a disk with --dir`)
   return {
     rounds: positive(flags.rounds, '--rounds') ?? (isQuick ? 1 : 5),
     seconds:
@@ -135,10 +158,7 @@ function makePlan(): Plan {
 }
 
 async function open(reports: readonly RowReport[]): Promise<Bench> {
-  const { load } = flags
-  if (load !== undefined && load !== 'native' && load !== 'node') {
-    throw new Error(`--load takes native or node, not '${load}'`)
-  }
+  const load = LOADS.find((kind) => kind === flags.load)
   const plan = makePlan()
   const systems = SYSTEMS.filter((system) => flags.systems.split(',').includes(system))
   // The tool rows use Kafka's clients even if its broker is not measured.
