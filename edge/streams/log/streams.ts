@@ -133,7 +133,10 @@ export class Streams {
    * recent references, because their topics may not be visible yet.
    */
   async prune({ follower: { topic, state } }: StreamLog): Promise<void> {
-    const ids = new Set((await this.deps.upstream.topics()).map(idOf))
+    const { upstream } = this.deps
+    // A listing can lag. A lookup that misses makes the broker catch up, or throws.
+    await upstream.topic(`absent.${idOf(topic)}`)
+    const ids = new Set((await upstream.topics()).map(idOf))
     const oldMs = this.deps.clock.wallMs() - FORK_GRACE_MS
     for (const fork of state.forks.keys()) {
       const isOld = (state.forks.get(fork) ?? 0) < oldMs

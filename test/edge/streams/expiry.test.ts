@@ -100,6 +100,32 @@ test.each(['deleted', 'expired'])(
   },
 )
 
+test('a sweep keeps a fork that the metadata of a lagging broker lacks', async () => {
+  const [source, fork] = [client('source'), client('fork')]
+  await source.create()
+  await source.append('shared')
+  await fork.create('text/plain', from('source'))
+  await source.send('DELETE')
+  clock.lateMs += 120_000
+  const { upstream } = broker
+  let isBehind = true
+  const lagging: Partial<typeof upstream> = {
+    topics: async () =>
+      (await upstream.topics()).filter(({ name }) => !isBehind || !name.includes('fork')),
+    async topic(name) {
+      const found = await upstream.topic(name)
+      isBehind &&= found !== null
+      return found
+    },
+  }
+  const get = (_: unknown, key: keyof typeof upstream): unknown => {
+    const member: unknown = lagging[key] ?? upstream[key]
+    return typeof member === 'function' ? member.bind(upstream) : member
+  }
+  await sweepStreams(depsOver(new Proxy(upstream, { get }), { clock }))
+  expect((await fork.all()).text).toBe('shared')
+})
+
 test('forks of forks read through deleted streams, to the byte', async () => {
   const root = client('root')
   await root.create()
