@@ -30,6 +30,9 @@ const PAUSE_MS_MAX = 60_000
 /** Interval between listings, which find markers that only another broker had reason to write. */
 const LIST_EVERY_MS = 3_600_000
 
+/** Bounds the delay that suspects cause for known archives. */
+const PROBES_PER_ROUND = 100
+
 /** The progress of one topic's deletion. */
 interface Removal {
   /** Monotonic time of the next listing. */
@@ -81,6 +84,7 @@ export class RemovedTopics {
     const pauseMs = backoffMs(this.#failures + 1, { firstMs: checkMs, waitMsMax: PAUSE_MS_MAX })
     this.#cancel = this.#deps.clock.after(Math.max(checkMs, pauseMs), () => {
       this.#running = this.#round()
+        .then(() => this.#probe())
         .then(() => this.#onSuccess())
         .catch((error: unknown) => this.#onFailure(error))
         .finally(() => {
@@ -112,12 +116,6 @@ export class RemovedTopics {
 
   async #round(): Promise<void> {
     const { store, clock, isOurs } = this.#deps
-    for (const topicId of this.#suspects) {
-      if (this.#closed) return
-      const { objects, next } = await store.list({ prefix: topicPrefix(topicId), limit: 1 })
-      if (objects.length > 0 || next !== null) this.add(topicId)
-      this.#suspects.delete(topicId)
-    }
     if (this.#deps.isResponsible?.() === false) return this.#handOver()
     if (clock.monotonicMs() - this.#listedMs > LIST_EVERY_MS) {
       for await (const { key } of listAll(store, GONE_PREFIX)) {
@@ -132,6 +130,16 @@ export class RemovedTopics {
     for (const [topicId, removal] of due) {
       if (this.#closed) return
       await this.#remove(topicId, removal)
+    }
+  }
+
+  async #probe(): Promise<void> {
+    const { store } = this.#deps
+    for (const topicId of this.#suspects.values().take(PROBES_PER_ROUND)) {
+      if (this.#closed) return
+      const { objects, next } = await store.list({ prefix: topicPrefix(topicId), limit: 1 })
+      if (objects.length > 0 || next !== null) this.add(topicId)
+      this.#suspects.delete(topicId)
     }
   }
 

@@ -55,3 +55,31 @@ it('RemovedTopics logs denied deletes once and resumes when they are allowed', a
   expect(await store.head(goneKey(TOPIC))).toBeNull()
   await removed.close()
 })
+
+it('RemovedTopics serves a known archive before many topics that may have one', async () => {
+  const scheduler = new Scheduler()
+  const store = openMemoryStore()
+  const suspects = Array.from({ length: 1000 }, (_, at) => `${TOPIC.slice(0, -4)}${1000 + at}`)
+  const [known, last] = [TOPIC, suspects.at(-1) ?? ''].map((id) => `${topicPrefix(id)}0/seg/a`)
+  for (const key of [known, last]) await store.put(key ?? '', new Uint8Array(1))
+  const keys = async (): Promise<string[]> =>
+    (await store.list({ prefix: '', limit: 10 })).objects.map(({ key }) => key)
+  const removed = new RemovedTopics(
+    {
+      store,
+      clock: new SimClock(scheduler),
+      telemetry: { log: () => undefined },
+      background: () => undefined,
+      isOurs: () => Promise.resolve(true),
+    },
+    1_000,
+  )
+  for (const id of suspects) removed.suspect(id)
+  removed.add(TOPIC)
+  removed.start(100)
+  await scheduler.advance(150)
+  expect(await keys()).toEqual([last, goneKey(TOPIC)])
+  await scheduler.advance(10_000)
+  expect(await keys()).toEqual([])
+  await removed.close()
+})
