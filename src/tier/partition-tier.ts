@@ -438,7 +438,7 @@ export class PartitionTier {
     // A deposed leader must get the `fenced` error even if it has nothing to upload.
     if (archive.isSuperseded) await archive.confirm()
     if (this.#mustFence(limit)) await archive.fencePredecessors()
-    if (limit > archiveEnd(loaded)) {
+    if (limit > archiveEnd(loaded) && this.log.settings.archive !== null) {
       await this.#context.barrier?.(this.#primary.tierStore, this.owner.topicId)
     }
     this.#permit.check()

@@ -1,5 +1,7 @@
-// Tests retention in a cluster after a topic has stopped uploading.
+// Tests a cluster after a topic has stopped uploading.
 import { expect, test } from 'vitest'
+import { SimBucket } from '../sim/object-store.ts'
+import { SimCluster } from '../simulator/cluster.ts'
 import { scenario } from '../replication/scenario.ts'
 import { logOf } from '../replication/segment-damage.ts'
 import { Model, SETTINGS, TIERED } from '../replication/transactions/model.ts'
@@ -24,3 +26,16 @@ test(
     expect(model.manifest?.pages).toEqual([])
   }),
 )
+
+test('Brokers without a common bucket have no trouble once their topic has stopped', () =>
+  SimCluster.run({ settings, start: false }, async (c) => {
+    for (const machine of c.machines) machine.bucket = new SimBucket(c.scheduler, c.prng.fork())
+    await c.startAll()
+    const isTroubled = (): boolean =>
+      c.machines.some(({ telemetry }) => telemetry.metric('stratalog_tier_troubled_partitions') > 0)
+    await c.client.produce(await c.client.createTopic('orders', { configs: TIERED }), ['a'])
+    await c.until(isTroubled)
+    await alter(c, 'orders', { 'remote.storage.enable': 'false' })
+    await c.sleep(5000)
+    expect(isTroubled()).toBe(false)
+  }))

@@ -183,7 +183,7 @@ export class Tiering {
       manifests: () => knownManifests(partitions),
       tables: () => this.tableSizes(),
     })
-    this.tier.start(() => archivedPartitions(partitions))
+    this.tier.start(() => this.#served(partitions))
     const values = this.#settings.broker
     const { telemetry } = this.#ports
     const background = (name: string, work: Promise<void>): void => this.#background(name, work)
@@ -224,6 +224,11 @@ export class Tiering {
     for (const hints of this.#hints) hints.start()
   }
 
+  /** The partitions with tasks. One that has stopped uploading does not wait for a bucket. */
+  #served(partitions: Partitions): Iterable<TieredPartition> {
+    return this.tier.isShared ? archivedPartitions(partitions) : tieredPartitions(partitions)
+  }
+
   #startBarriers({ log }: TieringSources): void {
     const generation = (): number => this.#claims.generation ?? 0
     const own = { log, generation, settings: this.#settings, background: this.#background }
@@ -262,7 +267,7 @@ export class Tiering {
   /** Returns the topic's current archiving error on this broker, or null. */
   errorOf(topicName: string, partitions: Partitions): string | null {
     const errors: string[] = []
-    for (const { tier } of tieredPartitions(partitions)) {
+    for (const { tier } of this.#served(partitions)) {
       if (tier.owner.topicName !== topicName) continue
       const error = this.tier.errorOf(tier)
       if (error !== null) errors.push(error)
@@ -274,7 +279,7 @@ export class Tiering {
   /** Returns the names of the topics that have an archiving error. */
   failingTopics(partitions: Partitions): string[] {
     const names = new Set<string>()
-    for (const { tier } of tieredPartitions(partitions)) {
+    for (const { tier } of this.#served(partitions)) {
       if (this.tier.errorOf(tier) !== null) names.add(tier.owner.topicName)
     }
     return [...names]

@@ -105,7 +105,8 @@ export class Uploader {
 
   /** Whether a sealed segment below `limit` may need uploading. Sends no request. */
   hasWork(limit: Offset): boolean {
-    if (this.#isStopped) return false
+    // A step gives up an unfinished replacement.
+    if (this.#isStopped) return this.replacer.pending.size > 0
     const known = this.#archive.manifest
     const end = known === null ? this.#log.logStart : endOf(known)
     const next = this.#log.segments.find((segment) => segment.end > (end ?? this.#log.logStart))

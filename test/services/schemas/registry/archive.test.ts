@@ -6,6 +6,7 @@ import { archiveEnd } from '../../../../src/tier/manifest/manifest.ts'
 import type { TopicRef } from '../../../broker/requests.ts'
 import { SimBucket } from '../../../sim/object-store.ts'
 import { SimCluster, formatLine } from '../../../simulator/cluster.ts'
+import { alter } from '../../../simulator/directed/support.ts'
 import { TOOLS } from '../../../simulator/records.ts'
 import { restoreMachine } from '../../../simulator/restored.ts'
 import { apiOf, avro, purge, type Api } from './support.ts'
@@ -55,6 +56,24 @@ test("A record waits for its schema on another broker, whatever the registry's u
 
 test('A record waits for the first schema of a broker without store.url', () =>
   SimCluster.run({ brokers: 1, settings: FAST }, async (c) => expectSchema(c, await orders(c))))
+
+test('A topic that has stopped uploading does not wait for schemas', () =>
+  SimCluster.run({ brokers: 1, settings: FAST }, async (c) => {
+    const topic = await orders(c, { 'local.retention.ms': '1' })
+    for (const end of [1, 2, 3]) {
+      await c.client.produce(topic, ['order'])
+      await archived(c, topic, end)
+    }
+    await c.sleep(600_000)
+    await alter(c, 'orders', { 'remote.storage.enable': 'false' })
+    await c.client.produce(topic, ['order'])
+    await at(c)('POST /subjects/orders-value/versions', avro([], 'Order'))
+    await c.machine(1).stop()
+    await c.machine(1).start()
+    await c.sleep(10_000)
+    const registry = c.machine(1).broker.member.image().topicByName('_schemas')
+    expect(registry?.configs.has('remote.storage.enable')).toBe(false)
+  }))
 
 test("A record waits for a snapshot that has the registry's topic", () =>
   SimCluster.run({ brokers: 1, settings: STORE, start: false }, async (c) => {
