@@ -135,7 +135,7 @@ export class RemovedTopics {
 
   async #probe(): Promise<void> {
     const { store } = this.#deps
-    for (const topicId of this.#suspects.values().take(PROBES_PER_ROUND)) {
+    for (const topicId of [...this.#suspects].slice(0, PROBES_PER_ROUND)) {
       if (this.#closed) return
       const { objects, next } = await store.list({ prefix: topicPrefix(topicId), limit: 1 })
       if (objects.length > 0 || next !== null) this.add(topicId)

@@ -122,7 +122,7 @@ test('a sweep keeps a fork that the metadata of a lagging broker lacks', async (
     const member: unknown = lagging[key] ?? upstream[key]
     return typeof member === 'function' ? member.bind(upstream) : member
   }
-  await sweepStreams(depsOver(new Proxy(upstream, { get }), { clock }))
+  await sweepStreams(depsOver(new Proxy<typeof upstream>(upstream, { get }), { clock }))
   expect((await fork.all()).text).toBe('shared')
 })
 
