@@ -116,9 +116,12 @@ export async function queues(world: World): Promise<Feature> {
         continue
       }
       const taken = dead.filter((one) => jobs.get(placeOf(one))?.isBystander)
+      // A write that got no response may have landed since the first read.
+      const late = [...jobs.keys()].filter((one) => !places.has(one))
+      const stored = late.length > 0 ? (await world.read(topic)).map(placeOf) : []
       const problems = [
         ...open.map((one) => `Lost job: ${one} is ${JSON.stringify(jobs.get(one))}`),
-        ...[...jobs.keys()].filter((one) => !places.has(one)).map((one) => `Foreign job: ${one}`),
+        ...late.filter((one) => !stored.includes(one)).map((one) => `Foreign job: ${one}`),
         ...taken.map((one) => `Innocent job: ${placeOf(one)} died with another`),
       ]
       report(problems, `Found in the queue of ${topic}.`)
