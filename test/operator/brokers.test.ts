@@ -138,7 +138,7 @@ test('a new cluster is held at the level of its release, even before it has take
   const health = () => admin((client) => observeHealth(client, false))
   expect(await health()).toMatchObject({ level: 2, levelMax: 4 })
   await admin(holdLevel)
-  await expect.poll(health, { timeout: 240_000 }).toMatchObject({ level: 4 })
+  await expect.poll(health, { timeout: 240_000 }).toMatchObject({ level: 5 })
 })
 
 test('a cluster grows to five, and shrinks to three once its topics fit', async () => {

@@ -22,6 +22,9 @@ export const HEALING_LEVEL = 3
 /** The level of `stratalog.version` for the formats that came after release 0.3.0. */
 export const CONSISTENCY_LEVEL = 4
 
+/** The level of `stratalog.version` for the formats that came after commit 72061b47. */
+export const HISTORY_LEVEL = 5
+
 /** Finalizes the level that tables need. An older broker would accept misplaced keys. */
 export const TABLE_FEATURE: typeof SECURITY_FEATURE = { ...SECURITY_FEATURE, level: 3 }
 
@@ -55,7 +58,7 @@ export const OFFERED_FEATURES: readonly FeatureUpdate[] = [
 
 /** The features of this build. `stratalog.version` 1 replicates by epochs, and 2 adds security. */
 export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
-  { name: STRATALOG_FEATURE, min: 1, max: CONSISTENCY_LEVEL },
+  { name: STRATALOG_FEATURE, min: 1, max: HISTORY_LEVEL },
   ...OFFERED_FEATURES.map(({ name, level }) => ({ name, min: 0, max: level })),
 ]
 
