@@ -13,6 +13,7 @@ import { serviceProblems } from './tidy/services.ts'
 import {
   headerProblems,
   longFiles,
+  pageProblems,
   shapeProblems,
   sizeProblems,
   wordProblems,
@@ -70,6 +71,12 @@ describe('the tree', () => {
 
   test('documents exports and keeps to the style', () => {
     expect(shapeProblems(parsed)).toEqual([])
+  })
+
+  test('reads the pages of a listing in one place', () => {
+    expect(pageProblems(parsed)).toEqual([])
+    const text = 'store.list(options); to.list({ prefix }); x = { list: (one) => store.list(one) }'
+    expect(pageProblems(planted('edge/a.ts', text))).toHaveLength(2)
   })
 
   test('holds no banned words', () => {

@@ -7,7 +7,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
-import { listAll } from '../../src/tier/bucket/bulk-operations.ts'
+import { firstObjects, listAll } from '../../src/tier/bucket/bulk-operations.ts'
 import { icebergPrefix, topicPrefix } from '../../src/tier/keys.ts'
 import { decodeHint, hintKey, hintPrefix, type ReadHint } from '../../src/tier/read-hint.ts'
 
@@ -121,6 +121,6 @@ async function listed({ store, names }: OwnStores, topic: TopicInfo): Promise<st
   const primary = topic.settings['tier.stores']?.split(',')[0]?.trim() ?? ''
   if (primary === '' || names.includes(primary)) return null
   // The gateway's main store may have another name on the brokers.
-  const { objects } = await store.list({ prefix: topicPrefix(topic.id), limit: 1 })
+  const objects = await firstObjects(store, topicPrefix(topic.id), 1)
   return objects.some(({ key }) => !key.startsWith(icebergPrefix(topic.id))) ? null : primary
 }

@@ -7,6 +7,7 @@ import type { TopicInfo } from '../../src/ports/upstream.ts'
 import { CLUSTER_NAME } from '../../src/security/acl/acl.ts'
 import { auditHead } from '../../src/tier/audit/audit-head.ts'
 import { AUDIT_START, auditStep, type AuditPosition } from '../../src/tier/audit/audit-step.ts'
+import { firstObjects } from '../../src/tier/bucket/bulk-operations.ts'
 import { icebergPrefix, topicPrefix } from '../../src/tier/keys.ts'
 import { BLOCK_BYTES } from '../../src/tier/manifest/block-table.ts'
 import { summaryOf } from '../../src/tier/manifest/summary.ts'
@@ -37,7 +38,7 @@ function cursorOf(context: Context, pattern: RegExp): string[] {
 }
 
 async function hasArchive({ store }: OpenStore, { id }: TopicInfo): Promise<boolean> {
-  const { objects } = await store.list({ prefix: topicPrefix(id), limit: 1 })
+  const objects = await firstObjects(store, topicPrefix(id), 1)
   return objects.some(({ key }) => !key.startsWith(icebergPrefix(id)))
 }
 

@@ -5,6 +5,7 @@ import { OperatingError } from '../../src/base/errors.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
 import { CLUSTER_NAME } from '../../src/security/acl/acl.ts'
 import type { AuditPorts } from '../../src/tier/audit/audit-partition.ts'
+import { firstObjects } from '../../src/tier/bucket/bulk-operations.ts'
 import { readOwner } from '../../src/tier/bucket/claim.ts'
 import { META_PREFIX } from '../../src/tier/keys.ts'
 import { may } from '../auth/guard.ts'
@@ -72,7 +73,7 @@ export function stores(context: Context, deps: GatewayDeps): Promise<StoreInfo[]
     const info = { name: replica.name, kind, url: isOperator ? url : null }
     try {
       // Some stores report a missing bucket only to a listing.
-      const { objects } = await store.list({ prefix: META_PREFIX, limit: 100 })
+      const objects = await firstObjects(store, META_PREFIX, 100)
       const owner = await readOwner(store)
       // A wrong prefix or a directory that is gone would otherwise look like an empty archive.
       if (owner === null) throw new OperatingError('absent', `${url} ${UNCLAIMED}`)

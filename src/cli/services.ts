@@ -82,8 +82,8 @@ export interface TierTools {
   readonly crypto: Crypto
   readonly compression: RecordTools['compression']
   readonly clock: Clock
-  /** Opens a store by URL. Throws UsageError or OperatingError. */
-  openStore(url: string): Promise<ObjectStore>
+  /** Opens a store by URL, by default with retries. Throws UsageError or OperatingError. */
+  openStore(url: string, options?: { readonly retries?: boolean }): Promise<ObjectStore>
   /** Builds a data directory from a bucket. Calls `onWarning` for each item that it skips. */
   restore(
     store: ObjectStore,

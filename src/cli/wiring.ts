@@ -78,13 +78,16 @@ export const services: Services = {
     const { createClock } = await import('../platform/clock.ts')
     const { createCompression } = await import('../platform/compression.ts')
     const { createCrypto } = await import('../platform/crypto.ts')
+    const { commandStore } = await import('../tier/store/layers.ts')
+    const [clock, crypto] = [createClock(), createCrypto()]
     return {
-      crypto: createCrypto(),
+      crypto,
       compression: createCompression(),
-      clock: createClock(),
-      openStore: async (url) => {
+      clock,
+      openStore: async (url, { retries = true } = {}) => {
         await checkStoreExists(url)
-        return openObjectStore(url, process.env)
+        const raw = await openObjectStore(url, process.env)
+        return retries ? commandStore(raw, clock, () => crypto.random()) : raw
       },
       // This loads the whole broker, which takes longer than a query.
       restore: async (...call) => (await import('../main.ts')).restoreInto(...call),

@@ -114,7 +114,10 @@ export interface ListOptions extends StoreCall {
   readonly limit: number
 }
 
-/** A page of a listing, in ascending order of the keys' UTF-8 bytes. */
+/**
+ * A page of a listing, in ascending order of the keys' UTF-8 bytes. Any page may be short or empty.
+ * Only tier/bucket/bulk-operations.ts reads pages.
+ */
 export interface ObjectPage {
   readonly objects: readonly ListedObject[]
   /** The cursor of the next page, or null on the last page. */

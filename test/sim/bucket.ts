@@ -109,19 +109,26 @@ export class BucketState {
   /** Returns a listing page as visible at `atMs`, and whether it is stale. */
   list(
     atMs: number,
-    options: { readonly prefix: string; readonly cursor: string; readonly limit: number },
+    options: {
+      readonly prefix: string
+      readonly cursor: string
+      readonly limit: number
+      /** Gives the text by which a key sorts. */
+      readonly rankOf?: ((key: string) => string) | undefined
+    },
   ): { readonly page: ObjectPage; readonly stale: boolean } {
-    const { prefix, cursor, limit } = options
+    const { prefix, cursor, limit, rankOf = (key) => key } = options
     const objects: ListedObject[] = []
     let stale = false
     let next: string | null = null
-    for (const key of [...this.#shown.keys()].sort()) {
-      if (!key.startsWith(prefix) || key <= cursor) continue
+    const keys = [...this.#shown.keys()].filter((key) => key.startsWith(prefix))
+    for (const key of keys.sort((a, b) => (rankOf(a) < rankOf(b) ? -1 : 1))) {
+      if (rankOf(key) <= cursor) continue
       const object = this.#visible(atMs, key)
       if (object !== (this.#objects.get(key) ?? null)) stale = true
       if (object === null) continue
       if (objects.length === limit) {
-        next = must(objects.at(-1), 'A page before the next has objects').key
+        next = rankOf(must(objects.at(-1), 'A page before the next has objects').key)
         break
       }
       const { bytes, token, modifiedMs } = object

@@ -2,6 +2,7 @@
 // apply, lagging listings and revoked credentials. Reads are strongly consistent, as in S3, GCS and
 // Azure. SimBucket is the server, and each simulated process has a SimObjectStore client.
 import { assert } from '../../src/base/assert.ts'
+import { crc32c } from '../../src/base/crc32c.ts'
 import { asError, OperatingError } from '../../src/base/errors.ts'
 import type { OperatingErrorKind } from '../../src/base/errors.ts'
 import type { Prng } from '../../src/base/prng.ts'
@@ -39,6 +40,8 @@ export interface SimBucketOptions {
   readonly listLagMs?: number
   /** Chance that a page of a listing ends before its limit. */
   readonly shortPages?: number
+  /** Chance that a page is empty, and has a successor. */
+  readonly emptyPages?: number
   /** Whether puts report a verified checksum. */
   readonly checked?: boolean
   /** Whether `trace` is kept. */
@@ -65,12 +68,15 @@ const DEFAULTS = {
   hangMs: 600_000,
   listLagMs: 0,
   shortPages: 0,
+  emptyPages: 0,
   checked: true,
   traced: false,
   wallMs: Date.UTC(2026, 0, 1),
 } as const
 
 type ResolvedOptions = Required<Omit<SimBucketOptions, 'traits'>>
+
+const scrambled = (key: string): string => `${crc32c(new TextEncoder().encode(key))} ${key}`
 
 /** A simulated bucket with its faults, counters and trace. */
 export class SimBucket {
@@ -153,6 +159,8 @@ export class SimBucket {
 
 /** An ObjectStore of one simulated process. */
 export class SimObjectStore implements ObjectStore {
+  /** Whether this client gets its listings in no order, as from S3 Express. */
+  isShuffled = false
   readonly #bucket: SimBucket
   readonly #client: number
   readonly #ends = new Set<(error: OperatingError) => void>()
@@ -252,9 +260,12 @@ export class SimObjectStore implements ObjectStore {
     assert(limit >= 1 && limit <= 1000, 'A page has 1 to 1,000 objects')
     const { prng, faults, state, scheduler } = this.#bucket
     return this.#request('list', prefix, limit * 100, options, () => {
+      const { emptyPages } = this.#bucket.options
+      if (emptyPages > 0 && prng.chance(emptyPages)) return { objects: [], next: cursor }
       const short = limit > 1 && prng.chance(this.#bucket.options.shortPages)
       const most = short ? 1 + prng.below(limit - 1) : limit
-      const { page, stale } = state.list(scheduler.nowMs, { prefix, cursor, limit: most })
+      const rankOf = this.isShuffled ? scrambled : undefined
+      const { page, stale } = state.list(scheduler.nowMs, { prefix, cursor, limit: most, rankOf })
       if (short && page.next !== null) faults.counts.short++
       if (stale) faults.counts.stale++
       return page

@@ -176,3 +176,30 @@ const isUnbreakable = (path: string, line: string): boolean =>
   /https?:\/\/\S{60}/.test(line) ||
   /^import (type )?(\{ \w+ \}|\* as \w+) from '\S+'$/.test(line) ||
   (path.startsWith('test/') && /^\s*(test|it|describe)(\.\w+)*\(['"`]/.test(line))
+
+/** The files that read the pages of a store's listing. The doctor tests the paging itself. */
+const PAGERS = [
+  'src/tier/bucket/bulk-operations.ts',
+  'src/tier/doctor/context.ts',
+  'src/broker/diskless/collector.ts',
+]
+
+/** Calls of a store's `list` outside the pagers. A store that wraps another may pass one on. */
+export function pageProblems(files: readonly Parsed[]): string[] {
+  const problems: string[] = []
+  for (const { file, tree } of files) {
+    if (!/^(src|edge)\//.test(file.path) || PAGERS.includes(file.path)) continue
+    const visit = (node: ts.Node): void => {
+      const isMember = ts.isMethodDeclaration(node) || ts.isPropertyAssignment(node)
+      if (isMember && node.name.getText(tree) === 'list') return
+      if (ts.isCallExpression(node) && node.expression.getText(tree).endsWith('.list')) {
+        const isStore = /store\.list\(|\.list\(\s*{[^]*\b(prefix|limit)\b/i.test(node.getText(tree))
+        const advice = 'a page may be empty; use listAll() or firstObjects()'
+        if (isStore) problems.push(problemAt(file.path, lineOf(tree, node), advice))
+      }
+      ts.forEachChild(node, visit)
+    }
+    if (file.text.includes('.list(')) visit(tree)
+  }
+  return problems
+}

@@ -5,6 +5,7 @@
 // - Ceph ignores conditions on multipart completion, so the driver checks the object first. That
 //   leaves a race, which only unique keys avoid.
 // - Some servers lack DeleteObjects. The driver then deletes keys individually.
+import { OperatingError } from '../../../src/base/errors.ts'
 import type {
   GetOptions,
   ListOptions,
@@ -70,6 +71,13 @@ class S3Driver implements StoreDriver {
     options: S3StoreOptions & { readonly credentials: string },
   ) {
     const url = `s3://${bucket}`
+    if (bucket.endsWith('--x-s3')) {
+      throw new OperatingError(
+        'refused',
+        `Cannot use ${url}: a directory bucket of S3 Express does not list keys in order; use a ` +
+          'general purpose bucket, and copy any objects there',
+      )
+    }
     this.#api = api
     this.#checked = options.checksPuts ?? true
     this.#limits = {

@@ -16,7 +16,7 @@ import { voidFrom } from '../../log/truncation/rewind.ts'
 import { decodeRecord, encodeRecord } from '../../services/groups/core/records.ts'
 import { fromArchived, toArchived } from '../../services/queues/core/state/archive.ts'
 import { coordinatorKey, encodeState } from '../../services/queues/core/state/records.ts'
-import { listAll } from '../../tier/bucket/bulk-operations.ts'
+import { listUnordered } from '../../tier/bucket/bulk-operations.ts'
 import { GAP_OFFSETS_MIN } from '../../tier/bucket/offset-gap.ts'
 import { isCut, lacking, type ExtentOf, type Position, type TimeBound } from '../../tier/cut/cut.ts'
 import { listMoments, readMoment } from '../../tier/cut/moments.ts'
@@ -204,7 +204,7 @@ async function readManifests({
 
 async function lateTopics({ image, store }: PlanSources, atMs: number): Promise<string[]> {
   const names = new Set<string>()
-  for await (const { key } of listAll(store, INTAKE_PREFIX)) {
+  for await (const { key } of listUnordered(store, INTAKE_PREFIX)) {
     const { topicId = '', madeMs = 0 } = parseIntakeKey(key) ?? {}
     const topic = image.topicById(image.property(SUCCESSOR_PROPERTY + topicId) ?? topicId)
     if (topic !== undefined && madeMs > atMs) names.add(topic.name)

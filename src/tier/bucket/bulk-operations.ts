@@ -1,21 +1,58 @@
 // Lists and deletes any number of objects, split into requests of a size that stores accept.
+//
+// No other file sees the pages of a listing. A page may be short or empty and still have a
+// successor, as on Azure, or on S3 after many deletions.
+import { OperatingError } from '../../base/errors.ts'
 import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
 
 const KEYS_PER_REQUEST = 1_000
 
-/** Yields every object under `prefix` in key order. */
-export async function* listAll(
+type Listing = AsyncGenerator<ListedObject, void, undefined>
+
+/** Yields every object under `prefix` in the store's order. The first request asks for `limit`. */
+export async function* listUnordered(
   store: ObjectStore,
   prefix: string,
-): AsyncGenerator<ListedObject, void, undefined> {
-  let cursor: string | null = null
-  do {
-    const from: { cursor?: string } = cursor === null ? {} : { cursor }
-    const page = await store.list({ prefix, limit: KEYS_PER_REQUEST, ...from })
+  limit: number = KEYS_PER_REQUEST,
+): Listing {
+  let page = await store.list({ prefix, limit })
+  yield* page.objects
+  while (page.next !== null) {
+    page = await store.list({ prefix, limit: KEYS_PER_REQUEST, cursor: page.next })
     yield* page.objects
-    cursor = page.next
-  } while (cursor !== null)
+  }
 }
+
+/** Yields every object under `prefix` in key order. Throws `refused` if the store has another. */
+export async function* listAll(store: ObjectStore, prefix: string, limit?: number): Listing {
+  let last = ''
+  for await (const object of listUnordered(store, prefix, limit)) {
+    // The keys of strangers may have any characters, and JavaScript sorts some unlike UTF-8.
+    if (object.key < last && !/[^ -~]/.test(object.key + last)) {
+      throw new OperatingError(
+        'refused',
+        `Cannot use ${store.traits.url}: it does not list keys in order; use a store that does`,
+      )
+    }
+    last = object.key
+    yield object
+  }
+}
+
+/** The first `count` objects under `prefix`, at most 1,000. Fewer mean that none follow. */
+export async function firstObjects(
+  store: ObjectStore,
+  prefix: string,
+  count: number,
+): Promise<ListedObject[]> {
+  const found: ListedObject[] = []
+  for await (const object of listAll(store, prefix, count)) if (found.push(object) === count) break
+  return found
+}
+
+/** Whether any object is under `prefix`. */
+export const hasObjects = async (store: ObjectStore, prefix: string): Promise<boolean> =>
+  (await firstObjects(store, prefix, 1)).length > 0
 
 /** Deletes `keys`, one request at a time. */
 export async function deleteKeys(store: ObjectStore, keys: readonly string[]): Promise<void> {
@@ -27,7 +64,7 @@ export async function deleteKeys(store: ObjectStore, keys: readonly string[]): P
 export async function deletePrefix(store: ObjectStore, prefix: string): Promise<number> {
   const keys: string[] = []
   let count = 0
-  for await (const { key } of listAll(store, prefix)) {
+  for await (const { key } of listUnordered(store, prefix)) {
     keys.push(key)
     count++
     if (keys.length === KEYS_PER_REQUEST) await store.delete(keys.splice(0))

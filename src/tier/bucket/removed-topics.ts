@@ -9,7 +9,7 @@ import { backoffMs } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import { deletePrefix, listAll } from './bulk-operations.ts'
+import { deletePrefix, hasObjects, listAll } from './bulk-operations.ts'
 import { GONE_PREFIX, goneKey, topicPrefix } from '../keys.ts'
 
 /** Dependencies of RemovedTopics. */
@@ -137,8 +137,7 @@ export class RemovedTopics {
     const { store } = this.#deps
     for (const topicId of [...this.#suspects].slice(0, PROBES_PER_ROUND)) {
       if (this.#closed) return
-      const { objects, next } = await store.list({ prefix: topicPrefix(topicId), limit: 1 })
-      if (objects.length > 0 || next !== null) this.add(topicId)
+      if (await hasObjects(store, topicPrefix(topicId))) this.add(topicId)
       this.#suspects.delete(topicId)
     }
   }

@@ -12,7 +12,7 @@ import type { Reader } from '../../base/reader.ts'
 import type { Writer } from '../../base/writer.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import { listAll } from './bulk-operations.ts'
+import { listUnordered } from './bulk-operations.ts'
 import { META_PREFIX } from '../keys.ts'
 import {
   encodeEnvelope,
@@ -101,7 +101,7 @@ const KEY = /^meta\/(\d{20})-[0-9a-f]{16}\.snap$/
 /** Keys of all snapshots, the newest last. */
 export async function listSnapshots(store: ObjectStore): Promise<string[]> {
   const keys: string[] = []
-  for await (const { key } of listAll(store, META_PREFIX)) {
+  for await (const { key } of listUnordered(store, META_PREFIX)) {
     if (KEY.test(key)) keys.push(key)
   }
   return keys.sort()

@@ -4,7 +4,7 @@
 // and very large deployments pay less. Callers can pass their own table.
 
 /** Identifies a row of the price table. */
-export type StoreId = 's3' | 's3-express' | 'gcs' | 'azure' | 'r2'
+export type StoreId = 's3' | 'gcs' | 'azure' | 'r2'
 
 /** The prices of one store. */
 export interface StorePrices {
@@ -48,21 +48,6 @@ export const PRICES: Readonly<Record<StoreId, StorePrices>> = {
     getsPer1000: 0.0004,
     putGb: 0,
     gotGb: 0,
-    egressGb: 0.09,
-    zoneGb: 0.02,
-  },
-  // us-east-1, one zone. Since April 2025 every byte of a put or get is charged.
-  's3-express': {
-    id: 's3-express',
-    name: 'Amazon S3 Express One Zone',
-    asOf: '2026-11',
-    source: 'https://aws.amazon.com/s3/faqs/',
-    gigabyte: GIB,
-    storedGbMonth: 0.11,
-    putsPer1000: 0.00113,
-    getsPer1000: 0.00003,
-    putGb: 0.0032,
-    gotGb: 0.0006,
     egressGb: 0.09,
     zoneGb: 0.02,
   },

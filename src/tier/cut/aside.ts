@@ -12,7 +12,7 @@ import { AbortedLookup, type AbortedSpan } from '../../log/state/aborted.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import * as header from '../../record/header.ts'
-import { listAll } from '../bucket/bulk-operations.ts'
+import { listUnordered } from '../bucket/bulk-operations.ts'
 import { openArchive, type ArchivePorts } from '../compacted/download.ts'
 import { asidePrefix, headKey, topicPrefix, type ArchiveIdentity } from '../keys.ts'
 import { trimmed } from '../manifest/change.ts'
@@ -79,12 +79,12 @@ export async function setAside(
 export async function listAsides(store: ObjectStore, topicId: string): Promise<Aside[]> {
   const prefix = asidePrefix(topicId)
   const found: Aside[] = []
-  for await (const { key } of listAll(store, prefix)) {
+  for await (const { key } of listUnordered(store, prefix)) {
     const [, restore = 0, end = 0, partition] =
       HEAD.exec(key.substring(prefix.length))?.map(Number) ?? []
     if (partition !== undefined) found.push({ topicId, partition, restore, end: offset(end) })
   }
-  return found.sort((a, b) => a.restore - b.restore || a.partition - b.partition)
+  return found.sort((a, b) => a.restore - b.restore || a.partition - b.partition || b.end - a.end)
 }
 
 /**

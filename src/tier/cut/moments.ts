@@ -11,7 +11,7 @@ import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import { deleteKeys, listAll } from '../bucket/bulk-operations.ts'
+import { deleteKeys, listUnordered } from '../bucket/bulk-operations.ts'
 import { readGroups, writeGroups, type GroupState } from '../bucket/snapshot.ts'
 import { MOMENTS_PREFIX } from '../keys.ts'
 import { decodeEnvelope, encodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
@@ -95,14 +95,14 @@ function readList<T>(from: Reader, read: (from: Reader) => T): T[] {
   return Array.from({ length }, () => read(from))
 }
 
-/** Lists all moments, the newest last. */
+/** Lists all moments by sequence, the newest last. */
 export async function listMoments(store: ObjectStore): Promise<ListedMoment[]> {
   const listed: ListedMoment[] = []
-  for await (const { key } of listAll(store, MOMENTS_PREFIX)) {
+  for await (const { key } of listUnordered(store, MOMENTS_PREFIX)) {
     const [, sequence, atMs] = KEY.exec(key) ?? []
     if (sequence !== undefined) listed.push({ key, sequence: Number(sequence), atMs: Number(atMs) })
   }
-  return listed
+  return listed.sort((a, b) => a.sequence - b.sequence || (a.key < b.key ? -1 : 1))
 }
 
 /** Uploads a moment as the successor of `last`. */

@@ -13,7 +13,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { batchLength } from '../../record/header.ts'
 import { isPlaceholder, pointerOf, type PackId } from '../../record/placeholder.ts'
-import { listAll } from '../bucket/bulk-operations.ts'
+import { listAll, listUnordered } from '../bucket/bulk-operations.ts'
 import { ORDER_PREFIX, type ArchiveIdentity } from '../keys.ts'
 import { decodeEnvelope, encodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
 import { positionsIn } from './expand.ts'
@@ -35,6 +35,8 @@ export interface OrderName {
   /** Unix milliseconds. */
   readonly atMs: number
 }
+
+type ListedOrder = OrderName & { readonly key: string }
 
 /** A store and the means to check its objects. */
 export interface OrderPorts {
@@ -114,14 +116,23 @@ export async function readOrder(
   return found === null ? [] : decodeOrder(crypto, found.bytes, onDamage)
 }
 
+function* parsed(key: string): Generator<ListedOrder> {
+  const [, restores, era = 0, atMs = 0] = KEY.exec(key)?.map(Number) ?? []
+  if (restores !== undefined) yield { key, restores, era, atMs }
+}
+
 /** Yields the order objects by life and era. */
 export async function* listOrders(
   store: ObjectStore,
   ofLife?: number,
-): AsyncGenerator<OrderName & { readonly key: string }> {
+): AsyncGenerator<ListedOrder> {
   const prefix = ofLife === undefined ? ORDER_PREFIX : orderPrefix(ofLife)
-  for await (const { key } of listAll(store, prefix)) {
-    const [, restores, era = 0, atMs = 0] = KEY.exec(key)?.map(Number) ?? []
-    if (restores !== undefined) yield { key, restores, era, atMs }
-  }
+  for await (const { key } of listAll(store, prefix)) yield* parsed(key)
+}
+
+/** Returns the order objects by life and era, in whichever order the store lists them. */
+export async function allOrders(store: ObjectStore): Promise<ListedOrder[]> {
+  const keys: string[] = []
+  for await (const { key } of listUnordered(store, ORDER_PREFIX)) keys.push(key)
+  return keys.sort().flatMap((key) => [...parsed(key)])
 }

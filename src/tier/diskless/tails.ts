@@ -23,7 +23,7 @@ import { PageCache } from '../read/page-cache.ts'
 import { PartitionArchive, type ArchiveOwner } from '../upload/partition-archive.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
 import { expand } from './expand.ts'
-import { listOrders, readOrder, type OrderPorts, type Piece } from './order.ts'
+import { allOrders, readOrder, type OrderPorts, type Piece } from './order.ts'
 import type { PackSource } from './pack.ts'
 import { stitch } from './stitch.ts'
 import { expandIntact, packsOf, sealed, segmentsOf } from './tail-segments.ts'
@@ -107,9 +107,8 @@ export class Tails {
   /** Keeps the pieces that add to an archive. A later life's replace those of an earlier one. */
   async read(): Promise<void> {
     const sources = this.#sources
-    const listed = []
-    for await (const one of listOrders(sources.store))
-      if (one.restores >= sources.restores) listed.push(one)
+    const all = await allOrders(sources.store)
+    const listed = all.filter(({ restores }) => restores >= sources.restores)
     for (const [restores, objects] of Map.groupBy(listed, (one) => one.restores)) {
       const packs = packsOf(sources, restores)
       await forEachConcurrent(objects, READS_MAX, async ({ key, atMs }) => {

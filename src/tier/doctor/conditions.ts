@@ -3,7 +3,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { PutCondition, PutResult } from '../../ports/object-store.ts'
 import type { Verdict } from './finding.ts'
-import { withRetry, withTimeout, type ProbeContext } from './context.ts'
+import { listObjects, withRetry, withTimeout, type ProbeContext } from './context.ts'
 
 const CALL_MS = 30_000
 const RACERS = 10
@@ -63,10 +63,7 @@ export async function checkTokens(context: ProbeContext): Promise<Verdict> {
   const [first, second] = [await put(), await put()]
   const head = await withRetry(context, CALL_MS, (call) => store.head(key, call))
   const got = await withRetry(context, CALL_MS, (call) => store.get(key, call))
-  const page = await withRetry(context, CALL_MS, (call) =>
-    store.list({ prefix: key, limit: 1, ...call }),
-  )
-  const [listed] = page.objects
+  const [listed] = await listObjects(context, key, 1)
   const tokens = [second.outcome === 'ok' ? second.token : '', head?.token, got?.token]
   const forms = new Set([...tokens, listed?.token ?? tokens[0]])
   if (forms.size !== 1) {

@@ -4,7 +4,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { ObjectStore, StoreCall } from '../../ports/object-store.ts'
+import type { ListedObject, ObjectStore, StoreCall } from '../../ports/object-store.ts'
 
 const ATTEMPTS = 4
 const BACKOFF = { firstMs: 500, waitMsMax: 2000 }
@@ -63,21 +63,25 @@ export async function withRetry<T>(
   }
 }
 
-/** Lists the keys under `prefix` in the store's order, `limit` per page. */
-export async function listKeys(
+/** Lists the objects under `prefix` in the store's order, `limit` per page. */
+export async function listObjects(
   context: Pick<ProbeContext, 'store' | 'clock' | 'stopped'>,
   prefix: string,
   limit: number,
-): Promise<string[]> {
-  const keys: string[] = []
+): Promise<ListedObject[]> {
+  const objects: ListedObject[] = []
   let cursor: string | null = null
   do {
     const from: { cursor?: string } = cursor === null ? {} : { cursor }
     const page = await withRetry(context, LIST_MS, (call) =>
       context.store.list({ prefix, limit, ...from, ...call }),
     )
-    keys.push(...page.objects.map(({ key }) => key))
+    objects.push(...page.objects)
     cursor = page.next
-  } while (cursor !== null && keys.length < KEYS_MAX)
-  return keys
+  } while (cursor !== null && objects.length < KEYS_MAX)
+  return objects
 }
+
+/** Like `listObjects`, for the keys. */
+export const listKeys = async (...call: Parameters<typeof listObjects>): Promise<string[]> =>
+  (await listObjects(...call)).map(({ key }) => key)

@@ -85,7 +85,7 @@ export async function checkList(context: ProbeContext): Promise<Verdict> {
   }
   const [first = '', ...rest] = keys
   const putMs = await waitForListing(keys)
-  if (putMs < 0) return no('listings are not in byte order; the newest snapshot is not found')
+  if (putMs < 0) return no('listings are not in byte order, which brokers need')
   if (putMs === Infinity)
     return no('a new object is not listed within 10 s; restores would miss it')
   const paged = await listKeys(context, listPrefix, 3)

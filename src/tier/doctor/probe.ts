@@ -60,7 +60,7 @@ async function runCheck(check: string, test: Check, context: ProbeContext): Prom
 async function checkBucket(context: ProbeContext): Promise<Verdict> {
   const { store, prefix, clock } = context
   const startMs = clock.monotonicMs()
-  await withRetry(context, CALL_MS, (call) => store.list({ prefix, limit: 1, ...call }))
+  await listKeys(context, prefix, 1)
   const ms = Math.round(clock.monotonicMs() - startMs)
   return { verdict: 'ok', text: `${store.traits.url} answers, the first time after ${ms} ms` }
 }

@@ -3,7 +3,7 @@
 import { MiB } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Verdict } from './finding.ts'
-import { withRetry, type ProbeContext } from './context.ts'
+import { listKeys, withRetry, type ProbeContext } from './context.ts'
 
 const LARGE_MS = 300_000
 const CALL_MS = 30_000
@@ -49,10 +49,7 @@ export async function checkLatency(context: ProbeContext): Promise<Verdict> {
       withRetry(context, CALL_MS, (call) => store.put(`${prefix}small/${i}`, body, call)),
     get: (i: number) =>
       withRetry(context, CALL_MS, (call) => store.get(`${prefix}small/${i}`, call)),
-    list: () =>
-      withRetry(context, CALL_MS, (call) =>
-        store.list({ prefix: `${prefix}s`, limit: 50, ...call }),
-      ),
+    list: () => listKeys(context, `${prefix}small/`, 50),
   }
   for (const [name, request] of Object.entries(requests)) {
     const times: number[] = []

@@ -5,6 +5,7 @@ import { OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
+import { hasObjects } from '../bucket/bulk-operations.ts'
 import { RequestBatcher } from './request-batcher.ts'
 import {
   INTAKE_PREFIX,
@@ -65,9 +66,8 @@ export class Inbox {
   }
 
   /** Whether the topic has undrained records. Store errors propagate. */
-  async isWaiting(topicId: string): Promise<boolean> {
-    const prefix = `${INTAKE_PREFIX}${topicId}/`
-    return (await this.#deps.store.list({ prefix, limit: 1 })).objects.length > 0
+  isWaiting(topicId: string): Promise<boolean> {
+    return hasObjects(this.#deps.store, `${INTAKE_PREFIX}${topicId}/`)
   }
 
   /** Whether the object is undrained, or null if it is unknown here. Store errors propagate. */

@@ -1,7 +1,7 @@
 // Removes a partition from a store that its topic no longer lists. The manifest is deleted first,
 // so it never references a missing object. The other objects follow after a grace period for
 // current readers. The sweep ends when a listing is empty.
-import { deletePrefix } from '../bucket/bulk-operations.ts'
+import { deletePrefix, hasObjects } from '../bucket/bulk-operations.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import { headKey, partitionPrefix } from '../keys.ts'
@@ -41,8 +41,7 @@ export class Sweep {
     const { store, owner } = this.replica
     const { clock, graceMs } = this.#context
     const prefix = partitionPrefix(owner)
-    const { objects } = await store.list({ prefix, limit: 1 })
-    if (objects.length === 0) {
+    if (!(await hasObjects(store, prefix))) {
       this.#isEmpty = true
       return
     }

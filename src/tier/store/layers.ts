@@ -14,6 +14,18 @@ const SCOPES_MAX = 1_000
 /** The adapters' default part size, used to count multipart requests. */
 const PART_BYTES = 8 * MiB
 
+const RETRIES = {
+  attemptsMax: 5,
+  baseMs: 50,
+  maxMs: 2_000,
+  attemptMs: 10_000,
+  callMs: 30_000,
+  bytesPerSecondMin: MiB / 2,
+  hedge: { firstMs: 500, leastMs: 20, shareMax: 0.05 },
+}
+/** A broker repeats a failed task later. A command cannot, and may run far from its bucket. */
+const COMMAND_RETRIES = { ...RETRIES, attemptsMax: 8, attemptMs: 30_000, callMs: 120_000 }
+
 /** A store with metering and retries. */
 export interface LayeredStore {
   /** The store for objects that belong to no topic. */
@@ -44,18 +56,12 @@ export function layered(
     scopesMax: SCOPES_MAX,
     requestsOfPut: (size) => requestsOfUpload(size, PART_BYTES),
   })
-  const store = retrying(meter, {
-    clock,
-    random,
-    telemetry,
-    name,
-    attemptsMax: 5,
-    baseMs: 50,
-    maxMs: 2_000,
-    attemptMs: 10_000,
-    callMs: 30_000,
-    bytesPerSecondMin: MiB / 2,
-    hedge: { firstMs: 500, leastMs: 20, shareMax: 0.05 },
-  })
+  const store = retrying(meter, { ...RETRIES, clock, random, telemetry, name })
   return { store, meter, storeOf: (topicId) => store.over(meter.scoped(topicId)) }
+}
+
+/** Gives a command the retries of a broker. Closing the resulting store closes `raw`. */
+export function commandStore(raw: ObjectStore, clock: Clock, random: () => number): ObjectStore {
+  const telemetry = { counter: () => ({ value: 0 }) }
+  return retrying(raw, { ...COMMAND_RETRIES, clock, random, telemetry, name: '' })
 }

@@ -34,7 +34,7 @@ export interface RetryingOptions {
   readonly clock: Clock
   /** A float in [0, 1), for the jitter. */
   readonly random: () => number
-  readonly telemetry: Telemetry
+  readonly telemetry: Pick<Telemetry, 'counter'>
   /** Label of this store in metrics. */
   readonly name: string
   /** Maximum attempts per call, including the first. */

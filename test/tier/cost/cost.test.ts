@@ -40,10 +40,12 @@ describe('usageCost() and storageCost()', () => {
       bytesUp: 1e6 * 10 * 1024,
       bytesDown: 9e6 * 10 * 1024,
     }
-    const { puts, gets, total } = usageCost(usage, PRICES['s3-express'], 0)
+    const requests = { putsPer1000: 0.00113, getsPer1000: 0.00003, putGb: 0.0032, gotGb: 0.0006 }
+    const express = { ...PRICES.s3, ...requests, storedGbMonth: 0.11 }
+    const { puts, gets, total } = usageCost(usage, express, 0)
     expect(puts).toBeCloseTo(1.13 + 0.03, 2)
     expect(gets).toBeCloseTo(0.27 + 0.05, 2)
-    expect(total + storageCost(10 * GiB, PRICES['s3-express'])).toBeCloseTo(2.58, 2)
+    expect(total + storageCost(10 * GiB, express)).toBeCloseTo(2.58, 2)
   })
 
   it('charge egress for the share that leaves, in the gigabytes of the store', () => {
@@ -86,7 +88,7 @@ describe('planCost()', () => {
   it('ranks the other stores by estimated cost', () => {
     const { chosen, others } = planCost(plan)
     expect(chosen.store).toBe('s3')
-    expect(new Set([chosen, ...others].map(({ store }) => store)).size).toBe(5)
+    expect(new Set([chosen, ...others].map(({ store }) => store)).size).toBe(4)
     expect(others[0]?.store).toBe('r2')
     expect(others.map(({ total }) => total)).toEqual(
       others.map(({ total }) => total).toSorted((a, b) => a - b),

@@ -10,7 +10,7 @@ import type { Crypto } from '../../../ports/crypto.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
 import type { AuditFinding } from '../../../tier/audit/audit-partition.ts'
-import { listAll } from '../../../tier/bucket/bulk-operations.ts'
+import { hasObjects, listAll } from '../../../tier/bucket/bulk-operations.ts'
 import { readOwner, type BucketOwner } from '../../../tier/bucket/claim.ts'
 import { newestSnapshot } from '../../../tier/bucket/snapshot.ts'
 import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'
@@ -91,7 +91,7 @@ export async function readArchiveOwner(store: ObjectStore): Promise<BucketOwner>
   const owner = await readOwner(store)
   if (owner !== null) return owner
   // Some stores report a missing bucket as a missing object. A listing gives the real error.
-  await store.list({ prefix: '', limit: 1 })
+  await hasObjects(store, '')
   throw new OperatingError(
     'absent',
     `${store.traits.url} is not an archive: it has no cluster.json; check bucket and prefix`,

@@ -23,7 +23,8 @@ export function doctorCommand(io: Io, services: NonNullable<Services['tier']>): 
     .action(async (flags: DoctorFlags) => {
       const findings: Finding[] = []
       const { openStore, crypto, clock } = await services()
-      const store = await openStore(flags.store)
+      // The probe has its own retries, and must see each response.
+      const store = await openStore(flags.store, { retries: false })
       try {
         const probing = probe({
           store,

@@ -5,6 +5,7 @@ import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts
 import { icebergMark } from '../../../cluster/iceberg-rules.ts'
 import { MAIN_STORE } from '../../../config/broker-values.ts'
 import type { ObjectStore, StoreCall } from '../../../ports/object-store.ts'
+import { firstObjects } from '../../../tier/bucket/bulk-operations.ts'
 import { icebergPrefix } from '../../../tier/keys.ts'
 import { icebergHeadKey } from '../core/head.ts'
 import type { WriterDeps } from '../core/writer.ts'
@@ -94,7 +95,7 @@ export class Placement {
       await Promise.all([confirm(), this.#deps.log.fresh.catchUp()])
       if (this.wanted === name) return
       await store.delete(keys)
-      const { objects } = await store.list({ prefix: icebergPrefix(this.#topicId), limit: 1000 })
+      const objects = await firstObjects(store, icebergPrefix(this.#topicId), 1000)
       keys = objects.map(({ key }) => key)
     }
   }

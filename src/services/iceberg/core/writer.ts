@@ -20,7 +20,7 @@ import { OperatingError } from '../../../base/errors.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { ObjectStore, ObjectToken } from '../../../ports/object-store.ts'
-import { deleteKeys, listAll } from '../../../tier/bucket/bulk-operations.ts'
+import { deleteKeys, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
 import { icebergPrefix } from '../../../tier/keys.ts'
 import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS } from './format/columns.ts'
 import { columnsOf, emptyMetadata, holding, metadataText, readableOf } from './format/metadata.ts'
@@ -302,7 +302,7 @@ export class TableWriter {
     const needed = await this.#neededKeys()
     const horizons = Object.fromEntries(TABLES.map((name) => [name, horizonOf(name)]))
     const garbage: string[] = []
-    for await (const { key } of listAll(store, icebergPrefix(topicId))) {
+    for await (const { key } of listUnordered(store, icebergPrefix(topicId))) {
       const [, table, version, series] = NAME.exec(key) ?? []
       if (table === undefined || needed.has(key)) continue
       const last = key.endsWith(METADATA) ? this.version - METADATA_FILES_MAX : 0
