@@ -11,13 +11,15 @@
 //   packs/                                            see diskless/pack.ts
 //   order/                                            see diskless/order.ts
 //   intake/ receipts/ rejected/                       see intake/intake-keys.ts
+//   copied/<topicId>/<name>                           see mirror/copy-intake.ts
+//   doctor-<uuid>/                                    test objects of a running `tier doctor`
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
 //   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg       or .enc, if encrypted
 //   <xx>/<topicId>/aside/                             see cut/aside.ts
 //   <xx>/<topicId>/iceberg/                           see services/iceberg/core/head.ts
 //
-// Offsets are padded to 20 digits so that keys sort in offset order.
+// Offsets are padded to 20 digits so that keys sort in offset order. kinds.ts lists the kinds.
 import { hex } from '../base/bytes.ts'
 import { offset, type Offset } from '../base/units.ts'
 import type { Crypto } from '../ports/crypto.ts'
@@ -45,6 +47,12 @@ export const HINTS_PREFIX = 'hints/'
 
 /** Key prefix of topic deletion markers. */
 export const GONE_PREFIX = 'gone/'
+
+/** Key prefix of the marks with which `tier mirror` recognises its copies of intake objects. */
+export const COPIED_PREFIX = 'copied/'
+
+/** The start of the keys that `tier doctor` writes and deletes. */
+export const PROBE_PREFIX = 'doctor-'
 
 /** Key of a topic's deletion marker. */
 export const goneKey = (topicId: string): string => `${GONE_PREFIX}${topicId}`
@@ -130,9 +138,6 @@ const UUID = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}'
 const KEY = new RegExp(`^[0-9a-f]{2}/(${UUID})/(\\d{1,10})/(head|page/.+|seg/.+)$`)
 const SEGMENT = /^seg\/(\d{20})-(\d{1,10})-([0-9a-f]{16})\.(?:seg|enc)$/
 
-/** Whether `key` names an object of an Iceberg table. */
-export const isIcebergKey = (key: string): boolean => /^\w{2}\/[\w-]{36}\/iceberg\//.test(key)
-
 /** Parses the key of a head, page or segment. Returns null for any other key. */
 export function parseKey(key: string): ParsedKey | null {
   const match = KEY.exec(key)
@@ -152,7 +157,3 @@ export function parseKey(key: string): ParsedKey | null {
     name: isEncryptedSegment(key) ? { ...name, isEncrypted: true } : name,
   }
 }
-
-/** The kind of a head, page or segment, in a partition's archive or set aside by a restore. */
-export const kindOfKey = (key: string): ParsedKey['kind'] | undefined =>
-  parseKey(key.replace(/\/aside\/\d+-\d+\//, '/'))?.kind

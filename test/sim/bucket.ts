@@ -45,6 +45,8 @@ export interface BucketChange {
 export class BucketState {
   /** Called synchronously on every change except bit flips. */
   watcher: ((change: BucketChange) => void) | null = null
+  /** Called with the key of every put that takes effect. */
+  checkKey: ((key: string) => void) | null = null
   readonly #options: BucketOptions
   readonly #prng: Prng
   readonly #objects = new Map<string, StoredObject>()
@@ -90,6 +92,7 @@ export class BucketState {
       // S3 reports whole seconds.
       modifiedMs: Math.floor(this.wallMs(atMs) / 1000) * 1000,
     }
+    this.checkKey?.(key)
     this.#objects.set(key, object)
     this.#writtenMs.set(key, atMs)
     this.#show(atMs, key, object)

@@ -12,6 +12,7 @@ import type { BrokerOptions, BrokerPorts } from '../../src/broker/broker.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { memoryFiles } from '../../src/platform/tables/sqlite.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
+import { kindOf } from '../../src/tier/kinds.ts'
 import { diskEncryption, encryptsHarnesses } from '../log/encrypted/support.ts'
 import { SimClock } from '../sim/clock.ts'
 import type { Scheduler, SimClockOptions } from '../sim/clock.ts'
@@ -65,6 +66,17 @@ interface Process {
 
 /** The host name of the first machine of a broker. */
 export const hostOf = (id: number): string => `b${id}`
+
+/** Fails the run once any process writes an object that the tools of a bucket would overlook. */
+function requireKinds(bucket: SimBucket): SimBucket {
+  bucket.state.checkKey = (key) => {
+    if (kindOf(key) !== null) return
+    bucket.scheduler.schedule(0, () => {
+      throw new Error(`INV-95: ${key} has no kind in src/tier/kinds.ts`)
+    })
+  }
+  return bucket
+}
 
 /** A machine. Its writable fields take effect at the next start. */
 export class Machine {
@@ -138,7 +150,7 @@ export class Machine {
       }),
       stores: Object.entries(
         this.bucket === null ? {} : { main: this.bucket, ...this.mirrors },
-      ).map(([name, bucket]) => ({ name, store: bucket.connect() })),
+      ).map(([name, bucket]) => ({ name, store: requireKinds(bucket).connect() })),
       abort: new AbortController(),
       exit,
       exited,

@@ -17,14 +17,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import { MissingKeyError, type Keyring } from '../../encryption/keyring.ts'
 import type { GetOptions, ObjectBytes, ObjectInfo, ObjectStore } from '../../ports/object-store.ts'
-import { INTAKE_PREFIX, RECEIPTS_PREFIX, REJECTED_PREFIX } from '../intake/intake-keys.ts'
-import {
-  META_PREFIX,
-  MOMENTS_PREFIX,
-  ORDER_PREFIX,
-  isEncryptedSegment,
-  kindOfKey,
-} from '../keys.ts'
+import { isEncryptedSegment } from '../keys.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
 import { PartMemory } from '../upload/part-memory.ts'
 import {
@@ -37,25 +30,14 @@ import {
   isChunk,
   plainSize,
 } from './chunks.ts'
+import { coverageOf } from './coverage.ts'
 import { EncryptedSource } from './encrypted-source.ts'
 
 const UPLOAD_POOL_BYTES = 80 * MiB
 /** Holds a part and its overhang. Untouched pages do not become resident. */
 const UPLOAD_BUFFER_BYTES = 10 * MiB
-const PREFIXES = [
-  META_PREFIX,
-  MOMENTS_PREFIX,
-  ORDER_PREFIX,
-  INTAKE_PREFIX,
-  RECEIPTS_PREFIX,
-  REJECTED_PREFIX,
-]
 
-/** Whether `key` names an object other than a segment that encryption covers. */
-export function isEncryptedWhole(key: string): boolean {
-  const kind = kindOfKey(key)
-  return kind === 'head' || kind === 'page' || PREFIXES.some((prefix) => key.startsWith(prefix))
-}
+const isEncryptedWhole = (key: string): boolean => coverageOf(key) === 'whole'
 
 /** Wraps `store`. With `encrypts: false` the keyring serves only existing ciphertext. */
 export function encryptedStore(

@@ -4,9 +4,9 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
 import { listAll } from '../bucket/bulk-operations.ts'
 import { decodeOwner } from '../bucket/claim.ts'
-import { CLUSTER_KEY, PACKS_PREFIX, isEncryptedSegment, isIcebergKey, kindOfKey } from '../keys.ts'
+import { isEncryptedSegment } from '../keys.ts'
 import { CHUNK_HEADER_BYTES, chunkKeyId, isChunk } from './chunks.ts'
-import { isEncryptedWhole } from './encrypted-store.ts'
+import { coverageOf } from './coverage.ts'
 
 /** Stands for objects that are not encrypted. */
 export const PLAINTEXT = 'plaintext'
@@ -34,14 +34,14 @@ export async function scanKeyUsage(
 }
 
 async function keyIdOf(store: ObjectStore, key: string): Promise<string | null> {
-  if (key === CLUSTER_KEY) {
+  const coverage = coverageOf(key)
+  if (coverage === 'none') return null
+  if (coverage === 'names') {
     const found = await store.get(key)
     return found && (decodeOwner(store.traits.url, found.bytes).keyId ?? null)
   }
-  if (isIcebergKey(key)) return PLAINTEXT
-  const isSegment = kindOfKey(key) === 'segment' || key.startsWith(PACKS_PREFIX)
-  if (isSegment && !isEncryptedSegment(key)) return PLAINTEXT
-  if (!isSegment && !isEncryptedWhole(key)) return null
+  const isSegment = coverage === 'ranges'
+  if (coverage === 'plain' || (isSegment && !isEncryptedSegment(key))) return PLAINTEXT
   const found = await store.get(key, { range: { from: 0, to: CHUNK_HEADER_BYTES } })
   if (found === null) return null
   return isSegment || isChunk(found.bytes) ? (chunkKeyId(found.bytes) ?? UNREADABLE) : PLAINTEXT

@@ -4,6 +4,7 @@ import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import type { Finding } from '../../../tier/doctor/finding.ts'
 import { probe } from '../../../tier/doctor/probe.ts'
+import { PROBE_PREFIX } from '../../../tier/keys.ts'
 import type { Io } from '../../io.ts'
 import type { Services } from '../../services.ts'
 
@@ -29,7 +30,7 @@ export function doctorCommand(io: Io, services: NonNullable<Services['tier']>): 
         const probing = probe({
           store,
           clock,
-          prefix: `doctor-${crypto.uuid()}/`,
+          prefix: `${PROBE_PREFIX}${crypto.uuid()}/`,
           randomBytes: (count) => crypto.randomBytes(count),
           readUrl,
           stopped: io.stopped,
