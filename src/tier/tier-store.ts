@@ -51,6 +51,8 @@ export class ClaimedStore implements TierStore, Retryable {
   readonly health: StoreHealth = new StoreHealth()
   /** Set by the broker while it is not known that all brokers see this bucket. */
   hold: string | null = null
+  /** Set by the broker while its requests to the bucket keep failing. */
+  outage: string | null = null
   readonly #deps: ClaimedStoreDeps
   readonly #layers: LayeredStore
   #claimed = false
@@ -66,6 +68,11 @@ export class ClaimedStore implements TierStore, Retryable {
   /** Whether this cluster has claimed the bucket. */
   get claimed(): boolean {
     return this.#claimed
+  }
+
+  /** Why this broker cannot use the bucket, or null. `cluster status` shows it. */
+  get fault(): string | null {
+    return this.outage
   }
 
   /** The store for objects that belong to no topic. */

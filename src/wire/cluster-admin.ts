@@ -64,6 +64,14 @@ export interface OverdueReport {
   readonly examples: readonly string[]
 }
 
+/** A broker's problems with its stores and its producers. Older brokers send none. */
+export interface Notices {
+  /** The stores that the broker cannot use. */
+  readonly stores: readonly { readonly name: string; readonly reason: string }[]
+  /** The producers that their requests in flight hold back. `text` is a clause that names one. */
+  readonly producers: readonly { readonly text: string; readonly advice: string }[]
+}
+
 /** The effective replication settings of a topic. */
 export interface TopicReport {
   readonly topicId: string
@@ -88,6 +96,8 @@ export interface DescribeReplicasResponse {
   readonly overdue: OverdueReport | null
   /** The table indexes that cannot be updated. Null if there are none. */
   readonly stuck: OverdueReport | null
+  /** Null if there are none. */
+  readonly notices: Notices | null
 }
 
 /** The actions of AlterCluster. */
@@ -204,6 +214,13 @@ export const overdueFields: readonly Field[] = [
   ['count', 'int32'],
   ['examples', '[]string'],
 ]
+const texts = (...names: string[]): Field[] => names.map((name) => [name, 'string'])
+
+/** The fields of `Notices`. */
+export const noticeFields: readonly Field[] = [
+  ['stores', '[]struct', { fields: texts('name', 'reason') }],
+  ['producers', '[]struct', { fields: texts('text', 'advice') }],
+]
 const topicFields: readonly Field[] = [
   ['topicId', 'uuid'],
   ['replicationMode', 'string'],
@@ -269,6 +286,7 @@ export const describeReplicasResponse: Schema<DescribeReplicasResponse> = {
     ['disk', 'struct', { tag: 3, fields: diskFields, nullFrom: 0, default: null }],
     ['overdue', 'struct', { tag: 4, fields: overdueFields, nullFrom: 0, default: null }],
     ['stuck', 'struct', { tag: 5, fields: overdueFields, nullFrom: 0, default: null }],
+    ['notices', 'struct', { tag: 6, fields: noticeFields, nullFrom: 0, default: null }],
   ],
 }
 

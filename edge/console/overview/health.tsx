@@ -30,9 +30,9 @@ export function Problems(props: { readonly problems: readonly ClusterProblem[] }
   const hidden = props.problems.length - PROBLEMS_MAX
   return (
     <section class="stack" aria-label="Problems">
-      {props.problems.slice(0, PROBLEMS_MAX).map(({ kind, broker, severity, text, advice }) => (
+      {props.problems.slice(0, PROBLEMS_MAX).map(({ severity, text, advice }) => (
         <Notice
-          key={`${kind} ${broker}`}
+          key={text}
           tone={severity === 'fail' ? 'bad' : 'warn'}
           title={cut(titleOf(text), 500)}
         >

@@ -15,7 +15,7 @@ import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
 import type { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
 import type { QueueStateService } from '../../services/queues/broker/state/service.ts'
 import type { TransactionService } from '../../services/transactions/broker/service.ts'
-import type { OverdueReport } from '../../wire/cluster-admin.ts'
+import type { Notices, OverdueReport } from '../../wire/cluster-admin.ts'
 import type { Diagnostics } from '../../wire/diagnostics.ts'
 import type { Balancer } from '../balance/balancer.ts'
 import type { HealthProbes } from '../health/probes.ts'
@@ -50,6 +50,7 @@ export interface AdminDeps {
   readonly describeQuorum: () => Promise<QuorumStatus>
   readonly overdue: () => OverdueReport | null
   readonly stuck: () => OverdueReport | null
+  readonly notices: () => Notices | null
   readonly diagnose: () => Promise<Diagnostics>
   /** Returns the volume's total and free bytes. Unknown values are -1. */
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>

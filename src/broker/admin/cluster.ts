@@ -95,7 +95,7 @@ export class ClusterAdmin {
     wanted: Partial<own.DescribeReplicasRequest> = {},
   ): Promise<Input<own.DescribeReplicasResponse>> {
     demand(this.#actor, Operation.DESCRIBE)
-    const { image, partitions, settings, selfId, diagnose, overdue, stuck } = this.#actor
+    const { image, partitions, settings, selfId, diagnose, overdue, stuck, notices } = this.#actor
     const diagnostics = wanted.includeDiagnostics ? await diagnose() : null
     const broken = []
     for (const { id: topicId, partitions: all } of image().allTopics()) {
@@ -113,6 +113,7 @@ export class ClusterAdmin {
       disk: diskReport(partitions.store),
       overdue: overdue(),
       stuck: stuck(),
+      notices: notices(),
     }
     if (!wanted.includeMetadata) return report
     const records = [...imageRecords(image())].filter(

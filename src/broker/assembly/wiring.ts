@@ -19,7 +19,7 @@ import {
   transactionService,
   type TransactionParts,
 } from '../../services/transactions/declaration.ts'
-import type { OverdueReport } from '../../wire/cluster-admin.ts'
+import type { Notices, OverdueReport } from '../../wire/cluster-admin.ts'
 import { adminFor, upstreamAdmin, type Admin } from '../admin/admin.ts'
 import { servedApis } from '../apis.ts'
 import { AutoBalancer } from '../balance/auto-balancer.ts'
@@ -29,6 +29,7 @@ import { ClusterLog } from '../cluster-log/cluster-log.ts'
 import { kafkaListener } from '../components.ts'
 import { disklessService } from '../diskless/declaration.ts'
 import type { ApiDeps } from '../handlers/shared/api.ts'
+import { noticesOf } from '../health/local-report.ts'
 import { HealthProbes } from '../health/probes.ts'
 import { httpAdmin } from '../http-admin/entrance.ts'
 import { Dispatch } from '../kafka/dispatch.ts'
@@ -163,7 +164,8 @@ export async function wire(
   })
   const overdue = (): OverdueReport | null => transactions.overdue()
   const stuck = (): OverdueReport | null => tables.stuck()
-  const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck })
+  const notices = (): Notices | null => noticesOf(tiering?.tier.stores ?? [], [])
+  const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck, notices })
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
   const failovers = watchFailovers(clock, member)
   const deps: ApiDeps = {
@@ -195,6 +197,7 @@ export async function wire(
     probes,
     overdue,
     stuck,
+    notices,
     describeQuorum: () => member.describeQuorum(),
     diagnose: serveDiagnostics({
       clock,

@@ -11,7 +11,8 @@ import { heldBy } from '../../replication/core/quorum.ts'
 import { promiseOf } from '../../replication/core/receiver.ts'
 import type { EpochMonitor } from '../../replication/epoch-monitor.ts'
 import type { Replica } from '../../replication/replica.ts'
-import type { DiskReport, TopicReport } from '../../wire/cluster-admin.ts'
+import type { ClaimedStore } from '../../tier/tier-store.ts'
+import type { DiskReport, Notices, TopicReport } from '../../wire/cluster-admin.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 
 /** A replica that is not whole, or a leader that is not open or has a lagging follower. */
@@ -37,6 +38,17 @@ export function diskReport({ full, damage }: LogStore): DiskReport {
     return files.slice(0, 1).map(({ topicId, index }) => ({ topicId, index, isUnrepairable }))
   })
   return { isFull: full, damaged }
+}
+
+/** Returns null if there is nothing to report. */
+export function noticesOf(
+  buckets: readonly ClaimedStore[],
+  producers: Notices['producers'],
+): Notices | null {
+  const stores = buckets.flatMap(({ name, fault }) =>
+    fault === null ? [] : { name, reason: fault },
+  )
+  return stores.length + producers.length === 0 ? null : { stores, producers }
 }
 
 /** The replication settings of all topics. */

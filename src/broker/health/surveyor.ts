@@ -17,8 +17,10 @@ import type { CallOptions, PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import {
   diskFields,
+  noticeFields,
   overdueFields,
   type DiskReport,
+  type Notices,
   type OverdueReport,
 } from '../../wire/cluster-admin.ts'
 import type { Field } from '../../wire/schema.ts'
@@ -39,6 +41,7 @@ interface Report {
   readonly exceptions: readonly Exception[]
   readonly overdue?: OverdueReport | null
   readonly stuck?: OverdueReport | null
+  readonly notices?: Notices | null
   /** The brokers that an older broker knows to be out of sync. It sends no exceptions. */
   readonly behind?: readonly number[]
 }
@@ -60,6 +63,7 @@ const HEALTH_REPORT: PeerMethod<{ readonly isCareful: boolean }, Report> = peerM
     ['exceptions', '[]struct', { fields: EXCEPTION }],
     ['overdue', 'struct', { tag: 0, fields: overdueFields, nullFrom: 0, default: null }],
     ['stuck', 'struct', { tag: 1, fields: overdueFields, nullFrom: 0, default: null }],
+    ['notices', 'struct', { tag: 2, fields: noticeFields, nullFrom: 0, default: null }],
   ],
 )
 
@@ -81,6 +85,7 @@ export interface SurveyorDeps {
   readonly clock: Clock
   readonly overdue: () => OverdueReport | null
   readonly stuck: () => OverdueReport | null
+  readonly notices: () => Notices | null
 }
 
 /** A survey that a broker has gathered. */
@@ -113,17 +118,13 @@ export function quorumStateOf(
 
 /** A report does not vouch for the `changed` partitions, because it may predate their epoch. */
 function expand(
-  { disk, exceptions, overdue = null, stuck = null }: Report,
+  { disk, exceptions, overdue = null, stuck = null, notices = null }: Report,
   changed: ReadonlySet<string>,
 ): BrokerReport {
   const known = new Map(exceptions.map((one) => [replicaKey(one.topicId, one.index), one]))
-  if (known.size + changed.size === 0) return { disk, overdue, stuck, replica: () => SOUND }
-  return {
-    disk,
-    overdue,
-    stuck,
-    replica: (key) => (changed.has(key) ? CLOSED : (known.get(key) ?? SOUND)),
-  }
+  const own = { disk, overdue, stuck, notices }
+  if (known.size + changed.size === 0) return { ...own, replica: () => SOUND }
+  return { ...own, replica: (key) => (changed.has(key) ? CLOSED : (known.get(key) ?? SOUND)) }
 }
 
 /** Surveys the cluster from one broker. */
@@ -252,6 +253,7 @@ export class Surveyor {
       exceptions,
       overdue: this.#deps.overdue(),
       stuck: this.#deps.stuck(),
+      notices: this.#deps.notices(),
     }
   }
 }

@@ -22,6 +22,8 @@ const CHECK_OF: Readonly<Record<Problem['kind'], Check | null>> = {
   damaged: 'replicas',
   incomplete: 'replicas',
   placement: 'placement',
+  'no-bucket': 'bucket',
+  'slow-producer': 'producers',
 }
 
 /** Judges the partitions and their archives. */
@@ -32,25 +34,25 @@ export function judgeData(verdict: Verdict, brokers: readonly Diagnostics[]): Fi
     ...present(verdict, 'partitions', counts || 'none'),
     ...present(verdict, 'replicas', 'none is known to be damaged or incomplete'),
     ...present(verdict, 'placement', 'no broker could spread a healthy partition further'),
+    ...present(verdict, 'bucket'),
     ...judgeArchive(brokers),
     ...judgeRisk(verdict),
+    ...present(verdict, 'producers'),
   ]
 }
 
-/** The problems that belong to `check`, or else one line with `soundText`. */
-function present({ problems }: Verdict, check: Check, soundText: string): Finding[] {
+/** The problems that belong to `check`, or else one line with `soundText`, if it has one. */
+function present({ problems }: Verdict, check: Check, soundText?: string): Finding[] {
   const verdicts = verdictsOf(check)
   const own = problems.filter(({ kind }) => CHECK_OF[kind] === check)
-  if (own.length === 0) return [verdicts.ok(soundText)]
+  if (own.length === 0) return soundText === undefined ? [] : [verdicts.ok(soundText)]
   return own.map(({ kind, severity, broker, text, advice, count, examples }) => {
     const more = count > examples.length ? ` and ${count - examples.length} more` : ''
     const names = `${examples.join(', ')}${more}`
-    return check === 'partitions'
-      ? verdicts[severity](`${count} ${kind}: ${names}`, `${advice} ${DETAILS}`)
-      : {
-          ...verdicts[severity](`${text.replace(`broker ${broker} `, '')}: ${names}`, advice),
-          broker,
-        }
+    if (check === 'partitions')
+      return verdicts[severity](`${count} ${kind}: ${names}`, `${advice} ${DETAILS}`)
+    const clause = text.replace(`broker ${broker} `, '')
+    return { ...verdicts[severity](count === 0 ? clause : `${clause}: ${names}`, advice), broker }
   })
 }
 

@@ -17,8 +17,10 @@ export const CHECKS = [
   'partitions',
   'replicas',
   'placement',
+  'bucket',
   'archive',
   'bytes-at-risk',
+  'producers',
   'links',
 ] as const
 

@@ -4,6 +4,7 @@
 import type {
   DescribeReplicasResponse,
   DiskReport,
+  Notices,
   OverdueReport,
   ReplicaReport,
   TopicReport,
@@ -23,6 +24,7 @@ export interface BrokerReport {
   readonly disk: DiskReport
   readonly overdue?: OverdueReport | null
   readonly stuck?: OverdueReport | null
+  readonly notices?: Notices | null
   /** Looks a replica up by `replicaKey`. Returns undefined if it is not open. */
   replica(key: string): ReplicaCondition | undefined
 }
@@ -70,13 +72,16 @@ export function brokerReportOf(
     disk,
     overdue = null,
     stuck = null,
-  }: Pick<DescribeReplicasResponse, 'replicas' | 'disk'> & Pick<BrokerReport, 'overdue' | 'stuck'>,
+    notices = null,
+  }: Pick<DescribeReplicasResponse, 'replicas' | 'disk'> &
+    Pick<BrokerReport, 'overdue' | 'stuck' | 'notices'>,
 ): BrokerReport {
   const [before, after] = [byKey(earlier), byKey(replicas)]
   return {
     disk: disk ?? SOUND_DISK,
     overdue,
     stuck,
+    notices,
     replica: (key) => {
       const report = after.get(key)
       if (report === undefined) return undefined

@@ -14,6 +14,7 @@ export const PROBLEM_KINDS = [
   'no-quorum',
   'broker-down',
   'disk-full',
+  'no-bucket',
   'unrepairable',
   'damaged',
   'offline',
@@ -25,12 +26,15 @@ export const PROBLEM_KINDS = [
   'stuck-index',
   'voters',
   'placement',
+  'slow-producer',
 ] as const
+
+const WARNINGS: readonly Problem['kind'][] = ['voters', 'placement', 'slow-producer']
 
 /** One thing that is wrong. */
 export interface Problem {
   readonly kind: (typeof PROBLEM_KINDS)[number]
-  /** A `warn` costs no copy and no write now. It lowers the number of failures survived. */
+  /** A `warn` costs no copy and no write now. It lowers a rate, or the failures survived. */
   readonly severity: 'warn' | 'fail'
   /** Null unless the problem belongs to one broker. */
   readonly broker: number | null
@@ -78,7 +82,7 @@ function problem(
 ): Problem {
   return {
     kind,
-    severity: kind === 'voters' || kind === 'placement' ? 'warn' : 'fail',
+    severity: WARNINGS.includes(kind) ? 'warn' : 'fail',
     broker: broker ?? null,
     text,
     advice,
@@ -101,6 +105,7 @@ export function judge(survey: Survey): Verdict {
     ...stateProblems(ailing),
     ...transactionProblems(survey),
     ...indexProblems(survey),
+    ...noticedProblems(survey),
     ...placementProblems(survey.image, partitions),
   ].sort((a, b) => PROBLEM_KINDS.indexOf(a.kind) - PROBLEM_KINDS.indexOf(b.kind))
   const isHealthy = problems.every(({ severity }) => severity !== 'fail')
@@ -213,6 +218,19 @@ function indexProblems({ reports }: Survey): Problem[] {
     const advice = `Remove the cause for ${stuck.examples.join(', ')}. The broker keeps trying.`
     return { ...problem('stuck-index', { broker, text, advice }), ...stuck }
   })
+}
+
+function noticedProblems({ reports }: Survey): Problem[] {
+  return [...reports].flatMap(([broker, { notices }]) => [
+    ...(notices?.stores ?? []).map(({ name, reason }) => {
+      const text = `broker ${broker} cannot use the store ${name}`
+      const advice = `${reason.replace(/\.$/, '')}. Diskless topics avoid this broker.`
+      return problem('no-bucket', { broker, text, advice })
+    }),
+    ...(notices?.producers ?? []).map(({ text, advice }) =>
+      problem('slow-producer', { broker, text: `broker ${broker} sees that ${text}`, advice }),
+    ),
+  ])
 }
 
 function placementProblems(image: ClusterImage, all: readonly PartitionHealth[]): Problem[] {
