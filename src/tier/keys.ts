@@ -11,7 +11,7 @@
 //   packs/                                            see diskless/pack.ts
 //   order/                                            see diskless/order.ts
 //   intake/ receipts/ rejected/                       see intake/intake-keys.ts
-//   copied/<topicId>/<name>                           see mirror/copy-intake.ts
+//   copied/                                           see mirror/copy-objects.ts
 //   doctor-<uuid>/                                    test objects of a running `tier doctor`
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
@@ -48,8 +48,11 @@ export const HINTS_PREFIX = 'hints/'
 /** Key prefix of topic deletion markers. */
 export const GONE_PREFIX = 'gone/'
 
-/** Key prefix of the marks with which `tier mirror` recognises its copies of intake objects. */
+/** Key prefix of the marks that `tier mirror` leaves in its target. */
 export const COPIED_PREFIX = 'copied/'
+
+/** Key of the mark that the target has got all topics. */
+export const COPIED_ALL_KEY = 'copied/all'
 
 /** The start of the keys that `tier doctor` writes and deletes. */
 export const PROBE_PREFIX = 'doctor-'

@@ -24,6 +24,7 @@ import { OrphanSweeps } from './audit/orphan-sweep.ts'
 import { lineageOf } from './manifest/change.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
 import { archiveEnd, segmentsAfter, type Manifest } from './manifest/manifest.ts'
+import { adopt } from './mirror/adopt.ts'
 import type { Mirror } from './mirror/mirror.ts'
 import { ArchiveReplicaSet } from './mirror/replica-set.ts'
 import type { Sweep } from './mirror/sweep.ts'
@@ -522,14 +523,11 @@ export class PartitionTier {
     this.#updatePrimary()
     const { archive } = this.#primary
     if (this.#fallbackManifest !== null) archive.seed(this.#fallbackManifest)
-    const manifest = await archive.load()
+    let manifest = await archive.load()
     if (manifest.isCopy) {
-      throw new OperatingError(
-        'refused',
-        `Cannot archive ${this.owner.topicName}-${this.owner.partition} to ` +
-          `${this.#primary.store.traits.url}: it holds only a mirror; also configure the primary ` +
-          'store with --store, or restore from the mirror',
-      )
+      const { logStart, localStart } = this.log
+      const own = { generation: this.#context.generation(), known: this.#fallbackManifest }
+      manifest = await adopt(this.#primary, { ...own, logStart, localStart })
     }
     this.#isLoaded = true
     return manifest

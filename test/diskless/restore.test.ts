@@ -319,7 +319,8 @@ test('copyTails() copies a tail, and deletes the copy once the source has archiv
     const { bucket: source, scheduler, prng } = site.cluster
     const bucket = new SimBucket(scheduler, prng.fork())
     const stores = { crypto: TOOLS.crypto, from: source.connect(), to: bucket.connect() }
-    const copy = async () => (await copyTails(stores, (text) => expect.fail(text)))()
+    const life = { restores: 0, floor: 0 }
+    const copy = async () => (await copyTails(stores, (text) => expect.fail(text), life))()
     await write(site, 'ab')
     await copy()
     await copy()

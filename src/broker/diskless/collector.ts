@@ -128,7 +128,7 @@ export class Collector {
       const doneEnd = Math.max(tier?.archivedEnd ?? 0, log.logStart)
       const oldestEra = oldestNeeded({ era, doneEnd, segments: log.segments })
       const stores = this.#orders
-        .filter((order) => order.covers(topicId))
+        .filter((order) => order.covers(leader))
         .map((one) => ({ name: one.bucket.name, doneEnd: one.progressOf(leader)?.doneEnd ?? 0 }))
       return { topicId, index, leaderEpoch, oldestEra, logEnd: leader.offsets.logEnd, stores }
     })

@@ -3,8 +3,9 @@
 // are idle. Each leader epoch starts at the end of the store's archive, so it needs no other's
 // objects. tier/diskless/order.ts has the format, and collector.ts deletes the objects.
 //
-// A restore stops at a missing pack, and one of several stores may have missed an upload. The order
-// in such a store therefore ends before that pack, and goes on once the archive has passed it.
+// A store may lack a pack: it has missed an upload, or the topic's stores have changed. A
+// partition's primary store then gets the pack from another. In a mirror the order ends before that
+// pack, and goes on once the archive has passed it.
 import { concatBytes } from '../../base/bytes.ts'
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { MiB, offset } from '../../base/units.ts'
@@ -13,6 +14,7 @@ import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import * as header from '../../record/header.ts'
+import type { PackId } from '../../record/placeholder.ts'
 import type { Partition } from '../../replication/partition.ts'
 import type { Replica } from '../../replication/replica.ts'
 import { Inventory } from '../../tier/diskless/inventory.ts'
@@ -21,7 +23,7 @@ import { archiveEnd } from '../../tier/manifest/manifest.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { Shared } from '../assembly/declaration.ts'
-import { restoresIn, type PackStores } from './pack-stores.ts'
+import { primaryOf, restoresIn, type PackStores } from './pack-stores.ts'
 
 const INTERVAL_MS = 10_000
 /** The pause after a round that has left batches for the next. */
@@ -33,6 +35,8 @@ const OBJECT_BYTES = 16 * MiB
 const PIECE_BYTES = 4 * MiB
 const READ_BYTES = MiB
 const READS_MAX = 8
+/** The packs that a round fetches from other stores for one partition. */
+const FETCHES_MAX = 128
 
 /** How far a store has a partition. The ends are exclusive. */
 export interface Progress {
@@ -99,9 +103,10 @@ export class OrderWriter {
     this.#cancel()
   }
 
-  /** Whether the topic's packs go to this store. */
-  covers(topicId: string): boolean {
-    return this.#stores.destinationOf(topicId).stores.includes(this.bucket)
+  /** Whether this store has the partition's archive, may have it, or gets its packs. */
+  covers({ topicId, tier }: Partition): boolean {
+    if ((primaryOf(tier) ?? this.bucket.name) === this.bucket.name) return true
+    return this.#stores.listedFor(topicId).includes(this.bucket)
   }
 
   /** Returns null until the leader knows its archive in this store. */
@@ -149,11 +154,11 @@ export class OrderWriter {
   *#due(): Generator<Due> {
     const { member, partitions } = this.#broker
     for (const topic of member.image().allTopics()) {
-      if (!mayHavePlaceholders(member.image(), topic) || !this.covers(topic.id)) continue
+      if (!mayHavePlaceholders(member.image(), topic)) continue
       for (const replica of partitions.byId(topic.id)?.replicas ?? []) {
         const leader = replica?.leader
         const progress = leader?.isOpen === true ? this.progressOf(leader) : null
-        if (!replica || !leader?.tier || progress === null) continue
+        if (!replica || !leader?.tier || progress === null || !this.covers(leader)) continue
         const { topicId, index: partition, leaderEpoch: epoch, log, tier } = leader
         const logStart = leader.isLogStartHeld ? log.logStart : progress.logStart
         const from = Math.max(progress.orderedEnd, logStart)
@@ -211,6 +216,12 @@ export class OrderWriter {
 
   /** Ends a piece before its first missing pack. A late upload has until the next round. */
   async #restorable({ tier, replica, from }: Due, piece: Piece, packs: Inventory): Promise<Piece> {
+    if (primaryOf(tier) === this.bucket.name) {
+      const { topicId } = piece
+      const fetch = async (key: string, pack: PackId): Promise<void> =>
+        this.#stores.send(this.bucket, key, await this.#stores.getWhole(topicId, pack))
+      await this.#logged(tier, () => packs.fill(piece.stored, FETCHES_MAX, fetch))
+    }
     const position = await packs.firstMissing(piece.stored)
     if (position === null || tier.isGone) return piece
     const end = Math.max(header.baseOffset(piece.stored, position), from)

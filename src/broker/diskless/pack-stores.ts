@@ -13,6 +13,7 @@ import type { Counter } from '../../ports/telemetry.ts'
 import type { PackId } from '../../record/placeholder.ts'
 import { isLoss } from '../../tier/diskless/expand.ts'
 import { holdsSpan, isWholePack, packKey, type Span } from '../../tier/diskless/pack.ts'
+import type { PartitionTier } from '../../tier/partition-tier.ts'
 import { withDeadlines } from '../../tier/store/deadlines.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { Shared } from '../assembly/declaration.ts'
@@ -44,6 +45,12 @@ export interface Destination {
 export const restoresIn = (image: ClusterImage): number =>
   Number(image.property(RESTORES_PROPERTY) ?? 0)
 
+/** The name of a partition's primary store, or null until its leader has found that. */
+export function primaryOf(tier: PartitionTier | null): string | null {
+  const [primary] = tier?.archive.manifest ? tier.manifests() : []
+  return primary?.store ?? null
+}
+
 /** A hold on a cloud's bucket is a broker's outage. A folder may really be this broker's own. */
 const isWritable = ({ claimed, hold, store }: ClaimedStore): boolean =>
   claimed && (hold === null || store.traits.kind !== 'file')
@@ -72,14 +79,36 @@ export class PackStores {
     )
   }
 
+  /**
+   * A topic that lists no store keeps its archive where it is. Only leaders know that place. Other
+   * brokers use the first store, and order-writer.ts fetches their packs from there.
+   */
   destinationOf(topicId: string): Destination {
+    const { stores: names, ackStores } = this.#settingsOf(topicId)
+    const acks = Math.min(ackStores, Math.max(names.length, 1))
+    const stores = this.#named(names.length > 0 ? names : [this.#placeOf(topicId)])
+    return { stores, acks, name: `${acks} ${stores.map(({ name }) => name).join()}` }
+  }
+
+  /** The stores in a topic's `tier.stores` that this broker has. */
+  listedFor(topicId: string): ClaimedStore[] {
+    return this.#named(this.#settingsOf(topicId).stores)
+  }
+
+  #settingsOf(topicId: string): { stores: readonly string[]; ackStores: number } {
     const { member, settings } = this.#broker
     const configs = member.image().topicById(topicId)?.configs
-    const { stores: names = [], ackStores = 1 } = configs ? settings.topic(configs) : {}
-    const listed = names.flatMap((name) => this.#all.filter((one) => one.name === name))
-    const acks = Math.min(ackStores, Math.max(names.length, 1))
-    const stores = names.length > 0 ? listed : this.#all.slice(0, 1)
-    return { stores, acks, name: `${acks} ${stores.map(({ name }) => name).join()}` }
+    return configs ? settings.topic(configs) : { stores: [], ackStores: 1 }
+  }
+
+  #named(names: readonly (string | undefined)[]): ClaimedStore[] {
+    return names.flatMap((name) => this.#all.filter((one) => one.name === name))
+  }
+
+  #placeOf(topicId: string): string | undefined {
+    const replicas = this.#all.length > 1 ? this.#broker.partitions.byId(topicId)?.replicas : []
+    const tier = replicas?.find((replica) => replica?.leader?.tier)?.leader?.tier ?? null
+    return primaryOf(tier) ?? this.#all[0]?.name
   }
 
   /** Resolves once enough stores have the pack. Throws an OperatingError. */

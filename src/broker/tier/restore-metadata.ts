@@ -24,6 +24,8 @@ import {
   TRANSACTIONS_TOPIC,
   isHiddenTopic,
 } from '../../cluster/topic-name.ts'
+import { MAIN_STORE } from '../../config/broker-values.ts'
+import { listItems } from '../../config/setting.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { RestoredPartition } from '../../tier/bucket/restore-partition.ts'
 import { keyOf } from '../moments/context.ts'
@@ -71,17 +73,9 @@ export async function writeMetadata(
     }
   }
   const records = restoredModeRecords(image)
-  const wasCluster = !image.isAlone
   for (const record of imageRecords(image)) {
-    if (record.kind === 'config' && wasCluster && needsReplicas(record)) {
-      const owner = image.topicById(record.ownerId)?.name ?? 'the brokers'
-      warn(
-        `Removed ${record.name}=${String(record.value)} from ${owner}: ` +
-          'one broker cannot meet it; set it again after adding replicas',
-      )
-      continue
-    }
-    const next = restoredRecord(record, ids, found, nodeId)
+    const fitted = record.kind === 'config' ? fittedSetting(record, image, warn) : record
+    const next = fitted && restoredRecord(fitted, ids, found, nodeId)
     if (next !== null) records.push(next)
   }
   for (const [old, value] of ids) {
@@ -106,8 +100,33 @@ export async function writeMetadata(
   }
 }
 
-const needsReplicas = ({ name, value }: MetadataRecord & { readonly kind: 'config' }): boolean =>
-  REPLICA_COUNTS.has(name) && Number(value) > 1
+type SettingRecord = MetadataRecord & { readonly kind: 'config' }
+
+/** Adapts a setting that one broker with one store cannot meet, and says so. Null drops it. */
+function fittedSetting(
+  record: SettingRecord,
+  image: ClusterImage,
+  warn: (message: string) => void,
+): SettingRecord | null {
+  const { name, value, ownerId } = record
+  const owner = image.topicById(ownerId)?.name ?? 'the brokers'
+  const setting = `${name}=${String(value)}`
+  if (REPLICA_COUNTS.has(name) && Number(value) > 1 && !image.isAlone) {
+    const remedy = 'set it again after adding replicas'
+    warn(`Removed ${setting} from ${owner}: one broker cannot meet it; ${remedy}`)
+    return null
+  }
+  if (name === 'tier.ack.stores' && Number(value) > 1) {
+    const remedy = 'set it again after adding mirrors'
+    warn(`Removed ${setting} from ${owner}: one store cannot meet it; ${remedy}`)
+    return null
+  }
+  const stores = name === 'tier.stores' ? listItems(value ?? '') : []
+  if (stores.length === 0 || stores.includes(MAIN_STORE)) return record
+  const fitted = [MAIN_STORE, ...stores].join()
+  warn(`Changed ${setting} of ${owner} to ${fitted}: the restored store is named ${MAIN_STORE}`)
+  return { ...record, value: fitted }
+}
 
 /** Adapts a metadata record to the new life. Returns null to drop it. */
 function restoredRecord(

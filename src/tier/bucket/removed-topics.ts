@@ -11,6 +11,39 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { deletePrefix, hasObjects, listAll } from './bulk-operations.ts'
 import { GONE_PREFIX, goneKey, topicPrefix } from '../keys.ts'
+import { stepsOf, type ByKind } from '../kinds.ts'
+
+/** The prefix under which a topic's objects of each kind are deleted, or null if they stay here. */
+const PREFIXES: ByKind<((topicId: string) => string) | null> = {
+  head: topicPrefix,
+  page: topicPrefix,
+  segment: topicPrefix,
+  asideManifest: topicPrefix,
+  asideSegment: topicPrefix,
+  iceberg: topicPrefix,
+  icebergAside: topicPrefix,
+  // A gateway has acknowledged these records. The drain rejects them, the bucket keeps them for the
+  // operator, and their receipts expire.
+  intake: null,
+  rejected: null,
+  receipt: null,
+  copied: null,
+  // The key has the topic's name, which only read-hints.ts knows.
+  hint: null,
+  // Topics share these. The collector and the controller replace them.
+  pack: null,
+  order: null,
+  snapshot: null,
+  moment: null,
+  // The marker goes last.
+  gone: null,
+  owner: null,
+  presence: null,
+  probe: null,
+}
+
+const prefixesOf = (topicId: string): string[] =>
+  stepsOf(PREFIXES).map((prefixOf) => prefixOf(topicId))
 
 /** Dependencies of RemovedTopics. */
 export interface RemovedTopicsDeps {
@@ -137,7 +170,8 @@ export class RemovedTopics {
     const { store } = this.#deps
     for (const topicId of [...this.#suspects].slice(0, PROBES_PER_ROUND)) {
       if (this.#closed) return
-      if (await hasObjects(store, topicPrefix(topicId))) this.add(topicId)
+      for (const prefix of prefixesOf(topicId))
+        if (await hasObjects(store, prefix)) this.add(topicId)
       this.#suspects.delete(topicId)
     }
   }
@@ -160,7 +194,8 @@ export class RemovedTopics {
       await store.put(marker, new Uint8Array(0))
       this.#removals.set(topicId, { dueMs: 0, wasEmpty, isMarked: true })
     }
-    const count = await deletePrefix(store, topicPrefix(topicId))
+    let count = 0
+    for (const prefix of prefixesOf(topicId)) count += await deletePrefix(store, prefix)
     if (count === 0 && wasEmpty) {
       await store.delete([marker])
       this.#removals.delete(topicId)

@@ -36,16 +36,24 @@ const UPLOAD_POOL_BYTES = 32 * MiB
 const UPLOADS_MAX = 2
 const HEAD = /^(\d{1,5})-(\d{1,16})\/(\d{1,10})\/head$/
 
+/** The key in `aside` that corresponds to a usual key of the partition. */
+export const asideKey = ({ topicId, restore, end }: Aside, key: string): string =>
+  key.replace(topicPrefix(topicId), `${asidePrefix(topicId)}${restore}-${end}/`)
+
 /** A view of `store` in which the partition's usual keys name the objects of `aside`. */
-function viewOf(store: ObjectStore, { topicId, restore, end }: Aside): ObjectStore {
-  const moved = (key: string): string =>
-    key.replace(topicPrefix(topicId), `${asidePrefix(topicId)}${restore}-${end}/`)
+export function viewOf(store: ObjectStore, aside: Aside): ObjectStore {
+  const moved = (key: string): string => asideKey(aside, key)
+  const own = topicPrefix(aside.topicId)
   return {
     traits: store.traits,
     put: (key, body, options) => store.put(moved(key), body, options),
     get: (key, options) => store.get(moved(key), options),
     head: (key, call) => store.head(moved(key), call),
-    list: (options) => store.list(options),
+    list: async (options) => {
+      const page = await store.list({ ...options, prefix: moved(options.prefix) })
+      const usual = (key: string): string => key.replace(moved(own), own)
+      return { ...page, objects: page.objects.map((one) => ({ ...one, key: usual(one.key) })) }
+    },
     delete: (keys, call) => store.delete(keys.map(moved), call),
     close: () => Promise.resolve(),
   }

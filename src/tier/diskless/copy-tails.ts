@@ -1,16 +1,25 @@
-// Gives the target of `tier mirror` the order objects of its source, and their packs. Brokers may
-// write to the target too, so the copies have a suffix, and only they decide on deletions.
+// Gives the target of `tier mirror` the order objects and packs of its source. A pack needs no
+// order object for that: the disks of a stopped cluster may hold its only placeholders.
+//
+// Brokers may write to the target too. Copied order objects therefore have a suffix, and a pack
+// goes only once the source has shown that no partition needs its era.
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { deleteKeys, listAll } from '../bucket/bulk-operations.ts'
+import { PACKS_PREFIX } from '../keys.ts'
+import { sizesIn, type StorePair } from '../mirror/copy-objects.ts'
 import { decodeOrder, listOrders, packsIn, type OrderName } from './order.ts'
 import { eraInKey, isWholePack, packKey, packsPrefix } from './pack.ts'
 
-interface Stores {
+interface Stores extends StorePair {
   readonly crypto: Crypto
-  readonly from: ObjectStore
-  readonly to: ObjectStore
+}
+
+/** A life of the cluster, and an era below which its packs are archived. */
+export interface Collected {
+  readonly restores: number
+  readonly floor: number
 }
 
 const SUFFIX = '.copy'
@@ -22,36 +31,59 @@ const COPIES_MAX = 8
  */
 export async function copyTails(
   stores: Stores,
-  warn: (message: string) => void,
+  onFault: (message: string) => void,
+  current: Collected,
 ): Promise<() => Promise<void>> {
   const { crypto, from, to } = stores
   const spare = new Map<string, OrderName>()
   for await (const one of listOrders(to)) if (one.key.endsWith(SUFFIX)) spare.set(one.key, one)
+  const present = new Set((await sizesIn(to, PACKS_PREFIX)).keys())
+  const lost = new Set<string>()
+  const copyPacks = (keys: Iterable<string>): Promise<void> =>
+    forEachConcurrent(new Set(keys), COPIES_MAX, async (key) => {
+      if (present.has(key) || lost.has(key)) return
+      const bytes = (await from.get(key))?.bytes
+      if (bytes !== undefined && isWholePack(crypto, bytes)) {
+        await to.put(key, bytes)
+        present.add(key)
+      } else lost.add(key)
+    })
   for await (const { key, restores } of listOrders(from)) {
-    const found = spare.delete(key + SUFFIX) ? null : await from.get(key)
+    const copyKey = key.endsWith(SUFFIX) ? key : key + SUFFIX
+    const isCopied = spare.delete(copyKey)
+    // A copied one is read again, because an earlier run may have missed one of its packs.
+    const found = await from.get(key)
     if (found === null) continue
     const faults: string[] = []
     const pieces = decodeOrder(crypto, found.bytes, () => faults.push(`${key} is damaged`))
     const packs = new Set(Array.from(packsIn(pieces), (pack) => packKey(restores, pack)))
-    await forEachConcurrent(packs, COPIES_MAX, async (pack) => {
-      if ((await to.head(pack)) !== null) return
-      const bytes = (await from.get(pack))?.bytes
-      if (bytes !== undefined && isWholePack(crypto, bytes)) await to.put(pack, bytes)
-      else faults.push(`${pack} is missing or damaged`)
-    })
-    if (faults.length === 0) await to.put(key + SUFFIX, found.bytes)
-    else if ((await from.head(key)) !== null) warn(`Cannot copy ${key}: ${faults.join(', ')}`)
+    await copyPacks(packs)
+    for (const pack of packs) if (lost.has(pack)) faults.push(`${pack} is missing or damaged`)
+    if (faults.length > 0 && (await from.head(key)) === null) continue
+    if (!isCopied && pieces.length > 0) await to.put(copyKey, found.bytes)
+    for (const fault of faults) onFault(`Cannot copy all records of ${key}: ${fault}`)
   }
-  return () => deleteCopies(to, spare)
+  const rest = await sizesIn(from, packsPrefix(current.restores))
+  const unordered = [...rest.keys()].filter((key) => !lost.has(key) && eraInKey(key) !== null)
+  await copyPacks(unordered)
+  for (const key of unordered)
+    if (lost.has(key) && (await from.head(key)) !== null) onFault(`${key} is damaged`)
+  return () => deleteCopies(to, spare, current)
 }
 
 /** The source deletes an order object only when no partition needs the packs of its era. */
-async function deleteCopies(to: ObjectStore, spare: ReadonlyMap<string, OrderName>): Promise<void> {
+async function deleteCopies(
+  to: ObjectStore,
+  spare: ReadonlyMap<string, OrderName>,
+  current: Collected,
+): Promise<void> {
   await deleteKeys(to, [...spare.keys()])
-  const newest = new Map(Array.from(spare.values(), ({ restores, era }) => [restores, era]))
-  for (const [restores, era] of newest) {
+  const floors = new Map([[current.restores, current.floor]])
+  for (const { restores, era } of spare.values())
+    floors.set(restores, Math.max(era + 1, floors.get(restores) ?? 0))
+  for (const [restores, collected] of floors) {
     const oldest = await listOrders(to, restores).next()
-    const floor = Math.min(era + 1, oldest.done === true ? Infinity : oldest.value.era)
+    const floor = Math.min(collected, oldest.done === true ? Infinity : oldest.value.era)
     const keys: string[] = []
     for await (const { key } of listAll(to, packsPrefix(restores)))
       if ((eraInKey(key) ?? floor) < floor) keys.push(key)

@@ -77,5 +77,8 @@ export async function copyArchive(
     copied = { segments: copied.segments + segments, bytes: copied.bytes + bytes }
     onProgress(copied)
   } while (!mirror.isCurrent)
+  // A head may have changed without its contents. A leader adopts only a later one than it knows.
+  const { sequence } = manifest
+  await replica.archive.change((head) => (head.sequence > sequence ? null : { ...head, sequence }))
   return copied
 }

@@ -59,6 +59,14 @@ export interface ArchiveOwner extends ArchiveIdentity {
 export const missesRewind = ({ rewinds = [] }: ArchiveOwner, { writerEpoch }: Manifest): boolean =>
   voidFrom(rewinds, writerEpoch) < Infinity
 
+/** The error of a leader whose store is a copy that lacks a part of the archive. */
+export const staleCopy = ({ topicName, partition }: ArchiveOwner, store: ObjectStore): Error =>
+  new OperatingError(
+    'corrupt',
+    `Cannot archive ${topicName}-${partition} to ${store.traits.url}: the copy is older than the ` +
+      'archive; complete it with "stratalog tier mirror --store URL --to URL"',
+  )
+
 /** Compare-and-swap attempts before a change fails with `retry`. */
 const ATTEMPTS_MAX = 8
 
@@ -367,6 +375,7 @@ export class PartitionArchive {
         ? { manifest: this.#emptyManifest(), token: null }
         : { manifest: readHead(crypto, key, this.owner, found.bytes), token: found.token }
     const { sequence } = head.manifest
+    if (sequence < before && head.manifest.isCopy) throw staleCopy(this.owner, store)
     if (sequence < before) {
       throw new OperatingError(
         'corrupt',

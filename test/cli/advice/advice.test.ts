@@ -1,6 +1,6 @@
 // Runs every command that a message recommends, against real brokers on loopback. Only placeholders
 // are replaced. The environment names the brokers, as it does for an operator.
-import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
+import { readFileSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
@@ -39,6 +39,7 @@ const addressOf = (id: number): string => `127.0.0.1:${must(brokers.get(id), 'It
 /** The value of each placeholder, by a pattern of the command up to and including it. */
 const VALUES: readonly (readonly [RegExp, () => string | number])[] = [
   [/--store \S+$/, () => store],
+  [/^tier mirror .*--to \S+$/, () => `file://${mkdtempSync(secured.path('copy-'))}`],
   [/--bootstrap \S+$/, () => bootstrap],
   [/--partition \S+$/, () => 0],
   [/--producer \S+$/, () => 0],

@@ -6,11 +6,13 @@ import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { DIRECTED_MUTANTS, type DirectedMutant } from '../../mutants/directed.ts'
 import { loadMutant } from '../../mutants/load.ts'
 import type { Mutant } from '../../mutants/load.ts'
+import { MOVE_MUTANTS } from '../../mutants/moves.ts'
 import { PRODUCT_MUTANTS, type ProductMutant } from '../../mutants/product.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
 import { REGION_MUTANTS } from '../../mutants/regions.ts'
 import { RESTORE_MUTANTS } from '../../mutants/restore.ts'
 import type { Scenarios } from '../../simulator/directed/support.ts'
+import type { simulateMoves } from '../../simulator/moves/simulation.ts'
 import type { Profile } from '../../simulator/plan.ts'
 import { drawPlan } from '../../simulator/product/plan.ts'
 import type { simulateProduct } from '../../simulator/product/simulation.ts'
@@ -61,6 +63,14 @@ async function restoreCheck(edits: Mutant): Promise<Check> {
   return (seed) => drills.simulateRestore(seed).then(() => null, String)
 }
 
+async function movesCheck(edits: Mutant): Promise<Check> {
+  const moves = await loadMutant<{ simulateMoves: typeof simulateMoves }>(
+    'test/simulator/moves/simulation.ts',
+    edits,
+  )
+  return (seed) => moves.simulateMoves(seed).then(() => null, String)
+}
+
 async function regionsCheck(edits: Mutant): Promise<Check> {
   const drills = await loadMutant<{ simulateRegions: typeof simulateRegions }>(
     'test/simulator/regions/simulated.ts',
@@ -97,6 +107,8 @@ async function checksOf(name: string): Promise<readonly [Check, Check]> {
   if (raftEdits !== undefined) return [await raftCheck(raftEdits), await raftCheck([])]
   const restoreEdits = RESTORE_MUTANTS[name]
   if (restoreEdits !== undefined) return [await restoreCheck(restoreEdits), await restoreCheck([])]
+  const moveEdits = MOVE_MUTANTS[name]
+  if (moveEdits !== undefined) return [await movesCheck(moveEdits), await movesCheck([])]
   const regionEdits = REGION_MUTANTS[name]
   if (regionEdits !== undefined) return [await regionsCheck(regionEdits), await regionsCheck([])]
   const { edits, profile } = must(CLUSTER_MUTANTS[name], 'The mutant exists')

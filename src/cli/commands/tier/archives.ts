@@ -4,6 +4,7 @@
 import type { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { leaderEpoch } from '../../../base/units.ts'
+import type { ClusterImage } from '../../../cluster/image.ts'
 import { decodeSnapshot } from '../../../cluster/snapshot.ts'
 import type { Keyring } from '../../../encryption/keyring.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
@@ -125,15 +126,21 @@ export async function* archives(
   yield* read()
 }
 
+/** Returns the metadata of the newest intact snapshot, or null. */
+export async function newestImage({ store, crypto }: ArchivePorts): Promise<ClusterImage | null> {
+  const snapshot = await newestSnapshot(store, crypto, () => undefined)
+  return snapshot && decodeSnapshot(snapshot.metadata)
+}
+
 async function* partitionsFromSnapshot(
   ports: ArchivePorts,
 ): AsyncGenerator<ArchiveIdentity, void, undefined> {
-  const snapshot = await newestSnapshot(ports.store, ports.crypto, () => undefined)
-  if (snapshot === null) {
+  const image = await newestImage(ports)
+  if (image === null) {
     yield* partitionsFromKeys(ports.store)
     return
   }
-  for (const topic of decodeSnapshot(snapshot.metadata).allTopics()) {
+  for (const topic of image.allTopics()) {
     for (const { index } of topic.partitions.values()) {
       yield { topicId: topic.id, partition: index }
     }

@@ -1,29 +1,182 @@
-// `tier mirror` copies an archive to another bucket without a broker. Repeated runs are
-// incremental. The target belongs to the same cluster, so it can be verified, restored from, or
-// configured as a store of the broker.
+// `tier mirror` copies a bucket to another without a broker. Repeated runs are incremental. The
+// target belongs to the same cluster, so it can be verified, restored from, or given to the brokers
+// as their store. `COPIES` has the step of each kind of object.
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
+import { FLOOR_PROPERTY } from '../../../cluster/decide/storage-mode.ts'
+import { restoresOf } from '../../../cluster/gateway-routing.ts'
+import type { ClusterImage } from '../../../cluster/image.ts'
+import { auditHead } from '../../../tier/audit/audit-head.ts'
+import type { AuditFinding } from '../../../tier/audit/audit-partition.ts'
 import { claimBucket } from '../../../tier/bucket/claim.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
+import { listAsides, viewOf } from '../../../tier/cut/aside.ts'
 import { copyMoments } from '../../../tier/cut/moments.ts'
 import { copyTails } from '../../../tier/diskless/copy-tails.ts'
 import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'
-import { copyArchive } from '../../../tier/mirror/copy-archive.ts'
+import { RECEIPTS_PREFIX, REJECTED_PREFIX } from '../../../tier/intake/intake-keys.ts'
+import { COPIED_ALL_KEY, GONE_PREFIX, icebergPrefix } from '../../../tier/keys.ts'
+import { stepsOf, type ByKind } from '../../../tier/kinds.ts'
+import type { Manifest } from '../../../tier/manifest/manifest.ts'
+import { copyArchive, type CopyArchivePorts } from '../../../tier/mirror/copy-archive.ts'
+import { copyIntake, copyPrefix } from '../../../tier/mirror/copy-objects.ts'
 import type { Io } from '../../io.ts'
 import { megabytes, printFields, startProgress } from '../../output.ts'
-import type { Services, TierTools } from '../../services.ts'
+import type { Services } from '../../services.ts'
 import {
   KEY_FILE_OPTION,
-  withTier,
-  type StoreFlags,
   archives,
+  newestImage,
   readArchiveOwner,
   withReadProgress,
+  withTier,
+  type StoreFlags,
 } from './archives.ts'
 
-interface MirrorFlags extends StoreFlags {
-  readonly to: string
+/** The extent of a copy. */
+export interface CopyOptions {
+  /** Leaves out other topics, and the objects that topics share, except the snapshot. */
+  readonly topic?: string | undefined
   readonly scan?: true
+}
+
+/** The result of a copy. It grows while that runs. */
+export interface Copied {
+  partitions: number
+  segments: number
+  /** The size of the segments. */
+  bytes: number
+  /** One sentence for each part that the target lacks. */
+  readonly faults: string[]
+}
+
+interface Copy extends CopyArchivePorts {
+  readonly options: CopyOptions
+  /** The source's restore count. */
+  readonly generation: number
+  /** The source's snapshot from before all steps. */
+  readonly image: ClusterImage | null
+  /** The ids of the copied topics. */
+  readonly archived: Set<string>
+  /** Deletions of earlier copies, which wait until the archives have replaced them. */
+  readonly deletions: (() => Promise<void>)[]
+  readonly result: Copied
+}
+
+type Step = (copy: Copy) => Promise<unknown>
+
+/** In the order of the steps. Records move down this list, so a running source hides none. */
+const COPIES: ByKind<Step | null> = {
+  owner: async ({ from, to, crypto }) => claimBucket(to, crypto, await readArchiveOwner(from)),
+  intake: async (copy) => copy.deletions.push(await copyIntake(copy, pathOf(copy))),
+  receipt: (copy) => copyPrefix(copy, RECEIPTS_PREFIX + pathOf(copy)),
+  rejected: (copy) => copyPrefix(copy, REJECTED_PREFIX + pathOf(copy)),
+  order: copyDiskless,
+  pack: copyDiskless,
+  head: copyArchives,
+  page: copyArchives,
+  segment: copyArchives,
+  asideManifest: copyAsides,
+  asideSegment: copyAsides,
+  icebergAside: async (copy) => {
+    for (const id of restoredTopics(copy)) await copyPrefix(copy, `${icebergPrefix(id)}aside/`)
+  },
+  gone: ofAllTopics((copy) => copyPrefix(copy, GONE_PREFIX)),
+  snapshot: ({ from, to, crypto }) => copySnapshot(from, to, crypto),
+  moment: ofAllTopics(({ from, to }) => copyMoments(from, to)),
+  copied: ofAllTopics(({ to }) => to.put(COPIED_ALL_KEY, new Uint8Array(0))),
+  // A table names its files by their URLs. A broker builds it again from the log.
+  iceberg: null,
+  // A broker writes these for the store that it uses.
+  hint: null,
+  presence: null,
+  probe: null,
+}
+
+/** The result before the first step. */
+export const nothingCopied = (): Copied => ({ partitions: 0, segments: 0, bytes: 0, faults: [] })
+
+/** Copies a bucket. Damage costs only the damaged parts. Throws the errors of the stores. */
+export async function copyBucket(
+  ports: CopyArchivePorts,
+  options: CopyOptions,
+  result: Copied = nothingCopied(),
+): Promise<Copied> {
+  const { from: store, crypto } = ports
+  const { generation } = await readArchiveOwner(store)
+  const facts = { options, generation, image: await newestImage({ store, crypto }) }
+  const copy: Copy = { ...ports, ...facts, archived: new Set(), deletions: [], result }
+  for (const step of stepsOf(COPIES)) await step(copy)
+  for (const deletion of copy.deletions) await deletion()
+  return result
+}
+
+function ofAllTopics(step: Step): Step {
+  return (copy) => (copy.options.topic === undefined ? step(copy) : Promise.resolve())
+}
+
+/** The start of the wanted keys, for a kind whose keys continue with a topic id. */
+const pathOf = ({ image, options: { topic } }: Copy): string =>
+  topic === undefined ? '' : `${image?.topicByName(topic)?.id ?? ''}/`
+
+/** The topics that a restore may have shortened. */
+const restoredTopics = ({ generation, archived }: Copy): Iterable<string> =>
+  generation > 0 ? archived : []
+
+async function copyDiskless(copy: Copy): Promise<void> {
+  const { image, generation: restores, result } = copy
+  if (copy.options.topic !== undefined) return
+  const isCurrent = image !== null && restoresOf(image) === restores
+  const floor = isCurrent ? Number(image.property(FLOOR_PROPERTY) ?? 0) : 0
+  copy.deletions.push(
+    await copyTails(copy, (text) => result.faults.push(text), { restores, floor }),
+  )
+}
+
+async function copyArchives(copy: Copy): Promise<void> {
+  const { from: store, crypto, options, result } = copy
+  const { topic, scan = false } = options
+  for await (const head of archives({ store, crypto }, { scan })) {
+    if (!('fault' in head) && topic !== undefined && head.topicName !== topic) continue
+    if (!('fault' in head)) copy.archived.add(head.topicId)
+    if (await copyPartition(copy, head)) result.partitions++
+    else copy.deletions.length = 0
+  }
+  if (topic !== undefined && copy.archived.size === 0)
+    throw new OperatingError('absent', `Topic ${topic} is not archived in ${store.traits.url}`)
+}
+
+async function copyAsides(copy: Copy): Promise<void> {
+  for (const topicId of restoredTopics(copy)) {
+    for (const aside of await listAsides(copy.from, topicId)) {
+      const [from, to] = [viewOf(copy.from, aside), viewOf(copy.to, aside)]
+      const head = await auditHead({ store: from, crypto: copy.crypto }, aside)
+      if (head !== null) await copyPartition({ ...copy, from, to }, head)
+    }
+  }
+}
+
+/** Returns whether the target has the whole archive. */
+async function copyPartition(copy: Copy, head: Manifest | AuditFinding): Promise<boolean> {
+  const { result } = copy
+  const { segments, bytes } = result
+  try {
+    if ('fault' in head) throw new OperatingError('corrupt', `${head.key}: ${head.text}`)
+    await copyArchive(copy, head, (soFar) => {
+      result.segments = segments + soFar.segments
+      result.bytes = bytes + soFar.bytes
+    })
+    return true
+  } catch (error) {
+    const isOwn = error instanceof OperatingError && /^(corrupt|absent|fenced)$/.test(error.kind)
+    if (!isOwn) throw error
+    result.faults.push(error.message)
+    return false
+  }
+}
+
+interface MirrorFlags extends StoreFlags, CopyOptions {
+  readonly to: string
 }
 
 /** The `tier mirror` command. */
@@ -37,63 +190,27 @@ export function mirrorCommand(io: Io, services: NonNullable<Services['tier']>): 
     .option('--scan', 'find partitions by listing all keys instead of reading the snapshot')
     .option('--json', 'print JSON')
     .action(async (topic: string | undefined, flags: MirrorFlags) => {
-      await withTier(
-        services,
-        flags,
-        async ({ crypto, clock, openStore, keyring, store: from }) => {
-          const to = encryptedStore(await openStore(flags.to), keyring)
-          try {
-            await mirror(io, { crypto, clock, from, to }, flags, topic)
-          } finally {
-            await to.close()
-          }
-        },
-      )
+      const result = nothingCopied()
+      await withTier(services, flags, async ({ crypto, clock, openStore, keyring, store }) => {
+        const progress = startProgress(io, 'copied', 'segments')
+        let read = 0
+        const from = withReadProgress(store, (count) => {
+          read += count
+          progress.show(result.segments, read)
+        })
+        const to = encryptedStore(await openStore(flags.to), keyring)
+        try {
+          await copyBucket({ crypto, clock, from, to }, { ...flags, topic }, result)
+        } finally {
+          progress.clear()
+          await to.close()
+        }
+      })
+      const { partitions, segments, bytes, faults } = result
+      const json = flags.json === true
+      await printFields(io, { partitions, segments, copied: json ? bytes : megabytes(bytes) }, json)
+      for (const fault of faults) await io.err.write(`warning: ${fault}\n`)
+      if (faults.length > 0)
+        throw new OperatingError('corrupt', `${flags.to} lacks these parts, and has all others`)
     })
-}
-
-type Stores = Pick<TierTools, 'crypto' | 'clock'> & {
-  readonly from: Awaited<ReturnType<TierTools['openStore']>>
-  readonly to: Awaited<ReturnType<TierTools['openStore']>>
-}
-
-async function mirror(
-  io: Io,
-  ports: Stores,
-  flags: MirrorFlags,
-  topic: string | undefined,
-): Promise<void> {
-  const { to, crypto } = ports
-  const progress = startProgress(io, 'copied', 'segments')
-  let partitions = 0
-  let segments = 0
-  let bytes = 0
-  let read = 0
-  const from = withReadProgress(ports.from, (count) => {
-    read += count
-    progress.show(segments, read)
-  })
-  await claimBucket(to, crypto, await readArchiveOwner(from))
-  const warn = (text: string): void => void io.err.write(`warning: ${text}\n`)
-  const deleteSpare = topic === undefined ? await copyTails({ ...ports, from }, warn) : null
-  for await (const manifest of archives({ store: from, crypto }, { scan: flags.scan === true })) {
-    if ('fault' in manifest)
-      throw new OperatingError('corrupt', `${manifest.key}: ${manifest.text}`)
-    if (topic !== undefined && manifest.topicName !== topic) continue
-    const before = segments
-    const copied = await copyArchive({ ...ports, from }, manifest, (soFar) => {
-      segments = before + soFar.segments
-    })
-    partitions++
-    bytes += copied.bytes
-  }
-  progress.clear()
-  if (topic !== undefined && partitions === 0) {
-    throw new OperatingError('absent', `Topic ${topic} is not archived in ${flags.store}`)
-  }
-  await copySnapshot(from, to, crypto)
-  if (topic === undefined) await copyMoments(from, to)
-  await deleteSpare?.()
-  const summary = { partitions, segments, copied: flags.json === true ? bytes : megabytes(bytes) }
-  await printFields(io, summary, flags.json === true)
 }

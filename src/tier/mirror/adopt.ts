@@ -1,0 +1,52 @@
+// Lets a leader go on in a bucket that `tier mirror` has filled. The heads there are copies, and
+// the leader makes its own the primary. It needs two proofs:
+//
+// - The bucket has the mark of `tier mirror`. A broker's mirror has none, and its primary may only
+//   be missing from the command line.
+// - The copy has all that the leader knows as archived. Those records, or their packs, may have
+//   left the disk.
+import { OperatingError } from '../../base/errors.ts'
+import type { PartitionLog } from '../../log/partition/partition-log.ts'
+import type { ArchiveReplica } from '../archive-replica.ts'
+import { COPIED_ALL_KEY } from '../keys.ts'
+import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
+import { staleCopy } from '../upload/partition-archive.ts'
+
+/** What a leader knows of its archive without a store. */
+export interface Archived extends Pick<PartitionLog, 'logStart' | 'localStart'> {
+  /** The cluster's restore count. */
+  readonly generation: number | null
+  /** The last head that it has seen. */
+  readonly known: Manifest | null
+}
+
+/** Whether a copy lacks nothing that was archived. A copy's sequence is above its source's. */
+export function isComplete(copy: Manifest, archived: Archived): boolean {
+  const { generation, known, logStart, localStart } = archived
+  const end = archiveEnd(copy)
+  if (copy.generation !== generation || Math.max(end, logStart) < localStart) return false
+  return known === null || (copy.sequence > known.sequence && end >= archiveEnd(known))
+}
+
+/** Makes a copy the primary, and returns its new head. Throws without the proofs. */
+export async function adopt(
+  { archive, owner, store, tierStore }: ArchiveReplica,
+  archived: Archived,
+): Promise<Manifest> {
+  const prefix = `Cannot archive ${owner.topicName}-${owner.partition} to ${store.traits.url}`
+  if ((await store.head(COPIED_ALL_KEY)) === null) {
+    throw new OperatingError(
+      'refused',
+      `${prefix}: it holds only a mirror; also configure the primary store with --store, restore ` +
+        'from the mirror, or complete it with "stratalog tier mirror --store URL --to URL"',
+    )
+  }
+  if (tierStore.hold !== null || !(await tierStore.confirm()))
+    throw new OperatingError('retry', `${prefix} yet: ${tierStore.hold ?? 'it is not claimed'}`)
+  await archive.refresh()
+  const head = await archive.change((copy) =>
+    copy.isCopy && isComplete(copy, archived) ? { ...copy, isCopy: false } : null,
+  )
+  if (head.isCopy) throw staleCopy(owner, store)
+  return head
+}

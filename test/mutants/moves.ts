@@ -1,0 +1,31 @@
+// Deliberate bugs in moves between stores. The seeds of test/simulator/moves must find each. The
+// simulator lane checks that.
+import type { Mutant } from './load.ts'
+
+const bug = (file: string, find: string, replace = ''): Mutant => [
+  { file: `src/${file}.ts`, find, replace },
+]
+
+/** The mutants by name. */
+export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
+  'copy-skips-unordered-packs': bug('tier/diskless/copy-tails', 'await copyPacks(unordered)'),
+  'order-only-in-listed-stores': bug(
+    'broker/diskless/order-writer',
+    'if ((primaryOf(tier) ?? this.bucket.name) === this.bucket.name) return true',
+  ),
+  'restore-keeps-ack-stores': bug(
+    'broker/tier/restore-metadata',
+    "name === 'tier.ack.stores'",
+    'false',
+  ),
+  'restore-keeps-store-names': bug(
+    'broker/tier/restore-metadata',
+    "name === 'tier.stores'",
+    'false',
+  ),
+  'copy-never-adopted': bug(
+    'tier/mirror/adopt',
+    'copy.isCopy && isComplete',
+    'false && isComplete',
+  ),
+}
