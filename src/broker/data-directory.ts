@@ -33,6 +33,11 @@ const FORMAT_ENCRYPTED = 4
 /** Free disk space needed to start and serve reads. */
 const START_BYTES = 32 * MiB
 
+/** The journal of a restore. See tier/restore-journal.ts. */
+export const RESTORING_FOLDER = 'restoring'
+/** The report of a restore whose broker has not started yet. */
+export const RESTORED_FILE = 'restored.snap'
+
 /** The contents of meta.json. */
 export interface DirectoryMeta {
   readonly format: number
@@ -57,6 +62,8 @@ export interface DirectoryOwner {
   newClusterId(): string
   /** A new directory gets its cluster id and its meta.json only from `saveMember`. */
   readonly isJoining?: boolean
+  /** Only a restore may open a directory that a restore has not completed. */
+  readonly isRestoring?: boolean
   /** Present if the broker has a master key. */
   readonly encryption?: DiskEncryption | undefined
 }
@@ -102,12 +109,14 @@ export class DataDirectory implements MemberStore {
     // Check before locking, because locking creates a file. The check under the lock is the
     // authoritative one.
     const file = new TwinFile(disk, NAME)
-    const existing = await readMeta(disk, file)
+    const existing = await readMeta(disk, file, await disk.list(''))
     if (existing !== null) check(existing, owner)
     await checkKeys(disk, owner.encryption, existing?.format === FORMAT_ENCRYPTED)
     const release = await disk.lock('lock')
     try {
-      const found = await readMeta(disk, file)
+      const names = await disk.list('')
+      if (owner.isRestoring !== true) await endRestore(disk, names)
+      const found = await readMeta(disk, file, names)
       const meta = found ?? {
         format: FORMAT,
         clusterId: owner.isJoining === true ? '' : (owner.clusterId ?? owner.newClusterId()),
@@ -213,8 +222,26 @@ export class DataDirectory implements MemberStore {
   }
 }
 
-async function readMeta(disk: Disk, file: TwinFile): Promise<DirectoryMeta | null> {
-  const names = await disk.list('')
+/** Removes the journal of a complete restore. Throws `refused` if the restore is not complete. */
+async function endRestore(disk: Disk, names: readonly string[]): Promise<void> {
+  if (names.includes(RESTORED_FILE)) {
+    for (const name of [RESTORING_FOLDER, RESTORED_FILE]) {
+      await disk.remove(name)
+      await disk.syncDirectory('')
+    }
+  } else if (names.includes(`${RESTORING_FOLDER}/`)) {
+    throw new OperatingError(
+      'refused',
+      'The restore into the data directory was interrupted: repeat its command to complete it',
+    )
+  }
+}
+
+async function readMeta(
+  disk: Disk,
+  file: TwinFile,
+  names: readonly string[],
+): Promise<DirectoryMeta | null> {
   if (!names.includes(NAME) && !names.includes(twinOf(NAME))) {
     if (names.includes(KAFKA_NAME)) {
       throw new OperatingError(

@@ -195,27 +195,41 @@ test('a tail can span segments, and --at sets its later records aside', () =>
   }))
 
 test.each([
-  [
-    'lose',
-    PACKS_PREFIX,
-    1,
-    /clicks-0 loses offsets 1 to 2. Cannot read offsets 1 to 1: .* missing/,
-  ],
-  [
-    'flip',
-    PACKS_PREFIX,
-    1,
-    /clicks-0 loses offsets 1 to 2. Cannot read offsets 1 to 1: .* damaged/,
-  ],
-  ['lose', ORDER_PREFIX, 1, /clicks-0 loses offsets 1 to 2. No order object has offsets 1 to 1/],
+  ['lose', PACKS_PREFIX, 1, /^clicks-0 loses offsets 1 to 1. packs.* is missing$/],
+  ['flip', PACKS_PREFIX, 1, /^clicks-0 loses offsets 1 to 1. packs.* is damaged$/],
+  ['lose', ORDER_PREFIX, 0, /^clicks-0 loses offsets 0 to 0. No order object has them$/],
+  ['lose', ORDER_PREFIX, 1, /^clicks-0 loses offsets 1 to 1. No order object has them$/],
   ['flip', ORDER_PREFIX, 2, /order\/.* is damaged.*lacks their order or packs: clicks-0 2 to 2/],
-] as const)('a restore reports the offsets if we %s an object in %s', (harm, prefix, at, text) =>
+] as const)('a restore loses only its offsets if we %s an object in %s', (harm, prefix, at, text) =>
   withSite(ALONE, async (site) => {
     const { bucket } = site.cluster
     await write(site, 'abc')
     bucket[harm](must(bucket.keys(prefix)[at], 'An object'), 12)
     expect((await restore(site, { isLatest: true })).warnings.join()).toMatch(text)
-    expect(await valuesOf(site)).toEqual(['a', 'b'].slice(0, at))
+    expect(await valuesOf(site)).toEqual(['a', 'b', 'c'].toSpliced(at, 1))
+  }),
+)
+
+test.each([
+  [PACKS_PREFIX, 0, /offsets 0 to 0.* rest of their transaction stays$/, ['b', 'd']],
+  [PACKS_PREFIX, 2, /offsets 3 to 3/, ['a', 'b', 'd']],
+  [ORDER_PREFIX, 0, /offsets 0 to 0/, ['b', 'd']],
+  [ORDER_PREFIX, 2, /offsets 2 to 2.* count as aborted: producer \d+ from 0$/, ['d']],
+  [ORDER_PREFIX, 4, /offsets 4 to 4.* count as aborted: producer \d+ from 3$/, ['a', 'b', 'd']],
+])('later transactions stay if %s lacks object %i', (prefix, at, text, values) =>
+  withSite(ALONE, async (site) => {
+    const { cluster, topic } = site
+    const world = new World(cluster, topic)
+    const producer = await world.producer(2)
+    // Each step gets its own order object. A plus commits, and a minus aborts.
+    for (const step of 'ab+c-d+') {
+      if (/\w/.test(step)) await producer.send(topic, step, [0])
+      else expect(await producer.end(step === '+')).toBe(0)
+      await cluster.sleep(2500)
+    }
+    cluster.bucket.lose(must(cluster.bucket.keys(prefix)[at], 'An object'))
+    expect((await restore(site)).warnings).toEqual([expect.stringMatching(text)])
+    expect(await world.committed(0)).toEqual(values)
   }),
 )
 
@@ -368,13 +382,23 @@ test.each<[string, Partial<Seam>, Piece[], string]>([
   ['drops what a failover has lost', {}, [pieceOf(0, '12')], '12'],
   ['drops what a rewind has taken back', { rewinds: [{ epoch: 2, end: 2 }] }, [], '11'],
   ['does not continue the archive of a later leader', { end: 2, epoch: 2 }, [], ''],
+  ['goes on after a hole', {}, [pieceOf(6, '22')], '1111--22'],
+  [
+    'lets a new leader fill a hole',
+    {},
+    [pieceOf(6, '1'), { ...pieceOf(4, '1'), epoch: 2 }],
+    '11111-1',
+  ],
+  [
+    'drops the old log behind a hole that a new leader fills',
+    {},
+    [pieceOf(6, '1'), pieceOf(4, '2')],
+    '11112',
+  ],
 ])('stitch() %s', (_, seam, later, epochs) => {
-  const { batches, hole } = stitch({ end: 0, epoch: null, rewinds: [], ...seam }, [
-    ...later,
-    pieceOf(0, '1111'),
-  ])
-  expect([batches.map((batch) => header.leaderEpoch(batch, 0)).join(''), hole]).toEqual([
-    epochs,
-    null,
-  ])
+  const pieces = [...later, pieceOf(0, '1111')]
+  let found = ''
+  for (const batch of stitch({ end: 0, epoch: null, rewinds: [], ...seam }, pieces))
+    found = found.padEnd(header.baseOffset(batch, 0), '-') + String(header.leaderEpoch(batch, 0))
+  expect(found).toBe(epochs)
 })

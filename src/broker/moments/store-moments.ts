@@ -58,9 +58,11 @@ export class StoreMoments {
     const moment = { ...this.#adapt(capture, before, extentOf), generation }
     const digest = crypto.sha256(encodeMoment(crypto, { ...moment, atMs: 0 })).join()
     const isChanged = digest !== last?.digest
+    let checked = 0
     if (isChanged) {
       if (!(await this.bucket.confirm())) return
       this.#listed = await listMoments(store)
+      checked = this.#listed.length
       if (this.#listed.length === 0 && origin)
         await this.#put({ ...origin, generation, groups: [] })
       // The end of a quiet time counts too, or the cut would seem as old as its start.
@@ -73,7 +75,8 @@ export class StoreMoments {
     this.cutMs = cut === times.length - 1 ? moment.atMs : (times[Math.max(cut, 0)] ?? null)
     if (!isChanged) return
     const windowMs = this.#deps.settings.broker.tierRestoreWindowMs
-    const spare = new Set(expendable(times, { windowMs, cut }))
+    // Only a listing checks a time against the store's. A jump of this clock must expire nothing.
+    const spare = new Set(expendable(times.slice(0, checked), { windowMs, cut }))
     const keys = this.#listed.flatMap(({ key }, at) => (spare.has(at) ? key : []))
     this.#listed = this.#listed.filter((_, at) => !spare.has(at))
     await deleteKeys(store, keys)

@@ -1,6 +1,9 @@
 // Chooses the moment to which a restore returns, before it changes anything. The plan tells each
 // partition where to end, and gives the groups' offsets and the queues' states that fit those ends.
 // tier/cut/cut.ts has the rules. Archives only grow meanwhile, so the choice stays valid.
+//
+// The decisions are plain data. A restore changes the archives on which they rest, so one that was
+// interrupted must not decide again. It takes them from its journal.
 import { ERA_PROPERTY } from '../../cluster/decide/storage-mode.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { rewindsOf } from '../../cluster/links/state.ts'
@@ -17,12 +20,13 @@ import { decodeRecord, encodeRecord } from '../../services/groups/core/records.t
 import { fromArchived, toArchived } from '../../services/queues/core/state/archive.ts'
 import { coordinatorKey, encodeState } from '../../services/queues/core/state/records.ts'
 import { listUnordered } from '../../tier/bucket/bulk-operations.ts'
-import { GAP_OFFSETS_MIN } from '../../tier/bucket/offset-gap.ts'
-import { isCut, lacking, type ExtentOf, type Position, type TimeBound } from '../../tier/cut/cut.ts'
+import { GAP_OFFSETS_MIN, type GapTools } from '../../tier/bucket/offset-gap.ts'
+import { isCut, lacking } from '../../tier/cut/cut.ts'
+import type { Extent, ExtentOf, Position, Positions, TimeBound } from '../../tier/cut/cut.ts'
 import { listMoments, readMoment } from '../../tier/cut/moments.ts'
 import type { ListedMoment, Moment, MomentPorts } from '../../tier/cut/moments.ts'
 import type { Cutting } from '../../tier/cut/shorten.ts'
-import { Tails } from '../../tier/diskless/tails.ts'
+import { Tails, type Known } from '../../tier/diskless/tails.ts'
 import { INTAKE_PREFIX, parseIntakeKey } from '../../tier/intake/intake-keys.ts'
 import { headKey, type ArchiveIdentity } from '../../tier/keys.ts'
 import { readHead } from '../../tier/manifest/head.ts'
@@ -34,25 +38,29 @@ import { SUCCESSOR_PROPERTY } from './membership.ts'
 export interface RestoreOptions {
   /** Returns to this time, in Unix milliseconds, instead of the newest cut. */
   readonly atMs?: number | undefined
+  /** That time as the operator wrote it. A repeated `-15m` continues the same restore. */
+  readonly atText?: string | undefined
   /** Keeps all archived records, although that can tear transactions. */
   readonly isLatest?: boolean | undefined
   /** Reports the result, and changes nothing. */
   readonly isDryRun?: boolean | undefined
 }
 
-/** The decisions of one restore. */
-export interface RestorePlan {
-  readonly options: RestoreOptions
-  /** The heads by `keyOf`, as they were before the restore but with their tails. */
-  readonly manifests: ReadonlyMap<string, Manifest>
-  readonly tails: Tails
-  readonly extentOf: ExtentOf
+/** The decisions of one restore. JSON must be able to hold them. */
+export interface Decisions {
+  readonly options: Pick<RestoreOptions, 'atMs' | 'isLatest'>
+  /** The time of the decisions, in Unix milliseconds. */
+  readonly madeMs: number
+  /** The archives by `keyOf`, as they were before the restore but with their tails. */
+  readonly extents: Readonly<Record<string, Extent>>
+  /** The number of lives that have recorded no moment. */
+  readonly unrecorded: number
   /** The newest moment of all, and the one to return to. Null if there is none. */
-  readonly newest: Moment | null
-  readonly cut: Moment | null
+  readonly newest: Positions | null
+  readonly cut: Positions | null
   /** The moments on both sides of the chosen time. */
-  readonly before: Moment | null
-  readonly after: Moment | null
+  readonly before: Positions | null
+  readonly after: Positions | null
   /** The topics for which the intake holds records from after the chosen time. */
   readonly lateTopics: readonly string[]
   /** The newest moment up to the cut whose archived topics are all complete. */
@@ -61,6 +69,11 @@ export interface RestorePlan {
   readonly groups: readonly KeyValue[]
   /** The groups that have offsets in the snapshot, but had none there at the cut. */
   readonly newGroups: readonly string[]
+}
+
+/** The decisions, and their meaning for each partition. */
+export interface RestorePlan extends Decisions {
+  readonly extentOf: ExtentOf
   cuttingOf(identity: ArchiveIdentity): Cutting | null
   /** The first offset of a manifest that a rewind has taken back, or Infinity. */
   voidFrom(manifest: Manifest): number
@@ -71,48 +84,85 @@ export interface RestorePlan {
 }
 
 /** The inputs of a plan. */
-export interface PlanSources extends MomentPorts {
+export interface PlanSources extends MomentPorts, GapTools {
   readonly image: ClusterImage
   /** The group records of the newest snapshot. */
   readonly groups: readonly KeyValue[]
   /** The restore count before this restore. */
   readonly generation: number
+  readonly nowMs: number
   warn(message: string): void
 }
 
+type ArchiveSources = Pick<PlanSources, 'store' | 'crypto' | 'compression' | 'image' | 'warn'>
+
 const HEAD_READS_MAX = 16
 
-/** Reads the heads and as many moments as the plan needs. Throws if a head is damaged. */
-export async function planRestore(
+const CLOCK_WARNING =
+  "The controller's clock was wrong around that time, so the restore goes by the store's " +
+  'where it can. Check the time of the cut'
+
+const voidIn = (image: ClusterImage, { topicId, partition, writerEpoch }: Manifest): number =>
+  voidFrom(rewindsOf(image, topicId, partition), writerEpoch)
+
+/** A partition that is newer than the snapshot has no manifest here, and so counts as empty. */
+const extentsIn =
+  (image: ClusterImage, extents: Decisions['extents']): ExtentOf =>
+  (topicId, index) =>
+    image.topicById(topicId) === undefined
+      ? null
+      : (extents[keyOf(topicId, index)] ?? { end: 0, lineage: [] })
+
+/** Reads as many moments as the decisions need. `manifests` are those of `readArchives`. */
+export async function decide(
   sources: PlanSources,
+  manifests: ReadonlyMap<string, Manifest>,
   options: RestoreOptions,
-): Promise<RestorePlan> {
+): Promise<Decisions> {
   const { image } = sources
   const { atMs = Infinity, isLatest = false } = options
-  const { manifests, tails } = await readArchives(sources)
-  const voidIn = ({ topicId, partition, writerEpoch }: Manifest): number =>
-    voidFrom(rewindsOf(image, topicId, partition), writerEpoch)
-  const extentOf: ExtentOf = (topicId, index) => {
-    // A partition that is newer than the snapshot has no manifest here, and so counts as empty.
-    if (image.topicById(topicId) === undefined) return null
-    const manifest = manifests.get(keyOf(topicId, index))
-    return {
-      end: manifest === undefined ? 0 : Math.min(archiveEnd(manifest), voidIn(manifest)),
-      lineage: manifest?.lineage ?? [],
-    }
-  }
+  const extents: Record<string, Extent> = {}
+  for (const [key, one] of manifests)
+    extents[key] = { end: Math.min(archiveEnd(one), voidIn(image, one)), lineage: one.lineage }
+  const extentOf = extentsIn(image, extents)
   const listed = await listMoments(sources.store)
   const split = listed.findLastIndex((one) => one.atMs <= atMs) + 1
+  const isRetimed = [listed[split - 1], listed[split]].some((one) => one?.isRetimed)
+  if (atMs < Infinity && (isRetimed || listed.slice(0, split).some((one) => one.atMs > atMs)))
+    sources.warn(CLOCK_WARNING)
   const newest = await firstOf(read(sources, listed.toReversed()))
   const after = await firstOf(read(sources, listed.slice(split)))
   const earlier = read(sources, isLatest ? [] : listed.slice(0, split).reverse())
   const before = await firstOf(earlier)
   let cut = before
   while (cut !== null && !isCut(cut, extentOf)) cut = await firstOf(earlier)
-  const { states, completeMs } = await queueStates(sources, cut, earlier, extentOf)
-  // Without transactions the snapshot's offsets are as good, and may be newer.
-  const rewinds = atMs < Infinity || image.topicByName(TRANSACTIONS_TOPIC) !== undefined
-  const { records, newGroups } = groupRecords(sources, rewinds ? cut : null, manifests)
+  const safe = cut && (await safeMoments(cut, earlier, extentOf))
+  // A transaction's offsets must stay with its records, which return to the cut.
+  const hasTransactions = image.topicByName(TRANSACTIONS_TOPIC) !== undefined
+  const source = cut && hasTransactions ? { oldest: cut, newer: new Map() } : safe
+  const { records, newGroups } = groupRecords(sources, source, manifests)
+  const positionsOf = (one: Moment | null): Positions | null =>
+    one && { atMs: one.atMs, topics: one.topics }
+  return {
+    options: { atMs: options.atMs, isLatest },
+    madeMs: sources.nowMs,
+    extents,
+    unrecorded: Math.max(sources.generation - (newest?.generation ?? 0), 0),
+    newest: positionsOf(newest),
+    cut: positionsOf(cut),
+    before: positionsOf(before),
+    after: positionsOf(after),
+    lateTopics: atMs < Infinity ? await lateTopics(sources, atMs) : [],
+    completeMs: safe?.isComplete === true ? safe.oldest.atMs : null,
+    groups: [...records, ...queueStates(sources, safe)],
+    newGroups,
+  }
+}
+
+/** Applies decisions to the partitions of `image`. */
+export function planOf(image: ClusterImage, decisions: Decisions): RestorePlan {
+  const { cut, before, after, newest, extents, unrecorded } = decisions
+  const { atMs = Infinity } = decisions.options
   const at = {
     cut: finder(cut),
     before: finder(before),
@@ -122,25 +172,17 @@ export async function planRestore(
   const timeOf = (identity: ArchiveIdentity): TimeBound => ({
     atMs,
     before: { atMs: before?.atMs ?? -Infinity, end: at.before(identity)?.end ?? 0 },
-    afterEnd: after === null ? Infinity : (at.after(identity)?.end ?? 0),
+    after: {
+      atMs: after?.atMs ?? decisions.madeMs,
+      end: after === null ? Infinity : (at.after(identity)?.end ?? 0),
+    },
   })
   // An empty topic has a new id in each life, and those lives may have recorded no moment.
   const byName = new Map(newest?.topics.map(({ name, positions }) => [name, positions]))
-  const unrecorded = Math.max(sources.generation - (newest?.generation ?? 0), 0)
   return {
-    options,
-    manifests,
-    tails,
-    extentOf,
-    newest,
-    cut,
-    before,
-    after,
-    lateTopics: atMs < Infinity ? await lateTopics(sources, atMs) : [],
-    completeMs,
-    groups: [...records, ...states],
-    newGroups,
-    voidFrom: voidIn,
+    ...decisions,
+    extentOf: extentsIn(image, extents),
+    voidFrom: (manifest) => voidIn(image, manifest),
     newestOf: at.newest,
     cuttingOf(identity) {
       // A later schema harms no record, and its id must stay taken.
@@ -155,39 +197,61 @@ export async function planRestore(
     },
     knownEnd({ topicId, partition }) {
       const end = byName.get(image.topicById(topicId)?.name ?? '')?.[partition]?.end ?? 0
-      return manifests.has(keyOf(topicId, partition)) ? end : end + unrecorded * 2 * GAP_OFFSETS_MIN
+      return keyOf(topicId, partition) in extents ? end : end + unrecorded * 2 * GAP_OFFSETS_MIN
     },
   }
 }
 
-async function readArchives(
-  sources: PlanSources,
-): Promise<Pick<RestorePlan, 'manifests' | 'tails'>> {
-  const { image } = sources
+/** Returns the heads by `keyOf`, with their tails. Throws if a head is damaged. */
+export async function readArchives(
+  sources: ArchiveSources,
+): Promise<{ manifests: Map<string, Manifest>; tails: Tails }> {
   let manifests = await readManifests(sources)
-  const tails = new Tails({
-    ...sources,
-    restores: Number(image.property(RESTORES_PROPERTY) ?? 0),
-    describe({ topicId, partition }) {
-      const topic = image.topicById(topicId)
-      if (topic?.partitions.has(partition) !== true) return null
-      const manifest = manifests.get(keyOf(topicId, partition))
-      return { topicName: topic.name, rewinds: rewindsOf(image, topicId, partition), manifest }
-    },
-  })
-  if (image.property(ERA_PROPERTY) === undefined) return { manifests, tails }
-  await tails.read()
+  const tails = await readTails(sources, (key) => ({ manifest: manifests.get(key) }))
+  if (sources.image.property(ERA_PROPERTY) === undefined) return { manifests, tails }
   // A running cluster may have archived records meanwhile, and deleted their order objects.
   manifests = await readManifests(sources)
   for (const one of await tails.preview()) manifests.set(keyOf(one.topicId, one.partition), one)
   return { manifests, tails }
 }
 
+/** Returns the tails that the interrupted restore number `generation` has not archived. */
+export async function remainingTails(
+  sources: ArchiveSources,
+  { extents }: Decisions,
+  generation: number,
+): Promise<Tails> {
+  const manifests = await readManifests(sources)
+  return readTails(sources, (key) => {
+    const manifest = manifests.get(key)
+    return manifest?.generation === generation ? null : { manifest, plannedEnd: extents[key]?.end }
+  })
+}
+
+async function readTails(
+  sources: ArchiveSources,
+  archiveOf: (key: string) => Pick<Known, 'manifest' | 'plannedEnd'> | null,
+): Promise<Tails> {
+  const { image } = sources
+  const tails = new Tails({
+    ...sources,
+    restores: Number(image.property(RESTORES_PROPERTY) ?? 0),
+    describe({ topicId, partition }) {
+      const topic = image.topicById(topicId)
+      const archive = archiveOf(keyOf(topicId, partition))
+      if (archive === null || topic?.partitions.has(partition) !== true) return null
+      return { ...archive, topicName: topic.name, rewinds: rewindsOf(image, topicId, partition) }
+    },
+  })
+  if (image.property(ERA_PROPERTY) !== undefined) await tails.read()
+  return tails
+}
+
 async function readManifests({
   image,
   store,
   crypto,
-}: PlanSources): Promise<Map<string, Manifest>> {
+}: ArchiveSources): Promise<Map<string, Manifest>> {
   const manifests = new Map<string, Manifest>()
   const all = [...image.allTopics()].flatMap(({ id: topicId, partitions }) =>
     Array.from(partitions.keys(), (partition) => ({ topicId, partition })),
@@ -217,11 +281,11 @@ async function* read(
   sources: PlanSources,
   listed: readonly ListedMoment[],
 ): AsyncGenerator<Moment, null> {
-  for (const { key } of listed) {
+  for (const { key, atMs } of listed) {
     const moment = await readMoment(sources, key, (error) => {
       sources.warn(`Moment ${key} is damaged and skipped: ${error.message}`)
     })
-    if (moment !== null) yield moment
+    if (moment !== null) yield { ...moment, atMs }
   }
   return null
 }
@@ -229,80 +293,103 @@ async function* read(
 const firstOf = async (moments: AsyncGenerator<Moment, null>): Promise<Moment | null> =>
   (await moments.next()).value ?? null
 
-function finder(moment: Moment | null): (identity: ArchiveIdentity) => Position | undefined {
+function finder(moment: Positions | null): (identity: ArchiveIdentity) => Position | undefined {
   const topics = new Map(moment?.topics.map(({ id, positions }) => [id, positions]))
   return ({ topicId, partition }) => topics.get(topicId)?.[partition]
 }
 
+/** The moments to which the readers of topics return. */
+interface Readers {
+  readonly oldest: Moment
+  /** The exceptions, by topic id. */
+  readonly newer: ReadonlyMap<string, Moment>
+}
+
 /**
- * The snapshot's records of groups, with the offsets of `cut` if there is one. A group that came to
- * a partition after the cut starts at its first record, because `auto.offset.reset` could skip.
+ * Finds for each topic the newest moment up to the cut at which all other topics were archived. A
+ * reader's output may be in any of them, and a repeated record does less harm than a skipped one.
+ * If no moment is that complete, the oldest one counts.
+ */
+async function safeMoments(
+  cut: Moment,
+  earlier: AsyncGenerator<Moment, null>,
+  extentOf: ExtentOf,
+): Promise<Readers & { readonly isComplete: boolean }> {
+  const newer = new Map<string, Moment>()
+  for (let oldest = cut; ;) {
+    const [short, other] = lacking(oldest, extentOf)
+    // A job that was sent back and dies again is written to its own topic.
+    if (short && !other && !isDeadJobsTopic(short.name) && !newer.has(short.id))
+      newer.set(short.id, oldest)
+    const next = short && (await firstOf(earlier))
+    if (!next) return { oldest, newer, isComplete: short === undefined }
+    oldest = next
+  }
+}
+
+/** Yields the records that the readers of each topic had at their moment. */
+function* recordsAt<T>(
+  { oldest, newer }: Readers,
+  parse: (stored: KeyValue) => { readonly topicId: string; readonly record: T } | null,
+): Generator<T> {
+  for (const moment of new Set([oldest, ...newer.values()])) {
+    for (const one of moment.groups.map(parse))
+      if (one !== null && (newer.get(one.topicId) ?? oldest) === moment) yield one.record
+  }
+}
+
+/**
+ * The snapshot's records of groups, with the offsets of moments if there are any. A group that came
+ * to a partition later starts at its first record, because `auto.offset.reset` could skip.
  */
 function groupRecords(
   { image, groups }: PlanSources,
-  cut: Moment | null,
+  readers: Readers | null,
   manifests: ReadonlyMap<string, Manifest>,
 ): { records: KeyValue[]; newGroups: string[] } {
   const own = groups.filter((record) => fromArchived(record) === null)
-  if (cut === null) return { records: own, newGroups: [] }
-  const records: KeyValue[] = []
-  const known = new Set<string>()
-  for (const stored of cut.groups) {
-    const record = decodeRecord(stored.key, stored.value)
-    if (record?.kind !== 'offset') continue
-    // A topic of the same name may have replaced that of the offset.
-    const topicId = record.committed?.topicId ?? null
-    if (topicId !== null && image.topicById(topicId) === undefined) continue
-    records.push(stored)
-    known.add(stored.key.join())
-  }
+  if (readers === null) return { records: own, newGroups: [] }
+  const idOf = (topic: string): string => image.topicByName(topic)?.id ?? ''
+  const records = [
+    ...recordsAt(readers, (stored) => {
+      const record = decodeRecord(stored.key, stored.value)
+      if (record?.kind !== 'offset') return null
+      // A topic of the same name may have replaced that of the offset.
+      const topicId = record.committed?.topicId ?? null
+      if (topicId !== null && image.topicById(topicId) === undefined) return null
+      return { topicId: idOf(record.topic), record: stored }
+    }),
+  ]
+  const known = new Set(records.map(({ key }) => key.join()))
   const newGroups = new Set<string>()
   for (const stored of own) {
     const record = decodeRecord(stored.key, stored.value)
     if (record?.kind !== 'offset') records.push(stored)
     if (record?.kind !== 'offset' || known.has(stored.key.join())) continue
     const { committed, topic, partition } = record
-    const manifest = manifests.get(keyOf(image.topicByName(topic)?.id ?? '', partition))
-    if (committed === null || manifest === undefined) continue
-    const first = Math.max(manifest.logStart, archiveBase(manifest))
+    if (committed === null) continue
+    const manifest = manifests.get(keyOf(idOf(topic), partition))
+    const first = manifest ? Math.max(manifest.logStart, archiveBase(manifest)) : 0
     const start = { ...committed, offset: first, leaderEpoch: -1, metadata: '' }
     records.push(encodeRecord({ ...record, committed: start }))
-    newGroups.add(record.groupId)
+    if (manifest) newGroups.add(record.groupId)
   }
   return { records, newGroups: [...newGroups].sort() }
 }
 
-/**
- * Returns each queue to the newest moment at which all other topics were archived. A job's output
- * may be in any of them, and a repeated job does less harm than a skipped one. If no moment is that
- * complete, the oldest one counts.
- */
-async function queueStates(
-  { groups }: PlanSources,
-  cut: Moment | null,
-  earlier: AsyncGenerator<Moment, null>,
-  extentOf: ExtentOf,
-): Promise<{ states: KeyValue[]; completeMs: number | null }> {
+/** The snapshot's queues, in the states of moments if there are any. */
+function queueStates({ groups }: PlanSources, readers: Readers | null): KeyValue[] {
   const newest = groups.flatMap((record) => fromArchived(record) ?? [])
-  const states = new Map(newest.map((record) => [coordinatorKey(record.key), record]))
-  let waiting = newest
-  let completeMs = null
-  for (let moment = cut; moment !== null; moment = await firstOf(earlier)) {
-    const records = moment.groups.flatMap((record) => fromArchived(record) ?? [])
-    const then = new Map(records.map(({ key, state }) => [coordinatorKey(key), state]))
-    for (const { key, state } of waiting) {
-      if (!state) continue
-      const old = then.get(coordinatorKey(key)) ?? { ...state, startOffset: -1, stateBatches: [] }
-      states.set(coordinatorKey(key), { key, state: { ...old, stateEpoch: state.stateEpoch } })
-    }
-    const short = lacking(moment, extentOf)
-    // A job that was sent back and dies again is written to its own topic.
-    waiting = waiting.filter(({ key }) =>
-      short.some(({ id, name }) => id !== key.topicId || isDeadJobsTopic(name)),
-    )
-    if (short.length > 0) continue
-    completeMs = moment.atMs
-    break
-  }
-  return { states: Array.from(states.values(), (one) => toArchived(encodeState(one))), completeMs }
+  const earlier =
+    readers &&
+    recordsAt(readers, (stored) => {
+      const record = fromArchived(stored)
+      return record && { topicId: record.key.topicId, record }
+    })
+  const then = new Map(Array.from(earlier ?? [], ({ key, state }) => [coordinatorKey(key), state]))
+  return newest.map(({ key, state }) => {
+    if (!state || earlier === null) return toArchived(encodeState({ key, state }))
+    const old = then.get(coordinatorKey(key)) ?? { ...state, startOffset: -1, stateBatches: [] }
+    return toArchived(encodeState({ key, state: { ...old, stateEpoch: state.stateEpoch } }))
+  })
 }

@@ -106,6 +106,10 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
     unorderedRanges(outcome),
     'These offsets of diskless topics were acknowledged, but the bucket lacks their order or packs',
   ]
+  yield [
+    untimedRanges(outcome),
+    'These offsets are set aside, but may be from before that time. Their timestamps do not tell',
+  ]
   if (cut === null) {
     const hasTransactions = image.topicByName(TRANSACTIONS_TOPIC) !== undefined
     const text = `${withoutCut(plan)}. Transactions may be torn, and groups ahead of their output`
@@ -163,6 +167,14 @@ function unorderedRanges({ image, plan }: Outcome): string[] {
     })
   })
 }
+
+const untimedRanges = ({ image, found }: Outcome): string[] =>
+  userTopics(image).flatMap(({ id, name, partitions }) =>
+    [...partitions.keys()].flatMap((index) => {
+      const { archivedEnd: from = 0, untimedEnd: to = 0 } = found.get(keyOf(id, index)) ?? {}
+      return from < to ? `${name}-${index} ${from} to ${to - 1}` : []
+    }),
+  )
 
 function wasMirror({ image, plan }: Outcome, name: string): boolean {
   const role = roleOf(image, image.topicByName(name)?.id ?? '')

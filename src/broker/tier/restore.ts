@@ -7,6 +7,9 @@
 // resumes after an offset gap. Groups that had caught up move past the gap.
 //
 //   read snapshot ▶ plan ▶ take over bucket ▶ tails ▶ partitions ▶ metadata ▶ offsets ▶ mark clean
+//
+// After an interruption it takes the plan from its journal (restore-journal.ts), skips the tails
+// and partitions that are done, and writes metadata and offsets anew.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { leaderEpoch } from '../../base/units.ts'
@@ -20,6 +23,7 @@ import {
   HTTP_TRANSACTIONS_TOPIC,
   OFFSETS_TOPIC,
   RESTORES_PROPERTY,
+  TRANSACTIONS_TOPIC,
   QUEUE_STATE_TOPIC,
   hasUserRecords,
 } from '../../cluster/topic-name.ts'
@@ -45,7 +49,8 @@ import {
   type RestoredTopics,
 } from '../../services/queues/broker/restore.ts'
 import { schemaAdvice } from '../../services/schemas/broker/restore.ts'
-import { checkOwner, readOwner, takeOver } from '../../tier/bucket/claim.ts'
+import { checkOwner, newLifeId, readOwner, takeOver } from '../../tier/bucket/claim.ts'
+import type { BucketOwner } from '../../tier/bucket/claim.ts'
 import {
   beginEmpty,
   beginPartition,
@@ -56,14 +61,17 @@ import {
   type RestorePartitionPorts,
 } from '../../tier/bucket/restore-partition.ts'
 import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
+import { isLoss } from '../../tier/diskless/expand.ts'
+import type { Tails } from '../../tier/diskless/tails.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { ArchiveOwner } from '../../tier/upload/partition-archive.ts'
-import { DataDirectory } from '../data-directory.ts'
 import { keyOf } from '../moments/context.ts'
 import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { saveLife } from './bucket-claims.ts'
+import { RestoreJournal } from './restore-journal.ts'
 import { isKept, writeMetadata } from './restore-metadata.ts'
-import { planRestore, type RestoreOptions, type RestorePlan } from './restore-plan.ts'
+import { decide, planOf, readArchives, remainingTails } from './restore-plan.ts'
+import type { Decisions, RestoreOptions, RestorePlan } from './restore-plan.ts'
 import {
   behindOf,
   isBeforeAll,
@@ -112,6 +120,8 @@ export interface Restored {
   readonly groupRecords: number
   /** Topics that had no archive and were recreated empty. */
   readonly emptyTopics: readonly string[]
+  /** Present if groups return to a time at which their output was archived, and not to the cut. */
+  readonly rewindsGroups?: true
   /** SCRAM users that the initial credentials do not bring back. Absent if there are none. */
   readonly usersToCreate?: readonly string[]
   /** Present if the cluster had HTTP transactions, whose keys a restore forgets. */
@@ -126,43 +136,161 @@ const SHARE_ADVICE =
   'backlog if that is latest: reset its offsets before you start its consumers. That is the ' +
   'default of Kafka consumers, but not of HTTP workers'
 
+/** The work of a restore that has decided. */
+interface Work {
+  readonly snapshot: Omit<ClusterSnapshot, 'groups'>
+  readonly decisions: Decisions
+}
+
+/** An entry of the journal. The plan has `work`, and the last entry `restored`. */
+interface Entry {
+  /** The store and the options. */
+  readonly request: string
+  /** The life that the restore starts. */
+  readonly life: string
+  readonly generation: number
+  readonly warnings: readonly string[]
+  /** The entries of the directory before the restore has written its content. */
+  readonly names: readonly string[]
+  readonly work?: Work
+  readonly restored?: Restored
+}
+
+type Warn = (message: string) => void
+
 /**
- * Restores into `given.disk`, which must be empty. Calls `warn` for each damaged snapshot, each
- * setting that it removes, and each way in which the result is not one whole moment.
+ * Restores into `given.disk`, which must be empty or hold an earlier attempt at this restore. Calls
+ * `tell` for each damaged object, each setting that it removes, and each way in which the result is
+ * not one whole moment.
  */
 export async function restoreCluster(
   given: RestorePorts,
   settings: Settings,
-  warn: (message: string) => void,
+  tell: Warn,
   options: RestoreOptions = {},
 ): Promise<Restored> {
   const { disk, store, crypto } = given
-  if ((await disk.list('')).length > 0) {
-    throw new OperatingError(
-      'refused',
-      'Cannot restore: the data directory is not empty; give a new one',
-    )
+  const warnings = new Set<string>()
+  const warn: Warn = (message) => {
+    if (!warnings.has(message)) tell(message)
+    warnings.add(message)
   }
-  const { snapshot, generation } = await readSnapshot(given, warn)
+  const isRepeated = await RestoreJournal.isIn(disk)
+  const owner = await ownerOf(store)
+  if (options.isDryRun === true) {
+    const { work, found } = await prepare(given, owner, options, warn)
+    return report(given, work, { found, groupRecords: work.decisions.groups.length }, warn)
+  }
+  const { clusterId } = owner
+  const identity = { nodeId: settings.broker.nodeId, clusterId, newClusterId: () => clusterId }
+  const open = (): Promise<RestoreJournal<Entry>> =>
+    RestoreJournal.open(disk, { ...identity, encryption: given.diskEncryption })
+  const { atText, atMs, isLatest = false } = options
+  const request = JSON.stringify([store.traits.url, atText ?? atMs, isLatest])
+  let journal = isRepeated ? await open() : null
+  let entry: Entry | null = null
+  try {
+    entry = (await journal?.last()) ?? null
+    let tails: Tails | undefined
+    if (entry !== null && hasTakenOver(entry, owner, request)) {
+      for (const message of entry.warnings) warn(message)
+      if (entry.restored !== undefined) return entry.restored
+    } else {
+      const { work, ...prepared } = await prepare(given, owner, options, warn)
+      tails = prepared.tails
+      journal ??= await open()
+      // The interrupted attempt's request for the takeover may still arrive.
+      const next = { life: entry?.life ?? newLifeId(crypto), generation: owner.generation + 1 }
+      entry = { ...next, request, warnings: [...warnings], names: await disk.list(''), work }
+      await journal.savePlan(entry)
+    }
+    const { work, ...rest } = entry
+    const restoring = { ...rest, ...must(work, 'A plan has work'), tails, warn }
+    const opened = must(journal, 'A plan is in a journal')
+    const written = await writeDirectory(given, settings, opened, restoring)
+    const restored = await report(given, restoring, written, warn)
+    await opened.finish({ ...rest, warnings: [...warnings], restored })
+    return restored
+  } finally {
+    await journal?.close(entry?.restored !== undefined)
+  }
+}
+
+/** Whether the bucket has the life of an earlier attempt. Throws if that was another restore. */
+function hasTakenOver(entry: Entry, owner: BucketOwner, request: string): boolean {
+  const isOwn = owner.life === entry.life
+  if (isOwn ? entry.request === request : entry.work && owner.generation < entry.generation)
+    return isOwn
+  const content = isOwn
+    ? 'a restore with other options; repeat those, or give a new one'
+    : 'a restore that no longer owns this bucket; give a new one'
+  throw new OperatingError(
+    'refused',
+    `Cannot restore: the data directory is not empty, but has ${content}`,
+  )
+}
+
+/** Decides, and changes nothing. A missing key or a damaged object must not fence the old life. */
+async function prepare(
+  given: RestorePorts,
+  owner: BucketOwner,
+  options: RestoreOptions,
+  warn: Warn,
+): Promise<{ work: Work; tails: Tails; found: Map<string, PartitionOutcome> }> {
+  const { crypto, clock } = given
+  const { groups, ...snapshot } = await readSnapshot(given, owner, warn)
   const image = decodeSnapshot(snapshot.metadata)
-  const sources = { store, crypto, image, groups: snapshot.groups, generation, warn }
-  const plan = await planRestore(sources, options)
-  // A missing key or a damaged object must fail the restore before the old cluster is fenced.
-  const previewing = { ...plan, store: plan.tails.view, crypto }
-  const previews = new Map<string, PartitionOutcome>()
-  await forEachConcurrent(plan.manifests, RESTORE_CONCURRENCY, async ([key, manifest]) => {
-    previews.set(key, (await previewPartition(previewing, manifest)).outcome)
+  const { generation } = owner
+  const sources = { ...given, image, groups, generation, nowMs: clock.wallMs(), warn }
+  const { manifests, tails } = await readArchives(sources)
+  const decisions = await decide(sources, manifests, options)
+  const plan = planOf(image, decisions)
+  const previewing = { ...plan, store: tails.view, crypto }
+  const found = new Map<string, PartitionOutcome>()
+  await forEachConcurrent(manifests, RESTORE_CONCURRENCY, async ([key, manifest]) => {
+    found.set(key, (await advised(manifest, previewPartition(previewing, manifest))).outcome)
   })
-  if (isBeforeAll({ image, plan, found: previews })) {
+  if (isBeforeAll({ image, plan, found })) {
     throw new OperatingError(
       'refused',
       'Cannot restore: that time is before the archive, so the cluster would keep no record',
     )
   }
-  const { found, groupRecords } =
-    options.isDryRun === true
-      ? { found: previews, groupRecords: plan.groups.length }
-      : await writeDirectory(given, settings, { image, plan, warn, clusterId: snapshot.clusterId })
+  return { work: { snapshot, decisions }, tails, found }
+}
+
+/** A damaged segment may have an intact version or copy, so only the operator gives it up. */
+const advised = <T>(
+  { topicName, partition }: Pick<Manifest, 'topicName' | 'partition'>,
+  step: Promise<T>,
+): Promise<T> =>
+  step.catch((error: unknown) => {
+    if (!isLoss(error)) throw error
+    const advice =
+      'restore the object, or give up its damaged records with ' +
+      `"stratalog tier skip ${topicName} --partition ${partition} --store URL --dry-run"`
+    throw new OperatingError(
+      'corrupt',
+      `${error.message}; ${advice}; then repeat the restore`,
+      error,
+    )
+  })
+
+/** The result of a restore or of its preview. */
+interface Written {
+  readonly found: ReadonlyMap<string, PartitionOutcome>
+  readonly groupRecords: number
+}
+
+async function report(
+  given: RestorePorts,
+  { snapshot, decisions }: Work,
+  { found, groupRecords }: Written,
+  warn: Warn,
+): Promise<Restored> {
+  const image = decodeSnapshot(snapshot.metadata)
+  const plan = planOf(image, decisions)
+  const { options } = decisions
   const outcome = { image, plan, found }
   for (const message of warningsOf(outcome)) warn(message)
   const hasRecords = (id: string, index: number) => Boolean(found.get(keyOf(id, index))?.records)
@@ -186,93 +314,99 @@ export async function restoreCluster(
     emptyTopics: emptyTopics(image, found)
       .map(({ name }) => name)
       .sort(),
+    ...(image.topicByName(TRANSACTIONS_TOPIC) === undefined && { rewindsGroups: true }),
     ...(users.others.length > 0 && { usersToCreate: users.others }),
     ...(image.topicByName(HTTP_TRANSACTIONS_TOPIC) !== undefined && { forgetsKeys: true }),
   }
 }
 
-/** A restore that is under way. */
-interface Restoring {
-  readonly clusterId: string
-  readonly image: ClusterImage
-  readonly plan: RestorePlan
-  readonly warn: (message: string) => void
+/** A restore that is under way. It has `tails` unless it continues an earlier attempt. */
+interface Restoring extends Work, Pick<Entry, 'life' | 'names'> {
+  readonly tails: Tails | undefined
+  readonly warn: Warn
 }
 
 /** Takes the bucket over, and writes the data directory. */
 async function writeDirectory(
   given: RestorePorts,
   settings: Settings,
-  { clusterId, image, plan, warn }: Restoring,
-): Promise<{ found: Map<string, RestoredPartition>; groupRecords: number }> {
-  const { disk, store, crypto } = given
-  const { life, generation } = await takeOver(store, crypto)
+  { disk, notes }: RestoreJournal<Entry>,
+  { snapshot, decisions, life, names, tails, warn }: Restoring,
+): Promise<Written> {
+  const { store, crypto } = given
+  const image = decodeSnapshot(snapshot.metadata)
+  const plan = planOf(image, decisions)
+  const { generation } = await takeOver(store, crypto, life)
   const { nodeId } = settings.broker
-  const directory = await DataDirectory.open(disk, {
-    nodeId,
-    clusterId,
-    newClusterId: () => clusterId,
-    encryption: given.diskEncryption,
-  })
-  const ports = { ...given, disk: directory.disk }
-  let isComplete = false
-  try {
-    await saveLife(disk, { life, generation })
-    await plan.tails.archive(generation)
-    // The brokers' default policy may have been another than this command's.
-    const isCompacted = ({ topicId, compacted }: Manifest): boolean => {
-      const configs = image.topicById(topicId)?.configs ?? NO_CONFIGS
-      if (settings.topic(configs).isCompacting) return true
-      return compacted !== undefined && !configs.has('cleanup.policy')
-    }
-    const found = await restorePartitions(
-      { ...ports, ...plan, generation, isCompacted },
-      image,
-      plan,
-    )
-    const endOf = (id: string, index: number) => found.get(keyOf(id, index))
-    const rollbacks = await restoreTables({ ...ports, generation }, image, endOf, warn)
-    const node = await MetadataNode.open({
-      ...ports,
-      nodeId,
-      onApplied: () => undefined,
-      onFailure: () => undefined,
-    })
-    try {
-      await writeMetadata(node, image, found, { nodeId, crypto, warn })
-      // The snapshot may predate the registry's topic, which then has no gap to show the loss.
-      const restores = { name: RESTORES_PROPERTY, value: String(generation) }
-      await node.propose(
-        encodeEntry([{ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, ...restores }]),
-      )
-      for (const record of rollbacks) await node.propose(encodeEntry([record]))
-      const restored = node.image()
-      const idOf = (oldId: string): string | undefined =>
-        restored.topicByName(image.topicById(oldId)?.name ?? '')?.id
-      const starts = await startEmptyTopics(ports, { image, plan, found }, restored)
-      const topics: RestoredTopics = {
-        idOf,
-        rangeOf: (id, index) =>
-          found.get(keyOf(id, index)) ?? {
-            archivedEnd: 0,
-            nextOffset: starts.get(keyOf(id, index)) ?? 0,
-          },
-      }
-      const groups = plan.groups
-        .map((entry) => withRestoredIds(movedOffset(entry, restored, topics), topics))
-        .map((entry) => (plan.cut === null ? entry : withoutMembers(entry, ports.clock.wallMs())))
-      const groupRecords = await writeLogs(ports, settings, restored, {
-        [OFFSETS_TOPIC]: (count) => groupLogs(groups, settings, count),
-        [QUEUE_STATE_TOPIC]: (count) => restoredStates(plan.groups, topics, count),
-      })
-      isComplete = true
-      return { found, groupRecords }
-    } finally {
-      await node.close()
-    }
-  } finally {
-    await directory.close(isComplete)
+  const ports = { ...given, disk }
+  await removeOthers(disk, '', (name) => name === 'topics/' || names.includes(name))
+  await saveLife(given.disk, { life, generation })
+  tails ??= await remainingTails({ ...given, image, warn }, decisions, generation)
+  await tails.archive(generation)
+  // The brokers' default policy may have been another than this command's.
+  const isCompacted = ({ topicId, compacted }: Manifest): boolean => {
+    const configs = image.topicById(topicId)?.configs ?? NO_CONFIGS
+    if (settings.topic(configs).isCompacting) return true
+    return compacted !== undefined && !configs.has('cleanup.policy')
   }
+  const found = await restorePartitions(
+    { ...ports, ...plan, generation, isCompacted, notes },
+    image,
+    plan,
+  )
+  const kept = new Set(keptTopics(image, found).map(({ id }) => `${id}/`))
+  await removeOthers(disk, 'topics/', (name) => kept.has(name))
+  const endOf = (id: string, index: number) => found.get(keyOf(id, index))
+  const rollbacks = await restoreTables({ ...ports, generation }, image, endOf, warn)
+  const node = await MetadataNode.open({
+    ...ports,
+    nodeId,
+    onApplied: () => undefined,
+    onFailure: () => undefined,
+  })
+  try {
+    await writeMetadata(node, image, found, { nodeId, crypto, warn })
+    // The snapshot may predate the registry's topic, which then has no gap to show the loss.
+    const restores = { name: RESTORES_PROPERTY, value: String(generation) }
+    await node.propose(
+      encodeEntry([{ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, ...restores }]),
+    )
+    for (const record of rollbacks) await node.propose(encodeEntry([record]))
+    const restored = node.image()
+    const idOf = (oldId: string): string | undefined =>
+      restored.topicByName(image.topicById(oldId)?.name ?? '')?.id
+    const starts = await startEmptyTopics(ports, { image, plan, found }, restored)
+    const topics: RestoredTopics = {
+      idOf,
+      rangeOf: (id, index) =>
+        found.get(keyOf(id, index)) ?? {
+          archivedEnd: 0,
+          nextOffset: starts.get(keyOf(id, index)) ?? 0,
+        },
+    }
+    const groups = plan.groups
+      .map((entry) => withRestoredIds(movedOffset(entry, restored, topics), topics))
+      .map((entry) => (plan.cut === null ? entry : withoutMembers(entry, ports.clock.wallMs())))
+    const groupRecords = await writeLogs(ports, settings, restored, {
+      [OFFSETS_TOPIC]: (count) => groupLogs(groups, settings, count),
+      [QUEUE_STATE_TOPIC]: (count) => restoredStates(plan.groups, topics, count),
+    })
+    return { found, groupRecords }
+  } finally {
+    await node.close()
+  }
+}
+
+/** Removes the files that an interrupted attempt has left in a folder. */
+async function removeOthers(
+  disk: Disk,
+  folder: string,
+  stays: (name: string) => boolean,
+): Promise<void> {
+  const path = (name: string): string => (folder + name).replace(/\/$/, '')
+  const others = (await disk.list(path(''))).filter((name) => !stays(name))
+  for (const name of others) await disk.remove(path(name))
+  if (others.length > 0) await disk.syncDirectory(path(''))
 }
 
 /** Gives the topics without an archive their gaps. Returns their next offsets by new id. */
@@ -329,19 +463,22 @@ function* userAdvice(users: NotedUsers, isSecured: boolean): Generator<string> {
   yield 'ACLs, roles and quotas are restored. Delegation tokens are not'
 }
 
+async function ownerOf(store: ObjectStore): Promise<BucketOwner> {
+  const owner = await readOwner(store)
+  if (owner !== null) return owner
+  throw new OperatingError(
+    'absent',
+    `Cannot restore from ${store.traits.url}: it has no cluster.json, so it is not an archive; ` +
+      'check bucket and prefix',
+  )
+}
+
 async function readSnapshot(
   { store, crypto }: RestorePorts,
-  warn: (message: string) => void,
-): Promise<{ snapshot: ClusterSnapshot; generation: number }> {
+  owner: BucketOwner,
+  warn: Warn,
+): Promise<ClusterSnapshot> {
   const { url } = store.traits
-  const owner = await readOwner(store)
-  if (owner === null) {
-    throw new OperatingError(
-      'absent',
-      `Cannot restore from ${url}: it has no cluster.json, so it is not an archive; ` +
-        'check bucket and prefix',
-    )
-  }
   const snapshot = await newestSnapshot(store, crypto, (key, error) => {
     warn(`Snapshot ${key} is damaged and skipped: ${error.message}`)
   })
@@ -352,7 +489,7 @@ async function readSnapshot(
     )
   }
   checkOwner(url, owner, { clusterId: snapshot.clusterId, life: null, generation: 0 })
-  return { snapshot, generation: owner.generation }
+  return snapshot
 }
 
 /** Restores every archived partition. The result is keyed by `keyOf`. */
@@ -366,7 +503,7 @@ async function restorePartitions(
     for (const partition of topic.partitions.values()) wanted.push({ topic, partition })
   }
   const found = new Map<string, RestoredPartition>()
-  const ownerOf = ({ topic, partition }: (typeof wanted)[number]): ArchiveOwner => ({
+  const writerOf = ({ topic, partition }: (typeof wanted)[number]): ArchiveOwner => ({
     topicId: topic.id,
     topicName: topic.name,
     partition: partition.index,
@@ -379,7 +516,8 @@ async function restorePartitions(
     ),
   })
   await forEachConcurrent(wanted, RESTORE_CONCURRENCY, async (entry) => {
-    const restored = await restorePartition(ports, ownerOf(entry))
+    const writer = writerOf(entry)
+    const restored = await advised(writer, restorePartition(ports, writer))
     if (restored !== null) found.set(keyOf(entry.topic.id, entry.partition.index), restored)
   })
   // A topic that keeps its id also needs its unarchived partitions initialised.
@@ -390,7 +528,7 @@ async function restorePartitions(
   await forEachConcurrent(missing, RESTORE_CONCURRENCY, async (entry) => {
     found.set(
       keyOf(entry.topic.id, entry.partition.index),
-      await beginPartition(ports, ownerOf(entry)),
+      await beginPartition(ports, writerOf(entry)),
     )
   })
   return found

@@ -9,7 +9,7 @@ import * as header from '../../record/header.ts'
 import { isPlaceholder, pointerOf, type Pointer } from '../../record/placeholder.ts'
 import { listOrders, readOrder, type Piece } from '../diskless/order.ts'
 import { holdsSpan, packKey } from '../diskless/pack.ts'
-import { stitch } from '../diskless/stitch.ts'
+import { holesIn, stitch } from '../diskless/stitch.ts'
 import { ORDER_PREFIX, headKey, type ArchiveIdentity } from '../keys.ts'
 import { archiveEnd } from '../manifest/manifest.ts'
 import { auditHead } from './audit-head.ts'
@@ -77,8 +77,8 @@ async function audit(ports: AuditPorts, options: TailOptions): Promise<AuditedTa
     const own = all.filter(({ restores }) => restores === newest.restores)
     const archived = head === null ? 0 : archiveEnd(head)
     const end = own.reduce((most, { logStart }) => Math.max(most, logStart), archived)
-    const { batches, hole } = stitch({ end, epoch: null, rewinds }, own)
-    if (hole !== null && (head !== null || !mayHaveMoved)) {
+    const batches = stitch({ end, epoch: null, rewinds }, own)
+    for (const hole of head !== null || !mayHaveMoved ? holesIn(end, batches) : []) {
       const text = `no order object has offsets ${hole.from} to ${hole.to - 1} of ${name}`
       result.findings.push({ fault: 'missing', key: ORDER_PREFIX, text })
     }

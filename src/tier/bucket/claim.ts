@@ -182,8 +182,12 @@ export function checkOwner(url: string, owner: BucketOwner, local: LocalLife): v
   }
 }
 
-/** Starts a new life of the bucket's cluster, which fences the old one. */
-export async function takeOver(store: ObjectStore, crypto: Crypto): Promise<BucketOwner> {
+/** Starts a new life of the bucket's cluster, which fences the old one. It is safe to repeat. */
+export async function takeOver(
+  store: ObjectStore,
+  crypto: Crypto,
+  life: string = newLifeId(crypto),
+): Promise<BucketOwner> {
   const found = await store.get(CLUSTER_KEY)
   if (found === null) {
     throw new OperatingError(
@@ -193,7 +197,8 @@ export async function takeOver(store: ObjectStore, crypto: Crypto): Promise<Buck
     )
   }
   const before = ownerOf(store, found.bytes)
-  const owner = { ...before, life: newLifeId(crypto), generation: before.generation + 1 }
+  if (before.life === life) return before
+  const owner = { ...before, life, generation: before.generation + 1 }
   const condition = { kind: 'match', token: found.token } as const
   const result = await store.put(CLUSTER_KEY, encodeOwner(owner), { condition })
   if (result.outcome === 'ok') return owner

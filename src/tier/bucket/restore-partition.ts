@@ -5,6 +5,9 @@
 // 2. Upload an offset gap that covers those records, and those acknowledged but never archived.
 // 3. Write a manifest with the gap and the next leader epoch. This fences the previous leader.
 // 4. Write the gap segment and the start offsets to local disk, as a running log would.
+//
+// A note on the disk precedes step 3. A repeated restore that finds the noted gap in the manifest
+// goes on after that step, so no partition is cut twice or gets two gaps.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
@@ -46,10 +49,29 @@ export interface RestorePartitionPorts extends GapTools {
   voidFrom?(manifest: Manifest): number
   /** An offset that the partition has reached, whether or not its archive has. */
   knownEnd?(identity: ArchiveIdentity): number
+  /** Durable notes by the nonce of their gap. Without them a restore cannot go on. */
+  readonly notes?: {
+    read(nonce: string): Promise<PartitionNote | null>
+    write(nonce: string, note: PartitionNote): Promise<void>
+  }
+}
+
+/** The work that remains once a partition's manifest is written. */
+export interface PartitionNote {
+  readonly restored: RestoredPartition
+  /** The keys of the segments that the manifest has lost. */
+  readonly removed: readonly string[]
+  /** The segment of the last gap. */
+  readonly segment: Uint8Array
+  /** Set once a compacted log is on the disk. */
+  readonly isDownloaded?: true
 }
 
 /** The state in which a restore leaves a partition. */
-export interface PartitionOutcome extends Pick<Shortened, 'isTransactional' | 'isPastCut'> {
+export interface PartitionOutcome extends Pick<
+  Shortened,
+  'isTransactional' | 'isPastCut' | 'untimedEnd'
+> {
   /** Number of archived records that stay, and of those beyond the cut. Markers count. */
   readonly records: number
   readonly leftOut: number
@@ -115,7 +137,7 @@ export async function previewPartition(
   const cutting = ports.cuttingOf?.(manifest) ?? null
   const voidFrom = ports.voidFrom?.(manifest)
   const shortened = await new Shortener({ ...ports, pages }, manifest).shorten(cutting, voidFrom)
-  const { end, producers, records, isTransactional, isPastCut } = shortened
+  const { end, producers, records, isTransactional, isPastCut, untimedEnd } = shortened
   const gaps = gapsBetween(end, Math.max(archiveEnd(manifest), ports.knownEnd?.(manifest) ?? 0))
   const open = producers.parts.open.firstUndecided() ?? end
   const outcome = {
@@ -127,6 +149,7 @@ export async function previewPartition(
     leftOut: archiveSize(trimmed(manifest, manifest.logStart).manifest).records - records,
     isTransactional,
     isPastCut,
+    untimedEnd,
   }
   return { outcome, shortened, gaps }
 }
@@ -144,6 +167,9 @@ async function takeOver(
   const archive = new PartitionArchive(deps, writer)
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const before = await archive.load()
+    const noted = await ports.notes?.read(before.entries.at(-1)?.nonce ?? '')
+    if (noted) return complete({ ...ports, pages }, before, noted)
+    if (attempt > 0 && before.writerEpoch >= epoch) break
     const { outcome, shortened, gaps } = await previewPartition(ports, before)
     const { end, kept, part, removed, producers } = shortened
     const aside = { ...owner, restore: generation, end, from: outcome.stableEnd }
@@ -154,28 +180,21 @@ async function takeOver(
       const file = new SplicedFile('a gap', segments.slice(i, i + 1))
       added.push(await putFile(ports, writer, { base, file }))
     }
+    const { nonce } = must(added.at(-1), 'A gap')
+    const note = {
+      restored: { ...outcome, epoch },
+      removed: removed.map((entry) => entryKey(owner, entry)),
+      segment: must(segments.at(-1), 'A gap'),
+    }
+    await ports.notes?.write(nonce, note)
     const manifest = await archive.change((current) => {
       const canTakeOver = current.sequence === 0 || current.writerEpoch < epoch
       if (!canTakeOver || current.nonce !== before.nonce) return null
       // Restoring from a mirror promotes it to primary.
       return { ...withLineage(withSegments(kept, added), [{ epoch, start: end }]), isCopy: false }
     })
-    const last = must(added.at(-1), 'A gap')
-    if (manifest.entries.at(-1)?.nonce === last.nonce) {
-      // A reader with the earlier head must fail, and `tier recover` must not adopt these again.
-      await deleteKeys(
-        store,
-        removed.map((entry) => entryKey(owner, entry)),
-      )
-      await writeLocalFiles(
-        { ...ports, pages },
-        manifest,
-        last.base,
-        must(segments.at(-1), 'A gap'),
-      )
-      return { ...outcome, epoch }
-    }
-    if (manifest.writerEpoch >= epoch) break
+    if (manifest.entries.at(-1)?.nonce === nonce)
+      return complete({ ...ports, pages }, manifest, note)
   }
   throw new OperatingError(
     'retry',
@@ -185,23 +204,29 @@ async function takeOver(
 }
 
 /** Writes the files that the log needs to open: gap segment, start offsets and manifest copy. */
-async function writeLocalFiles(
+async function complete(
   ports: RestorePartitionPorts & DownloadPorts,
   manifest: Manifest,
-  base: Offset,
-  segment: Uint8Array,
-): Promise<void> {
-  const { disk, crypto } = ports
+  note: PartitionNote,
+): Promise<RestoredPartition> {
+  if (note.isDownloaded === true) return note.restored
+  const { disk, store, crypto } = ports
   const { logStart } = manifest
+  const { base, nonce } = must(manifest.entries.at(-1), 'A gap')
+  // A reader with the earlier head must fail, and `tier recover` must not adopt these again.
+  await deleteKeys(store, note.removed)
   const identity = { topicId: manifest.topicId, index: manifest.partition }
   const directory = partitionDirectory(identity)
+  await disk.remove(directory)
   await new Directories(disk).make(directory)
   const isWhole = ports.isCompacted?.(manifest) === true
   if (isWhole) await downloadSegments(ports, manifest, base)
-  await writeSegment(disk, segmentPath(identity, base), segment)
+  await writeSegment(disk, segmentPath(identity, base), note.segment)
   // Syncs the directory as well.
   await saveLogStart(disk, directory, { log: logStart, local: isWhole ? logStart : base })
   await saveLocalManifest({ disk, crypto }, manifest)
+  if (isWhole) await ports.notes?.write(nonce, { ...note, isDownloaded: true })
+  return note.restored
 }
 
 /**

@@ -152,5 +152,6 @@ export async function copySnapshot(
   const found = await newestSnapshot(from, crypto, () => undefined)
   if (found === null) return
   const existing = await newestSnapshot(to, crypto, () => undefined)
-  if (existing === null || existing.madeMs < found.madeMs) await putSnapshot(to, crypto, found)
+  // The source decides which is the newest. Its clock may have gone back.
+  if (existing?.madeMs !== found.madeMs) await putSnapshot(to, crypto, found)
 }

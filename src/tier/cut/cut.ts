@@ -89,8 +89,8 @@ export interface BatchFacts {
 export interface TimeBound {
   readonly atMs: number
   readonly before: { readonly atMs: number; readonly end: number }
-  /** Infinity without a later moment. */
-  readonly afterEnd: number
+  /** Without a later moment, this is the time of the restore and Infinity. */
+  readonly after: { readonly atMs: number; readonly end: number }
 }
 
 /** The ranges in which a partition's end is searched. */
@@ -100,24 +100,54 @@ export interface EndRule {
   readonly time: TimeBound | null
 }
 
-/** A batch may be this much older than its append and still tell the time. */
+/** A batch's timestamp may be this far from its append and still tell the time. */
 const LINGER_MS = 1000
 
-/** The first offset at which `isLeftOut` can be true. */
+/** The first offset at which `verdictOf` can be other than `kept`. */
 export const searchStart = ({ cutEnd, time }: EndRule): number =>
   Math.min(cutEnd, time?.before.end ?? Infinity)
 
 /**
- * Whether the partition ends before this batch, unless it has ended earlier. Between two moments
- * only timestamps tell the time. A producer may set any, so one from outside the interval ends it.
+ * Judges a batch. A partition ends before its first batch that is `out`, and before the `untimed`
+ * ones that directly precede it. Between two moments only timestamps tell the time. A producer may
+ * set any, so one from outside that interval tells nothing, and later batches decide.
  */
-export function isLeftOut({ cutEnd, time }: EndRule, batch: BatchFacts): boolean {
+export function verdictOf(
+  { cutEnd, time }: EndRule,
+  batch: BatchFacts,
+): 'kept' | 'out' | 'untimed' {
   const { base, timestampMs } = batch
-  if (batch.isCommit && base >= cutEnd) return true
-  if (time === null || base < time.before.end) return false
-  return (
-    base >= time.afterEnd || timestampMs > time.atMs || timestampMs < time.before.atMs - LINGER_MS
-  )
+  if (batch.isCommit && base >= cutEnd) return 'out'
+  if (time === null || base < time.before.end) return 'kept'
+  if (base >= time.after.end) return 'out'
+  if (timestampMs < time.before.atMs - LINGER_MS) return 'untimed'
+  if (timestampMs <= time.atMs) return 'kept'
+  return timestampMs > time.after.atMs + LINGER_MS ? 'untimed' : 'out'
+}
+
+/** Two clocks that are right differ by less than this. Stores round their times down to seconds. */
+const SKEW_MS = 2000
+const ROUNDING_MS = 1000
+
+/**
+ * Returns the times of moments that are in the order of their sequences. The controller's clock was
+ * wrong if a moment claims a time after its upload, or before its predecessor's. The store's time
+ * of the upload then counts, until the two clocks come closer again. It is late in a copy of the
+ * bucket, but never early, so a restore that goes by it keeps nothing from after its time.
+ */
+export function checkedTimes(
+  moments: readonly { readonly atMs: number; readonly storedMs: number }[],
+): number[] {
+  let [floorMs, behindMs] = [-Infinity, Infinity]
+  return moments.map(({ atMs, storedMs }) => {
+    const lagMs = storedMs - atMs
+    if (atMs < floorMs - SKEW_MS) behindMs = lagMs
+    if (storedMs > 0 && (lagMs < -SKEW_MS || lagMs > behindMs - SKEW_MS))
+      return Math.floor(storedMs) + ROUNDING_MS
+    floorMs = atMs
+    behindMs = Infinity
+    return atMs
+  })
 }
 
 /** The distance between two kept moments is at most this part of their age. */

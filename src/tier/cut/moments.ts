@@ -15,7 +15,7 @@ import { deleteKeys, listUnordered } from '../bucket/bulk-operations.ts'
 import { readGroups, writeGroups, type GroupState } from '../bucket/snapshot.ts'
 import { MOMENTS_PREFIX } from '../keys.ts'
 import { decodeEnvelope, encodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
-import type { Position, Positions } from './cut.ts'
+import { checkedTimes, type Position, type Positions } from './cut.ts'
 
 /** The content of a moment. */
 export interface Moment extends Positions {
@@ -29,6 +29,8 @@ export interface ListedMoment {
   readonly key: string
   readonly sequence: number
   readonly atMs: number
+  /** Set if `atMs` is the store's time, because the controller's clock was wrong. */
+  readonly isRetimed?: true
 }
 
 /** A store and the means to check its objects. */
@@ -97,12 +99,17 @@ function readList<T>(from: Reader, read: (from: Reader) => T): T[] {
 
 /** Lists all moments by sequence, the newest last. */
 export async function listMoments(store: ObjectStore): Promise<ListedMoment[]> {
-  const listed: ListedMoment[] = []
-  for await (const { key } of listUnordered(store, MOMENTS_PREFIX)) {
-    const [, sequence, atMs] = KEY.exec(key) ?? []
-    if (sequence !== undefined) listed.push({ key, sequence: Number(sequence), atMs: Number(atMs) })
+  const listed: (ListedMoment & { readonly storedMs: number })[] = []
+  for await (const { key, modifiedMs: storedMs } of listUnordered(store, MOMENTS_PREFIX)) {
+    const [, sequence, atMs = 0] = KEY.exec(key)?.map(Number) ?? []
+    if (sequence !== undefined) listed.push({ key, sequence, atMs, storedMs })
   }
-  return listed.sort((a, b) => a.sequence - b.sequence || (a.key < b.key ? -1 : 1))
+  listed.sort((a, b) => a.sequence - b.sequence || (a.key < b.key ? -1 : 1))
+  const timesMs = checkedTimes(listed)
+  return listed.map(({ key, sequence, atMs: claimedMs }, at) => {
+    const atMs = timesMs[at] ?? claimedMs
+    return { key, sequence, atMs, ...(atMs !== claimedMs && { isRetimed: true }) }
+  })
 }
 
 /** Uploads a moment as the successor of `last`. */

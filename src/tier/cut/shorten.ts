@@ -20,7 +20,7 @@ import { allEntries, locateOffset, type LoadPage } from '../read/locate.ts'
 import { ObjectFile } from '../read/object-file.ts'
 import { readTrailer, type DecodedTrailer } from '../repair/survey.ts'
 import { SplicedFile } from '../upload/spliced-file.ts'
-import { isLeftOut, searchStart, type BatchFacts, type EndRule } from './cut.ts'
+import { searchStart, verdictOf, type BatchFacts, type EndRule } from './cut.ts'
 
 /** How to end a partition. */
 export interface Cutting extends EndRule {
@@ -47,6 +47,8 @@ export interface Shortened {
   readonly isTransactional: boolean
   /** Whether compaction has passed the cut, so that the partition cannot return to it. */
   readonly isPastCut: boolean
+  /** The offsets from `end` up to here are left out because their timestamps tell nothing. */
+  readonly untimedEnd: number
 }
 
 const factsOf = (batch: Uint8Array): BatchFacts => ({
@@ -76,20 +78,21 @@ export class Shortener {
     // Since an earlier time, the producers that show transactions may have expired.
     const isCut = isTransactional || cutting?.time !== null
     const rule = cutting && (isCut ? cutting : { ...cutting, cutEnd: Infinity })
-    const found = rule === null ? archiveEnd(manifest) : await this.#findEnd(rule)
-    const wanted = Math.min(found, Math.max(voidFrom, manifest.logStart))
+    const found = await this.#findEnd(rule ?? { cutEnd: Infinity, time: null })
+    const wanted = Math.min(found.end, Math.max(voidFrom, manifest.logStart))
     // A log that ends inside its compacted part would lack the keys that were written again later.
     const cleanedTo = Math.max(cleanedToOf(manifest), manifest.compacted?.purgedTo ?? 0)
     const isPastCut = cutting !== null && cleanedTo > Math.min(wanted, cutting.stable)
     const end = offset(Math.min(Math.max(wanted, cleanedTo), archiveEnd(manifest)))
-    return { ...(await this.endAt(end, last)), isTransactional, isPastCut }
+    const untimedEnd = end === found.end ? found.untimedEnd : end
+    return { ...(await this.endAt(end, last)), isTransactional, isPastCut, untimedEnd }
   }
 
   /** Ends the archive at `end`. `last` is the state at its present end, if that is known. */
   async endAt(
     end: Offset,
     last?: Producers,
-  ): Promise<Omit<Shortened, 'isTransactional' | 'isPastCut'>> {
+  ): Promise<Omit<Shortened, 'isTransactional' | 'isPastCut' | 'untimedEnd'>> {
     const manifest = this.#manifest
     const pages = manifest.pages.filter((page) => page.end <= end)
     const later = await this.#entriesFrom(end)
@@ -118,19 +121,31 @@ export class Shortener {
     return allEntries({ ...this.#manifest, pages }, this.#loadPage)
   }
 
-  async #findEnd(rule: EndRule): Promise<number> {
+  async #findEnd(rule: EndRule): Promise<{ end: number; untimedEnd: number }> {
     const manifest = this.#manifest
     const copy = openArchive(this.#ports, manifest)
     const from = Math.max(searchStart(rule), manifest.logStart)
+    /** The start of the latest run of untimed batches. */
+    let untimed = Infinity
+    const endAt = (at: number): { end: number; untimedEnd: number } => ({
+      end: Math.max(Math.min(untimed, at), manifest.logStart),
+      untimedEnd: at,
+    })
     for (const entry of await this.#entriesFrom(from)) {
-      if (entry.end <= from || entry.recordCount === 0 || !mayEnd(rule, entry)) continue
+      if (entry.end <= from || entry.recordCount === 0) continue
+      if (!mayEnd(rule, entry)) {
+        untimed = Infinity
+        continue
+      }
       for await (const batches of copy.batches(entry, offset(Math.max(from, entry.base)))) {
-        const facts = batches.filter((batch) => header.recordCount(batch, 0) > 0).map(factsOf)
-        const first = facts.find((batch) => isLeftOut(rule, batch))
-        if (first !== undefined) return Math.max(first.base, manifest.logStart)
+        for (const facts of batches.filter((one) => header.recordCount(one, 0) > 0).map(factsOf)) {
+          const verdict = verdictOf(rule, facts)
+          if (verdict === 'out') return endAt(facts.base)
+          untimed = verdict === 'kept' ? Infinity : Math.min(untimed, facts.base)
+        }
       }
     }
-    return archiveEnd(manifest)
+    return endAt(archiveEnd(manifest))
   }
 
   /** Builds a segment of the batches of `entry` that begin below `end`. Updates `producers`. */
@@ -198,7 +213,7 @@ export class Shortener {
 /** Whether the manifest leaves it open that a batch of the segment is left out. */
 function mayEnd(rule: EndRule, { end, minTimestamp, maxTimestamp }: SegmentEntry): boolean {
   const worst = { base: end - 1, isCommit: true }
-  return [minTimestamp, maxTimestamp].some((timestampMs) =>
-    isLeftOut(rule, { ...worst, timestampMs }),
+  return [minTimestamp, maxTimestamp].some(
+    (timestampMs) => verdictOf(rule, { ...worst, timestampMs }) !== 'kept',
   )
 }

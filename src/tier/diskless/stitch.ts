@@ -1,6 +1,8 @@
 // Joins the pieces of one partition to the batches that continue its archive. Pieces overlap,
 // because each leader starts at the archive's end and repeats an upload that may have failed.
-// Where two differ, the later leader's wins, as it does on a follower.
+// Where two differ, the later leader's wins, as it does on a follower. A lost piece leaves a hole,
+// and the batches after it keep their offsets.
+import { must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { voidFrom, type Rewind } from '../../log/truncation/rewind.ts'
 import * as header from '../../record/header.ts'
@@ -14,42 +16,54 @@ export interface Seam {
   readonly rewinds: readonly Rewind[]
 }
 
-/** The batches after a seam. */
-export interface Stitched {
-  readonly batches: readonly Uint8Array[]
-  /** The offsets `[from, to)` that no piece has, if one has later offsets. */
-  readonly hole: { readonly from: number; readonly to: number } | null
-}
-
 const baseOf = ({ stored, end }: Piece): number =>
   stored.length === 0 ? end : header.baseOffset(stored, 0)
 
-/** Returns the longest run of batches from the seam on. */
-export function stitch(seam: Seam, pieces: readonly Piece[]): Stitched {
+/** Returns the batches from the seam on, in the order of their offsets. They may have holes. */
+export function stitch(seam: Seam, pieces: readonly Piece[]): Uint8Array[] {
   const batches: Uint8Array[] = []
-  const indexes = new Map<number, number>()
-  const strays: number[] = []
-  let end = seam.end
+  /** The writer whose batches do not fit the archive, so that its log is another. */
+  let foreign = -1
   for (const piece of pieces.toSorted((a, b) => a.epoch - b.epoch || baseOf(a) - baseOf(b))) {
     const validEnd = voidFrom(seam.rewinds, piece.epoch)
     for (const batch of batchesIn(piece.stored)) {
       const [first, next] = [header.baseOffset(batch, 0), header.nextOffset(batch, 0)]
       if (next <= seam.end || first >= validEnd) continue
       if (header.leaderEpoch(batch, 0) < (seam.epoch ?? 0)) continue
-      const base = seam.epoch === null ? Math.max(first, seam.end) : first
-      const at = base === end ? batches.length : indexes.get(base)
-      if (at === undefined) {
-        strays.push(base)
-        break
-      }
-      const known = batches[at]
-      if (known !== undefined && equalBytes(known, batch)) continue
-      for (const lost of batches.splice(at, Infinity, batch))
-        indexes.delete(header.baseOffset(lost, 0))
-      indexes.set(base, at)
-      end = next
+      if (first < seam.end && seam.epoch !== null) foreign = piece.epoch
+      if (piece.epoch !== foreign) insert(batches, batch)
     }
   }
-  const to = strays.reduce((least, base) => (base > end ? Math.min(least, base) : least), Infinity)
-  return { batches, hole: to < Infinity ? { from: end, to } : null }
+  return batches
+}
+
+/** Yields the offsets `[from, to)` that stitched batches lack after `end`. */
+export function* holesIn(
+  end: number,
+  batches: readonly Uint8Array[],
+): Generator<{ from: number; to: number }> {
+  for (const batch of batches) {
+    const to = header.baseOffset(batch, 0)
+    if (end < to) yield { from: end, to }
+    end = header.nextOffset(batch, 0)
+  }
+}
+
+/** Adds a batch, and drops those that cannot be in one log with it. Epochs never fall in a log. */
+function insert(batches: Uint8Array[], batch: Uint8Array): void {
+  const [first, epoch] = [header.baseOffset(batch, 0), header.leaderEpoch(batch, 0)]
+  let at = 0
+  for (let end = batches.length; at < end;) {
+    const middle = (at + end) >>> 1
+    const one = must(batches[middle], 'A batch')
+    if (header.nextOffset(one, 0) <= first && header.leaderEpoch(one, 0) <= epoch) at = middle + 1
+    else end = middle
+  }
+  const later = batches[at]
+  if (later !== undefined && equalBytes(later, batch)) return
+  const fits =
+    later !== undefined &&
+    header.baseOffset(later, 0) >= header.nextOffset(batch, 0) &&
+    header.leaderEpoch(later, 0) >= epoch
+  batches.splice(at, fits ? 0 : Infinity, batch)
 }

@@ -1,7 +1,10 @@
-// Builds ordinary segments from stored batches and their packs, without a broker.
+// Builds ordinary segments from stored batches and their packs, without a broker. Damage costs
+// only its own offsets: a batch whose records are lost stays without them, as after compaction, and
+// offsets whose order is lost become a gap.
 import { concatBytes } from '../../base/bytes.ts'
-import { OperatingError } from '../../base/errors.ts'
-import { MiB } from '../../base/units.ts'
+import { crc32cRange } from '../../base/crc32c.ts'
+import { OperatingError, asError } from '../../base/errors.ts'
+import { MiB, type Offset } from '../../base/units.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { sealTrailer } from '../../log/segment/sealed-segment.ts'
 import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
@@ -9,8 +12,12 @@ import { SEGMENT_OFFSETS_MAX } from '../../log/segment/sparse-index.ts'
 import { AbortedList } from '../../log/state/aborted.ts'
 import type { PartitionState } from '../../log/state/partition-state.ts'
 import type { Crypto } from '../../ports/crypto.ts'
+import { buildBatch } from '../../record/builder.ts'
+import { endTransactionMarker } from '../../record/control.ts'
 import * as header from '../../record/header.ts'
 import { realLength } from '../../record/placeholder.ts'
+import type { GapTools } from '../bucket/offset-gap.ts'
+import { abortOpen } from '../repair/gaps.ts'
 import { SplicedFile } from '../upload/spliced-file.ts'
 import { expand, isLoss } from './expand.ts'
 import { batchesIn, type OrderPorts } from './order.ts'
@@ -24,13 +31,26 @@ const CACHE_BYTES = 256 * MiB
 const PACK_BYTES = 8 * MiB
 const READS_MAX = 32
 
+const { Field, HEADER_BYTES, LOG_OVERHEAD_BYTES } = header
+
+/** The offsets `[from, to)`, whose records do not return. */
+export interface Loss {
+  readonly from: number
+  readonly to: number
+  readonly reason: string
+}
+
 /** The packs of one life in one store. */
 export function packsOf({ store, crypto }: OrderPorts, restores: number): PackSource {
   const cache = new Map<string, Promise<Uint8Array | undefined>>()
   let cachedBytes = 0
   const load = async (key: string): Promise<Uint8Array | undefined> => {
     cachedBytes += PACK_BYTES
-    const found = await store.get(key)
+    // The other chunks of an encrypted pack are still readable in ranges.
+    const found = await store.get(key).catch((error: unknown) => {
+      if (!isLoss(error)) throw error
+      return null
+    })
     cachedBytes += (found?.bytes.length ?? 0) - PACK_BYTES
     return found?.bytes
   }
@@ -50,13 +70,15 @@ export function packsOf({ store, crypto }: OrderPorts, restores: number): PackSo
   }
 }
 
-/** Yields the stored batches of each segment. */
+/** Yields the stored batches of each segment. A hole ends a segment. */
 export function* segmentsOf(batches: readonly Uint8Array[]): Generator<Uint8Array> {
   const run: Uint8Array[] = []
   let bytes = 0
   for (const batch of batches) {
     const offsets = header.nextOffset(batch, 0) - header.baseOffset(run[0] ?? batch, 0)
-    if (run.length > 0 && (bytes >= SEGMENT_BYTES || offsets >= SEGMENT_OFFSETS_MAX)) {
+    const last = run.at(-1)
+    const isFull = bytes >= SEGMENT_BYTES || offsets >= SEGMENT_OFFSETS_MAX
+    if (last && (isFull || header.nextOffset(last, 0) < header.baseOffset(batch, 0))) {
       yield concatBytes(run.splice(0))
       bytes = 0
     }
@@ -66,31 +88,73 @@ export function* segmentsOf(batches: readonly Uint8Array[]): Generator<Uint8Arra
   if (run.length > 0) yield concatBytes(run)
 }
 
-/** Like `expand`, but stops before the first batch whose records are lost. `loss` names it. */
+/** Like `expand`, but empties the batches whose records are lost. */
 export async function expandIntact(
   packs: PackSource,
   stored: Uint8Array,
   reading: Reading,
-): Promise<{ stored: Uint8Array; real: Uint8Array; loss: string | null }> {
-  const attempt = (bytes: Uint8Array): Promise<Uint8Array | string> =>
+): Promise<{ real: Uint8Array; losses: Loss[] }> {
+  const attempt = (bytes: Uint8Array): Promise<Uint8Array | OperatingError> =>
     expand(packs, bytes, reading).catch((error: unknown) => {
       if (!isLoss(error)) throw error
-      return error.message
+      return error
     })
   const whole = await attempt(stored)
-  if (typeof whole !== 'string') return { stored, real: whole, loss: null }
+  if (whole instanceof Uint8Array) return { real: whole, losses: [] }
   const batches = batchesIn(stored)
-  const real: Uint8Array[] = []
-  let count = batches.length
-  let loss: string | null = null
+  const losses: Loss[] = []
   await forEachConcurrent(batches.entries(), READS_MAX, async ([at, batch]) => {
-    if (at > count) return
     const result = await attempt(batch)
-    if (typeof result !== 'string') real[at] = result
-    else if (at < count) [count, loss] = [at, result]
+    batches[at] = result instanceof Uint8Array ? result : emptied(batch)
+    if (result instanceof Uint8Array) return
+    const cause = asError(result.cause ?? result).message
+    const torn = header.isTransactional(batch, 0) ? '. The rest of their transaction stays' : ''
+    const [from, to] = [header.baseOffset(batch, 0), header.nextOffset(batch, 0)]
+    losses.push({ from, to, reason: cause + torn })
   })
-  batches.length = real.length = count
-  return { stored: concatBytes(batches), real: concatBytes(real), loss }
+  return { real: concatBytes(batches), losses: losses.sort((a, b) => a.from - b.from) }
+}
+
+/** A batch without its records. It keeps its producer, so sequences and transactions go on. */
+function emptied(batch: Uint8Array): Uint8Array {
+  const empty = new Uint8Array(batch.subarray(0, HEADER_BYTES)).fill(0, Field.recordCount)
+  empty[Field.attributes + 1] = header.attributes(batch, 0) & ~header.Attribute.codecMask
+  header.putInt32(empty, Field.length, HEADER_BYTES - LOG_OVERHEAD_BYTES)
+  header.putInt32(empty, Field.crc, crc32cRange(empty, Field.attributes, HEADER_BYTES))
+  return empty
+}
+
+/**
+ * Returns a segment for the first offsets of a hole. The hole may have had the marker of any open
+ * transaction. Those count as aborted, because no consumer may ever get an aborted record.
+ */
+export function holeSegment(
+  tools: GapTools,
+  state: PartitionState,
+  hole: { readonly from: Offset; readonly to: number; readonly leaderEpoch: number },
+): { file: SplicedFile; real: Uint8Array; loss: Loss } {
+  const { from, leaderEpoch } = hole
+  const to = Math.min(hole.to, from + SEGMENT_OFFSETS_MAX)
+  const { producers } = state
+  const open = producers.describe().filter(({ transactionStart }) => transactionStart >= 0)
+  const names = open.map((one) => `producer ${one.producerId} from ${one.transactionStart}`)
+  const reason = [
+    'No order object has them',
+    ...(producers.hasMarkers || open.length > 0 ? ['Transactions there may be torn'] : []),
+    ...(open.length > 0 ? [`These earlier records count as aborted: ${names.join(', ')}`] : []),
+  ].join('. ')
+  // A hole without room for the markers hides the records like the gap of `tier skip`.
+  const hasRoom = open.length <= to - from
+  const aborted = hasRoom ? new AbortedList() : abortOpen(producers, from)
+  const batches = (hasRoom ? open : []).map((one, at) => {
+    const place = { baseOffset: from + at, leaderEpoch, timestampMs: -1 }
+    const coordinatorEpoch = Math.max(one.coordinatorEpoch, 0)
+    return endTransactionMarker({ ...one, ...place, coordinatorEpoch, outcome: 'abort' }, tools)
+  })
+  const baseOffset = from + batches.length
+  const rest = { baseOffset, leaderEpoch, lastOffsetDelta: to - baseOffset - 1 }
+  const real = concatBytes(baseOffset < to ? [...batches, buildBatch([], rest, tools)] : batches)
+  return { file: sealed(tools.crypto, state, real, 0, aborted), real, loss: { from, to, reason } }
 }
 
 /** Applies real batches to `state`, and returns their sealed segment. */
@@ -99,9 +163,9 @@ export function sealed(
   state: PartitionState,
   real: Uint8Array,
   nowMs: number,
+  aborted: AbortedList = new AbortedList(),
 ): SplicedFile {
   const builder = new SegmentBuilder(header.baseOffset(real, 0), crypto)
-  const aborted = new AbortedList()
   for (const batch of batchesIn(real)) {
     builder.append(batch, 0, batch.length)
     state.apply(batch, 0, batch.length, nowMs, aborted)

@@ -12,6 +12,8 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import { PartitionState } from '../../log/state/partition-state.ts'
 import { voidFrom, type Rewind } from '../../log/truncation/rewind.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
+import * as header from '../../record/header.ts'
+import type { GapTools } from '../bucket/offset-gap.ts'
 import type { ArchivePorts } from '../compacted/download.ts'
 import { putFile } from '../cut/rewind.ts'
 import { Shortener } from '../cut/shorten.ts'
@@ -22,21 +24,24 @@ import { archiveEnd, archiveSize, type Manifest } from '../manifest/manifest.ts'
 import { PageCache } from '../read/page-cache.ts'
 import { PartitionArchive, type ArchiveOwner } from '../upload/partition-archive.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
-import { expand } from './expand.ts'
+import type { SplicedFile } from '../upload/spliced-file.ts'
 import { allOrders, readOrder, type OrderPorts, type Piece } from './order.ts'
 import type { PackSource } from './pack.ts'
 import { stitch } from './stitch.ts'
-import { expandIntact, packsOf, sealed, segmentsOf } from './tail-segments.ts'
+import { expandIntact, holeSegment, packsOf, sealed, segmentsOf } from './tail-segments.ts'
+import type { Loss } from './tail-segments.ts'
 
 /** A partition, as the snapshot and its head show it. */
 export interface Known {
   readonly topicName: string
   readonly rewinds: readonly Rewind[]
   readonly manifest: Manifest | undefined
+  /** The end on which a plan relies. `preview` sets it. */
+  plannedEnd?: number | undefined
 }
 
 /** The inputs of a restore's tails. */
-export interface TailSources extends OrderPorts {
+export interface TailSources extends OrderPorts, GapTools {
   /** The life of the snapshot. A restore has archived the tails of earlier ones. */
   readonly restores: number
   /** Returns null for a partition that the snapshot lacks. */
@@ -47,8 +52,6 @@ export interface TailSources extends OrderPorts {
 interface Tail extends ArchiveIdentity, Known {
   readonly packs: PackSource
   readonly pieces: (Piece & { readonly atMs: number })[]
-  /** The end on which the plan relies. */
-  plannedEnd?: number
 }
 
 /** Stores a segment. `expanded` returns its batches again. */
@@ -64,7 +67,7 @@ const PAGES_BYTES = 16 * MiB
 /** Attempts before a restore gives up racing a leader of the old life. */
 const ATTEMPTS_MAX = 8
 
-const highest = ({ pieces }: Tail, field: 'epoch' | 'logStart' | 'end' | 'atMs'): number =>
+const highest = ({ pieces }: Tail, field: 'epoch' | 'atMs'): number =>
   pieces.reduce((most, piece) => Math.max(most, piece[field]), 0)
 
 const ownerOf = ({ topicId, partition, topicName }: Tail, epoch: number): ArchiveOwner => {
@@ -79,6 +82,7 @@ export class Tails {
   readonly #tails = new Map<string, Tail>()
   /** The segments of the preview, by key. */
   readonly #previews = new Map<string, (from: number, to: number) => Promise<Uint8Array>>()
+  readonly #warned = new Set<string>()
 
   constructor(sources: TailSources) {
     const { store, crypto } = sources
@@ -133,16 +137,11 @@ export class Tails {
   /** Verifies all records and warns of lost ones. Returns the manifests that `archive` gives. */
   async preview(): Promise<Manifest[]> {
     const manifests: Manifest[] = []
-    const warnings: string[] = []
     await forEachConcurrent(this.#tails.values(), PARTITIONS_MAX, async (tail) => {
-      const { after, loss } = await this.#extendCurrent(tail, this.#keepPreview)
+      const { after } = await this.#extendCurrent(tail, this.#keepPreview)
       manifests.push(after)
       tail.plannedEnd = archiveEnd(after)
-      if (loss === null) return
-      const offsets = `offsets ${tail.plannedEnd} to ${highest(tail, 'end') - 1}`
-      warnings.push(`${tail.topicName}-${tail.partition} loses ${offsets}. ${loss}`)
     })
-    for (const warning of warnings.sort()) this.#sources.warn(warning)
     return manifests
   }
 
@@ -168,9 +167,9 @@ export class Tails {
       const failure = (reason: string): OperatingError =>
         new OperatingError('retry', `Cannot restore ${tail.topicName}-${tail.partition}: ${reason}`)
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-        const { before, after, loss } = await this.#extendCurrent(tail, keep)
+        const { before, after } = await this.#extendCurrent(tail, keep)
         if (archiveEnd(after) < (tail.plannedEnd ?? 0))
-          throw failure(`it has changed since the plan, so try again. ${loss ?? ''}`)
+          throw failure('its order has changed since the plan; restore into an empty directory')
         const stored = await new PartitionArchive(ports, ownerOf(tail, after.writerEpoch)).change(
           ({ nonce }) => (nonce === before.nonce ? after : null),
           { overwriteOlderGeneration: true },
@@ -182,16 +181,20 @@ export class Tails {
   }
 
   /** An object may be missing only because the old cluster has archived its records meanwhile. */
-  async #extendCurrent(
-    tail: Tail,
-    keep: Keep,
-  ): Promise<{ before: Manifest; after: Manifest; loss: string | null }> {
+  async #extendCurrent(tail: Tail, keep: Keep): Promise<{ before: Manifest; after: Manifest }> {
     const archive = new PartitionArchive(this.#ports, ownerOf(tail, 0))
     for (;;) {
       const before = await archive.load()
-      const { after, loss } = await this.#extend(tail, before, keep)
-      if (loss === null || archiveEnd(await archive.refresh()) <= archiveEnd(after))
-        return { before, after, loss }
+      const { after, losses } = await this.#extend(tail, before, keep)
+      const passed = Math.max(archiveEnd(before), losses[0]?.from ?? Infinity)
+      if (passed < Infinity && archiveEnd(await archive.refresh()) > passed) continue
+      for (const { from, to, reason } of joined(losses)) {
+        const name = `${tail.topicName}-${tail.partition}`
+        const text = `${name} loses offsets ${from} to ${to - 1}. ${reason}`
+        if (!this.#warned.has(text)) this.#sources.warn(text)
+        this.#warned.add(text)
+      }
+      return { before, after }
     }
   }
 
@@ -199,10 +202,11 @@ export class Tails {
     tail: Tail,
     before: Manifest,
     keep: Keep,
-  ): Promise<{ after: Manifest; loss: string | null }> {
+  ): Promise<{ after: Manifest; losses: Loss[] }> {
     const { packs, pieces, rewinds } = tail
-    if (voidFrom(rewinds, before.writerEpoch) < archiveEnd(before))
-      return { after: before, loss: null }
+    const { crypto } = this.#ports
+    const losses: Loss[] = []
+    if (voidFrom(rewinds, before.writerEpoch) < archiveEnd(before)) return { after: before, losses }
     const owner = ownerOf(tail, Math.max(before.writerEpoch, highest(tail, 'epoch')))
     const logStart = pieces.reduce(
       (most, one) => Math.max(most, Math.min(one.logStart, voidFrom(rewinds, one.epoch))),
@@ -212,20 +216,38 @@ export class Tails {
     const end = archiveEnd(after)
     const lastEpoch = before.lineage.findLast(({ start }) => start < end)?.epoch ?? 0
     const epoch = archiveSize(after).segments === 0 ? null : lastEpoch
-    const { batches, hole } = stitch({ end, epoch, rewinds }, pieces)
     const state = new PartitionState(1)
     state.producers = (await new Shortener(this.#ports, after).endAt(end)).producers
-    let loss = hole && `No order object has offsets ${hole.from} to ${hole.to - 1}`
-    for (const wanted of segmentsOf(batches)) {
-      const { stored, real, loss: packLoss } = await expandIntact(packs, wanted, tail)
-      if (real.length > 0) {
-        const file = sealed(this.#ports.crypto, state, real, highest(tail, 'atMs'))
-        const segment = { base: archiveEnd(after), file }
-        after = withSegments(after, [await keep(owner, segment, () => expand(packs, stored, tail))])
-      }
-      loss = packLoss ?? loss
-      if (packLoss !== null) break
+    const add = async (file: SplicedFile, expanded: () => Promise<Uint8Array>): Promise<void> => {
+      after = withSegments(after, [await keep(owner, { base: archiveEnd(after), file }, expanded)])
     }
-    return { after: withLineage(after, state.lineage.entries()), loss }
+    for (const stored of segmentsOf(stitch({ end, epoch, rewinds }, pieces))) {
+      for (const to = header.baseOffset(stored, 0); archiveEnd(after) < to;) {
+        const place = {
+          from: archiveEnd(after),
+          leaderEpoch: state.lineage.latestEpoch ?? lastEpoch,
+        }
+        const hole = holeSegment(this.#sources, state, { ...place, to })
+        losses.push(hole.loss)
+        await add(hole.file, () => Promise.resolve(hole.real))
+      }
+      const expanded = await expandIntact(packs, stored, tail)
+      for (const loss of expanded.losses) losses.push(loss)
+      const file = sealed(crypto, state, expanded.real, highest(tail, 'atMs'))
+      await add(file, async () => (await expandIntact(packs, stored, tail)).real)
+    }
+    return { after: withLineage(after, state.lineage.entries()), losses }
   }
+}
+
+/** Joins the neighbours that have one reason. */
+function joined(losses: readonly Loss[]): Loss[] {
+  const all: Loss[] = []
+  for (const loss of losses) {
+    const last = all.at(-1)
+    if (last?.to === loss.from && last.reason === loss.reason)
+      all.splice(-1, 1, { ...last, to: loss.to })
+    else all.push(loss)
+  }
+  return all
 }

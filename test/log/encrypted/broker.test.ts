@@ -112,11 +112,20 @@ test('A restore with a master key writes no plaintext', async () => {
     clock: golden.clock,
     compression: createCompression(),
   }
-  await restoreCluster(
-    { ...ports, store: await golden.bucket() },
-    golden.settings(),
-    () => undefined,
-  )
+  const store = await golden.bucket()
+  const restore = (put: typeof store.put) =>
+    restoreCluster(
+      { ...ports, store: Object.assign(store, { put }) },
+      golden.settings(),
+      () => undefined,
+    )
+  // The journal of an interrupted restore has the groups too.
+  const put = store.put.bind(store)
+  const failing: typeof put = (key, ...rest) =>
+    key.endsWith('/head') ? Promise.reject(new Error('Crash')) : put(key, ...rest)
+  await expect(restore(failing)).rejects.toThrow('Crash')
+  expect(foldersWith(root, Buffer.from('billing').toString('hex'))).toEqual(new Set())
+  await restore(put)
   expect(foldersWith(root, 'billing')).toEqual(new Set())
   const offsets = await offsetsOf(await golden.open(options), 'billing')
   expect(offsets['tiered/0']).toBe(must(golden.state.groups['billing']?.['tiered/0'], 'offset'))

@@ -4,7 +4,14 @@
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
-import { expendable, holds, isCut, isLeftOut, lacking } from '../../../src/tier/cut/cut.ts'
+import {
+  expendable,
+  holds,
+  isCut,
+  verdictOf,
+  checkedTimes,
+  lacking,
+} from '../../../src/tier/cut/cut.ts'
 import type { EndRule, ExtentOf, Position, Positions } from '../../../src/tier/cut/cut.ts'
 
 const PARTITIONS = 5
@@ -83,8 +90,9 @@ function faultsOf(seed: number, ruleOf: (cutEnd: number) => EndRule): string[] {
   const restored = logs.map((log, index) => {
     const rule = ruleOf(cut.topics[0]?.positions[index]?.end ?? 0)
     const copied = log.slice(0, ends[index])
-    const end = copied.findIndex(({ kind }, base) =>
-      isLeftOut(rule, { base, isCommit: kind === 'commit', timestampMs: 0 }),
+    const end = copied.findIndex(
+      ({ kind }, base) =>
+        verdictOf(rule, { base, isCommit: kind === 'commit', timestampMs: 0 }) === 'out',
     )
     return end < 0 ? copied : copied.slice(0, end)
   })
@@ -144,18 +152,30 @@ describe('holds()', () => {
   })
 })
 
-describe('isLeftOut() with a time', () => {
-  const time = { atMs: 50_000, before: { atMs: 10_000, end: 10 }, afterEnd: 20 }
+describe('verdictOf() with a time', () => {
+  const time = { atMs: 50_000, before: { atMs: 10_000, end: 10 }, after: { atMs: 70_000, end: 20 } }
 
   test.each([
-    ['a record from before the earlier moment, whatever its timestamp', 9, 99_000, false],
-    ['a record between the moments, up to the time', 10, 50_000, false],
-    ['a record between the moments, after the time', 10, 50_001, true],
-    ['a backdated record between the moments', 10, 5000, true],
-    ['a record from after the later moment, whatever its timestamp', 20, 20_000, true],
+    ['a record from before the earlier moment, whatever its timestamp', 9, 99_000, 'kept'],
+    ['a record between the moments, up to the time', 10, 50_000, 'kept'],
+    ['a record between the moments, after the time', 10, 50_001, 'out'],
+    ['a backdated record between the moments', 10, 5000, 'untimed'],
+    ['a postdated record between the moments', 10, 99_000, 'untimed'],
+    ['a record from after the later moment, whatever its timestamp', 20, 20_000, 'out'],
   ])('judges %s', (_, base, timestampMs, expected) => {
-    expect(isLeftOut({ cutEnd: 10, time }, { base, isCommit: false, timestampMs })).toBe(expected)
+    expect(verdictOf({ cutEnd: 10, time }, { base, isCommit: false, timestampMs })).toBe(expected)
   })
+})
+
+test.each([
+  ['a right clock', [10, 20, 30, 40], [10, 20, 30, 40], [10, 20, 30, 40]],
+  ['a jump ahead', [10, 90, 100, 40], [10, 20, 30, 40], [10, 21, 31, 40]],
+  ['a jump back that lasts', [20, 5, 25, 60], [20, 30, 50, 60], [20, 31, 51, 60]],
+  ['a copy of the bucket', [10, 20, 5, 40], [99, 99, 99, 99], [10, 20, 100, 40]],
+  ['a store without times', [10, 20, 30, 40], [0, 0, 0, 0], [10, 20, 30, 40]],
+])('checkedTimes() handles %s', (_, claimed, stored, expected) => {
+  const moments = claimed.map((at, i) => ({ atMs: at * 1000, storedMs: (stored[i] ?? 0) * 1000 }))
+  expect(checkedTimes(moments).map((ms) => ms / 1000)).toEqual(expected)
 })
 
 describe('expendable()', () => {

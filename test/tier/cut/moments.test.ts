@@ -65,7 +65,10 @@ test('Moments keep their order when the clock goes back, and a damaged one is re
   const ports = { store: openMemoryStore(), crypto }
   const first = await putMoment(ports, MOMENT, undefined)
   const second = await putMoment(ports, { ...MOMENT, atMs: 5 }, first)
-  expect(await listMoments(ports.store)).toEqual([first, second])
+  expect(await listMoments(ports.store)).toMatchObject([
+    first,
+    { key: second.key, isRetimed: true },
+  ])
   await ports.store.put(first.key, BYTES.subarray(1))
   const errors: unknown[] = []
   expect(await readMoment(ports, first.key, (error) => errors.push(error))).toBeNull()

@@ -20,6 +20,7 @@ import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
+import type { Machine } from '../../simulator/machine.ts'
 import { TOOLS, decodeBatches, encodeBatch } from '../../simulator/records.ts'
 
 const SETTINGS = {
@@ -114,20 +115,8 @@ class World {
     const { cluster } = this
     for (const machine of cluster.running) machine.wipe()
     const machine = cluster.addMachine()
-    const ports = {
-      ...this.#ports,
-      disk: machine.disk,
-      clock: cluster.clock,
-      telemetry: new SimTelemetry(() => undefined),
-    }
-    this.warnings = []
-    const settings = new Settings(new Map(Object.entries(machine.settings)))
-    const restored = await restoreCluster(
-      ports,
-      settings,
-      (text) => this.warnings.push(text),
-      options,
-    )
+    const restored = await this.restoreTo(machine, options)
+    const ports = this.#ports
     if (options.isDryRun === true) return restored
     await machine.start()
     await cluster.sleep(3000)
@@ -141,6 +130,14 @@ class World {
       }
     }
     return restored
+  }
+
+  restoreTo({ disk, settings }: Machine, options: RestoreOptions): Promise<Restored> {
+    const telemetry = new SimTelemetry(() => undefined)
+    const ports = { ...this.#ports, disk, clock: this.cluster.clock, telemetry }
+    this.warnings = []
+    const warn = (text: string): void => void this.warnings.push(text)
+    return restoreCluster(ports, new Settings(new Map(Object.entries(settings))), warn, options)
   }
 
   get #ports() {
@@ -317,6 +314,90 @@ test(
     expect((await it.read('orders')).at(-1)).toBe('good')
     expect(await it.leftOut('orders')).toEqual(['nonsense', 'more'])
     expect(await it.produce('orders', ['new'])).toBeGreaterThan(last + 1e9)
+  }),
+)
+
+test(
+  'A record with a stray timestamp stays if a later one does, and is named otherwise',
+  world(
+    1,
+    async (it) => {
+      const { client, clock } = it.cluster
+      const topic = { name: 'orders', topicId: must(it.ids.get('orders'), 'A topic') }
+      const write = (value: string, byMs: number) =>
+        client.produce(topic, encodeBatch([{ key: 'k', value }], clock.wallMs() + byMs))
+      await it.cluster.sleep(3000)
+      for (const [value, byMs] of Object.entries({ late: -6e5, early: 6e5, good: 0, last: -6e5 }))
+        await write(value, byMs)
+      const atMs = clock.wallMs()
+      await it.cluster.sleep(100)
+      await write('nonsense', 0)
+      await it.cluster.sleep(12_000)
+      await it.restore({ atMs })
+      expect((await it.read('orders')).slice(200)).toEqual(['late', 'early', 'good'])
+      expect(it.warnings).toEqual([expect.stringMatching(/do not tell: orders-0 203 to 203$/)])
+    },
+    { 'tier.snapshot.interval.ms': '10000' },
+  ),
+)
+
+test(
+  'A clock that jumps beyond the window expires no moment, and misleads no restore',
+  world(
+    1,
+    async (it) => {
+      const { cluster } = it
+      await it.create({ invoices: FAST })
+      await it.bill(0, 4, ['invoices'])
+      await cluster.sleep(2000)
+      const earlyMs = cluster.clock.wallMs()
+      cluster.machine(1).clock.jumpWall(86_400_000)
+      await it.bill(4, 12, ['invoices'])
+      await cluster.sleep(3000)
+      const atMs = cluster.clock.wallMs()
+      await it.bill(12, 20, ['invoices'])
+      await cluster.sleep(3000)
+      const { cutMs } = await it.restore({ atMs: earlyMs, isDryRun: true })
+      expect(cutMs).toBeGreaterThan(earlyMs - 3000)
+      await it.restore({ atMs })
+      expect([await it.billed(), await it.read('invoices')]).toEqual([12, numbers(0, 12)])
+      expect(it.warnings).toContainEqual(expect.stringContaining('clock was wrong'))
+    },
+    { 'tier.restore.window.ms': '3600000' },
+  ),
+)
+
+test(
+  'Only the same restore goes on in its directory, and no broker starts there before its end',
+  world(1, async (it) => {
+    const { cluster } = it
+    await cluster.sleep(4000)
+    const machine = cluster.machine(1)
+    const atMs = cluster.clock.wallMs()
+    machine.wipe()
+    const attempt = (options: RestoreOptions) => it.restoreTo(machine, options)
+    cluster.bucket.faults.failNth('put', 1, 'lost', '/head')
+    await expect(attempt({ atMs, atText: '-0s' })).rejects.toThrow('status 500')
+    await expect(machine.start()).rejects.toThrow('was interrupted')
+    await expect(attempt({})).rejects.toThrow('a restore with other options')
+    expect(await attempt({ atMs: 0, atText: '-0s' })).toMatchObject({ records: 200 })
+    await machine.start()
+    expect(await it.produce('orders', ['new'])).toBe(2e9)
+    await machine.stop()
+    await expect(attempt({ atMs, atText: '-0s' })).rejects.toThrow('not empty')
+  }),
+)
+
+test(
+  'An interrupted restore does not take the bucket back from a later one',
+  world(1, async (it) => {
+    await it.cluster.sleep(4000)
+    const machine = it.cluster.machine(1)
+    machine.wipe()
+    it.cluster.bucket.faults.failNth('put', 1, 'before', '/head')
+    await expect(it.restoreTo(machine, {})).rejects.toThrow('status 500')
+    await it.restore()
+    await expect(it.restoreTo(machine, {})).rejects.toThrow('no longer owns this bucket')
   }),
 )
 

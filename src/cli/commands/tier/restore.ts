@@ -25,7 +25,10 @@ const timeText = (ms: number | null): string | null =>
 export function restoreCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return withStore(new Command('restore'))
     .description('build the data directory of a new broker from an archive')
-    .option('--data-dir <dir>', 'a new or empty directory; required without --dry-run')
+    .option(
+      '--data-dir <dir>',
+      'a new or empty directory, or that of an interrupted restore; required without --dry-run',
+    )
     .option('--node-id <n>', 'id of the broker that will use it', '1')
     .option('--at <time>', 'return to an earlier time: 2026-01-31T12:00:00Z, or -15m')
     .option('--latest', 'keep all archived records, even if that tears transactions')
@@ -36,7 +39,7 @@ export function restoreCommand(io: Io, services: NonNullable<Services['tier']>):
       if (dataDir === '' && !isDryRun) {
         throw new UsageError("required option '--data-dir <dir>' not specified")
       }
-      const target = { dataDir, nodeId, atMs: timeOf(flags), isLatest, isDryRun }
+      const target = { dataDir, nodeId, atMs: timeOf(flags), atText: flags.at, isLatest, isDryRun }
       await withTier(services, flags, async ({ restore, store, keyring }) => {
         await readArchiveOwner(store)
         const restored = await restore(store, { ...target, keyring }, (text) => {
@@ -75,7 +78,8 @@ function timeOf({ at, latest }: RestoreFlags): number | undefined {
 }
 
 async function print(io: Io, flags: RestoreFlags, restored: Restored): Promise<void> {
-  const { snapshotMs, cutMs, completeMs, leftOut, behindTopics, forgetsKeys, ...rest } = restored
+  const { snapshotMs, cutMs, completeMs, leftOut, behindTopics, forgetsKeys, ...more } = restored
+  const { rewindsGroups, ...rest } = more
   const summary = { ...rest, snapshot: timeText(snapshotMs), cut: timeText(cutMs) }
   const complete = timeText(completeMs)
   if (forgetsKeys === true) {
@@ -94,7 +98,9 @@ async function print(io: Io, flags: RestoreFlags, restored: Restored): Promise<v
     await io.out.write(
       'The newest records of these topics were not archived, and are lost: ' +
         `${behindTopics.join(', ')}\n` +
-        `A group that wrote such records is ahead of its output.${advice}\n`,
+        (rewindsGroups === true && complete !== null
+          ? `Groups return to ${complete} at the earliest, so they write such records again.\n`
+          : `A group that wrote such records is ahead of its output.${advice}\n`),
     )
   }
   if (cutMs !== null && rest.groupRecords > 0) {

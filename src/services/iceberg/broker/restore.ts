@@ -10,6 +10,7 @@ import { PROPERTY_OWNER, type ClusterImage, type TopicImage } from '../../../clu
 import type { MetadataRecord } from '../../../cluster/records.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { RecordTools } from '../../../record/section.ts'
+import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
 import { headKey } from '../../../tier/keys.ts'
 import { readHead } from '../../../tier/manifest/head.ts'
 import { icebergHeadKey } from '../core/head.ts'
@@ -59,14 +60,16 @@ export async function restoreTables(
     const rollback = await rollbackOf(ports, image, topic, endOf)
     const outcome = await attempt(ports, id, rollback)
     const table = `The Iceberg table of ${topic.name}`
+    const aside = asidePrefix(id, ports.generation)
     if (typeof outcome === 'string') {
       warn(`${table} may have rows that the log lacks until a broker can update it: ${outcome}`)
       const property = { name: icebergRollback(id), value: JSON.stringify(rollback) }
       records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, ...property })
-    } else if (outcome > 0) {
+    } else if (outcome > 0 || (await hasObjects(ports.store, aside))) {
+      // An interrupted attempt may have moved the rows.
       warn(
-        `${table} had ${outcome} rows that the restored log lacks. They stay as Parquet files ` +
-          `under ${asidePrefix(id, ports.generation)} until you delete them`,
+        `${table} had ${outcome || 'some'} rows that the restored log lacks. They stay as ` +
+          `Parquet files under ${aside} until you delete them`,
       )
     }
   })
