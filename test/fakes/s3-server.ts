@@ -61,6 +61,8 @@ export async function startFakeS3(keys: {
   readonly sums?: 'compared' | 'ignored' | 'refused'
   /** Called for every request. */
   readonly heard?: (asked: Omit<S3Request, 'key' | 'body'>) => void
+  /** Decides whether a request gets a 503, and whether before or after its effect. */
+  readonly fails?: () => 'before' | 'after' | null
 }): Promise<FakeS3> {
   const bucket = new Bucket(keys.sums ?? 'compared')
   const { delayMs = 0 } = keys
@@ -71,7 +73,11 @@ export async function startFakeS3(keys: {
       if (!(await isSigned(keys, asked, url))) throw new Refusal(403, 'SignatureDoesNotMatch')
       const [, name, ...rest] = url.pathname.split('/').map(decodeURIComponent)
       if (name !== 'bucket') throw new Refusal(404, 'NoSuchBucket')
-      return bucket.answer({ ...asked, key: rest.join('/') })
+      const failure = keys.fails?.() ?? null
+      const told =
+        failure === 'before' ? null : await bucket.answer({ ...asked, key: rest.join('/') })
+      if (told === null || failure !== null) throw new Refusal(503, 'SlowDown')
+      return told
     })
   })
   // Closing an idle connection could race with a request, and the contract tests do not retry.

@@ -16,7 +16,8 @@ import type { Http, KafkaProducer, Restore, RestoreSite } from '../../simulator/
 import { freePort } from '../../interop/ports.ts'
 import { BrokerProcess } from '../support/durability.ts'
 
-const LAUNCHER = join(import.meta.dirname, '../../../bin/stratalog')
+/** The path of the command. */
+export const LAUNCHER: string = join(import.meta.dirname, '../../../bin/stratalog')
 const TIMEOUT_MS = 15_000
 /** The settings with which a broker starts quickly. */
 export const SMALL_BROKER = {
