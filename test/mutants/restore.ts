@@ -13,9 +13,11 @@ export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
   'restore-to-own-ends': [
     edit('broker/tier/restore-plan', 'cut === null ? Infinity : (position?.end ?? 0)', 'Infinity'),
   ],
-  'restore-newest-groups': [edit('broker/tier/restore-plan', 'rewinds ? cut : null', 'null')],
+  'restore-newest-groups': [
+    edit('broker/tier/restore-plan', 'cut && hasTransactions ?', 'true ? null : true ?'),
+  ],
   'restore-newest-queues': [
-    edit('broker/tier/restore-plan', 'let waiting = newest', 'let waiting = []'),
+    edit('broker/tier/restore-plan', 'queueStates(sources, safe)', 'queueStates(sources, null)'),
   ],
   'restore-without-hold': [
     edit(
@@ -28,4 +30,36 @@ export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
     edit('broker/tier/restore', 'await beginEmpty(ports, { topicId, index }, gaps)', '0'),
   ],
   'restore-after-compaction': [edit('broker/moments/participant', 'limitOf(log)', 'Infinity')],
+  'restore-without-retries': [edit('tier/store/layers', 'attemptsMax: 8', 'attemptsMax: 1')],
+  'restore-cuts-twice': [edit('tier/bucket/restore-partition', 'if (noted)', 'if (false)')],
+  'restore-takes-over-twice': [edit('tier/bucket/claim', 'before.life === life', 'false')],
+  'restore-keeps-stale-files': [
+    edit('broker/tier/restore', "name === 'topics/' || names.includes(name)", 'true'),
+  ],
+  'restore-decides-again': [
+    edit('broker/tier/restore', 'entry !== null && hasTakenOver(entry, owner, request)', 'false'),
+  ],
+  'listing-ends-at-empty-page': [
+    edit(
+      'tier/bucket/bulk-operations',
+      'page.next !== null',
+      'page.next !== null && page.objects.length > 0',
+    ),
+  ],
+  'restore-trusts-listing': [edit('tier/cut/moments', 'listed.sort(', 'listed.toSorted(')],
+  'restore-trusts-clock': [edit('tier/cut/moments', 'checkedTimes(listed)', '[]')],
+  'restore-ends-at-late-event': [
+    edit('tier/cut/shorten', "verdict === 'out'", "verdict !== 'kept'"),
+  ],
+  'restore-ends-at-damage': [
+    edit(
+      'tier/diskless/tails',
+      'const expanded = await',
+      'if (losses.length > 0) break\nconst expanded = await',
+    ),
+  ],
+  'restore-hides-lost-pack': [
+    edit('tier/diskless/tails', 'const loss of expanded.losses', 'const loss of []'),
+  ],
+  'restore-groups-ahead': [edit('broker/tier/restore-plan', 'cut && hasTransactions ?', 'cut ?')],
 }

@@ -117,6 +117,27 @@ export function* commitProblems(
   }
 }
 
+/** The archived records from before a restored time are back, or a warning has their offsets. */
+export function* earlyProblems(
+  found: Logs,
+  archived: Logs,
+  early: readonly Pick<Commit, 'topic' | 'key'>[],
+  warnings: readonly string[],
+): Problems {
+  const untimed = warnings.find((text) => text.includes('Their timestamps do not tell')) ?? ''
+  const ranges = [...untimed.matchAll(/(\S+) (\d+) to (\d+)/g)]
+  for (const { topic, key } of early) {
+    const record = recordsOf(archived, topic).find((one) => one.key === key)
+    if (record === undefined || keysOf(found, topic).includes(key)) continue
+    const { partition, offset } = record
+    const isNamed = ranges.some(
+      ([, name, from, to]) =>
+        name === `${topic}-${partition}` && Number(from) <= offset && offset <= Number(to),
+    )
+    if (!isNamed) yield `Lost record: ${topic} lacks ${lineOf(record)} from before the wanted time`
+  }
+}
+
 /** `found` has all records of `wanted`. `what` starts each sentence. */
 export function* lacks(
   what: string,

@@ -78,7 +78,9 @@ async function loseAndRestore(shared: Drill, pipeline: Pipeline): Promise<Conten
   const lostMs = await site.destroyAfter(prng.below(cutAgeMsMax) + (isShort ? 0 : cutAgeMsMax))
   await pipeline.stop()
   const archived = await readBucket(site)
-  const atMs = prng.chance(0.2) ? lostMs - prng.below((lostMs - startedMs) / 2) : undefined
+  const atMs = prng.chance(site.clockMarginMs ? 0.7 : 0.2)
+    ? lostMs - prng.below((lostMs - startedMs) / 2)
+    : undefined
   const restore = await site.restore(atMs)
   return checkRestore(shared, pipeline, archived, { startedMs, lostMs, atMs, ...restore })
 }
@@ -92,7 +94,7 @@ export async function checkRestore(
 ): Promise<Contents> {
   const { site, layout, excused } = shared
   const { cutAgeMsMax } = layout
-  const [lifeMs, marginMs] = [lostMs - startedMs, site.cutMarginMs]
+  const [lifeMs, marginMs, offMs] = [lostMs - startedMs, site.cutMarginMs, site.clockMarginMs ?? 0]
   // A cluster that is lost in its first second has neither a moment nor an archive.
   const cutMs = found ?? ([...archived.values()].flat().length === 0 ? startedMs : null)
   if (cutMs === null) throw new Violation(`No cut: ${warnings.join('\n')}`)
@@ -104,14 +106,21 @@ export async function checkRestore(
   const problems = [
     ...stateProblems(contents, shared),
     ...checks.offsetProblems(contents, pipeline.highest),
-    ...checks.commitProblems(contents, commits, { cutMs, untilMs: atMs ?? Infinity }),
+    ...checks.commitProblems(contents, commits, {
+      cutMs: cutMs - offMs,
+      untilMs: atMs ?? Infinity,
+    }),
     ...checks.lacks('Different bucket: only it has', contents.logs, bucket, UNCOMPACTED),
   ]
   if (atMs === undefined) {
     problems.push(...checks.lacks('Lost archive: of', contents.logs, archived, layout.plain))
+  } else {
+    const early = pipeline.appended.filter(({ acknowledgedMs }) => acknowledgedMs < atMs - offMs)
+    const plain = early.filter(({ topic }) => topic === 'events' || topic === 'jobs')
+    problems.push(...checks.earlyProblems(contents.logs, archived, plain, warnings))
   }
-  const ageMs = lostMs - Math.max(cutMs, startedMs)
-  if (atMs === undefined && marginMs !== null && !(ageMs <= cutAgeMsMax + marginMs)) {
+  const ageMs = (atMs ?? lostMs) - Math.max(cutMs, startedMs)
+  if (marginMs !== null && !(ageMs <= cutAgeMsMax + marginMs + offMs)) {
     problems.push(`Old cut: it is ${ageMs} ms old, and the settings allow ${cutAgeMsMax} ms`)
   }
   const time = atMs === undefined ? '' : ` at ${atMs - startedMs} ms`

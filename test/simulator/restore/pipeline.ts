@@ -40,7 +40,7 @@ const QUEUE = 'topics/jobs/queues/workers'
 export class Pipeline {
   readonly commits: Commit[] = []
   /** The acknowledged records of the sources and of the queue's worker. */
-  readonly appended: Pick<Commit, 'topic' | 'key'>[] = []
+  readonly appended: Omit<Commit, 'startedMs'>[] = []
   /** The highest offset by `TOPIC/PARTITION` and revision by `TABLE/KEY`, in all lives so far. */
   readonly highest: Map<string, number>
   readonly #earlier: ReadonlyMap<string, number>
@@ -116,7 +116,7 @@ export class Pipeline {
       const partition = pick(this.#site.prng, partitions)
       unsent ??= this.#record(topic, `${partition}-${this.#nextNumber++}`, partition)
       await this.#append(topic, unsent, { 'idempotency-key': unsent.key })
-      this.appended.push({ topic, key: unsent.key })
+      this.appended.push({ topic, key: unsent.key, acknowledgedMs: this.#site.wallMs() })
       unsent = null
     }
   }
@@ -204,7 +204,7 @@ export class Pipeline {
     if (records.length === 0) return
     for (const { key } of records) {
       await this.#append('results', this.#record('results', key, pick(prng, PARTITIONS)))
-      this.appended.push({ topic: 'results', key })
+      this.appended.push({ topic: 'results', key, acknowledgedMs: this.#site.wallMs() })
     }
     await call(http, `POST ${QUEUE}/settle`, { acknowledge: records.map(({ receipt }) => receipt) })
   }

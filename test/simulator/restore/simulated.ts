@@ -1,18 +1,18 @@
 // Runs a restore drill on a simulated cluster. Half of the seeds have faults before the disaster,
-// and some restores crash and are repeated. Requests call the gateways' routes directly.
+// and some others a clock that jumps. bad-day.ts restores. Requests call the gateways' routes
+// directly.
 import { GATEWAY_LIMITS, createGateway, type Gateway } from '../../../edge/gateway.ts'
 import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
-import { restoreCluster } from '../../../src/broker/tier/restore.ts'
-import { Settings } from '../../../src/config/settings.ts'
-import { SimClock } from '../../sim/clock.ts'
+import type { SimClock } from '../../sim/clock.ts'
 import { simCrypto } from '../../sim/crypto.ts'
-import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SimCluster } from '../cluster.ts'
 import type { Machine } from '../machine.ts'
 import { pick } from '../plan.ts'
 import { TOOLS } from '../records.ts'
+import { BadDay } from './bad-day.ts'
+import { simulateCopier } from './copier.ts'
 import { drill, type Summary } from './drill.ts'
 import { startProducer } from './kafka.ts'
 import { drawLayout, withDiskless, type Scale } from './layout.ts'
@@ -28,6 +28,8 @@ export const SCALE: Scale = {
 }
 const FAULTS = ['kill', 'powerCut', 'pause', 'isolate', 'outage'] as const
 const TIMEOUT_MS = 4000
+/** The store's time of a moment is late by its rounding, the upload and a quiet interval. */
+const CLOCK_MARGIN_MS = 3500
 const NO_RESPONSE = { status: 0, text: 'no response' }
 
 /** A simulated cluster as the site of a drill. */
@@ -35,6 +37,7 @@ export class SimSite implements RestoreSite {
   readonly prng: Prng
   readonly patienceMs: number
   cutMarginMs: number | null = null
+  clockMarginMs = 0
   readonly #cluster: SimCluster
   readonly #gateways = new WeakMap<Broker, Gateway>()
   readonly #failed = (error: unknown): void => {
@@ -100,6 +103,7 @@ export class SimSite implements RestoreSite {
     }
     const hasFaults = this.prng.chance(0.5)
     this.cutMarginMs = hasFaults ? null : 1000
+    if (!hasFaults && this.prng.chance(0.5)) await this.#jumpClock(endMs)
     while (hasFaults && (await wait(4000))) {
       this.#strike(machines)
       if (!(await wait(3000))) break
@@ -116,31 +120,25 @@ export class SimSite implements RestoreSite {
   }
 
   async restore(atMs: number | undefined): Promise<Restore> {
-    const cluster = this.#cluster
-    const machine = cluster.addMachine()
-    const settings = new Settings(new Map(Object.entries(machine.settings)))
-    const attempt = (): { done: Promise<Restore>; crash: () => void } => {
-      const warnings: string[] = []
-      const store = cluster.bucket.connect()
-      const clock = new SimClock(cluster.scheduler)
-      const telemetry = new SimTelemetry(() => undefined)
-      const ports = { ...this.#ports(clock), disk: machine.disk, telemetry, store }
-      const warn = (text: string): void => void warnings.push(text)
-      const restored = restoreCluster(ports, settings, warn, atMs === undefined ? {} : { atMs })
-      const crash = (): void => {
-        for (const part of [store, clock]) part.kill()
-        machine.wipe()
-      }
-      return { done: restored.then(({ cutMs }) => ({ cutMs, warnings })), crash }
-    }
-    if (this.prng.chance(0.25)) {
-      const { done, crash } = attempt()
-      await Promise.race([done, cluster.sleep(this.prng.below(3000))])
-      crash()
-    }
-    const restore = await attempt().done
+    const machine = this.#cluster.addMachine()
+    const day = new BadDay(this.#cluster, this.prng.fork(), machine)
+    const { cutMs, warnings } = await day.restore({ atMs })
     await machine.start()
-    return restore
+    return { cutMs, warnings }
+  }
+
+  /** Sets the controller's clock wrong for a random part of the time up to `endMs`. */
+  async #jumpClock(endMs: number): Promise<void> {
+    const [cluster, prng] = [this.#cluster, this.prng]
+    const wait = (): Promise<void> => cluster.sleep(prng.below(Math.max(endMs - cluster.nowMs, 1)))
+    await wait()
+    const controller = cluster.running.find(({ broker }) => broker.member.isController)
+    const byMs = pick(prng, [-3_600_000, -60_000, 60_000, 3_600_000])
+    controller?.clock.jumpWall(byMs)
+    this.clockMarginMs = CLOCK_MARGIN_MS
+    if (prng.chance(0.5)) return
+    await wait()
+    controller?.clock.jumpWall(-byMs)
   }
 
   #strike(machines: readonly Machine[]): void {
@@ -172,13 +170,16 @@ export class SimSite implements RestoreSite {
 }
 
 /** Runs the drill of a seed. Every third has diskless topics. Throws a Violation. */
-export function simulateRestore(seed: number): Promise<Summary> {
+export async function simulateRestore(seed: number): Promise<Summary> {
+  await simulateCopier(seed, (cluster) => new SimSite(cluster))
   const prng = new Prng(seed)
   const drawn = drawLayout(prng, SCALE)
   const layout = seed % 3 === 0 ? withDiskless(prng, drawn) : drawn
   // A slow network spreads the markers of a transaction over a longer time.
   const network = { latencyMs: [0.1, pick(prng, [1, 10, 25])] as const }
-  const options = { seed, brokers: layout.brokers, settings: layout.brokerSettings, network }
+  const bucket = { emptyPages: pick(prng, [0, 0.3]), shortPages: 0.3 }
+  const { brokers, brokerSettings: settings } = layout
+  const options = { seed, brokers, settings, network, bucket }
   return SimCluster.run(options, async (cluster) => {
     const summary = await drill(new SimSite(cluster), layout)
     const [bug] = [...cluster.logged('background work failed'), ...cluster.logged('by a bug')]

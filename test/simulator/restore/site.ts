@@ -53,6 +53,8 @@ export interface Site {
 export interface RestoreSite extends Site {
   /** How much older than its settings allow a cut may be, or null if its age is unbounded. */
   readonly cutMarginMs: number | null
+  /** How far the times of a restore may be off, because a clock has jumped. */
+  readonly clockMarginMs?: number
   /** Lets the cluster run, perhaps under faults, and then loses all disks. Returns that time. */
   destroyAfter(delayMs: number): Promise<number>
   /** Restores from the bucket and starts the broker. */
