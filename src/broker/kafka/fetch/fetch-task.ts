@@ -469,10 +469,8 @@ export class FetchTask {
     )
     const local = parts.filter((part) => !isArchived(part))
     await this.#readRest(local, 0, { ...budget, empty: this.reservedBytes > 0 })
-    let left = budget.left
-    for (const { read } of local) left -= read?.bytes ?? 0
     const mayWaitMs = this.#deps.archivedWaitMs()
-    const isEmpty = left === budget.left
+    const isEmpty = local.every(({ read }) => read === null || read.bytes === 0)
     const untilMs =
       clock.monotonicMs() + (isEmpty ? mayWaitMs : Math.min(RECORDS_WAIT_MS, mayWaitMs))
     const reads = await Promise.all(
@@ -490,12 +488,9 @@ export class FetchTask {
         late.add(part.view, part.offset, outcome)
         isNewlyLate = true
       }
-      // A read that does not fit is dropped. The next fetch finds it in the cache.
-      const fits = read !== null && (read.bytes <= left || left === budget.left)
-      if (read !== null && !fits) read.release()
-      part.read = fits ? read : null
-      if (fits) left -= read.bytes
+      part.read = read
     }
+    await this.#fit(parts, budget.left)
     this.#slot.release = null
     const hasResult = ({ code, diverging, read }: PartitionFetch): boolean =>
       code !== 0 || diverging !== null || (read !== null && (read.code !== 0 || read.bytes > 0))
@@ -506,6 +501,20 @@ export class FetchTask {
     memory.release(this.reservedBytes)
     this.reservedBytes = 0
     return this.#tryComplete(deadlineMs)
+  }
+
+  /** Gives the response's bytes to local and archive reads alike, in the order of the request. */
+  async #fit(parts: readonly PartitionFetch[], bytesMax: number): Promise<void> {
+    let left = bytesMax
+    for (const part of parts) {
+      if (part.read !== null && part.read.bytes > Math.max(left, 0) && left < bytesMax) {
+        part.read.release()
+        part.read = null
+        // The next fetch finds a dropped archive read in the cache.
+        if (!isArchived(part)) part.read = await this.#readOne(part, { left, empty: false })
+      }
+      left -= part.read?.bytes ?? 0
+    }
   }
 
   /** Chooses packed partitions with records, from a random start, so that none starves. */
