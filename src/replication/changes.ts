@@ -58,11 +58,13 @@ export const successorOf = (id: number, candidates: readonly number[]): number =
   candidates[(candidates.indexOf(id) + 1) % candidates.length] ?? id
 
 function nextLeader(
-  { leader, wantedLeader }: Placement,
+  { leader, wantedLeader, bucketless = [] }: Placement,
   copyset: readonly number[],
   seen: Observation,
 ): number | undefined {
-  const fit = copyset.filter((id) => seen.caughtUp.includes(id) && !seen.isUnfit(id))
+  const able = copyset.filter((id) => seen.caughtUp.includes(id) && !seen.isUnfit(id))
+  const reaching = able.filter((id) => !bucketless.includes(id))
+  const fit = reaching.length > 0 ? reaching : able
   const intact = fit.filter((id) => seen.damaged?.includes(id) !== true)
   if (intact.includes(wantedLeader)) return wantedLeader
   if (intact.length > 0) return intact.includes(leader) ? leader : intact[0]

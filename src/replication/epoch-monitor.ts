@@ -93,7 +93,9 @@ export class EpochMonitor {
   }
 
   get #isPlaced(): boolean {
-    const { copyset, learners, replicas, wantedLeader } = this.#replica.placement
+    const { copyset, learners, replicas, wantedLeader, leader, bucketless } =
+      this.#replica.placement
+    if (bucketless?.includes(leader) === true) return false
     return learners.length === 0 && replicas.length === copyset.length && wantedLeader < 0
   }
 

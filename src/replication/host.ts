@@ -28,6 +28,8 @@ export interface Placement extends Assignment {
   readonly keepsTransactions?: boolean
   /** A mirror gets no gap and no marker after a loss. Its link copies the same records again. */
   readonly isMirror?: boolean
+  /** The replicas that cannot reach the records of a diskless topic. They lead if no other can. */
+  readonly bucketless?: readonly number[]
 }
 
 /** The copyset and the leader of the next epoch. */

@@ -2,7 +2,16 @@
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { Api } from '../broker/requests.ts'
-import { PROMPT, configure, packsOf, restart, sequenced, valuesOf, withSite } from './support.ts'
+import {
+  PROMPT,
+  configure,
+  disturbNext,
+  packsOf,
+  restart,
+  sequenced,
+  valuesOf,
+  withSite,
+} from './support.ts'
 
 const QUICK = { 'diskless.collect.interval.ms': '1000' }
 
@@ -37,10 +46,7 @@ test('a leader refuses a placeholder whose pack has been collected (Redpanda 311
   withSite({ settings: QUICK }, async (site) => {
     const { cluster, client, topic } = site
     // The first upload holds back the placeholder of the second, whose pack looks like an orphan.
-    site.beforePut = () => {
-      site.beforePut = () => undefined
-      return cluster.sleep(8000)
-    }
+    disturbNext(site, 8000)
     const first = client.produceTo(2, topic, ['a'], { timeoutMs: 30_000 })
     await cluster.sleep(10)
     const second = client.produceTo(2, topic, ['b'], { timeoutMs: 30_000 })

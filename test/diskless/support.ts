@@ -1,4 +1,5 @@
 // A simulated cluster with one broker in each of three zones, and a diskless topic.
+import { OperatingError } from '../../src/base/errors.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { PACKS_PREFIX } from '../../src/tier/keys.ts'
 import { Api, type TopicRef } from '../broker/requests.ts'
@@ -21,9 +22,13 @@ export interface Site {
   readonly topic: TopicRef
   /** Runs before each upload of a pack. */
   beforePut: (key: string) => Promise<void> | void
+  /** The key of each attempt to upload a pack. */
+  readonly puts: string[]
   /** The packs that brokers have fetched. */
   readonly gets: { readonly broker: number; readonly key: string }[]
 }
+
+type Hooks = Pick<Site, 'beforePut' | 'puts' | 'gets'>
 
 /** The deviations of one test. */
 export interface SiteOptions extends Omit<SimClusterOptions, 'settings'>, TopicOptions {
@@ -41,7 +46,7 @@ export function withSite(options: SiteOptions, scenario: (site: Site) => Promise
     ...options.settings,
   })
   return SimCluster.run({ ...options, settings, start: false }, async (cluster) => {
-    const hooks: Pick<Site, 'beforePut' | 'gets'> = { beforePut: () => undefined, gets: [] }
+    const hooks: Hooks = { beforePut: () => undefined, puts: [], gets: [] }
     for (const machine of cluster.machines) {
       machine.wrapStore = (store) => observed(store, machine.id, hooks)
       options.prepare?.(machine, cluster)
@@ -56,28 +61,49 @@ export function withSite(options: SiteOptions, scenario: (site: Site) => Promise
   })
 }
 
-const observed = (
-  store: ObjectStore,
-  broker: number,
-  hooks: Pick<Site, 'beforePut' | 'gets'>,
-): ObjectStore => ({
+/** The nonce of a probe is the id of its broker. */
+const hasBatches = (key: string): boolean =>
+  key.startsWith(PACKS_PREFIX) && !key.includes('-000000')
+
+const observed = (store: ObjectStore, broker: number, hooks: Hooks): ObjectStore => ({
   traits: store.traits,
   head: (...call) => store.head(...call),
   list: (options) => store.list(options),
   delete: (...call) => store.delete(...call),
   close: () => store.close(),
   async put(key, ...rest) {
-    if (key.startsWith(PACKS_PREFIX)) await hooks.beforePut(key)
+    if (hasBatches(key)) {
+      hooks.puts.push(key)
+      await hooks.beforePut(key)
+    }
     return store.put(key, ...rest)
   },
   get(key, options) {
-    if (key.startsWith(PACKS_PREFIX)) hooks.gets.push({ broker, key })
+    if (hasBatches(key)) hooks.gets.push({ broker, key })
     return store.get(key, options)
   },
 })
 
-/** The keys of all packs. */
-export const packsOf = ({ cluster }: Site): string[] => cluster.bucket.keys(PACKS_PREFIX)
+/** Delays the next upload and its repetitions, and then fails them if `fails`. */
+export function disturbNext(site: Site, delayMs: number, fails = false): void {
+  const earlier = site.beforePut
+  const started = new Set(site.puts)
+  let disturbed: string | undefined
+  site.beforePut = async (key) => {
+    if (started.has(key)) return earlier(key)
+    if (key !== (disturbed ??= key)) return
+    await site.cluster.sleep(delayMs)
+    if (fails) throw new OperatingError('refused', 'access denied')
+  }
+}
+
+/** The keys of all packs with batches. */
+export const packsOf = ({ cluster }: Site): string[] =>
+  cluster.bucket.keys(PACKS_PREFIX).filter(hasBatches)
+
+/** The health of the cluster, as its last broker sees it. */
+export const verdictOf = ({ cluster }: Site) =>
+  cluster.machine(cluster.machines.length).broker.probes.verdict()
 
 /** The values of a partition. */
 export const valuesOf = async ({ client, topic }: Site, partition = 0): Promise<string[]> =>

@@ -1,23 +1,14 @@
 // The way into a diskless topic: order, duplicates, memory, the number of uploads, and the setting.
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import { OperatingError } from '../../src/base/errors.ts'
 import { placeholderOf } from '../../src/record/placeholder.ts'
 import { RETRIABLE } from '../simulator/client.ts'
 import { SimCluster } from '../simulator/cluster.ts'
-import { PROMPT, configure, packsOf, sequenced, valuesOf, withSite, type Site } from './support.ts'
+import { PROMPT, configure, disturbNext, packsOf, sequenced } from './support.ts'
+import { valuesOf, withSite, type Site } from './support.ts'
 
 const send = (site: Site, broker: number, sequence: number, value?: string) =>
   site.client.produceTo(broker, site.topic, sequenced(site, sequence, value), { timeoutMs: 30_000 })
-
-/** Delays the next upload, and then fails it if `fails`. */
-function disturbNext(site: Site, delayMs: number, fails = false): void {
-  site.beforePut = async () => {
-    site.beforePut = () => undefined
-    await site.cluster.sleep(delayMs)
-    if (fails) throw new OperatingError('refused', 'access denied')
-  }
-}
 
 test('any broker takes a batch, and the replicas store only its placeholder', () =>
   withSite({}, async (site) => {

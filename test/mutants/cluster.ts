@@ -293,14 +293,20 @@ const DISKLESS = {
   'packs-in-order-of-arrival': bug(
     'diskless-uploads',
     'broker/diskless/packer',
-    'upload.isStored = true',
-    'upload.isStored = true; this.#uploads.sort((a, b) => +b.isStored - +a.isStored)',
+    'const waiting = ',
+    'this.#sent.get(lane)?.sort((a, b) => +b.isStored - +a.isStored); const waiting = ',
   ),
   'placeholder-before-upload': bug(
     'diskless-uploads',
     'broker/diskless/packer',
     'await sending',
     'sending.catch(() => null)',
+  ),
+  'routes-unordered': bug(
+    'diskless-failover',
+    'broker/diskless/service',
+    'isIdempotent(write.batchView)',
+    'true',
   ),
   'old-era-unfenced': bug('diskless-uploads', 'broker/diskless/service', 'isKept && '),
   'floor-one-era-high': bug(

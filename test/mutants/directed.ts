@@ -21,9 +21,50 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'pack-overtakes-failed-one': bug(
     'A failed upload fails',
     'broker/diskless/packer',
-    'const at = this.#uploads.indexOf(upload)',
-    `for (const { outcome } of upload.entries) outcome.reject(storeError('failed'))
-    return this.#finish(upload, Promise.resolve())`,
+    'this.#failFrom(entries, storeError(asError(error).message))',
+    `for (const { outcome } of entries) outcome.reject(storeError('failed'))
+    return this.#finish(entries, Promise.resolve())`,
+  ),
+  'new-route-does-not-wait': bug(
+    'Producers keep their order',
+    'broker/diskless/clients/route-order',
+    'if (hasWaited) this.#wait',
+    'if (false) this.#wait',
+  ),
+  'old-route-unfenced': bug(
+    'A paused leader does not append',
+    'broker/diskless/relay',
+    'entry.ticket !== undefined',
+    'false',
+  ),
+  'upload-not-repeated': bug('One hung upload', 'tier/store/hedging', '!this.#spend()', 'true'),
+  'bucketless-leads': bug(
+    'A broker without its bucket',
+    'replication/changes',
+    'reaching.length > 0',
+    'false',
+  ),
+  'bucketless-controls': bug(
+    'A broker without its bucket',
+    'cluster/member/steward',
+    'this.#leaveToReaching(seats)',
+  ),
+  'bucketless-holds-archive': bug(
+    'A broker without its bucket',
+    'tier/bucket/presence',
+    '(fenced || lacks(id))',
+    'fenced',
+  ),
+  'bucketless-returns-at-once': bug(
+    'A broker without its bucket',
+    'broker/diskless/clients/outage',
+    ' || nowMs - this.#failedMs < this.#recoveryMs',
+  ),
+  'mark-without-witness': bug(
+    'No leader moves',
+    'broker/diskless/clients/bucket-access',
+    'response?.isReached === true',
+    'true',
   ),
   'successor-unmarked': bug(
     'A leader refuses the successor',

@@ -10,7 +10,7 @@ const TAKEN = {
     80:InitTransactions 81:InquireTransaction 83:EndTransaction 84:WriteMarkers 85:FindBranches
     86:CheckBranches 87:RevokeBranches 101:AttachShareGroup 102:NotifyShareReset
     123:DescribeTable 124:ProbeTopic 200:AppendPlaceholders 203:AskOffset 204:RouteDirectly
-    209:FindPredecessor`,
+    209:FindPredecessor 215:ProbeStore 216:EndRoutes`,
   forward: `
     45:CopyBatches 50:ReadGroups 52:AppendIntake 54:ReadPositions 60:ForwardAppend
     61:ForwardRead 62:ForwardBounds 63:ForwardOffsetAt 64:ForwardGroupOffsets

@@ -4,7 +4,7 @@
 //   down ──start──▶ starting ──▶ running ──stop──▶ stopping ──▶ down
 //   any state ──kill, powerCut, a fatal error──▶ down
 import { assert, must } from '../../src/base/assert.ts'
-import { asError } from '../../src/base/errors.ts'
+import { OperatingError, asError } from '../../src/base/errors.ts'
 import type { Prng } from '../../src/base/prng.ts'
 import { Broker } from '../../src/broker/broker.ts'
 import '../sim/preload.ts'
@@ -91,6 +91,8 @@ export class Machine {
   bucket: SimBucket | null
   /** Further buckets, by their names in `store.mirrors`. */
   mirrors: Readonly<Record<string, SimBucket>> = {}
+  /** Cuts this machine alone off from its stores. It takes effect at once. */
+  storeLoss: 'refusal' | 'silence' | null = null
   wrapStore = (store: ObjectStore): ObjectStore => store
   clockOptions: SimClockOptions = {}
   brokerOptions: Partial<BrokerOptions> = {}
@@ -235,7 +237,7 @@ export class Machine {
     const { clock, telemetry } = process
     const stores = process.stores.map(({ name, store }) => ({
       name,
-      store: this.wrapStore(this.#guard(process, store)),
+      store: this.wrapStore(this.#guard(process, this.#losable(store))),
     }))
     return {
       disk: this.#guard(process, this.disk),
@@ -257,6 +259,20 @@ export class Machine {
       hasTableIndexes: () => Promise.resolve(this.indexes.list().length > 0),
       openTableEngine: () => Promise.resolve(inProcessEngine({ ...TOOLS, clock }, this.indexes)),
     }
+  }
+
+  #losable(store: ObjectStore): ObjectStore {
+    const lose = (): Promise<never> =>
+      this.storeLoss === 'silence'
+        ? new Promise(() => undefined)
+        : Promise.reject(new OperatingError('refused', 'The store responds with status 403'))
+    return new Proxy(store, {
+      get: (target, name): unknown => {
+        const member: unknown = Reflect.get(target, name)
+        if (typeof member !== 'function') return member
+        return this.storeLoss === null || name === 'close' ? member.bind(target) : lose
+      },
+    })
   }
 
   /** Wraps a port of asynchronous methods, so that its calls complete only while `process` runs. */

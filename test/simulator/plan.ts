@@ -11,7 +11,7 @@ const DISK = ['stallDisk', 'fillDisk', 'failDisk'] as const
 const AMNESIA = ['wipe', 'olderDisk'] as const
 const STORE = ['storeErrors', 'storeOutage'] as const
 /** Only diskless profiles have these. The collector goes on during them. */
-const PARTIAL_STORE = ['archiveOutage', 'packErrors'] as const
+const PARTIAL_STORE = ['archiveOutage', 'packErrors', 'storeLoss'] as const
 const MOVES = ['reassign', 'setFactor', 'elect', 'drain', 'rebalance', 'join'] as const
 const TOPIC_WORK = ['configure', 'deleteRecords', 'recreateTopic', 'addPartition'] as const
 

@@ -5,7 +5,7 @@ import type { PartitionImage, TopicImage } from '../../cluster/image.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import type { Partition, Refusal } from '../../replication/partition.ts'
 import type { Identity } from '../../security/identity.ts'
-import type { LossQuery, LossReport } from '../../wire/cluster-admin.ts'
+import type { LossQuery, LossReport, Notices } from '../../wire/cluster-admin.ts'
 
 /** Where a topic's new batches go. A `mixed` topic stores them on disk, after placeholders. */
 export type Storage = 'disk' | 'mixed' | 'bucket'
@@ -58,6 +58,40 @@ export interface Client {
   readonly identity: Identity
 }
 
+/** The library of a client, as its ApiVersions request has named it. */
+export interface Software {
+  readonly name: string
+  readonly version: string
+}
+
+/**
+ * librdkafka 2.4 to 2.6 and its bindings accept another leader only with a higher epoch. A stand-in
+ * changes without one, so such a client would wait for a stopped broker.
+ */
+export const needsNewEpoch = (software: Software | undefined): boolean =>
+  /(?:rdkafka|confluent-kafka-(?:go|dotnet))[ -]v?2\.[4-6]\./.test(
+    `${software?.name} ${software?.version}`,
+  )
+
+/** The client of one Produce request. */
+export interface Sender extends Client {
+  readonly software: Software
+  readonly connection: { readonly id: number }
+  /** Whether a broker is live and has the client's listener. */
+  readonly canReach: (id: number) => boolean
+}
+
+/** The diskless batches of one Produce request. */
+export interface BucketRequest {
+  /** Rejects with a KafkaError. */
+  write(write: BucketWrite, transactionalId: string | null): Promise<Placed>
+  /** Call it once the whole request has its result. */
+  end(): void
+}
+
+/** The reason for refusing a batch whose route is no longer that of its client. */
+export const REROUTED = 'Another broker serves this partition now: refresh the metadata'
+
 /** A ListOffsets or OffsetForLeaderEpoch query on one partition. */
 export interface OffsetQuery {
   readonly topic: string
@@ -88,8 +122,11 @@ export interface ZoneRoutes {
   standIn(zone: string, partition: PartitionImage, canReach: (id: number) => boolean): number
   /** Whether a topic has stand-ins. */
   covers(topic: TopicImage | undefined): boolean
-  /** Sends the client to the real leaders if `isLasting`, or if this repeats for some seconds. */
-  cannotServe(client: Client, isLasting: boolean): void
+  /**
+   * Sends the client to the real leaders if `isLasting`, or if this repeats for some seconds. With
+   * a `connection`, only the repetitions on that one count.
+   */
+  cannotServe(client: Client, isLasting: boolean, connection?: number): void
   /** Asks the leader for a client with a zone. Returns null for any other client or topic. */
   ask(client: Client, query: OffsetQuery): Promise<OffsetAnswer> | null
   /** Whether the leader confirms that its log ends before offset `at`. */
@@ -104,8 +141,10 @@ export interface Diskless {
   orderedEnd(leader: Partition, store: string): number
   /** Reads the packs of a partition that this broker leads. Rejects with a KafkaError. */
   findLosses(query: LossQuery): Promise<LossReport>
-  /** Writes a Kafka client's batch. Rejects with a KafkaError. */
-  produce(write: BucketWrite, transactionalId: string | null): Promise<Placed>
+  /** Starts a Kafka client's request. `isAwaited` is false for acks=0. */
+  begin(sender: Sender, isAwaited: boolean): BucketRequest
+  /** The producers that their requests in flight have lately held back. */
+  slowProducers(): Notices['producers']
 }
 
 /** The parts before and after they have loaded. */

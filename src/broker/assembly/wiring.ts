@@ -164,7 +164,8 @@ export async function wire(
   })
   const overdue = (): OverdueReport | null => transactions.overdue()
   const stuck = (): OverdueReport | null => tables.stuck()
-  const notices = (): Notices | null => noticesOf(tiering?.tier.stores ?? [], [])
+  const notices = (): Notices | null =>
+    noticesOf(tiering?.tier.stores ?? [], partitions.diskless?.loaded()?.slowProducers() ?? [])
   const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck, notices })
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
   const failovers = watchFailovers(clock, member)

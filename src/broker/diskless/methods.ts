@@ -1,5 +1,6 @@
 // The calls between brokers for diskless topics. Only ReadPack carries records, and it stays within
 // a zone.
+import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Need } from '../../tier/diskless/eras.ts'
@@ -9,6 +10,14 @@ import type { OffsetAnswer, OffsetQuery, Placed } from '../append/diskless-port.
 
 const TOPIC_ID: Field = ['topicId', 'uuid']
 const list = (name: string, ...fields: Field[]): Field => [name, '[]struct', { fields }]
+const TICKET: readonly Field[] = [
+  ['at', 'int32'],
+  ['client', 'int32'],
+  ['broker', 'int32'],
+  ['stamp', 'int64'],
+  ['hasWaited', 'bool'],
+  ['epochMax', 'int32'],
+]
 
 /** The fields that the placeholders of one call share. */
 export interface Origin {
@@ -16,6 +25,19 @@ export interface Origin {
   /** The version of their Produce requests. */
   readonly version: number
   readonly transactionalId: string | null
+}
+
+/** The route by which a batch without a sequence number has come. See route-order.ts. */
+export interface Ticket {
+  /** A hash that stands for the producer. */
+  readonly client: number
+  /** The broker that took the batch, and the last metadata version that named it to the client. */
+  readonly broker: number
+  readonly stamp: number
+  /** Whether the batch has waited for those of the client's other routes. */
+  readonly hasWaited: boolean
+  /** The last leader epoch that may append the batch. */
+  readonly epochMax: number
 }
 
 /** The outcome of one placeholder. */
@@ -26,7 +48,12 @@ export interface Placement extends Placed {
 
 /** Appends one placeholder to each of `indexes` in order, and waits for the write quorums. */
 export const APPEND_PLACEHOLDERS: PeerMethod<
-  Origin & { readonly indexes: readonly number[]; readonly placeholders: Uint8Array },
+  Origin & {
+    readonly indexes: readonly number[]
+    readonly placeholders: Uint8Array
+    /** `at` is a position in `indexes`. An older broker sends none, and ignores them. */
+    readonly tickets: readonly (Ticket & { readonly at: number })[]
+  },
   { readonly results: readonly Placement[] }
 > = peerMethod(
   ['AppendPlaceholders', 200, 'calls'],
@@ -36,6 +63,7 @@ export const APPEND_PLACEHOLDERS: PeerMethod<
     ['transactionalId', 'string', { nullFrom: 0 }],
     ['indexes', '[]int32'],
     ['placeholders', 'bytes'],
+    ['tickets', '[]struct', { tag: 0, fields: TICKET }],
   ],
   [
     list(
@@ -135,4 +163,21 @@ export const FIND_PREDECESSOR: PeerMethod<
   ['FindPredecessor', 209, 'calls'],
   [TOPIC_ID, ['index', 'int32'], ['placeholder', 'bytes']],
   [['isFound', 'bool']],
+)
+
+/** Has a broker try a store now. */
+export const PROBE_STORE: PeerMethod<{ readonly store: string }, { readonly isReached: boolean }> =
+  peerMethod(['ProbeStore', 215, 'calls'], [['store', 'string']], [['isReached', 'bool']])
+
+/** A partition for which a client has a route with this stamp. */
+export type RouteEnd = PartitionIdentity & Pick<Ticket, 'stamp'>
+
+/** Waits for a client's batches that came by earlier routes. */
+export const END_ROUTES: PeerMethod<
+  { readonly client: number; readonly ends: readonly RouteEnd[] },
+  object
+> = peerMethod(
+  ['EndRoutes', 216, 'calls'],
+  [['client', 'int32'], list('ends', TOPIC_ID, ['index', 'int32'], ['stamp', 'int64'])],
+  [],
 )

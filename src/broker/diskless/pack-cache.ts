@@ -8,6 +8,7 @@ import { hex } from '../../base/bytes.ts'
 import { Cache } from '../../base/collections/cache.ts'
 import { isDamage } from '../../base/errors.ts'
 import { KiB } from '../../base/units.ts'
+import { isBucketless } from '../../cluster/decide/bucketless.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { PackId, Pointer } from '../../record/placeholder.ts'
@@ -174,10 +175,11 @@ export class PackCache implements PackSource {
   #keeperOf(nonce: string): number {
     const { member, settings } = this.#broker
     const { rack, nodeId } = settings.broker
-    const zone = member
-      .image()
+    const image = member.image()
+    const mayKeep = (id: number): boolean => id === nodeId || !isBucketless(image, id)
+    const zone = image
       .liveBrokers()
-      .filter((one) => rack !== null && one.rack === rack)
+      .filter((one) => rack !== null && one.rack === rack && mayKeep(one.id))
     return zone[parseInt(nonce.substring(0, 8), 16) % zone.length]?.id ?? nodeId
   }
 }

@@ -2,9 +2,11 @@
 // `tier.ack.stores` of them have it. A read tries one store after the other, and writes a good copy
 // over those that were missing or damaged.
 //
-// A key is never used for other bytes, so a put may be repeated, and may arrive late.
+// A key is never used for other bytes, so a put may be repeated, and may arrive late. Clients
+// wait for these requests, so a slow one is repeated within two seconds, as S3's guidance says.
 import { equalBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
+import { eraIn } from '../../cluster/decide/storage-mode.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { RESTORES_PROPERTY } from '../../cluster/topic-name.ts'
 import { sleep } from '../../flow/backoff.ts'
@@ -12,9 +14,10 @@ import { FailureLog } from '../../flow/failure-log.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { PackId } from '../../record/placeholder.ts'
 import { isLoss } from '../../tier/diskless/expand.ts'
-import { holdsSpan, isWholePack, packKey, type Span } from '../../tier/diskless/pack.ts'
+import { encodePack, holdsSpan, isWholePack, packKey, type Span } from '../../tier/diskless/pack.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'
 import { withDeadlines } from '../../tier/store/deadlines.ts'
+import { Hedging, type HedgeOptions, type Start } from '../../tier/store/hedging.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { Shared } from '../assembly/declaration.ts'
 
@@ -28,6 +31,12 @@ const FAILOVER_MS = 3_000
 const READ_MS = 20_000
 /** A store whose read has failed is asked last for this long. */
 const SUSPECT_MS = 30_000
+/** A store that is slow for all requests gets at most a quarter more of them. */
+const HEDGE: HedgeOptions = { firstMs: 2_000, leastMs: 1_000, mostMs: 2_000, shareMax: 0.25 }
+/** A request that takes this long, with its repetition, casts doubt on the way to the store. */
+const DOUBT_MS = 4_000
+/** Larger than a packet, so that a path that drops full packets fails it. */
+const PROBE_BYTES = 4096
 
 const REMEDY =
   'restore it, or skip its records: "stratalog tier skip TOPIC --partition N --store URL ' +
@@ -52,11 +61,13 @@ export function primaryOf(tier: PartitionTier | null): string | null {
 }
 
 /** A hold on a cloud's bucket is a broker's outage. A folder may really be this broker's own. */
-const isWritable = ({ claimed, hold, store }: ClaimedStore): boolean =>
+export const isWritable = ({ claimed, hold, store }: ClaimedStore): boolean =>
   claimed && (hold === null || store.traits.kind !== 'file')
 
 /** Uploads, reads and repairs packs. */
 export class PackStores {
+  /** Hears of each request that has failed or is slow. */
+  onTrouble: (bucket: ClaimedStore) => void = () => undefined
   readonly #broker: Shared
   readonly #all: readonly ClaimedStore[]
   readonly #failures: FailureLog
@@ -64,6 +75,8 @@ export class PackStores {
   readonly #sendingBytes = new Map<ClaimedStore, number>()
   readonly #sendingBytesMax: number
   readonly #suspectUntilMs = new Map<ClaimedStore, number>()
+  /** By operation and store. */
+  readonly #hedgings = new Map<string, Hedging>()
   #isClosed = false
 
   constructor(broker: Shared) {
@@ -132,6 +145,8 @@ export class PackStores {
     const isBehind = sending() > this.#sendingBytesMax
     this.#sendingBytes.set(bucket, sending() + bytes.length)
     try {
+      // Batches that wait for a lost store would fill the buffer that all topics share.
+      if (bucket.outage !== null) throw new OperatingError('retry', bucket.outage)
       if (isBehind) throw new OperatingError('retry', `store ${bucket.name} is too slow`)
       await this.send(bucket, this.#keyOf(pack), bytes)
       this.#failures.clear(bucket)
@@ -151,17 +166,71 @@ export class PackStores {
     const startedMs = clock.monotonicMs()
     while (!isWritable(bucket)) {
       if (this.#isClosed || clock.monotonicMs() - startedMs >= CLAIM_MS) {
+        this.onTrouble(bucket)
         const unclaimed = `this cluster has not claimed ${bucket.store.traits.url}: see the log`
         throw new OperatingError('retry', bucket.hold ?? unclaimed)
       }
       await sleep(clock, CLAIM_POLL_MS)
     }
     const store = withDeadlines(bucket.store, clock, () => startedMs + UPLOAD_MS)
-    const result = await store.put(key, bytes)
+    const result = await this.#hedged(bucket, 'put', bytes.length, (signal) =>
+      store.put(key, bytes, { signal }),
+    )
     if (result.outcome === 'ok' && result.checked) return
-    const found = await store.get(key)
+    const found = await this.#hedged(bucket, 'get', bytes.length, (signal) =>
+      store.get(key, { signal }),
+    )
     if (found === null || !equalBytes(found.bytes, bytes))
       throw new OperatingError('retry', `the stored bytes of ${key} differ from the upload`)
+  }
+
+  /** Writes and reads a pack without batches, which the collector deletes. Returns the failure. */
+  async probe(bucket: ClaimedStore): Promise<string | null> {
+    const { member, ports } = this.#broker
+    const nonce = member.peers.selfId.toString(16).padStart(16, '0')
+    const isEncrypted = typeof bucket.store.traits.encryption?.activeKeyId === 'string'
+    const key = this.#keyOf({ era: eraIn(member.image()), nonce, isEncrypted })
+    const dueMs = ports.clock.monotonicMs() + UPLOAD_MS
+    try {
+      await this.send(bucket, key, encodePack(ports.crypto, [new Uint8Array(PROBE_BYTES)]))
+      await withDeadlines(bucket.store, ports.clock, () => dueMs).get(key)
+      return null
+    } catch (error) {
+      if (error instanceof OperatingError) return error.message
+      throw error
+    }
+  }
+
+  /** Runs a request, and a second one beside it if it is slow. `size` is -1 if it is unknown. */
+  async #hedged<T>(
+    bucket: ClaimedStore,
+    operation: 'put' | 'get',
+    size: number,
+    start: Start<T>,
+  ): Promise<T> {
+    const cancel = this.#broker.ports.clock.after(DOUBT_MS, () => this.onTrouble(bucket))
+    try {
+      return await this.#hedgingOf(bucket, operation).run(size, new AbortController().signal, start)
+    } catch (error) {
+      this.onTrouble(bucket)
+      throw error
+    } finally {
+      cancel()
+    }
+  }
+
+  #hedgingOf({ name }: ClaimedStore, operation: string): Hedging {
+    const known = this.#hedgings.get(`${operation} ${name}`)
+    if (known !== undefined) return known
+    const { clock, telemetry } = this.#broker.ports
+    const hedges = telemetry.counter(
+      'stratalog_diskless_repeated_requests_total',
+      'Slow requests for packs that got a second one beside them, by store and operation.',
+      { store: name, operation },
+    )
+    const hedging = new Hedging(clock, HEDGE, { hedges, hedgesWon: { value: 0 } })
+    this.#hedgings.set(`${operation} ${name}`, hedging)
+    return hedging
   }
 
   /** Returns a whole pack without damage. Throws like `PackSource.read`. */
@@ -204,7 +273,10 @@ export class PackStores {
       const dueMs = clock.monotonicMs() + (hasOther ? FAILOVER_MS : READ_MS)
       const store = withDeadlines(bucket.storeOf(topicId), clock, () => dueMs)
       try {
-        const found = await store.get(key, span ? { range: { from: span.from, to: span.to } } : {})
+        const range = span && { range: { from: span.from, to: span.to } }
+        const found = await this.#hedged(bucket, 'get', span ? span.to - span.from : -1, (signal) =>
+          store.get(key, { ...range, signal }),
+        )
         const isGood = (bytes: Uint8Array): boolean =>
           span ? holdsSpan(crypto, span, bytes) : isWholePack(crypto, bytes)
         if (found !== null && isGood(found.bytes)) return { bytes: found.bytes, lacking }

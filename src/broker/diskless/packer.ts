@@ -1,8 +1,10 @@
 // Gathers batches into packs for one set of stores. A pack leaves when it is full, or one interval
 // after the last one, so the first batch after a pause waits for nothing and an idle broker uploads
-// nothing. Uploads overlap, but their placeholders are handed out in the order of the packs.
+// nothing. Uploads overlap, but each partition gets its placeholders in the order of its batches.
 //
-// A failed upload fails all batches that wait behind it, so that none overtakes a failed one.
+// A slow upload delays only the later batches of its own partitions. A failed one fails them, so
+// that none overtakes a failed one.
+import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -23,7 +25,7 @@ export interface PackerDeps {
 /** A valid batch. */
 export interface Packable {
   readonly batch: Uint8Array
-  /** Batches with the same lane are stored next to each other, so one read gets them all. */
+  /** Batches with the same lane keep their order, and lie side by side so one read gets all. */
   readonly lane: object
   readonly isSuccessor: boolean
   /** Gets the placeholder once the bytes are stored, or a KafkaError. */
@@ -32,8 +34,9 @@ export interface Packable {
 
 type Outcome = PromiseWithResolvers<Uint8Array>
 
-interface Upload {
-  readonly entries: readonly { readonly placeholder: Uint8Array; readonly outcome: Outcome }[]
+/** A batch whose upload has started. */
+interface Entry extends Pick<Packable, 'lane' | 'outcome'> {
+  readonly placeholder: Uint8Array
   isStored: boolean
 }
 
@@ -44,8 +47,8 @@ export class Packer {
   #roomBytes = 0
   #cancel: Cancel = () => undefined
   #lastStartMs = -Infinity
-  /** The oldest comes first. */
-  readonly #uploads: Upload[] = []
+  /** By lane, the oldest first. */
+  readonly #sent = new Map<object, Entry[]>()
 
   constructor(deps: PackerDeps) {
     this.#deps = deps
@@ -68,39 +71,65 @@ export class Packer {
     const pack = this.#deps.newPack()
     const batches = [...Map.groupBy(this.#takeOpen(), ({ lane }) => lane).values()].flat()
     let position = PACK_HEADER_BYTES
-    const entries = batches.map(({ batch, isSuccessor, outcome }) => {
+    const entries = batches.map(({ batch, lane, isSuccessor, outcome }) => {
       const placeholder = placeholderOf(batch, { ...pack, position, isSuccessor })
       position += batch.length - HEADER_BYTES
-      return { placeholder, outcome }
+      const entry = { lane, placeholder, outcome, isStored: false }
+      if (this.#sent.get(lane)?.push(entry) === undefined) this.#sent.set(lane, [entry])
+      return entry
     })
     this.#lastStartMs = this.#deps.clock.monotonicMs()
-    const upload = { entries, isStored: false }
-    this.#uploads.push(upload)
     const sections = batches.map(({ batch }) => batch.subarray(HEADER_BYTES))
-    this.#deps.background(this.#finish(upload, this.#deps.upload(pack, sections)))
+    this.#deps.background(this.#finish(entries, this.#deps.upload(pack, sections)))
   }
 
-  async #finish(upload: Upload, sending: Promise<void>): Promise<void> {
+  async #finish(entries: readonly Entry[], sending: Promise<void>): Promise<void> {
     try {
       await sending
     } catch (error) {
-      const at = this.#uploads.indexOf(upload)
-      if (at >= 0) this.fail(asError(error).message, at)
+      this.#failFrom(entries, storeError(asError(error).message))
       if (!(error instanceof OperatingError)) throw error
       return
     }
-    upload.isStored = true
-    while (this.#uploads[0]?.isStored === true) {
-      for (const { placeholder, outcome } of this.#uploads.shift()?.entries ?? [])
+    for (const entry of entries) entry.isStored = true
+    for (const lane of new Set(entries.map((entry) => entry.lane))) {
+      const waiting = this.#sent.get(lane)?.findIndex(({ isStored }) => !isStored) ?? -1
+      for (const { placeholder, outcome, isStored } of this.#take(lane, 0, waiting)) {
+        assert(isStored, 'A placeholder follows its pack')
         outcome.resolve(placeholder)
+      }
     }
   }
 
-  /** Fails the batches of the uploads from index `from` on, and those that have none yet. */
-  fail(reason: string, from = 0): void {
+  /** Fails the entries of an upload, and all later batches of their lanes. */
+  #failFrom(entries: readonly Entry[], error: KafkaError): void {
+    const failed = new Set<object>()
+    for (const entry of entries) {
+      const at = this.#sent.get(entry.lane)?.indexOf(entry) ?? -1
+      if (at < 0) continue
+      failed.add(entry.lane)
+      for (const { outcome } of this.#take(entry.lane, at, -1)) outcome.reject(error)
+    }
+    for (const packable of this.#takeOpen()) {
+      if (failed.has(packable.lane)) packable.outcome.reject(error)
+      else this.add(packable)
+    }
+  }
+
+  /** Fails all batches that have no placeholder yet. */
+  fail(reason: string): void {
     const error = storeError(reason)
-    const sent = this.#uploads.splice(from).flatMap(({ entries }) => entries)
+    const sent = [...this.#sent.values()].flat()
+    this.#sent.clear()
     for (const { outcome } of [...sent, ...this.#takeOpen()]) outcome.reject(error)
+  }
+
+  /** Removes the entries `[from, to)` of a lane. A `to` of -1 is its end. */
+  #take(lane: object, from: number, to: number): Entry[] {
+    const queue = this.#sent.get(lane) ?? []
+    const taken = queue.splice(from, (to < 0 ? queue.length : to) - from)
+    if (queue.length === 0) this.#sent.delete(lane)
+    return taken
   }
 
   #takeOpen(): Packable[] {

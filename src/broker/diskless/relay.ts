@@ -11,9 +11,10 @@ import { isUnanswered } from '../../peer/peers.ts'
 import { PLACEHOLDER_BYTES } from '../../record/placeholder.ts'
 import type { Partition } from '../../replication/partition.ts'
 import { OVERTAKES } from '../append/admission.ts'
-import type { Placed } from '../append/diskless-port.ts'
+import { REROUTED, type Placed } from '../append/diskless-port.ts'
 import type { Shared } from '../assembly/declaration.ts'
-import { APPEND_PLACEHOLDERS, type Origin, type Placement } from './methods.ts'
+import type { RouteOrder } from './clients/route-order.ts'
+import { APPEND_PLACEHOLDERS, type Origin, type Placement, type Ticket } from './methods.ts'
 import type { Predecessors } from './predecessors.ts'
 
 /** The time for the leader's checks and its write quorum, and for the whole call. */
@@ -23,6 +24,7 @@ const CALL_MS = APPEND_MS + 2_000
 interface Entry {
   readonly index: number
   readonly placeholder: Uint8Array
+  readonly ticket: Ticket | undefined
 }
 
 interface Call {
@@ -39,6 +41,7 @@ const failed = (code: number, message: string | null = null): Placement => {
 export class Relay {
   readonly #broker: Shared
   readonly #predecessors: Predecessors
+  readonly #routes: RouteOrder
   /** The calls that still take placeholders in this turn. */
   readonly #gathering = new Map<string, Call>()
   /** The copysets of those calls. A partition that changed its call could overtake itself. */
@@ -48,22 +51,28 @@ export class Relay {
   /** By partition, resolves once the last placeholder that had to wait is appended. */
   readonly #turns = new Map<string, Promise<unknown>>()
 
-  constructor(broker: Shared, predecessors: Predecessors) {
+  constructor(broker: Shared, predecessors: Predecessors, routes: RouteOrder) {
     this.#broker = broker
     this.#predecessors = predecessors
+    this.#routes = routes
     broker.member.peers.handle(APPEND_PLACEHOLDERS, async (request) => {
       const deadlineMs = broker.ports.clock.monotonicMs() + APPEND_MS
+      const tickets = new Map(request.tickets.map((ticket) => [ticket.at, ticket]))
       const results = request.indexes.map((index, i) => {
         const at = i * PLACEHOLDER_BYTES
         const placeholder = request.placeholders.subarray(at, at + PLACEHOLDER_BYTES)
-        return this.#appendInOrder(request, { index, placeholder }, deadlineMs)
+        return this.#appendInOrder(
+          request,
+          { index, placeholder, ticket: tickets.get(i) },
+          deadlineMs,
+        )
       })
       return { results: await Promise.all(results) }
     })
   }
 
   /** Resolves once a write quorum holds the placeholder. Rejects with a KafkaError. */
-  append(origin: Origin, index: number, placeholder: Uint8Array): Promise<Placed> {
+  append(origin: Origin, { index, placeholder, ticket }: Entry): Promise<Placed> {
     const { partitions, ports, supervisor } = this.#broker
     const leader = partitions.describe(origin.topicId, index)?.leader ?? -1
     const { topicId, version, transactionalId } = origin
@@ -72,7 +81,7 @@ export class Relay {
     const key = `${leader} ${copyset} ${topicId} ${version} ${JSON.stringify(transactionalId)}`
     const call = this.#gathering.get(key) ?? { leader, origin, entries: [] }
     const outcome = Promise.withResolvers<Placed>()
-    if (call.entries.push({ index, placeholder, outcome }) > 1) return outcome.promise
+    if (call.entries.push({ index, placeholder, ticket, outcome }) > 1) return outcome.promise
     this.#gathering.set(key, call)
     ports.clock.turn(() => {
       this.#gathering.delete(key)
@@ -95,7 +104,8 @@ export class Relay {
     const { peers } = member
     const indexes = entries.map(({ index }) => index)
     const placeholders = concatBytes(entries.map(({ placeholder }) => placeholder))
-    const request = { ...origin, indexes, placeholders }
+    const tickets = entries.flatMap(({ ticket }, at) => (ticket ? { ...ticket, at } : []))
+    const request = { ...origin, indexes, placeholders, tickets }
     const abort = new AbortController()
     const options = { deadlineMs: ports.clock.monotonicMs() + CALL_MS, signal: abort.signal }
     let results: readonly Placement[] = []
@@ -173,6 +183,8 @@ export class Relay {
     if (partitions.store.pressed) return Promise.resolve(failed(ErrorCode.REQUEST_TIMED_OUT))
     if (this.#predecessors.isAwaited(leader, entry.placeholder))
       return Promise.resolve(failed(OVERTAKES.code, OVERTAKES.message))
+    if (entry.ticket !== undefined && !this.#routes.admits(leader, entry.ticket))
+      return Promise.resolve(failed(ErrorCode.NOT_LEADER_OR_FOLLOWER, REROUTED))
     return this.#appendTo(leader, origin, entry.placeholder, deadlineMs)
   }
 

@@ -1,17 +1,23 @@
 // Joins the parts of diskless topics in one broker.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { sameBucketless } from '../../cluster/decide/bucketless.ts'
 import { eraIn, mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
+import { isIdempotent } from '../../record/header.ts'
 import { eraOf } from '../../record/placeholder.ts'
 import type { Partition, Refusal } from '../../replication/partition.ts'
 import { oldestAccepted } from '../../tier/diskless/eras.ts'
 import { rollDelayMs } from '../../tier/upload/roller.ts'
-import type { LossQuery, LossReport } from '../../wire/cluster-admin.ts'
-import type { BucketWrite, Diskless, Placed } from '../append/diskless-port.ts'
+import type { LossQuery, LossReport, Notices } from '../../wire/cluster-admin.ts'
+import type { BucketRequest, Diskless, Placed, Sender } from '../append/diskless-port.ts'
 import type { Shared } from '../assembly/declaration.ts'
+import { BucketAccess } from './clients/bucket-access.ts'
+import { RouteOrder } from './clients/route-order.ts'
+import { SlowProducers } from './clients/slow-producers.ts'
 import { Collector } from './collector.ts'
 import { OrderWriter } from './order-writer.ts'
 import { findLosses } from './losses.ts'
+import type { Ticket } from './methods.ts'
 import { PackCache } from './pack-cache.ts'
 import { PackStores } from './pack-stores.ts'
 import { Predecessors } from './predecessors.ts'
@@ -42,7 +48,10 @@ export class DisklessService implements Diskless {
   readonly zones: Zones
   readonly #broker: Shared
   readonly #stores: PackStores
+  readonly #access: BucketAccess
+  readonly #routes: RouteOrder
   readonly #relay: Relay
+  readonly #slow: SlowProducers
   readonly #orders: readonly OrderWriter[]
   readonly #collector: Collector
 
@@ -52,7 +61,10 @@ export class DisklessService implements Diskless {
     this.packs = new PackCache(broker, this.#stores)
     this.writer = new Writer(broker, this.#stores, this.packs)
     this.zones = new Zones(broker)
-    this.#relay = new Relay(broker, new Predecessors(broker, this.writer))
+    this.#access = new BucketAccess(broker, this.#stores)
+    this.#routes = new RouteOrder(broker, this.zones, this.writer)
+    this.#relay = new Relay(broker, new Predecessors(broker, this.writer), this.#routes)
+    this.#slow = new SlowProducers(broker)
     const buckets = broker.tiering?.tier.stores ?? []
     this.#orders = buckets.map((bucket) => new OrderWriter(broker, this.#stores, bucket))
     this.#collector = new Collector(broker, this.#orders)
@@ -65,6 +77,7 @@ export class DisklessService implements Diskless {
 
   start(): void {
     this.#broker.partitions.admission.fence = (to, placeholder) => this.#fence(to, placeholder)
+    this.#access.start()
     this.#collector.start()
     for (const order of this.#orders) order.start()
   }
@@ -86,22 +99,38 @@ export class DisklessService implements Diskless {
     return isKept && mayHavePlaceholders(image, image.topicById(topicId)) ? null : OUTDATED
   }
 
-  produce(write: BucketWrite, transactionalId: string | null): Promise<Placed> {
-    const { topicId, index, version } = write
-    return this.writer.write(write, (placeholder) =>
-      this.#relay.append({ topicId, version, transactionalId }, index, placeholder),
-    )
+  begin(sender: Sender, isAwaited: boolean): BucketRequest {
+    const watched = isAwaited ? this.#slow.watch(sender) : null
+    return {
+      write: (write, transactionalId) => {
+        const { topicId, index, version } = write
+        watched?.add(write.batchView)
+        const append = (placeholder: Uint8Array, ticket?: Ticket): Promise<Placed> =>
+          this.#relay.append({ topicId, version, transactionalId }, { index, placeholder, ticket })
+        return isIdempotent(write.batchView)
+          ? this.writer.write(write, append)
+          : this.#routes.write(sender, write, append)
+      },
+      end: () => watched?.end(),
+    }
+  }
+
+  slowProducers(): Notices['producers'] {
+    return this.#slow.report()
   }
 
   findLosses(query: LossQuery): Promise<LossReport> {
     return findLosses(this.#broker, this.packs, query)
   }
 
-  onMetadata({ brokers, topicConfigs, partitions, before }: ImageDelta): void {
+  onMetadata(delta: ImageDelta): void {
+    const { brokers, topicConfigs, partitions, before, image } = delta
+    this.#routes.onMetadata(delta)
     if (brokers.length > 0) this.#relay.abandonFenced()
     const changed = [...topicConfigs, ...partitions.map(({ topicId }) => topicId)]
     if (
       brokers.length > 0 ||
+      !sameBucketless(before, image) ||
       changed.some((id) => mayHavePlaceholders(before, before.topicById(id)))
     )
       this.#broker.partitions.admission.order.rerouted()
@@ -109,6 +138,7 @@ export class DisklessService implements Diskless {
 
   async close(isClean: boolean): Promise<void> {
     if (isClean) await this.writer.finish()
+    this.#access.close()
     this.#collector.close()
     for (const order of this.#orders) order.close()
     this.writer.close()

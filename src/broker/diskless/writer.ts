@@ -8,6 +8,7 @@ import { KafkaError, asError } from '../../base/errors.ts'
 import { eraIn } from '../../cluster/decide/storage-mode.ts'
 import { precedes } from '../../log/state/producers.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Counter, Histogram } from '../../ports/telemetry.ts'
 import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
 import * as header from '../../record/header.ts'
@@ -45,6 +46,15 @@ interface Lane {
 const drainOf = (lane: Lane): Promise<void> => (lane.drained ??= Promise.withResolvers()).promise
 
 const keyOf = ({ topicId, index }: PartitionIdentity): string => `${topicId}/${index}`
+
+/** The reason for failing an abandoned batch. */
+export const TOO_LATE = 'the upload took too long'
+
+/** Whether the client has given up. It may have gone on to a retry, or to another transaction. */
+export const isAbandoned = (
+  { deadlineMs, requester }: Pick<BucketWrite, 'deadlineMs' | 'requester'>,
+  clock: Clock,
+): boolean => clock.monotonicMs() > deadlineMs || requester?.closed === true
 
 /** The writes of one broker. */
 export class Writer implements BucketWriter {
@@ -117,7 +127,7 @@ export class Writer implements BucketWriter {
   /** It is not async, because a suspended call would keep `batchView` and its whole frame. */
   write<T>(write: BucketWrite, commit: (placeholder: Uint8Array) => Promise<T>): Promise<T> {
     const { partitions, ports } = this.#broker
-    const { index, deadlineMs, requester, batchView } = write
+    const { index, deadlineMs, requester = null, batchView } = write
     const { length } = batchView
     const head = new Uint8Array(batchView.subarray(0, header.HEADER_BYTES))
     const packer = this.#packerFor(this.#stores.destinationOf(write.topicId))
@@ -131,9 +141,7 @@ export class Writer implements BucketWriter {
     const finish = async (uploading: Promise<Uint8Array>): Promise<T> => {
       this.#bytes += length
       const placeholder = await uploading.finally(() => this.#release(length))
-      // The client has given up, and may have gone on to another transaction.
-      if (ports.clock.monotonicMs() > deadlineMs || requester?.closed === true)
-        throw storeError('the upload took too long')
+      if (isAbandoned({ deadlineMs, requester }, ports.clock)) throw storeError(TOO_LATE)
       const result = await commit(placeholder)
       leave()
       return result

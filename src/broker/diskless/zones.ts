@@ -89,17 +89,17 @@ export class Zones implements ZoneRoutes {
     return standInOf(this.#broker.member.image(), zone, partition, canReach)
   }
 
-  cannotServe(client: Client, isLasting: boolean): void {
+  cannotServe(client: Client, isLasting: boolean, connection = -1): void {
     const { ports, supervisor } = this.#broker
     if (this.hintOf(client) === null) return
     const key = keyOf(client)
     const lastMs = ports.clock.monotonicMs()
-    const known = this.#troubles.get(key)
+    const known = this.#troubles.get(`${connection} ${key}`)
     const isNew = known === undefined || lastMs - known.lastMs > TROUBLE_GAP_MS
     const sinceMs = isNew ? lastMs : known.sinceMs
     const isDue = lastMs - sinceMs >= TROUBLE_MS || (isLasting && this.zoneOf(client) !== null)
     // A broker may miss the call or restart, so it is repeated while the trouble lasts.
-    this.#troubles.set(key, { sinceMs: isDue ? lastMs : sinceMs, lastMs })
+    this.#troubles.set(`${connection} ${key}`, { sinceMs: isDue ? lastMs : sinceMs, lastMs })
     if (isDue) supervisor.watch('route a client', this.#announce(key))
   }
 

@@ -19,7 +19,7 @@ import { metadataRequest, metadataResponse } from '../../wire/messages/03-metada
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { EncodedList } from '../../wire/write-plan.ts'
-import type { ZoneRoutes } from '../append/diskless-port.ts'
+import { needsNewEpoch, type ZoneRoutes } from '../append/diskless-port.ts'
 import type { Handler, RequestContext } from './shared/handler.ts'
 import type { Failovers } from '../metadata/failovers.ts'
 import type { Isolation } from '../metadata/isolation.ts'
@@ -45,17 +45,10 @@ export interface MetadataDeps {
   readonly ignoresHint?: (client: RequestContext) => void
 }
 
-/**
- * librdkafka 2.4 to 2.6 and its bindings accept another leader only with a higher epoch. A stand-in
- * changes without one, so such a client would wait for a stopped broker.
- */
-const NEEDS_NEW_EPOCH = /(?:rdkafka|confluent-kafka-(?:go|dotnet))[ -]v?2\.[4-6]\./
-
 /** Returns the zone whose brokers stand in for the client's leaders, or null. */
 function standInZone(deps: MetadataDeps, context: RequestContext): string | null {
   const zone = deps.zones?.()?.zoneOf(context) ?? null
-  const { software } = context
-  if (zone === null || !NEEDS_NEW_EPOCH.test(`${software?.name} ${software?.version}`)) return zone
+  if (zone === null || !needsNewEpoch(context.software)) return zone
   deps.ignoresHint?.(context)
   return null
 }

@@ -7,6 +7,7 @@ import type { Histogram } from '../../ports/telemetry.ts'
 import type { Identity } from '../../security/identity.ts'
 import type { ClientQuotas } from '../../security/quota/client-quotas.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
+import type { Software } from '../append/diskless-port.ts'
 import type { FrameMemory } from './frame-memory.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
 import type { QuotaMeter } from './quota-meter.ts'
@@ -78,6 +79,7 @@ export interface RequestSource {
   /** The advertised address of the connection's listener. */
   readonly advertised: RequestContext['advertised']
   readonly identity: Identity
+  readonly software: Software
   readonly responses: ResponseQueue
   readonly closed: boolean
   /** Signals that a slot in `responses` was filled. */

@@ -17,6 +17,7 @@ import type { Address, Connection, ConnectionHandler } from '../../ports/network
 import type { Identity } from '../../security/identity.ts'
 import type { ClientIdCache } from '../../wire/headers.ts'
 import { clientIdCache, readRequestHeader } from '../../wire/headers.ts'
+import type { Software } from '../append/diskless-port.ts'
 import { FrameInput } from './frame-input.ts'
 import type { ClientConnection, RequestContext } from '../handlers/shared/handler.ts'
 import type { ResponseSlot } from './response-queue.ts'
@@ -58,7 +59,7 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
   /** The advertised address of the listener that accepted this connection. */
   readonly advertised: Address
   #identity: Identity
-  readonly #software = { name: 'unknown', version: 'unknown' }
+  readonly software: Software = { name: 'unknown', version: 'unknown' }
   readonly #sasl: SaslExchange | null
   /** The time by which SASL must complete. Null once it has, and on other listeners. */
   #authenticateByMs: number | null
@@ -447,7 +448,7 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
       identity: this.#identity,
       peer: this.#connection.peer,
       advertised: this.advertised,
-      software: this.#software,
+      software: this.software,
       meter: this.meter,
       connection: this,
     }

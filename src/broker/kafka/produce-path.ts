@@ -15,7 +15,8 @@ import { ProduceRequestCursor } from '../../wire/fast/produce-request.ts'
 import type { ProducedPartition, ProducedTopic } from '../../wire/fast/produce-response.ts'
 import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/produce-response.ts'
 import { OVERTAKES, type Admission } from '../append/admission.ts'
-import { RefusedBatch, type Diskless } from '../append/diskless-port.ts'
+import { REROUTED, RefusedBatch } from '../append/diskless-port.ts'
+import type { BucketRequest, Diskless } from '../append/diskless-port.ts'
 import { isCompressed, type Candidate, type Prevalidation } from '../append/prevalidator.ts'
 import type { ProduceFrame, RequestSource } from './connection-host.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
@@ -185,11 +186,21 @@ export class ProducePath {
     return loaded.writer.room()
   }
 
+  /** Returns null if the cursor's request has no batch for a diskless topic. */
+  #beginUploads(source: RequestSource, frame: ProduceFrame): BucketRequest | null {
+    if (this.#diskless === null) return null
+    const { identity, software, advertised } = source
+    const canReach = (id: number): boolean => this.#reach(id, advertised) !== undefined
+    const sender = { clientId: clientIdOf(frame), identity, software, connection: source, canReach }
+    return this.#diskless.begin(sender, this.#cursor.acks !== 0)
+  }
+
   /** Sends the cursor's batch to the bucket. Returns null if it takes the plain path. */
   #upload(
     source: RequestSource,
     frame: ProduceFrame,
     topic: TopicEntry | null,
+    request: BucketRequest,
   ): Promise<ProducedPartition> | null {
     const diskless = this.#diskless
     const { acks, partition: index, timeoutMs, version } = this.#cursor
@@ -199,11 +210,11 @@ export class ProducePath {
     const patience = { deadlineMs, requester: acks === 0 ? null : source }
     const write = { topicId: topic.id, index, batchView: this.#batch(frame), version, ...patience }
     const clientId = topic.leaders[index] === undefined ? clientIdOf(frame) : ''
-    return diskless.produce(write, this.#transactionalId).then(
+    return request.write(write, this.#transactionalId).then(
       (placed) => ({ ...partitionError(index, ErrorCode.NONE), ...placed }),
       (error: unknown) => {
         const { code, message } = error instanceof KafkaError ? error : UNKNOWN_OUTCOME
-        if (UNREACHED.includes(code))
+        if (UNREACHED.includes(code) && message !== REROUTED)
           diskless.zones.cannotServe({ clientId, identity: source.identity }, false)
         // This must not excuse further gaps, or the batch before it would never hear of a real one.
         if (message === OVERTAKES.message)
@@ -458,11 +469,13 @@ export class ProducePath {
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     const slot = acks === 0 ? null : source.responses.take(frame.version, frame.correlationId)
     const topics: ProducedTopic[] = []
+    const uploads = this.#beginUploads(source, frame)
     let left = partitionCount
     let failed = false
     const settle = (): void => {
       left--
       if (left > 0) return
+      uploads?.end()
       if (failed) this.#metrics.refused.value++
       if (slot === null && failed) source.closeAfterResponses()
       if (slot === null || source.closed) return
@@ -478,7 +491,8 @@ export class ProducePath {
       while (cursor.nextPartition()) {
         const index = cursor.partition
         const at = partitions.length
-        const uploading = denied === 0 ? this.#upload(source, frame, topic) : null
+        const uploading =
+          denied === 0 && uploads ? this.#upload(source, frame, topic, uploads) : null
         if (uploading !== null) {
           partitions.push(partitionError(index, ErrorCode.REQUEST_TIMED_OUT))
           void uploading.then((result) => {

@@ -1,12 +1,13 @@
 // Encodes the partitions of a topic for Metadata responses, and caches the bytes. After a failover
 // every client asks for the same thousands of partitions.
 //
-// The bytes depend only on the partitions, brokers, listener, zone and version. They hold
+// The bytes depend only on the partitions, brokers, listener, stand-ins and version. They hold
 // nothing about a principal, so the handler checks rights before it asks for a list.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { MiB } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
+import { BUCKETLESS_PROPERTY } from '../../cluster/decide/bucketless.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { EncodedList } from '../../wire/write-plan.ts'
 import type { ZoneRoutes } from '../append/diskless-port.ts'
@@ -91,7 +92,8 @@ export class PartitionLists {
       this.#bytes = 0
     }
     const lists = this.#lists.get(partitions) ?? new Map<string, EncodedList>()
-    const key = `${version} ${view.listener ?? ''} ${near?.zone ?? ''}`
+    const route = near ? `${near.zone} ${view.image.property(BUCKETLESS_PROPERTY)}` : ''
+    const key = `${version} ${view.listener ?? ''} ${route}`
     let list = lists.get(key)
     if (list === undefined) {
       list = encodePartitions(view, topic, version, near)

@@ -6,6 +6,7 @@ import { isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'
+import { sameBucketless } from '../../cluster/decide/bucketless.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
@@ -472,7 +473,7 @@ export class Partitions {
       this.#configure(id)
     for (const id of topicsAmong(delta.scopedConfigs, Owner.role)) this.#configure(id)
     this.#applyPartitions(delta)
-    if (delta.brokers.length === 0) return
+    if (delta.brokers.length === 0 && sameBucketless(delta.before, delta.image)) return
     this.#linkBrokers()
     const { replicas } = this.#replication
     for (const replica of replicas) {

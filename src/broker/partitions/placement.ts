@@ -1,4 +1,5 @@
 // Translates a partition's metadata and settings into the terms of the replication protocol.
+import { isBucketless } from '../../cluster/decide/bucketless.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import type { BrokerIdentity } from '../../cluster/decision.ts'
 import type { ClusterImage, PartitionImage } from '../../cluster/image.ts'
@@ -52,5 +53,8 @@ export function placementOf(
       hasLevel(image, CONSISTENCY_LEVEL),
     replicas,
     wantedLeader,
+    ...(values.packing && {
+      bucketless: holdersOf(partition).filter((id) => isBucketless(image, id)),
+    }),
   }
 }

@@ -1,6 +1,7 @@
 // Derives the settings of a partition's log and of its leader from the settings of its topic.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { MiB } from '../../base/units.ts'
+import { isBucketless } from '../../cluster/decide/bucketless.ts'
 import { HEALING_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import { isDiskless, mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
@@ -36,7 +37,8 @@ export function standInOf(
   canReach: (id: number) => boolean,
 ): number {
   const { leader, copyset, index } = partition
-  const isNear = (id: number): boolean => image.broker(id)?.rack === zone && canReach(id)
+  const isNear = (id: number): boolean =>
+    image.broker(id)?.rack === zone && !isBucketless(image, id) && canReach(id)
   const replica = [leader, ...copyset].find(isNear)
   if (replica !== undefined) return replica
   const others = image.brokers().filter(({ id }) => isNear(id))

@@ -1,12 +1,15 @@
 // Holds archiving to a store until all live brokers have shown that they see the same bucket.
 // Otherwise one broker would archive records that the next leader cannot read. The default store is
 // a directory of each broker, so a cluster without --store stays on hold and keeps all segments.
+// A broker that has declared that it lacks the store holds back no other.
 //
 //   held ──all markers found──▶ shared ──a broker joins or restarts──▶ held
 import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { lacksStore } from '../../cluster/decide/bucketless.ts'
+import type { BrokerImage } from '../../cluster/image.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
-import { absentBrokers, exchangeMarkers } from '../../tier/bucket/presence.ts'
+import { absentBrokers, exchangeMarkers, hasVisited } from '../../tier/bucket/presence.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { BucketClaims } from './bucket-claims.ts'
 import type { TierMember } from './membership.ts'
@@ -35,13 +38,17 @@ export class StoreSharing {
   #markers: ReadonlySet<string> = new Set()
   /** Monotonic time of the last change among the brokers. */
   #changedMs = 0
+  readonly #startedMs: number
   #cancel: Cancel = () => undefined
+  /** The error of the latest check. */
+  #failure: string | null = null
   #isChecking = false
   #isClosed = false
 
   constructor(deps: StoreSharingDeps, bucket: ClaimedStore) {
     this.#deps = deps
     this.#bucket = bucket
+    this.#startedMs = deps.clock.monotonicMs()
   }
 
   /** Call this after the broker has registered, and whenever the registered brokers change. */
@@ -49,6 +56,17 @@ export class StoreSharing {
     this.#changedMs = this.#deps.clock.monotonicMs()
     this.#judge()
     if (!this.#isChecking) this.#schedule(0)
+  }
+
+  /** Why this broker itself is the cause of the hold, or null if it only waits for others. */
+  get whyUnreached(): string | null {
+    const { member, clock } = this.#deps
+    const isEarly = clock.monotonicMs() - this.#startedMs < QUIET_MS
+    const isCompany = (broker: BrokerImage): boolean =>
+      broker.id !== member.peers.selfId && hasVisited(broker, this.#markers)
+    if (isEarly || member.image().brokers().some(isCompany)) return this.#failure
+    const alone = `No other broker has reached ${this.#bucket.store.traits.url}`
+    return this.#failure ?? `${alone}: give all brokers the same --store and --mirror`
   }
 
   /** Stops checking. A check in flight ends when the store closes. */
@@ -59,7 +77,11 @@ export class StoreSharing {
 
   #judge(): void {
     const { member, failureLog } = this.#deps
-    const absent = absentBrokers(member.image().brokers(), this.#markers)
+    const image = member.image()
+    // A broker's own mark does not excuse it from showing its marker.
+    const lacks = (id: number): boolean =>
+      id !== member.peers.selfId && lacksStore(image, id, this.#bucket.name)
+    const absent = absentBrokers(image.brokers(), this.#markers, lacks)
     if (absent.length === 0) {
       this.#bucket.hold = null
       failureLog.clear(this)
@@ -99,10 +121,11 @@ export class StoreSharing {
     try {
       if (this.#markers.size === 0) await claims.prepareSharing(bucket.store)
       this.#markers = await exchangeMarkers(bucket.store, self)
+      this.#failure = null
     } catch (error) {
       if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
       if (bucket.hold === null) return
-      bucket.hold = error.message
+      bucket.hold = this.#failure = error.message
       this.#report(error)
       return
     }

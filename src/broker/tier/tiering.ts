@@ -1,6 +1,7 @@
 // Connects a broker to its object stores. It runs the tier, cluster snapshots and moments, the
 // scrubber, intake drains and the cleanup of deleted topics.
 import { OperatingError } from '../../base/errors.ts'
+import { sameBucketless } from '../../cluster/decide/bucketless.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { rewindsOf } from '../../cluster/links/state.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -15,6 +16,7 @@ import { openDiskCache } from '../../tier/cache/disk-cache.ts'
 import { LayeredCache } from '../../tier/cache/layered-cache.ts'
 import { MemoryCache } from '../../tier/cache/memory-cache.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
+import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { Tier, type TierDeps, type TieredPartition } from '../../tier/tier.ts'
 import type { Service } from '../assembly/services.ts'
 import type { MomentSources } from '../moments/context.ts'
@@ -248,6 +250,11 @@ export class Tiering {
     for (const sharing of this.#sharing) sharing.update()
   }
 
+  /** See `StoreSharing.whyUnreached`. */
+  whyUnreached(bucket: ClaimedStore): string | null {
+    return this.#sharing[this.tier.stores.indexOf(bucket)]?.whyUnreached ?? null
+  }
+
   /** See `SchemaBarrier.wait`. */
   schemasArchived(store: { readonly name: string }, topicId = ''): Promise<void> | null {
     return this.#barriers.get(store.name)?.wait(topicId) ?? null
@@ -293,7 +300,8 @@ export class Tiering {
     }
     for (const { id } of delta.removedTopics)
       for (const { meter } of this.tier.stores) meter.forget(id)
-    if (delta.brokers.length > 0) for (const sharing of this.#sharing) sharing.update()
+    if (delta.brokers.length > 0 || !sameBucketless(delta.before, delta.image))
+      for (const sharing of this.#sharing) sharing.update()
   }
 
   /** Schedules the removal of a deleted topic's archive. An untiered topic may have an old one. */

@@ -9,6 +9,7 @@ import type { Counter } from '../../ports/telemetry.ts'
 import type { Membership } from '../../raft/membership.ts'
 import { MEMBERS_MAX, isMember, membership, voterOf } from '../../raft/membership.ts'
 import type { Controller } from '../controller.ts'
+import { isBucketless } from '../decide/bucketless.ts'
 import type { BrokerImage } from '../image.ts'
 import { SESSION_TICKS } from '../metadata-node.ts'
 import { brokerIdOf, raftIdOf } from '../raft/stored-log.ts'
@@ -237,7 +238,10 @@ export class Steward {
     const allowed = votersAllowed(this.#quorum.node.image(), this.#context.options.policy.cluster())
     const seats = replicas.map((replica) => this.#seatOf(replica))
     const step = nextVoterStep(seats, allowed)
-    if (step === null) return null
+    if (step === null) {
+      this.#leaveToReaching(seats)
+      return null
+    }
     const id = raftIdOf(step.id)
     if (step.action === 'transfer') {
       driver.transferLeadership(id)
@@ -256,6 +260,17 @@ export class Steward {
       [...voters, { id, disk }],
       learners.filter((other) => other !== id),
     )
+  }
+
+  /** The controller collects packs and writes snapshots, so it needs the bucket. */
+  #leaveToReaching(seats: readonly Seat[]): void {
+    const { driver, node } = this.#quorum
+    const reaches = ({ id }: Pick<Seat, 'id'>): boolean => !isBucketless(node.image(), id)
+    if (reaches({ id: this.#context.options.nodeId })) return
+    const next = seats.find(
+      (seat) => seat.isVoter && seat.isReady && seat.standing === 'staying' && reaches(seat),
+    )
+    if (next !== undefined) driver.transferLeadership(raftIdOf(next.id))
   }
 
   #seatOf(replica: {

@@ -38,14 +38,21 @@ export async function exchangeMarkers(
 /**
  * Returns the brokers whose markers must appear before the bucket counts as shared. A single broker
  * needs no marker. A fenced broker may be down and unable to write one. It is left out once two
- * brokers have markers here, which shows that the bucket is not private to one.
+ * brokers have markers here, which shows that the bucket is not private to one. The same holds for
+ * a broker that has declared that it `lacks` the store. A marker of its earlier process counts.
  */
 export function absentBrokers(
   brokers: readonly PresentBroker[],
   markers: ReadonlySet<string>,
+  lacks: (id: number) => boolean = () => false,
 ): number[] {
   if (brokers.length < 2) return []
   const absent = brokers.filter((broker) => !markers.has(keyOf(broker)))
-  const haveMet = brokers.length - absent.length >= 2
-  return absent.filter(({ fenced }) => !fenced || !haveMet).map(({ id }) => id)
+  const former = absent.filter((broker) => lacks(broker.id) && hasVisited(broker, markers))
+  const haveMet = brokers.length - absent.length + former.length >= 2
+  return absent.filter(({ id, fenced }) => !(fenced || lacks(id)) || !haveMet).map(({ id }) => id)
 }
+
+/** Whether any process of a broker has left a marker. */
+export const hasVisited = (broker: PresentBroker, markers: ReadonlySet<string>): boolean =>
+  [...markers].some((key) => key.startsWith(prefixOf(broker)))

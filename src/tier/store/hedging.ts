@@ -1,6 +1,7 @@
 // Hedged reads (Dean and Barroso, "The Tail at Scale", 2013). If a read exceeds the p95 latency of
 // recent reads of similar size, a second request is sent. The first success wins and the other
 // request is aborted. A budget keeps hedging from doubling the load on a uniformly slow store.
+// A put may be hedged too, if its key never gets other bytes.
 import { asError, OperatingError } from '../../base/errors.ts'
 import { assert } from '../../base/assert.ts'
 import { KiB } from '../../base/units.ts'
@@ -13,6 +14,8 @@ export interface HedgeOptions {
   readonly firstMs: number
   /** The minimum hedge delay. */
   readonly leastMs: number
+  /** The maximum hedge delay. There is none by default. */
+  readonly mostMs?: number
   /** Maximum share of reads that are hedged, in (0, 1]. */
   readonly shareMax: number
 }
@@ -77,7 +80,8 @@ export class Hedging {
   /** Returns the hedge delay for a read of `size` bytes, where -1 means unknown. */
   delayMs(size: number): number {
     const p95Ms = this.#recentOf(size).p95Ms
-    return Math.max(p95Ms < 0 ? this.#options.firstMs : p95Ms, this.#options.leastMs)
+    const { firstMs, leastMs, mostMs = Infinity } = this.#options
+    return Math.min(Math.max(p95Ms < 0 ? firstMs : p95Ms, leastMs), mostMs)
   }
 
   /**

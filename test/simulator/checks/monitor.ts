@@ -10,7 +10,8 @@ import type { Run } from '../run.ts'
 /** Text in a log line that reveals a bug, even if the broker has caught the exception. */
 const BUG = /Assertion|TypeError|RangeError|ReferenceError|Cannot read prop|malformed/
 /** Text in an error that names an injected fault as its cause. */
-const INJECTED = /EIO|ENOSPC|is (too )?full|status 50\d|connection reset|has not reached this store/
+const INJECTED =
+  /EIO|ENOSPC|is (too )?full|status (50\d|403)|connection reset|has not reached this store/
 /** Text in an error about the damaged files of any broker. */
 const DAMAGE = /damage|corrupt|checksum/i
 const DECLARED_LOSS = 'acknowledged records may be lost'

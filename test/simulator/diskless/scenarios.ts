@@ -2,14 +2,14 @@
 // that bring back placeholders whose packs are gone.
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { OperatingError } from '../../../src/base/errors.ts'
 import { ORDER_PREFIX } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
 import { PROMPT, packsOf, restart, sequenced, valuesOf, withSite } from '../../diskless/support.ts'
-import { clientNear, type Site } from '../../diskless/support.ts'
+import { clientNear, disturbNext, type Site } from '../../diskless/support.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { RETRIABLE, succeeded } from '../client.ts'
 import { alter, type Scenarios } from '../directed/support.ts'
+import { simulateBystanders } from './bystanders.ts'
 
 const QUICK = { 'diskless.collect.interval.ms': '1000' }
 const SLOW = { 'diskless.collect.interval.ms': '60000' }
@@ -26,15 +26,6 @@ const COMPACTED = {
   'min.cleanable.dirty.ratio': '0.01',
 }
 const MAX_TIMESTAMP = -3
-
-/** Delays the next upload, and may then refuse it. */
-function disturbNext(site: Site, delayMs: number, fails = false): void {
-  site.beforePut = async () => {
-    site.beforePut = () => undefined
-    await site.cluster.sleep(delayMs)
-    if (fails) throw new OperatingError('refused', 'access denied')
-  }
-}
 
 const send = (site: Site, broker: number, sequence: number) =>
   site.client.produceTo(broker, site.topic, sequenced(site, sequence), PATIENT)
@@ -93,6 +84,31 @@ const leavesStandIn = (fault: (site: Site) => unknown) => () =>
 
 /** The scenarios. */
 export const DISKLESS: Scenarios = {
+  'Producers keep their order and get no error while leaders move': () =>
+    simulateBystanders(1, ['moves', 'moves']),
+
+  'One hung upload delays producers by two seconds': () => simulateBystanders(1, ['hungUpload']),
+
+  'A broker without its bucket hands over, and blocks no other': () =>
+    simulateBystanders(1, ['lostByController', 'lostInRestart']),
+
+  'No leader moves while all brokers lack the bucket': () => simulateBystanders(1, ['outage']),
+
+  'A paused leader does not append a batch behind its successor': () =>
+    withSite({ settings: SLOW }, async (site) => {
+      const { cluster, client, topic } = site
+      disturbNext(site, 6000)
+      const first = client.produceTo(1, topic, ['a'], PATIENT)
+      await cluster.sleep(100)
+      cluster.machine(1).pause()
+      await cluster.until(async () => (await client.describe(topic, 0, 2)).leaderId !== 1)
+      succeeded(await client.produceTo((await client.describe(topic, 0, 2)).leaderId, topic, ['b']))
+      // The upload ends after the broker has learned of its successor.
+      cluster.machine(1).resume()
+      assert.equal((await first).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+      assert.deepEqual(await valuesOf(site), ['b'])
+    }),
+
   'A consumer leaves a stand-in whose disk is full': leavesStandIn(async ({ cluster, client }) => {
     const plain = await client.createTopic('plain', { replicas: [[1, 2, 3]] })
     cluster.machine(2).disk.leaveFree(48 << 20)

@@ -215,6 +215,15 @@ export class Faults implements Record<FaultName, Fault> {
     cluster.bucket.faults.clear()
   }
 
+  /** Cuts one broker off from the store, often until it has handed its partitions over. */
+  async storeLoss(machine: Machine): Promise<void> {
+    const { cluster, prng } = this.#run
+    machine.storeLoss = pick(prng, ['refusal', 'refusal', 'silence'] as const)
+    await this.#last('storeLoss', machine)
+    await cluster.sleep(pick(prng, [0, 15_000]))
+    machine.storeLoss = null
+  }
+
   /** Keeps sealed segments from the archive, so that their packs must stay. */
   archiveOutage(): Promise<void> {
     return this.#disturbStore('archiveOutage', ({ operation, key }) =>

@@ -45,6 +45,12 @@ export class Route {
     return leaderId
   }
 
+  /** Asks for metadata without an error, as clients do on a timer. */
+  refresh(): Promise<number> {
+    this.#leader = -1
+    return this.leader()
+  }
+
   /** Repeats `step` until it succeeds in the last phase, or the topic is deleted. */
   async repeat(name: string, step: () => Promise<void>): Promise<void> {
     const run = this.#run

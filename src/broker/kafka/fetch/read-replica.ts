@@ -24,6 +24,7 @@ export function preferredReplica(
   // Only a diskless topic's followers read the archive. A new one has only what was not archived.
   const archivedEnd = view.tier === null ? 0 : (view.tier.archivedEnd ?? log.active.base)
   if (from < Math.max(archivedEnd, log.localStart) && !log.settings.mayHavePlaceholders) return -1
-  const canServe = (id: number): boolean => monitor.hasCaughtUp(id) && heldBy(core, id) >= from
+  const canServe = (id: number): boolean =>
+    monitor.hasCaughtUp(id) && heldBy(core, id) >= from && !placement.bucketless?.includes(id)
   return placement.copyset.find((id) => isInRack(id) && canServe(id)) ?? -1
 }

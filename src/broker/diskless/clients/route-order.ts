@@ -1,0 +1,248 @@
+// Keeps the order of producers without sequence numbers while their route changes. An ordinary
+// leader appends a batch as it arrives. A diskless batch first waits for its upload, and meanwhile
+// its producer may send the next one to a new leader or stand-in.
+//
+// Each batch gets a stamp: the last metadata version that named this broker to its client.
+//
+// 1. The first batch on a route waits until the other brokers have ended the client's batches with
+//    older stamps. A move therefore fails no batch. A refusal would not do: it comes late, and
+//    librdkafka repeats the batch behind its successors even with retries=0.
+// 2. A broker may be silent, or get a batch late. So no batch is appended after one of its client
+//    with a newer stamp. It gets NOT_LEADER_OR_FOLLOWER, as on an ordinary topic.
+import { assert } from '../../../base/assert.ts'
+import { Cache } from '../../../base/collections/cache.ts'
+import { crc32cRange } from '../../../base/crc32c.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError } from '../../../base/errors.ts'
+import { BUCKETLESS_PROPERTY } from '../../../cluster/decide/bucketless.ts'
+import { firstEpoch } from '../../../cluster/decide/first-epochs.ts'
+import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
+import type { ImageDelta } from '../../../cluster/image-delta.ts'
+import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
+import type { PartitionIdentity } from '../../../log/store/log-host.ts'
+import type { Partition } from '../../../replication/partition.ts'
+import { REROUTED, needsNewEpoch } from '../../append/diskless-port.ts'
+import type { BucketWrite, Placed, Sender } from '../../append/diskless-port.ts'
+import type { Shared } from '../../assembly/declaration.ts'
+import { serveMethod } from '../../cluster-log/serve-method.ts'
+import { END_ROUTES, type RouteEnd, type Ticket } from '../methods.ts'
+import { storeError } from '../packer.ts'
+import { TOO_LATE, isAbandoned, type Writer } from '../writer.ts'
+import type { Zones } from '../zones.ts'
+
+/** The longest wait for older batches. It ends before the call does. */
+const DRAIN_MS = 2_000
+/** The pairs of client and partition that a broker remembers. */
+const LANES_MAX = 100_000
+
+const encoder = new TextEncoder()
+
+/** Producers that share all these traits count as one. That costs a wait or a retry at most. */
+function clientOf({ identity, clientId, software }: Sender): number {
+  const { principal, host, listener } = identity
+  const bytes = encoder.encode([principal, host, listener, software.version, clientId].join('\n'))
+  return crc32cRange(bytes, 0, bytes.length) | 0
+}
+
+const keyOf = (client: number, { topicId, index }: PartitionIdentity): string =>
+  `${client} ${index} ${topicId}`
+
+/** Whether a leader may append the batch of `ticket` after that of `last`, from the same client. */
+export function mayFollow(last: Ticket | undefined, ticket: Ticket): boolean {
+  if (last === undefined || last.broker === ticket.broker) return true
+  // The metadata does not show all changes of route, so a batch that has waited wins a tie.
+  return ticket.stamp > last.stamp || (ticket.stamp === last.stamp && ticket.hasWaited)
+}
+
+/** One client's batches for one partition on this broker. */
+interface Lane {
+  stamp: number
+  /** The route for which the other brokers were asked. */
+  route: string | null
+  /** Counts the signs that the client has been elsewhere. Each starts a new route. */
+  absences: number
+  /** Resolves once the other brokers have ended their batches. */
+  turn: Promise<unknown> | null
+}
+
+type Pending = Pick<BucketWrite, 'deadlineMs' | 'requester'> & Pick<Ticket, 'stamp'>
+
+/** Sends a placeholder to its leader. */
+type Append = (placeholder: Uint8Array, ticket?: Ticket) => Promise<Placed>
+
+/** Both rules on one broker. */
+export class RouteOrder {
+  readonly #broker: Shared
+  readonly #zones: Zones
+  readonly #writer: Writer
+  readonly #lanes = new Cache<string, Lane>({ entriesMax: LANES_MAX })
+  /** The lanes that must not be evicted, with the batches that have no result yet. */
+  readonly #busy = new Map<string, { lane: Lane; pending: Map<Promise<unknown>, Pending> }>()
+  /** The newest stamp with which another broker has started a route, by `keyOf`. */
+  readonly #ended = new Cache<string, number>({ entriesMax: LANES_MAX })
+  /** The ticket with the newest stamp that this leader has admitted, by `keyOf`. */
+  readonly #admitted = new Cache<string, Ticket>({ entriesMax: LANES_MAX })
+  /** By diskless topic and partition, the last version in which this broker led. 0 is unknown. */
+  readonly #ledUntil = new Map<string, Map<number, number>>()
+  /** By client, the question that still takes partitions in this turn. */
+  readonly #asking = new Map<number, { ends: RouteEnd[]; readonly answered: Promise<unknown> }>()
+  readonly #ask
+  /** Counts the changes among the brokers, each of which may change stand-ins. */
+  #brokerChanges = 0
+
+  constructor(broker: Shared, zones: Zones, writer: Writer) {
+    this.#broker = broker
+    this.#zones = zones
+    this.#writer = writer
+    this.#ask = serveMethod(broker, END_ROUTES, ({ client, ends }) => this.#end(client, ends))
+    const image = broker.member.image()
+    for (const topic of image.allTopics()) this.#follow(image, topic)
+  }
+
+  get #selfId(): number {
+    return this.#broker.member.peers.selfId
+  }
+
+  onMetadata(delta: ImageDelta): void {
+    const { image, before } = delta
+    if (delta.brokers.length > 0) this.#brokerChanges++
+    for (const { id } of delta.removedTopics) this.#ledUntil.delete(id)
+    for (const id of delta.topicConfigs) this.#follow(image, image.topicById(id))
+    for (const { topicId, index } of delta.partitions) {
+      const { leader, leaderEpoch = Infinity } = before.partition(topicId, index) ?? {}
+      const hasSkipped = (image.partition(topicId, index)?.leaderEpoch ?? 0) > leaderEpoch + 1
+      if (hasSkipped || leader === this.#selfId)
+        this.#ledUntil.get(topicId)?.set(index, before.version)
+    }
+  }
+
+  #follow(image: ClusterImage, topic: TopicImage | undefined): void {
+    if (topic === undefined || !isDiskless(topic.configs) || this.#ledUntil.has(topic.id)) return
+    const first = firstEpoch(image, topic.name)
+    const moved = [...topic.partitions.values()].filter(({ leaderEpoch }) => leaderEpoch > first)
+    this.#ledUntil.set(topic.id, new Map(moved.map(({ index }) => [index, 0])))
+  }
+
+  /** The client's present route. `stamp` is null if no metadata can have led it to this broker. */
+  #routeOf(sender: Sender, { topicId, index }: PartitionIdentity) {
+    const image = this.#broker.member.image()
+    const partition = image.partition(topicId, index)
+    const epoch = partition?.leaderEpoch ?? -1
+    const hasHint = this.#zones.hintOf(sender) !== null
+    const zone = hasHint && !needsNewEpoch(sender.software) ? this.#zones.zoneOf(sender) : null
+    const named =
+      zone === null || partition === undefined
+        ? partition?.leader
+        : this.#zones.standIn(zone, partition, sender.canReach)
+    const isNamed = named === this.#selfId
+    const former = this.#ledUntil.get(topicId)?.get(index) ?? (hasHint ? 0 : null)
+    const standIns =
+      hasHint && `${zone} ${this.#brokerChanges} ${image.property(BUCKETLESS_PROPERTY)}`
+    return { epoch, isNamed, stamp: isNamed ? image.version : former, name: `${epoch} ${standIns}` }
+  }
+
+  /** Uploads a batch that has no sequence number, and appends it in its turn. */
+  write(sender: Sender, write: BucketWrite, append: Append): Promise<Placed> {
+    const to = { topicId: write.topicId, index: write.index }
+    const patience = { deadlineMs: write.deadlineMs, requester: write.requester ?? null }
+    const client = clientOf(sender)
+    const key = keyOf(client, to)
+    const { lane, pending } = this.#enter(key)
+    const { absences } = lane
+    const route = this.#routeOf(sender, to)
+    let stamp = route.stamp === null ? null : (lane.stamp = Math.max(lane.stamp, route.stamp))
+    const commit = (placeholder: Uint8Array): Promise<Placed> => {
+      // The client may have heard of this broker's takeover before the broker did.
+      const { name, stamp: latest } = stamp === null ? this.#routeOf(sender, to) : route
+      stamp ??= latest
+      if (stamp === null) return append(placeholder)
+      const hasWaited = lane.route !== `${name} ${absences}`
+      lane.route = `${name} ${absences}`
+      if (hasWaited) this.#wait(lane, client, { ...to, stamp })
+      // A later leader knows nothing of the batches that its predecessors have admitted.
+      const ticket = { client, broker: this.#selfId, stamp, hasWaited, epochMax: route.epoch + 1 }
+      const send = (): Promise<Placed> =>
+        isAbandoned(patience, this.#broker.ports.clock)
+          ? Promise.reject(storeError(TOO_LATE))
+          : append(placeholder, ticket)
+      return lane.turn?.then(send) ?? send()
+    }
+    const endedAt = this.#ended.get(key) ?? -1
+    const isOvertaken = stamp !== null && (route.isNamed ? stamp < endedAt : stamp <= endedAt)
+    const writing = isOvertaken
+      ? Promise.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, REROUTED))
+      : this.#writer.write(write, commit)
+    const end = (error: unknown): void => {
+      pending.delete(ended)
+      if (pending.size === 0) this.#busy.delete(key)
+      if (!(error instanceof KafkaError) || error.message !== REROUTED) return
+      lane.absences++
+      // Brokers may disagree on who gets the real leaders. If this lasts, all are told again.
+      this.#zones.cannotServe(sender, false, sender.connection.id)
+    }
+    const ended: Promise<unknown> = writing.then(end, end)
+    pending.set(ended, { ...patience, stamp: stamp ?? 0 })
+    return writing
+  }
+
+  #enter(key: string) {
+    const known = this.#busy.get(key)
+    if (known !== undefined) return known
+    const lane = this.#lanes.get(key) ?? { stamp: 0, route: null, absences: 0, turn: null }
+    const busy = { lane, pending: new Map<Promise<unknown>, Pending>() }
+    this.#lanes.set(key, lane)
+    this.#busy.set(key, busy)
+    return busy
+  }
+
+  /** Holds the lane's placeholders until the other brokers have ended their older routes. */
+  #wait(lane: Lane, client: number, end: RouteEnd): void {
+    const { member, ports } = this.#broker
+    const ask = async (ends: RouteEnd[]): Promise<unknown> => {
+      await new Promise<void>((resolve) => ports.clock.turn(resolve))
+      this.#asking.delete(client)
+      const brokers = member.image().liveBrokers()
+      const others = brokers.filter(({ id }) => id !== this.#selfId)
+      return Promise.all(others.map(({ id }) => this.#ask(id, { client, ends })))
+    }
+    const ends: RouteEnd[] = []
+    const question = this.#asking.get(client) ?? { ends, answered: ask(ends) }
+    this.#asking.set(client, question)
+    question.ends.push(end)
+    const turn = Promise.allSettled([lane.turn, question.answered])
+    void turn.then(() => lane.turn === turn && (lane.turn = null))
+    lane.turn = turn
+  }
+
+  /** Resolves once a client's batches with these or older stamps have their results. */
+  async #end(client: number, ends: readonly RouteEnd[]): Promise<object> {
+    const { clock } = this.#broker.ports
+    const older = ends.flatMap((end) => {
+      const key = keyOf(client, end)
+      const { lane = this.#lanes.peek(key), pending = [] } = this.#busy.get(key) ?? {}
+      this.#ended.set(key, Math.max(this.#ended.get(key) ?? 0, end.stamp))
+      if (lane !== undefined) lane.absences++
+      return [...pending].flatMap(([ended, batch]) =>
+        batch.stamp > end.stamp || isAbandoned(batch, clock) ? [] : ended,
+      )
+    })
+    const timeUp = Promise.withResolvers<void>()
+    const cancel = clock.after(DRAIN_MS, timeUp.resolve)
+    await Promise.race([Promise.all(older), timeUp.promise]).finally(cancel)
+    return {}
+  }
+
+  /** Whether a leader may append the batch of `ticket` now. */
+  admits(leader: Partition, ticket: Ticket): boolean {
+    const key = keyOf(ticket.client, leader)
+    const last = this.#admitted.get(key)
+    if (leader.leaderEpoch > ticket.epochMax || !mayFollow(last, ticket)) return false
+    // Plain batches have no tickets. They are on the newest route once the topic has left the mode.
+    const isPlain = this.#broker.partitions.byId(leader.topicId)?.storage !== 'bucket'
+    if (isPlain && ticket.broker !== this.#selfId) return false
+    const isNewest = ticket.stamp >= (last?.stamp ?? 0)
+    assert(isNewest || last?.broker === ticket.broker, 'No batch follows one from a newer route')
+    if (isNewest) this.#admitted.set(key, ticket)
+    return true
+  }
+}
