@@ -7,6 +7,7 @@ import type { EpochChange, EpochReference } from './decide/epochs.ts'
 import type { Move, PartitionName, Reassignment } from './decide/moves/assignments.ts'
 import type { ElectionType, StuckPartition } from './decide/elections.ts'
 import type { FeatureUpdate } from './decide/features.ts'
+import type { Adopted } from './decide/history.ts'
 import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide/topics.ts'
 import type { BrokerIdentity, Outcome } from './decision.ts'
 import type { LinkChange } from './links/decide.ts'
@@ -63,6 +64,7 @@ export interface ControllerApi {
   createToken(token: StoredToken): Promise<TokenOutcome>
   setTokenExpiry(change: ExpiryChange): Promise<TokenOutcome>
   removeExpiredTokens(nowMs: number): Promise<null>
+  adoptArchives(items: readonly Adopted[]): Promise<null>
   alterLink(change: LinkChange): Promise<readonly Outcome[]>
 }
 
@@ -100,6 +102,7 @@ const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
   setTokenExpiry: true,
   removeExpiredTokens: true,
   alterLink: true,
+  adoptArchives: true,
 }
 
 /** The names of all methods of ControllerApi. */

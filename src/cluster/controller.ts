@@ -22,6 +22,7 @@ import type { FeatureUpdate } from './decide/features.ts'
 import { reassign, setReplicationFactor } from './decide/moves/assignments.ts'
 import { drainBroker, removeBroker, replaceBroker } from './decide/decommission.ts'
 import { acceptLoss, electLeaders } from './decide/elections.ts'
+import { adoptArchives, type Adopted } from './decide/history.ts'
 import { updateFeatures, withSecurityLevel } from './decide/features.ts'
 import { rebalance, startMoves } from './decide/moves/rebalance.ts'
 import { Reconciler } from './decide/reconciler.ts'
@@ -325,6 +326,11 @@ export class Controller implements ControllerApi {
 
   removeExpiredTokens(nowMs: number): Promise<null> {
     return this.#decideSecurity((image) => removeExpiredTokens(image, nowMs))
+  }
+
+  adoptArchives(items: readonly Adopted[]): Promise<null> {
+    const { finalizesFeatures } = this.#policy.cluster()
+    return this.#decide((image) => adoptArchives(image, finalizesFeatures, items))
   }
 
   alterLink(change: LinkChange): Promise<readonly Outcome[]> {

@@ -5,8 +5,9 @@
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
+import { isHistoryProperty } from './decide/history.ts'
 import type { ConfigMap, TopicImage } from './image.ts'
-import { ClusterImage } from './image.ts'
+import { ClusterImage, PROPERTY_OWNER } from './image.ts'
 import { imageOf } from './image-apply.ts'
 import type { ConfigOwner, MetadataRecord } from './records.ts'
 import { exported, readRecord, writeRecord } from './records.ts'
@@ -71,12 +72,12 @@ export const imageRecords = function* (image: ClusterImage): Generator<MetadataR
 
 /** Encodes an image. The caller owns the bytes. */
 export const encodeSnapshot = (image: ClusterImage): Uint8Array =>
-  encodeRecords(image, (record) => record)
+  encodeRecords(image, imageRecords(image))
 
-function encodeRecords(
-  image: ClusterImage,
-  convert: (record: MetadataRecord) => MetadataRecord,
-): Uint8Array {
+/** The magic, the version and two 64-bit numbers. */
+const POSITION_END = 21
+
+function encodeRecords(image: ClusterImage, records: Iterable<MetadataRecord>): Uint8Array {
   const writer = new Writer(4096)
   writer.uint32(MAGIC)
   writer.uint8(VERSION)
@@ -85,8 +86,8 @@ function encodeRecords(
   const countAt = writer.at
   writer.uint32(0)
   let count = 0
-  for (const record of imageRecords(image)) {
-    writeRecord(writer, convert(record))
+  for (const record of records) {
+    writeRecord(writer, record)
     count += 1
   }
   writer.patchUint32(countAt, count)
@@ -104,8 +105,14 @@ export const encodeBucketSnapshot = (
 ): Uint8Array => {
   const { acls, roleMembers, quotas } = image.security
   const security = { ...NO_SECURITY, acls, roleMembers, quotas, secrets }
-  return encodeRecords(new ClusterImage({ ...image.state, security }), exported)
+  const isRestored = (record: MetadataRecord): boolean =>
+    record.kind !== 'config' || record.ownerId !== PROPERTY_OWNER || !isHistoryProperty(record.name)
+  const records = [...imageRecords(new ClusterImage({ ...image.state, security }))]
+  return encodeRecords(image, records.filter(isRestored).map(exported))
 }
+
+/** Returns a view of an encoded image without its position, which every change moves. */
+export const snapshotContent = (bytes: Uint8Array): Uint8Array => bytes.subarray(POSITION_END)
 
 /** Decodes an image. Throws FormatError unless `bytes` is exactly one snapshot. */
 export const decodeSnapshot = (bytes: Uint8Array): ClusterImage => {

@@ -58,6 +58,12 @@ export const sleep = (
     signal?.addEventListener('abort', onAbort, { once: true })
   })
 
+/** Waits for `work`, but no longer than `limitMs`. The work goes on. */
+export async function within(clock: Clock, limitMs: number, work: Promise<unknown>): Promise<void> {
+  const timeUp = Promise.withResolvers<void>()
+  await Promise.race([work, timeUp.promise]).finally(clock.after(limitMs, timeUp.resolve))
+}
+
 /**
  * Calls `attempt` until it succeeds. Throws its last error if that is not retryable or a limit is
  * reached. Attempts are numbered from 1. The signal interrupts only the delays, so `attempt` must

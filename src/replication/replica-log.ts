@@ -401,7 +401,7 @@ export class ReplicaLog implements CoreLog {
       if (!isLossy) return
       await this.#view.tierOpening
       const archived = (await this.#view.tier?.loadEnd()) ?? null
-      if (archived === null || archived.end <= this.end) return
+      if (archived?.isLater !== true) return
       const copy = isSeeded(this.#log.settings) ? await this.#view.tier?.openCopy() : undefined
       if (copy !== undefined && (await this.#takeArchive(copy))) return
       await this.#reset({ ...archived, base: archived.end })

@@ -3,6 +3,7 @@
 // start with two hex digits of the topic id to spread load over the store's key ranges.
 //
 //   cluster.json                                      the cluster that owns the bucket
+//   history                                           see bucket/history-mark.ts
 //   meta/<sequence>-<nonce>.snap                      metadata snapshots; the newest wins
 //   moments/<sequence>-<time>-<nonce>                 see cut/moments.ts
 //   brokers/<id>-<incarnation>                        presence marker of a broker in a cluster
@@ -27,6 +28,8 @@ import type { ObjectStore } from '../ports/object-store.ts'
 
 /** Key of the object that identifies the bucket's owner. */
 export const CLUSTER_KEY = 'cluster.json'
+/** Key of the mark that tells copies of the owner's disks apart. */
+export const HISTORY_KEY = 'history'
 /** Key prefix of metadata snapshots. */
 export const META_PREFIX = 'meta/'
 

@@ -12,6 +12,7 @@ import * as keys from './keys.ts'
 /** The kinds outside the prefixes of topics, with the start of their keys. */
 const PREFIXES: Readonly<Record<RootKind, string>> = {
   owner: keys.CLUSTER_KEY,
+  history: keys.HISTORY_KEY,
   snapshot: keys.META_PREFIX,
   moment: keys.MOMENTS_PREFIX,
   pack: keys.PACKS_PREFIX,
@@ -28,6 +29,7 @@ const PREFIXES: Readonly<Record<RootKind, string>> = {
 
 type RootKind =
   | 'owner'
+  | 'history'
   | 'snapshot'
   | 'moment'
   | 'pack'

@@ -22,8 +22,9 @@ import { readLocalManifest, saveLocalManifest } from './bucket/local-manifest.ts
 import { ArchiveCopy } from './compacted/archive-copy.ts'
 import { OrphanSweeps } from './audit/orphan-sweep.ts'
 import { lineageOf } from './manifest/change.ts'
+import { departureOf, departureText, supersedes } from './manifest/departure.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
-import { archiveEnd, segmentsAfter, type Manifest } from './manifest/manifest.ts'
+import { archiveEnd, hasRecordsFrom, segmentsAfter, type Manifest } from './manifest/manifest.ts'
 import { adopt } from './mirror/adopt.ts'
 import type { Mirror } from './mirror/mirror.ts'
 import { ArchiveReplicaSet } from './mirror/replica-set.ts'
@@ -42,23 +43,11 @@ import {
 } from './upload/partition-archive.ts'
 import { Uploader, endOf, type Uploaded } from './upload/uploader.ts'
 import type { TierContext, TierStore } from './tier-context.ts'
-import { runAllInOrder, type Retryable } from './failure-backoff.ts'
+import { taskOf, type Task } from './tier-task.ts'
+import { runAllInOrder } from './failure-backoff.ts'
 
-/** Background work for one partition in one store. Tasks run and fail independently. */
-export interface TierTask extends Retryable {
-  readonly tier: PartitionTier
-  /** The store that the task writes to. */
-  readonly tierStore: TierStore
-  /** Whether the store has no manifest yet that could fence this broker after a restore. */
-  readonly isUnwritten: boolean
-  /** Whether the store is the partition's primary. */
-  readonly isPrimary: boolean
-  /** Whether tasks of this kind run one at a time per store. */
-  readonly isSerial: boolean
-  /** Whether `step` has work. Only offsets below `limit` may be archived. */
-  hasWork(limit: Offset): boolean
-  step(limit: Offset): Promise<Uploaded>
-}
+/** Background work for one partition in one store. */
+export type TierTask = Task<PartitionTier>
 
 /** Minimum interval between manifest reloads triggered by damaged objects. */
 const RELOAD_INTERVAL_MS = 1_000
@@ -95,6 +84,8 @@ export class PartitionTier {
   /** Nonce of the manifest that is cached on local disk. */
   #savedNonce: string | null = null
   #hasWarned = false
+  /** Whether a step has found the archive foreign. It spares each append that test. */
+  #wasForeign = false
 
   private constructor(context: TierContext, owner: ArchiveOwner, log: PartitionLog) {
     this.log = log
@@ -143,23 +134,8 @@ export class PartitionTier {
   }
 
   #primaryTask(work: Pick<TierTask, 'isSerial' | 'hasWork' | 'step'>): TierTask {
-    const isGone = (): boolean => this.isGone
-    const primary = (): ArchiveReplica => this.#primary
-    const manifest = (): Manifest | null => this.manifest
-    return {
-      ...work,
-      tier: this,
-      get tierStore(): TierStore {
-        return primary().tierStore
-      },
-      get isGone(): boolean {
-        return isGone()
-      },
-      get isUnwritten(): boolean {
-        return (manifest()?.sequence ?? 0) === 0
-      },
-      isPrimary: true,
-    }
+    const target = { store: () => this.#primary.tierStore, manifest: () => this.manifest }
+    return taskOf(this, target, { ...work, isPrimary: true })
   }
 
   /** Opens the archive with the locally cached manifest. Sends no request to the store. */
@@ -189,19 +165,30 @@ export class PartitionTier {
   }
 
   /**
-   * Returns the state at the archive's end, or null if no offset was ever archived. Fences earlier
-   * leaders first if the bucket is claimed. Throws `retry` while the store is unreachable, `fenced`
-   * if a newer leader has written, and `closed` after `resign`.
+   * Returns the state at the archive's end, or null if no offset was ever archived. It first
+   * fences earlier leaders and archives the records that only packs have. Throws `retry` while the
+   * store is unusable, `fenced` if a newer leader has written, and `closed` after `resign`.
    */
-  async loadEnd(): Promise<ArchiveEnd | null> {
+  async loadEnd(): Promise<(ArchiveEnd & { readonly isLater: boolean }) | null> {
     await this.#loadPrimary()
     // Brokers that share no bucket never claim one, and their partitions must still open.
-    const isClaimed = await this.#primary.tierStore.confirm()
-    const manifest = await (isClaimed ? this.archive.fencePredecessors() : this.archive.refresh())
-    if (this.archive.isSuperseded) await this.archive.confirm()
+    const { log } = this
+    const { tierStore, archive } = this.#primary
+    const isClaimed = await tierStore.confirm()
+    const hasPacks = log.settings.mayHavePlaceholders === true
+    if (!isClaimed && (hasPacks || tierStore.fault !== null))
+      throw new OperatingError('retry', `Cannot open ${this.name} yet: the bucket is not claimed`)
+    let manifest = await (isClaimed ? archive.fencePredecessors() : archive.refresh())
+    if (hasPacks && !archive.isSuperseded) {
+      await this.#context.diskless?.packs().archiveTail?.(log, manifest, this.#primary.store)
+      manifest = await archive.refresh()
+    }
+    if (archive.isSuperseded) await archive.confirm()
     this.#permit.check()
     if (archiveEnd(manifest) === 0) return null
-    return readArchiveEnd({ ...this.#context, store: this.#replicas.readStore }, manifest)
+    const store = this.#replicas.readStore
+    const end = await readArchiveEnd({ ...this.#context, store }, manifest)
+    return { ...end, isLater: end.end > log.nextOffset || supersedes(manifest, log) }
   }
 
   /** Opens the current version of the archive for reading. Throws like `loadEnd`. */
@@ -210,9 +197,33 @@ export class PartitionTier {
     return new ArchiveCopy({ ...this.#context, store: this.#replicas.readStore }, manifest)
   }
 
+  get primaryStore(): TierStore {
+    return this.#primary.tierStore
+  }
+
   /** The archive in the primary store. */
   get archive(): PartitionArchive {
     return this.#primary.archive
+  }
+
+  /** The first offset at which the archive has records of another history, or Infinity. */
+  get departure(): number {
+    return this.manifest === null ? Infinity : departureOf(this.log, this.manifest)
+  }
+
+  /** Whether the archive is not this log's, although no later leader has written it. */
+  get isForeign(): boolean {
+    return this.#isLoaded && !this.archive.isSuperseded && this.departure < Infinity
+  }
+
+  /** Why the leader must take no records, or null. They would get the offsets of archived ones. */
+  get refusal(): string | null {
+    return this.#wasForeign && this.isForeign ? departureText(this.name, this.departure) : null
+  }
+
+  /** Whether the loaded manifest may decide on deletions. */
+  get #isOwn(): boolean {
+    return this.#isLoaded && this.#primary.tierStore.claimed && !this.isForeign
   }
 
   /**
@@ -221,7 +232,7 @@ export class PartitionTier {
    */
   get archivedEnd(): Offset | null {
     const { manifest, isSuperseded } = this.archive
-    if (!this.#isLoaded || manifest === null || isSuperseded || this.isGone) return null
+    if (!this.#isOwn || manifest === null || isSuperseded || this.isGone) return null
     if (this.#uploader.replacer.isRequired(manifest)) return null
     const { listed } = this.#replicas
     const required = Math.min(this.log.settings.ackStores, Math.max(listed.length, 1))
@@ -243,6 +254,7 @@ export class PartitionTier {
   tasks(): TierTask[] {
     if (this.#permit.isRevoked) return []
     const all = [...this.#primaryTasks]
+    if (this.isForeign) return all
     for (const mirror of this.#replicas.mirrors()) {
       all.push(
         this.#mirrorTask(
@@ -330,6 +342,7 @@ export class PartitionTier {
 
   /** The replicas to scrub: the primary and the mirrors whose buckets are claimed. */
   get scrubbed(): readonly ScrubbedArchive[] {
+    if (this.isForeign) return []
     const primary = this.#primary.tierStore.claimed ? [this] : []
     return [
       ...primary,
@@ -344,22 +357,9 @@ export class PartitionTier {
   ): TierTask {
     const known = this.#mirrorTasks.get(worker)
     if (known !== undefined) return known
-    const { tierStore: at, archive } = worker.replica
-    const isGone = (): boolean => this.isGone
-    const task: TierTask = {
-      tier: this,
-      tierStore: at,
-      get isGone(): boolean {
-        return isGone()
-      },
-      get isUnwritten(): boolean {
-        return (archive.manifest?.sequence ?? 0) === 0
-      },
-      isPrimary: false,
-      isSerial: false,
-      hasWork,
-      step,
-    }
+    const { tierStore, archive } = worker.replica
+    const target = { store: () => tierStore, manifest: () => archive.manifest }
+    const task = taskOf(this, target, { isPrimary: false, isSerial: false, hasWork, step })
     this.#mirrorTasks.set(worker, task)
     return task
   }
@@ -371,7 +371,7 @@ export class PartitionTier {
   /** Whether `step` has something to do. */
   hasWork(limit: Offset): boolean {
     if (this.archive.fenced !== null || !this.#primary.tierStore.claimed) return false
-    if (this.archive.isSuperseded || this.#mustFence(limit)) return true
+    if (this.archive.isSuperseded || this.isForeign || this.#mustFence(limit)) return true
     if (!this.#isLoaded || this.#startFor(limit) > this.log.logStart) return true
     return this.#replicas.canMove || this.#hasUploads(limit)
   }
@@ -402,7 +402,7 @@ export class PartitionTier {
   /** Whether this leader may change the archive, according to the last known manifest. */
   get #isWritable(): boolean {
     const { fenced, isSuperseded } = this.archive
-    return this.#isLoaded && fenced === null && !isSuperseded && this.#primary.tierStore.claimed
+    return this.#isOwn && fenced === null && !isSuperseded
   }
 
   /** Whether `cleanUp` has work. */
@@ -438,7 +438,9 @@ export class PartitionTier {
     const { archive, garbage } = this.#primary
     // A deposed leader must get the `fenced` error even if it has nothing to upload.
     if (archive.isSuperseded) await archive.confirm()
-    if (this.#mustFence(limit)) await archive.fencePredecessors()
+    if (this.#mustFence(limit) && !this.isForeign) await archive.fencePredecessors()
+    this.#wasForeign = this.isForeign
+    if (this.refusal !== null) throw new OperatingError('refused', this.refusal)
     if (limit > archiveEnd(loaded) && this.log.settings.archive !== null) {
       await this.#context.barrier?.(this.#primary.tierStore, this.owner.topicId)
     }
@@ -576,11 +578,7 @@ export class PartitionTier {
   /** Whether the archive may contain records at or after `from`. Offset gaps do not count. */
   hasRecords(from: Offset): boolean {
     const { manifest } = this
-    if (manifest === null || this.#isStale(manifest)) return true
-    const { pages, entries } = manifest
-    const last = entries.findLast(({ end, recordCount }) => end <= from || recordCount > 0)
-    if (last !== undefined) return last.end > from
-    return pages.some(({ end }) => end > from)
+    return manifest === null || this.#isStale(manifest) || hasRecordsFrom(manifest, from)
   }
 
   /** Reads whole batches, starting with the one that contains `from`. See ColdReader.read(). */
@@ -648,6 +646,7 @@ export class PartitionTier {
     const { log } = this
     const { manifest } = this
     if (manifest === null || !log.settings.deletes) return log.logStart
+    if (this.#isLoaded && !this.#isOwn) return log.logStart
     // An old local copy, or the manifest of another bucket, omits segments of unknown age.
     const isTrusted = this.#isLoaded && this.#primary.tierStore.hold === null
     if (!isTrusted && this.#isStale(manifest)) return log.logStart

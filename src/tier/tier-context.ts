@@ -23,6 +23,8 @@ export interface TierStore {
   readonly claimed: boolean
   /** Why no partition may archive to the store at present, or null. */
   readonly hold: string | null
+  /** Why this broker cannot use the bucket, or null. */
+  readonly fault: string | null
   /** Checks with the store that this cluster still owns the bucket. */
   confirm(): Promise<boolean>
   /** A view of the store whose requests are metered under the topic. */

@@ -2,7 +2,7 @@
 // claim. The tier writes to a bucket only after claiming it. A failed claim is logged once and
 // retried with backoff.
 //
-//   unclaimed ──claim──▶ claimed ──restored elsewhere, or taken by another cluster──▶ unclaimed
+//   unclaimed ──claim──▶ claimed ──restored elsewhere, or taken by another history──▶ unclaimed
 import { OperatingError, asError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
@@ -26,6 +26,7 @@ export const preclaimedStore = (name: string, store: ObjectStore): TierStore => 
   health: new StoreHealth(),
   claimed: true,
   hold: null,
+  fault: null,
   confirm: () => Promise.resolve(true),
   storeOf: () => store,
 })
@@ -40,7 +41,7 @@ export interface ClaimedStoreDeps {
   /** Claims the bucket. Throws `refused` if it has another owner. Retried after a failure. */
   claim(store: ObjectStore, name: string): Promise<void>
   /** Throws `refused` if this cluster no longer owns the bucket. */
-  confirm(store: ObjectStore): Promise<void>
+  confirm(store: ObjectStore, name: string): Promise<void>
   background(name: string, work: Promise<void>): void
 }
 
@@ -56,6 +57,8 @@ export class ClaimedStore implements TierStore, Retryable {
   readonly #deps: ClaimedStoreDeps
   readonly #layers: LayeredStore
   #claimed = false
+  /** Why the bucket has refused this cluster. */
+  #refusal: string | null = null
   #claiming: Promise<void> | null = null
 
   constructor(deps: ClaimedStoreDeps, { name, store }: NamedStore) {
@@ -72,7 +75,7 @@ export class ClaimedStore implements TierStore, Retryable {
 
   /** Why this broker cannot use the bucket, or null. `cluster status` shows it. */
   get fault(): string | null {
-    return this.outage
+    return this.#refusal ?? this.outage
   }
 
   /** The store for objects that belong to no topic. */
@@ -98,11 +101,12 @@ export class ClaimedStore implements TierStore, Retryable {
       () => {
         this.#claiming = null
         this.#claimed = true
+        this.#refusal = null
         backoff.reset(this)
       },
       (error: unknown) => {
         this.#claiming = null
-        backoff.recordFailure(this, asError(error), { store: this.name })
+        this.#fail(asError(error))
       },
     )
     this.#deps.background('claim the object store', this.#claiming)
@@ -116,13 +120,24 @@ export class ClaimedStore implements TierStore, Retryable {
   async confirm(): Promise<boolean> {
     if (!this.#claimed) return false
     try {
-      await this.#deps.confirm(this.store)
+      await this.#deps.confirm(this.store, this.name)
     } catch (error) {
       if (!(error instanceof OperatingError) || error.kind !== 'refused') throw error
-      this.#claimed = false
-      this.#deps.backoff.recordFailure(this, error, { store: this.name })
+      this.#fail(error)
     }
     return this.#claimed
+  }
+
+  /** Gives the claim up for a reason that another broker has found. Null ends the backoff. */
+  release(reason: OperatingError | null): void {
+    if (reason !== null) this.#fail(reason)
+    else if (!this.#claimed) this.#deps.backoff.reset(this)
+  }
+
+  #fail(error: Error): void {
+    this.#claimed = false
+    if (error instanceof OperatingError && error.kind === 'refused') this.#refusal = error.message
+    this.#deps.backoff.recordFailure(this, error, { store: this.name })
   }
 
   /** Closes the store and waits for a claim in flight. */

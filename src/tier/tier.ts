@@ -52,7 +52,7 @@ export interface TierDeps {
   /** Claims the bucket. Throws `refused` if it has another owner. Retried after a failure. */
   claim(store: ObjectStore, name: string): Promise<void>
   /** Throws `refused` if this cluster no longer owns the bucket. */
-  confirm(store: ObjectStore): Promise<void>
+  confirm(store: ObjectStore, name: string): Promise<void>
   /** The number of times the cluster has been restored, or null if not yet known. */
   generation(): number | null
   /** Whether the cluster has other brokers. Defaults to false. */
@@ -141,7 +141,7 @@ export class Tier {
     this.#backoff = new FailureBackoff({ clock, telemetry, failureLog, random })
     const { background } = deps
     const claim = (store: ObjectStore, name: string): Promise<void> => deps.claim(store, name)
-    const confirm = (store: ObjectStore): Promise<void> => deps.confirm(store)
+    const confirm = (store: ObjectStore, name: string): Promise<void> => deps.confirm(store, name)
     const storeDeps = { clock, telemetry, metrics, backoff: this.#backoff, random }
     this.#stores = deps.stores.map(
       (named) => new ClaimedStore({ ...storeDeps, claim, confirm, background }, named),

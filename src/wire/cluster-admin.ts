@@ -110,6 +110,8 @@ export const ClusterAction = {
   SET_REPLICATION_FACTOR: 6,
   ACCEPT_LOSS: 7,
   FIND_LOSSES: 8,
+  ADOPT: 9,
+  PLAN_ADOPTION: 10,
 } as const
 
 /** Asks the leader of a diskless partition for the batches in `[from, to)` whose packs are lost. */
@@ -171,7 +173,7 @@ export interface AlterClusterResponse {
     readonly from: readonly number[]
     readonly to: readonly number[]
   }[]
-  /** One outcome for each of the request's partitions, in order. */
+  /** One outcome for each of the request's partitions in order, or for each step of an adoption. */
   readonly outcomes: readonly { readonly code: number; readonly message: string | null }[]
   /** Null except for a rebalance, and from older brokers. */
   readonly preview: BalancePreview | null

@@ -91,7 +91,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'unshared-log-start-frees-packs': bug(
     'Packs outlast a log start',
-    'broker/diskless/collector',
+    'broker/diskless/collection/collector',
     '!leader.isLogStartHeld',
     'false',
   ),

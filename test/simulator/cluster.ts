@@ -134,9 +134,14 @@ export class SimCluster implements World {
     return cluster.scheduler.settle(started.then(() => scenario(cluster))).finally(unwatch)
   }
 
-  /** Starts another cluster on this clock and network, with its own bucket and logs. */
-  async region(name: string, options: SimClusterOptions = this.options): Promise<SimCluster> {
-    const cluster = new SimCluster(options, this, `${name}-`)
+  /** Makes another cluster on this clock and network, with its own bucket and logs. */
+  neighbour(name: string, options: SimClusterOptions = this.options): SimCluster {
+    return new SimCluster(options, this, `${name}-`)
+  }
+
+  /** Starts a `neighbour`. */
+  async region(name: string, options?: SimClusterOptions): Promise<SimCluster> {
+    const cluster = this.neighbour(name, options)
     await cluster.startAll()
     return cluster
   }

@@ -178,11 +178,7 @@ const isUnbreakable = (path: string, line: string): boolean =>
   (path.startsWith('test/') && /^\s*(test|it|describe)(\.\w+)*\(['"`]/.test(line))
 
 /** The files that read the pages of a store's listing. The doctor tests the paging itself. */
-const PAGERS = [
-  'src/tier/bucket/bulk-operations.ts',
-  'src/tier/doctor/context.ts',
-  'src/broker/diskless/collector.ts',
-]
+const PAGERS = ['src/tier/bucket/bulk-operations.ts', 'src/tier/doctor/context.ts']
 
 /** Calls of a store's `list` outside the pagers. A store that wraps another may pass one on. */
 export function pageProblems(files: readonly Parsed[]): string[] {

@@ -42,6 +42,8 @@ export interface AdminDeps {
   readonly queueStates: Readonly<Record<'service' | 'offered', () => Promise<QueueStateService>>>
   readonly transactions: { service(): Promise<TransactionService> }
   readonly balancer: Pick<Balancer, 'rebalance'>
+  /** Goes on with the buckets that are ahead of the disks. */
+  readonly adopt: (isDryRun: boolean) => Promise<readonly Outcome[]>
   readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
   readonly probes: Pick<HealthProbes, 'verdict'>
   /** Absolute path of the data directory. */

@@ -29,7 +29,12 @@ export interface Quorum extends QuorumStatus {
 const BROKEN = { stage: 'broken', blockage: "the log cannot be opened; read the leader's warnings" }
 
 const act = async (
-  { controller, balancer, partitions }: Actor<'controller' | 'balancer' | 'partitions'>,
+  {
+    controller,
+    balancer,
+    partitions,
+    adopt,
+  }: Actor<'controller' | 'balancer' | 'partitions' | 'adopt'>,
   request: own.AlterClusterRequest,
 ): Promise<ActionResult> => {
   const { action, brokerId, replacementId, topic, replicationFactor } = request
@@ -47,6 +52,9 @@ const act = async (
       return { moves: await controller.setReplicationFactor(topic, replicationFactor) }
     case ClusterAction.ACCEPT_LOSS:
       return { outcomes: await controller.acceptLoss(request.partitions) }
+    case ClusterAction.ADOPT:
+    case ClusterAction.PLAN_ADOPTION:
+      return { outcomes: await adopt(action === ClusterAction.PLAN_ADOPTION) }
     case ClusterAction.FIND_LOSSES: {
       const diskless = partitions.diskless?.loaded()
       if (diskless && request.losses) return { losses: await diskless.findLosses(request.losses) }

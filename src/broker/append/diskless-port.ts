@@ -3,8 +3,10 @@
 import { KafkaError } from '../../base/errors.ts'
 import type { PartitionImage, TopicImage } from '../../cluster/image.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Partition, Refusal } from '../../replication/partition.ts'
 import type { Identity } from '../../security/identity.ts'
+import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { LossQuery, LossReport, Notices } from '../../wire/cluster-admin.ts'
 
 /** Where a topic's new batches go. A `mixed` topic stores them on disk, after placeholders. */
@@ -145,10 +147,18 @@ export interface Diskless {
   begin(sender: Sender, isAwaited: boolean): BucketRequest
   /** The producers that their requests in flight have lately held back. */
   slowProducers(): Notices['producers']
+  /** Shows an archive as it would be with the records that packs have beyond it. */
+  withTail(head: Manifest, store: ObjectStore): Promise<ArchiveView>
 }
 
 /** The parts before and after they have loaded. */
 export interface DisklessEntrance {
   loaded(): Diskless | null
   service(): Promise<Diskless>
+}
+
+/** A manifest, and a store from which its segments can be read. */
+export interface ArchiveView {
+  readonly manifest: Manifest
+  readonly store: ObjectStore
 }

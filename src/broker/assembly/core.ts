@@ -92,10 +92,10 @@ export async function openCore(boot: Boot): Promise<Core> {
       ? null
       : await (
           await tierCode()
-        ).Tiering.open({ ...ports, stores, member }, settings, directory.clusterId, supervisor)
+        ).Tiering.open({ ...ports, stores, member }, settings, directory, supervisor)
   // The tier closes before the partitions. A start may also fail before they exist.
   let closing: Promise<void> | undefined
-  const tierEnd = services.add({ close: () => (closing ??= tiering?.close()) })
+  const tierEnd = services.add({ close: (isClean) => (closing ??= tiering?.close(isClean)) })
 
   const startup = { store, settings, telemetry, image }
   await removeOrphans(startup)

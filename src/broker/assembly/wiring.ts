@@ -45,6 +45,7 @@ import { createSecurity, type Security } from '../security/security.ts'
 import { serveDiagnostics } from '../telemetry/diagnostics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
 import { TrafficHistory } from '../telemetry/traffic-history.ts'
+import { serveAdoption } from '../history/adoption-service.ts'
 import { BrokerUpstream } from '../upstream/broker-upstream.ts'
 import type { Core } from './core.ts'
 import { Assembly, type Shared } from './declaration.ts'
@@ -186,6 +187,7 @@ export async function wire(
     producerIds,
     creator,
     balancer,
+    adopt: serveAdoption(shared),
     scrubber,
     failovers,
     isolation: () => isolationOf({ member, partitions, failovers }),

@@ -4,8 +4,9 @@
 // Any broker takes a batch and validates it (writer.ts). It uploads the batches of all partitions
 // as one pack (packer.ts), and has each leader append a placeholder (relay.ts). A read turns
 // placeholders into batches again (pack-cache.ts). So does the upload of a sealed segment, after
-// which the packs are garbage (collector.ts). zones.ts keeps clients in their zone. A restore
-// finds the records that are not archived through order-writer.ts.
+// which the packs are garbage (collection/). zones.ts keeps clients in their zone. A restore
+// finds the records that are not archived through order-writer.ts, and so does a leader after
+// a loss (forks.ts).
 import { ERA_PROPERTY } from '../../cluster/decide/storage-mode.ts'
 import { lazy } from '../../flow/lazy.ts'
 import type { Declaration } from '../assembly/declaration.ts'
@@ -18,11 +19,12 @@ const code = lazy(() => import('./service.ts'))
 export const disklessService: Declaration<object> = {
   open(broker) {
     const { member, partitions, services, supervisor, tiering } = broker
+    const isNeeded = (): boolean => member.image().property(ERA_PROPERTY) !== undefined
     const diskless = onDemand(supervisor, {
       name: 'diskless topics',
       code,
       open: ({ DisklessService }) => new DisklessService(broker),
-      isNeeded: () => member.image().property(ERA_PROPERTY) !== undefined,
+      isNeeded,
     })
     partitions.diskless = services.add(diskless)
     if (tiering === null) return {}
@@ -36,6 +38,10 @@ export const disklessService: Declaration<object> = {
       isWrittenOff: (pointer) => diskless.loaded()?.packs.isWrittenOff(pointer) === true,
       read: (span, reading) => diskless.with(({ packs }) => packs.read(span, reading)),
       revivalOf: (log, segment) => revivalOf(broker, log, segment),
+      archiveTail: (...call) => diskless.with(({ forks }) => forks.archiveTail(...call)),
+    }
+    tiering.beforeTakeover = async (...call) => {
+      if (isNeeded()) await diskless.with(({ forks }) => forks.leaveEras(...call))
     }
     return {}
   },

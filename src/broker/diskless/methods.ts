@@ -5,6 +5,7 @@ import { peerMethod } from '../../peer/methods.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Need } from '../../tier/diskless/eras.ts'
 import type { Reading, Span } from '../../tier/diskless/pack.ts'
+import type { Epochs } from '../../tier/manifest/departure.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { OffsetAnswer, OffsetQuery, Placed } from '../append/diskless-port.ts'
 
@@ -95,11 +96,19 @@ export const READ_PACK: PeerMethod<
   [['bytes', 'bytes']],
 )
 
+const EPOCH: readonly Field[] = [
+  ['epoch', 'int32'],
+  ['start', 'int64'],
+]
+
 /** A leader's report for the collector. */
 export interface PartitionNeed extends Need {
   readonly topicId: string
   readonly index: number
   readonly logEnd: number
+  readonly logStart: number
+  /** The latest epochs. An older broker sends none. */
+  readonly epochs: Epochs
   /** The stores of its packs. Each shows the offsets below `doneEnd` as archived or deleted. */
   readonly stores: readonly { readonly name: string; readonly doneEnd: number }[]
 }
@@ -118,6 +127,8 @@ export const REPORT_NEEDS: PeerMethod<object, { readonly needs: readonly Partiti
         ['oldestEra', 'int64'],
         ['logEnd', 'int64'],
         list('stores', ['name', 'string'], ['doneEnd', 'int64']),
+        ['logStart', 'int64', { tag: 0 }],
+        ['epochs', '[]struct', { tag: 1, fields: EPOCH }],
       ),
     ],
   )

@@ -4,17 +4,26 @@ import { sameBucketless } from '../../cluster/decide/bucketless.ts'
 import { eraIn, mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { isIdempotent } from '../../record/header.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
 import { eraOf } from '../../record/placeholder.ts'
 import type { Partition, Refusal } from '../../replication/partition.ts'
 import { oldestAccepted } from '../../tier/diskless/eras.ts'
+import type { Manifest } from '../../tier/manifest/manifest.ts'
 import { rollDelayMs } from '../../tier/upload/roller.ts'
 import type { LossQuery, LossReport, Notices } from '../../wire/cluster-admin.ts'
-import type { BucketRequest, Diskless, Placed, Sender } from '../append/diskless-port.ts'
+import type {
+  ArchiveView,
+  BucketRequest,
+  Diskless,
+  Placed,
+  Sender,
+} from '../append/diskless-port.ts'
 import type { Shared } from '../assembly/declaration.ts'
 import { BucketAccess } from './clients/bucket-access.ts'
 import { RouteOrder } from './clients/route-order.ts'
 import { SlowProducers } from './clients/slow-producers.ts'
-import { Collector } from './collector.ts'
+import { Collector } from './collection/collector.ts'
+import { Forks } from './forks.ts'
 import { OrderWriter } from './order-writer.ts'
 import { findLosses } from './losses.ts'
 import type { Ticket } from './methods.ts'
@@ -46,6 +55,7 @@ export class DisklessService implements Diskless {
   readonly packs: PackCache
   readonly writer: Writer
   readonly zones: Zones
+  readonly forks: Forks
   readonly #broker: Shared
   readonly #stores: PackStores
   readonly #access: BucketAccess
@@ -65,9 +75,10 @@ export class DisklessService implements Diskless {
     this.#routes = new RouteOrder(broker, this.zones, this.writer)
     this.#relay = new Relay(broker, new Predecessors(broker, this.writer), this.#routes)
     this.#slow = new SlowProducers(broker)
+    this.forks = new Forks(broker)
     const buckets = broker.tiering?.tier.stores ?? []
     this.#orders = buckets.map((bucket) => new OrderWriter(broker, this.#stores, bucket))
-    this.#collector = new Collector(broker, this.#orders)
+    this.#collector = new Collector(broker, this.#orders, this.forks)
     broker.ports.telemetry.gauge(
       'stratalog_diskless_pack_age_limit_seconds',
       'Age that a pack may reach while the partitions led here are archived on time.',
@@ -117,6 +128,10 @@ export class DisklessService implements Diskless {
 
   slowProducers(): Notices['producers'] {
     return this.#slow.report()
+  }
+
+  withTail(head: Manifest, store: ObjectStore): Promise<ArchiveView> {
+    return this.forks.withTail(head, store)
   }
 
   findLosses(query: LossQuery): Promise<LossReport> {

@@ -7,6 +7,7 @@ import { Reader } from '../../base/reader.ts'
 import { offset } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'
 import { sameBucketless } from '../../cluster/decide/bucketless.ts'
+import { forkEpochOf, storesAhead } from '../../cluster/decide/history.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
@@ -42,10 +43,9 @@ import { isLedBy, isSoleReplica, placementOf } from './placement.ts'
 import { Replication, type ReplicationDeps } from './replication.ts'
 import {
   archivesCompacted,
-  linkRules,
+  rulesIn,
   logSettings,
   storageOf,
-  topicRules,
   topicSettingsOf,
 } from './topic-rules.ts'
 
@@ -373,7 +373,7 @@ export class Partitions {
     const replica = new Replica(this.#replication, {
       topicName: topic.name,
       log,
-      rules: { ...topicRules(values), ...linkRules(this.image(), topic.id) },
+      rules: rulesIn(this.image(), topic.id, values),
       placement,
       onLeader: (leader) => (topic.leaders[identity.index] = leader),
       onNewerEpoch: () => this.#backlog.expedite(topic.replicas[identity.index]),
@@ -393,6 +393,7 @@ export class Partitions {
     const isMirror = isCopy(roleOf(this.image(), topicId))
     const placement = values && {
       ...placementOf(this.image(), partition, values, identity),
+      forkEpoch: forkEpochOf(this.image(), topicId, index),
       isMirror,
     }
     // No other broker has the records that a sole replica has lost, so waiting would not help.
@@ -468,7 +469,9 @@ export class Partitions {
     for (const topic of delta.removedTopics)
       this.#deps.supervisor.watch('remove topic', this.#removeTopic(topic))
     for (const id of topicsAmong(delta.scopedConfigs, Owner.rewinds)) this.#rewind(id, delta)
-    const isGateMoved = archivesCompacted(delta.before) !== archivesCompacted(delta.image)
+    const isGateMoved =
+      archivesCompacted(delta.before) !== archivesCompacted(delta.image) ||
+      storesAhead(delta.before).join() !== storesAhead(delta.image).join()
     for (const id of delta.brokerConfigs || isGateMoved ? this.#topics.keys() : delta.topicConfigs)
       this.#configure(id)
     for (const id of topicsAmong(delta.scopedConfigs, Owner.role)) this.#configure(id)
@@ -593,7 +596,7 @@ export class Partitions {
     for (const replica of this.#topics.get(topicId)?.replicas ?? []) {
       if (replica === undefined) continue
       replica.log.configure(logSettings(values, this.#deps.settings))
-      replica.configure({ ...topicRules(values), ...linkRules(this.image(), topicId) })
+      replica.configure(rulesIn(this.image(), topicId, values))
       this.#refresh(replica.identity)
     }
     const level = this.#deps.incomplete.levelOf(topicId)

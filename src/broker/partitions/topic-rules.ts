@@ -3,10 +3,12 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { MiB } from '../../base/units.ts'
 import { isBucketless } from '../../cluster/decide/bucketless.ts'
 import { HEALING_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
+import { AHEAD_ADVICE, storesAhead } from '../../cluster/decide/history.ts'
 import { isDiskless, mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { isCopy, roleOf, writeRefusal } from '../../cluster/links/state.ts'
 import { isInternalTopic } from '../../cluster/topic-name.ts'
+import { MAIN_STORE } from '../../config/broker-values.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import type { LogSettings } from '../../log/store/log-host.ts'
@@ -129,16 +131,23 @@ export function topicRules(values: TopicSettings): TopicRules {
 }
 
 /** The rules that a topic's role in a link adds. */
-export function linkRules(
-  image: ClusterImage,
-  id: string,
-): Pick<TopicRules, 'readOnly' | 'copied'> {
+function linkRules(image: ClusterImage, id: string): Pick<TopicRules, 'readOnly' | 'copied'> {
   const role = roleOf(image, id)
   const message = writeRefusal(image, id)
   if (message === null) return { readOnly: undefined, copied: role?.parting }
   const isDraining = role?.state === 'fenced' && role.isDraining === true
   const readOnly = { code: ErrorCode.POLICY_VIOLATION, message, isCopy: isCopy(role), isDraining }
   return { readOnly, copied: undefined }
+}
+
+/** The rules of a topic's leaders. New records must not get the offsets of archived ones. */
+export function rulesIn(image: ClusterImage, id: string, values: TopicSettings): TopicRules {
+  const rules = { ...topicRules(values), ...linkRules(image, id) }
+  const [store = MAIN_STORE] = values.stores
+  if (rules.readOnly || !values.isArchiving || !storesAhead(image).includes(store)) return rules
+  const message = `The store ${store} is ahead of this cluster's disks. ${AHEAD_ADVICE}`
+  const code = ErrorCode.KAFKA_STORAGE_ERROR
+  return { ...rules, readOnly: { code, message, isCopy: false, isDraining: false } }
 }
 
 /**

@@ -46,6 +46,12 @@ export class BucketClaims {
     return this.#life?.generation ?? null
   }
 
+  /** Returns the id of the cluster's life, or null before its first claim. */
+  async life(): Promise<string | null> {
+    if (this.#life === null) await this.#serially(() => this.#load().then(() => undefined))
+    return this.#life?.life ?? null
+  }
+
   /**
    * Publishes the life that this broker had alone. It must precede the presence marker,
    * which lets other brokers claim. Throws `refused` if the bucket belongs to another cluster.

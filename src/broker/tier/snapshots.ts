@@ -9,7 +9,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { withGatewayFacts } from '../../cluster/gateway-routing.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { userNotes } from '../../cluster/security/user-notes.ts'
-import { encodeBucketSnapshot } from '../../cluster/snapshot.ts'
+import { encodeBucketSnapshot, snapshotContent } from '../../cluster/snapshot.ts'
 import { partitionFor } from '../../coordinator/hash.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
@@ -253,5 +253,5 @@ function fingerprint(
     if (value !== null) crc = crypto.crc32c(value, crc)
   }
   const rules = policy ? crypto.sha256(policy).join() : ''
-  return `${crypto.sha256(metadata).join()} ${groups.length} ${crc} ${rules}`
+  return `${crypto.sha256(snapshotContent(metadata)).join()} ${groups.length} ${crc} ${rules}`
 }

@@ -5,6 +5,7 @@ import { sameBucketless } from '../../cluster/decide/bucketless.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { rewindsOf } from '../../cluster/links/state.ts'
 import type { Settings } from '../../config/settings.ts'
+import { within } from '../../flow/backoff.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { SchemaBarrier, type SchemaBarrierDeps } from '../../services/schemas/broker/barrier.ts'
@@ -19,6 +20,8 @@ import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { Tier, type TierDeps, type TieredPartition } from '../../tier/tier.ts'
 import type { Service } from '../assembly/services.ts'
+import type { DataDirectory } from '../data-directory.ts'
+import { History, noteAhead, type HistoryDeps } from '../history/history.ts'
 import type { MomentSources } from '../moments/context.ts'
 import { Recorder } from '../moments/recorder.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -33,6 +36,10 @@ import { StoreSharing } from './store-sharing.ts'
 
 /** Producers count as active for this long after a request. */
 const PRODUCING_MS = 200
+/** A start and a stop wait this long for the marks of the buckets. */
+const HISTORY_WAIT_MS = 1_500
+
+type Directory = Pick<DataDirectory, 'clusterId' | 'wasClean'>
 
 /** The ports of a broker that its tier uses. */
 export type TieringPorts = Omit<
@@ -52,6 +59,10 @@ export class Tiering {
   readonly tier: Tier
   /** The Iceberg service sets it, so that the cost metrics include its files. */
   tableSizes: CostSources['tables'] = () => []
+  /** The service of diskless topics sets it. */
+  beforeTakeover: HistoryDeps['beforeTakeover'] = () => Promise.resolve()
+  /** By store name. The default store has none, because a copy of the disk includes it. */
+  readonly histories: ReadonlyMap<string, History>
   readonly #ports: TieringPorts
   readonly #settings: Settings
   readonly #claims: BucketClaims
@@ -72,7 +83,7 @@ export class Tiering {
   private constructor(
     ports: TieringPorts,
     settings: Settings,
-    clusterId: string,
+    { clusterId, wasClean }: Directory,
     background: TierDeps['background'],
     cache: BlockCache,
   ) {
@@ -93,7 +104,7 @@ export class Tiering {
         background,
         cache,
         claim: (store, name) => this.#claim(store, name),
-        confirm: (store) => this.#claims.confirm(store),
+        confirm: (store, name) => this.#confirm(store, name),
         barrier: (store, topicId) => this.schemasArchived(store, topicId),
         isBusy: () => busy(clock.monotonicMs()),
         generation: () => this.#claims.generation,
@@ -107,6 +118,11 @@ export class Tiering {
         readBytesMax: values.tierReadBytesMax,
       },
     )
+    const life = (): Promise<string | null> => this.#claims.life()
+    const beforeTakeover: HistoryDeps['beforeTakeover'] = (...call) => this.beforeTakeover(...call)
+    const own = { clock, crypto, member, wasClean, life, beforeTakeover, background }
+    const outside = this.tier.stores.slice(values.storeUrl === null ? 1 : 0)
+    this.histories = new Map(outside.map((bucket) => [bucket.name, new History(own, bucket)]))
     this.#snapshots = new Snapshots(
       {
         clock,
@@ -134,12 +150,12 @@ export class Tiering {
   static async open(
     ports: TieringPorts,
     settings: Settings,
-    clusterId: string,
+    directory: Directory,
     supervisor: Supervisor,
   ): Promise<Tiering> {
     const cache = await openCache(ports, settings, supervisor)
     const background = (name: string, work: Promise<void>): void => supervisor.watch(name, work)
-    return new Tiering(ports, settings, clusterId, background, cache)
+    return new Tiering(ports, settings, directory, background, cache)
   }
 
   /**
@@ -155,7 +171,10 @@ export class Tiering {
       return this.#snapshots.close(isClean, finish)
     }
     return {
-      start: () => this.#start(partitions, sources),
+      start: () => {
+        this.#start(partitions, sources)
+        return this.#startHistories()
+      },
       onMetadata: (delta) => this.#onMetadata(delta),
       leave: (isClean) => (hasPeers(this.#ports.member) ? close(isClean) : undefined),
       close,
@@ -226,6 +245,17 @@ export class Tiering {
     for (const hints of this.#hints) hints.start()
   }
 
+  /** Lets a broker that has started from a backup learn of that before it takes records. */
+  async #startHistories(): Promise<void> {
+    const { clock, member } = this.#ports
+    const histories = [...this.histories.values()]
+    for (const history of histories) history.start()
+    if (!member.isController || member.image().topicNames().length === 0) return
+    // The claim repeats the check, and reports its failure.
+    const checks = Promise.allSettled(histories.map((history) => history.check()))
+    await within(clock, HISTORY_WAIT_MS, checks)
+  }
+
   /** The partitions with tasks. One that has stopped uploading does not wait for a bucket. */
   #served(partitions: Partitions): Iterable<TieredPartition> {
     return this.tier.isShared ? archivedPartitions(partitions) : tieredPartitions(partitions)
@@ -294,6 +324,7 @@ export class Tiering {
 
   #onMetadata(delta: ImageDelta): void {
     this.#snapshots.applied(delta)
+    for (const history of this.histories.values()) history.onMetadata(delta)
     this.#intake?.applied(delta)
     for (const { name } of this.#ports.member.isController ? delta.removedTopics : []) {
       for (const hints of this.#hints) hints.remove(name)
@@ -313,7 +344,9 @@ export class Tiering {
   }
 
   /** Stops scheduling work and waits for running tasks. */
-  async close(): Promise<void> {
+  async close(isClean: boolean): Promise<void> {
+    const marks = Array.from(this.histories.values(), (history) => history.close(isClean))
+    await within(this.#ports.clock, HISTORY_WAIT_MS, Promise.allSettled(marks))
     for (const sharing of this.#sharing) sharing.close()
     for (const barrier of this.#barriers.values()) barrier.close()
     const scrubber = this.#scrubber?.close()
@@ -327,8 +360,17 @@ export class Tiering {
     await Promise.all([this.tier.close(), ...parts])
   }
 
+  async #confirm(store: ObjectStore, name: string): Promise<void> {
+    await Promise.all([this.#claims.confirm(store), this.histories.get(name)?.check()])
+  }
+
   async #claim(store: ObjectStore, name: string): Promise<void> {
+    const history = this.histories.get(name)
+    // The claim can change the bucket's master key, which an old backup must not do.
+    await history?.check()
     await this.#claims.claim(store)
+    await history?.admit()
+    await noteAhead(this.#ports.member, name, false)
     this.#snapshots.scheduleSoon()
     if (this.#removing.has(name)) return
     this.#removing.add(name)

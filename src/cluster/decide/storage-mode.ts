@@ -4,6 +4,7 @@
 // Placeholders outlast a change back to `disk`, and only the archive frees their packs. Such a
 // topic therefore gets a mark. It stays tiered, and is never compacted.
 import { ErrorCode } from '../../base/error-codes.ts'
+import type { Doubt } from '../../tier/diskless/proof.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
 import { PROPERTY_OWNER, type ClusterImage, type ConfigMap, type TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
@@ -19,6 +20,14 @@ export const ERA_PROPERTY = 'diskless.era'
 /** The property with the era below which the collector may have deleted packs. It only rises. */
 export const FLOOR_PROPERTY = 'diskless.floor'
 
+/** The property with the eras that another history may have used. See tier/diskless/proof.ts. */
+export const DOUBTS_PROPERTY = 'diskless.doubts'
+/** Ids share 256 of these properties, so the metadata stays bounded and may forget a deletion. */
+const DELETED = 'diskless.deleted.'
+
+/** The property with the span of eras below which the collector has emptied a store. */
+export const sweptProperty = (store: string): string => `diskless.swept.${store}`
+
 const markOf = (topicId: string): string => `diskless.before.${topicId}`
 
 const property = (name: string, value: string | null): MetadataRecord => {
@@ -27,6 +36,22 @@ const property = (name: string, value: string | null): MetadataRecord => {
 
 /** The era of new packs. */
 export const eraIn = (image: ClusterImage): number => Number(image.property(ERA_PROPERTY) ?? 0)
+
+/** Decodes the value of DOUBTS_PROPERTY. */
+export const decodeDoubts = (value?: string | null): Doubt[] => JSON.parse(value ?? '[]') as Doubt[]
+
+/** The eras of the present life that are in doubt. */
+export const doubtsIn = (image: ClusterImage): Doubt[] =>
+  decodeDoubts(image.property(DOUBTS_PROPERTY))
+
+const deletionRecord = (topicId: string): MetadataRecord =>
+  property(DELETED + topicId.substring(0, 2), topicId)
+
+/** The ids of the diskless topics that were lately deleted, also in earlier lives. */
+export const deletedTopicsIn = (image: ClusterImage): string[] =>
+  [...image.brokerConfigs(PROPERTY_OWNER)].flatMap(([name, id]) =>
+    name.startsWith(DELETED) ? id : [],
+  )
 
 /** Whether a topic's settings send new records to the bucket first. */
 export const isDiskless = (configs: ConfigMap): boolean => configs.get(MODE)?.trim() === 'bucket'
@@ -38,11 +63,15 @@ export const mayHavePlaceholders = (image: ClusterImage, topic: TopicImage | und
 
 /** The records with which a restored cluster goes on. It has no placeholders, and new eras. */
 export const restoredModeRecords = (before: ClusterImage): MetadataRecord[] =>
-  before.property(ERA_PROPERTY) === undefined ? [] : [FEATURE, property(ERA_PROPERTY, '1')]
+  before.property(ERA_PROPERTY) === undefined
+    ? []
+    : [FEATURE, property(ERA_PROPERTY, '1'), ...deletedTopicsIn(before).map(deletionRecord)]
 
-/** Removes the mark of a deleted topic. */
-export const modeRemovalRecords = (image: ClusterImage, topicId: string): MetadataRecord[] =>
-  image.property(markOf(topicId)) === undefined ? [] : [property(markOf(topicId), null)]
+/** Removes the mark of a deleted topic, and records that its packs may go. */
+export const modeRemovalRecords = (image: ClusterImage, topicId: string): MetadataRecord[] => [
+  ...(image.property(markOf(topicId)) === undefined ? [] : [property(markOf(topicId), null)]),
+  ...(mayHavePlaceholders(image, image.topicById(topicId)) ? [deletionRecord(topicId)] : []),
+]
 
 /** Gives a new topic the default mode if it can have it, and keeps tiered one that leaves it. */
 export function withStorageMode(

@@ -22,6 +22,7 @@ import {
   validateTopicName,
 } from '../topic-name.ts'
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
+import { forkRemovalRecords } from './history.ts'
 import { REGISTRY_OWNED, withPinnedSettings, deadJobsTopicsOf } from './internal-topics.ts'
 import { movableOf } from './moves/movable.ts'
 import { icebergRemovalRecords } from '../iceberg-rules.ts'
@@ -449,12 +450,14 @@ export const deleteTopics = (
       ...icebergRemovalRecords(image, topic.id),
       ...modeRemovalRecords(image, topic.id),
       ...linkRemovalRecords(image, topic.id),
+      ...forkRemovalRecords(image, topic.id),
       ...deadJobsTopicsOf(image, topic.name)
         .filter(({ id, name }) => !ids.has(id) && !names.has(name))
         .flatMap((dead): MetadataRecord[] => [
           { kind: 'removeTopic', topicId: dead.id },
           raiseFirstEpoch(image, dead, floors),
           ...linkRemovalRecords(image, dead.id),
+          ...forkRemovalRecords(image, dead.id),
         ]),
     ])
     return [{ ...OK, ...known }]

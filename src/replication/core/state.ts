@@ -31,6 +31,8 @@ export interface Assignment {
   readonly isAvailable: boolean
   /** When the leader may continue with fewer than R whole replicas. */
   readonly acceptsLoss: 'never' | 'all-responded' | 'always'
+  /** A log from before this epoch lacks records that another history has put in the bucket. */
+  readonly forkEpoch?: number
 }
 
 /** The steps of a leader. `copying` and `preparing` are skipped if there is nothing to do. */

@@ -53,7 +53,7 @@ export function chooseLog(core: Core, lead: Leadership): void {
   const outcome = sealOutcome(assignment, lead)
   if (outcome === 'waiting') return
   const chosen = lead.votes.reduce((best, vote) => (comparePositions(vote, best) > 0 ? vote : best))
-  lead.isLossy = outcome === 'lossy'
+  lead.isLossy = outcome === 'lossy' || chosen.lastEpoch < (assignment.forkEpoch ?? -1)
   lead.chosen = chosen
   lead.stage = 'copying'
   if (comparePositions(chosen, core.log) === 0) finishCopy(core, lead)

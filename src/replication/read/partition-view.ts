@@ -350,8 +350,9 @@ async function readArchived(
   from: Offset,
   limits: ArchivedLimits,
 ): Promise<ReadOutcome> {
-  // A log that has copied compacted records cannot tell which later archived ones were aborted.
-  const end = limits.isolation === 1 ? Math.min(limits.end, tier.log.localStart) : limits.end
+  // The disk has the later records. Those of the archive may be from another history, and a log
+  // that has copied compacted records cannot tell which of them were aborted.
+  const end = Math.min(limits.end, tier.log.localStart)
   const read = await tier.read(from, { ...limits, end: offset(end) })
   // The records are neither on disk nor archived. An empty result would look like the log end.
   if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {

@@ -3,7 +3,7 @@
 import { concatBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
-import { KiB } from '../../base/units.ts'
+import { KiB, offset } from '../../base/units.ts'
 import type { LogRead, ReadLimits } from '../../log/cache/log-read.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { PartitionReader } from '../../log/partition/partition-reader.ts'
@@ -48,20 +48,35 @@ export async function readReal(
   }
   const tier = await places.archive()
   if (fetched > 0 && tier?.manifest && from < archiveEnd(tier.manifest)) {
-    const archived = await tier.read(from, limits)
-    if (archived.bytes > 0) return archived
+    const archived = await readShared(tier, from, limits)
+    if (archived !== null) return archived
   }
   try {
     return await expandThrough(last)
   } catch (error) {
     // Another store's outage may hide that the pack has been collected.
     if (!(error instanceof OperatingError)) throw error
-    const archived = await tier?.read(from, limits)
-    if (archived !== undefined && archived.bytes > 0) return archived
+    const archived = tier && (await readShared(tier, from, limits))
+    if (archived !== null) return archived
     // The records before a loss stay readable.
     if (last === 0 || !isLoss(error)) throw error
     return expandThrough(0)
   }
+}
+
+/** Reads the archive as far as it has this log's records. Returns null if it has none there. */
+async function readShared(
+  tier: PartitionTier,
+  from: Offset,
+  limits: ReadLimits,
+): Promise<LogRead | null> {
+  const read = await tier.read(from, limits)
+  // The read may have loaded another manifest.
+  const end = offset(Math.min(tier.departure, limits.end))
+  if (read.bytes > 0 && read.nextOffset <= end) return read
+  read.release()
+  const isCut = from < end && end < read.nextOffset && end < limits.end
+  return isCut ? readShared(tier, from, { ...limits, end }) : null
 }
 
 const resultOf = (real: Uint8Array): Omit<LogRead, 'nextOffset'> => ({

@@ -38,6 +38,7 @@ const PREFIXES: ByKind<((topicId: string) => string) | null> = {
   // The marker goes last.
   gone: null,
   owner: null,
+  history: null,
   presence: null,
   probe: null,
 }

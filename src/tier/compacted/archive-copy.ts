@@ -32,7 +32,7 @@ export class ArchiveCopy {
 
   /** Yields the verified batches of `entry` from the one with `from` on, a few MiB at a time. */
   async *batches(
-    { end }: SegmentEntry,
+    { end }: Pick<SegmentEntry, 'end'>,
     from: Offset,
     signal?: AbortSignal,
   ): AsyncGenerator<Uint8Array[], void, undefined> {

@@ -9,6 +9,7 @@
 //
 // A report counts only from the leader epoch in the collector's metadata, or a later one. Each
 // further leader then has at least that metadata, and no placeholder that the reporter lacked.
+// proof.ts has the rule for eras that another history may have used.
 
 /** The oldest era that a leader accepts in era `current`. An upload thus has a whole era's time. */
 export const oldestAccepted = (current: number): number => current - 1

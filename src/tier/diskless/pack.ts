@@ -10,9 +10,11 @@ import { OperatingError } from '../../base/errors.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { Segment } from '../../log/segment/segment.ts'
 import type { Crypto } from '../../ports/crypto.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
 import { int32At, putInt32 } from '../../record/header.ts'
 import type { PackId, Pointer } from '../../record/placeholder.ts'
 import { PACKS_PREFIX } from '../keys.ts'
+import type { Manifest } from '../manifest/manifest.ts'
 
 type Checksums = Pick<Crypto, 'crc32c'>
 
@@ -23,6 +25,9 @@ const KEY = /^packs\/\d+\/(\d{10})-[0-9a-f]{16}\.(?:pack|enc)$/
 
 /** The position of the first section. */
 export const PACK_HEADER_BYTES = 8
+
+/** The bytes of a pack besides its sections. */
+export const PACK_FRAME_BYTES: number = PACK_HEADER_BYTES + CRC_BYTES
 
 /** The key prefix of the packs that a cluster has written after `restores` restores. */
 export const packsPrefix = (restores: number): string =>
@@ -44,7 +49,7 @@ export function eraInKey(key: string): number | null {
 
 /** Joins sections to a pack. It is not shared memory, which V8 would free much too late. */
 export function encodePack(crypto: Checksums, sections: readonly Uint8Array[]): Uint8Array {
-  const size = sections.reduce((sum, { length }) => sum + length, PACK_HEADER_BYTES + CRC_BYTES)
+  const size = sections.reduce((sum, { length }) => sum + length, PACK_FRAME_BYTES)
   const bytes = new Uint8Array(size)
   putInt32(bytes, 0, MAGIC)
   putInt32(bytes, 4, VERSION)
@@ -106,6 +111,8 @@ export interface PackSource {
   read(span: Span, reading: Reading): Promise<Uint8Array>
   /** Null unless an election may have brought back batches of an unarchived segment. */
   revivalOf?(log: PartitionLog, segment: Segment): Revival | null
+  /** Archives the records that packs and their order have beyond a log that has lost some. */
+  archiveTail?(log: PartitionLog, manifest: Manifest, store: ObjectStore): Promise<void>
 }
 
 /** The packs of a broker that has no store. */

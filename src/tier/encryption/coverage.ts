@@ -13,6 +13,7 @@ export type Coverage = 'whole' | 'ranges' | 'plain' | 'names' | 'none'
 
 const COVERAGE: ByKind<Coverage> = {
   owner: 'names',
+  history: 'none',
   snapshot: 'whole',
   moment: 'whole',
   pack: 'ranges',

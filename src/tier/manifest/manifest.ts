@@ -118,3 +118,9 @@ export function segmentsAfter({ pages, entries }: Manifest, at: number): number 
   const paged = pages.reduce((sum, { end, count }) => (end > at ? sum + count : sum), 0)
   return paged + entries.filter(({ end }) => end > at).length
 }
+
+/** Whether an archive may have records at or after `from`. Offset gaps do not count. */
+export function hasRecordsFrom({ pages, entries }: Manifest, from: number): boolean {
+  const last = entries.findLast(({ end, recordCount }) => end <= from || recordCount > 0)
+  return last === undefined ? pages.some(({ end }) => end > from) : last.end > from
+}

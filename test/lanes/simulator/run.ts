@@ -9,6 +9,7 @@ import { fork, spawnSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { DIRECTED_MUTANTS } from '../../mutants/directed.ts'
+import { HISTORY_MUTANTS } from '../../mutants/histories.ts'
 import { MOVE_MUTANTS } from '../../mutants/moves.ts'
 import { PRODUCT_MUTANTS } from '../../mutants/product.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
@@ -153,6 +154,7 @@ async function runMutants(names: readonly string[]): Promise<void> {
       : Object.keys({
           ...CLUSTER_MUTANTS,
           ...DIRECTED_MUTANTS,
+          ...HISTORY_MUTANTS,
           ...MOVE_MUTANTS,
           ...PRODUCT_MUTANTS,
           ...RAFT_MUTANTS,

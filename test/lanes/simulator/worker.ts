@@ -4,6 +4,7 @@ import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { DIRECTED_MUTANTS, type DirectedMutant } from '../../mutants/directed.ts'
+import { HISTORY_MUTANTS } from '../../mutants/histories.ts'
 import { loadMutant } from '../../mutants/load.ts'
 import type { Mutant } from '../../mutants/load.ts'
 import { MOVE_MUTANTS } from '../../mutants/moves.ts'
@@ -12,12 +13,9 @@ import { RAFT_MUTANTS } from '../../mutants/raft.ts'
 import { REGION_MUTANTS } from '../../mutants/regions.ts'
 import { RESTORE_MUTANTS } from '../../mutants/restore.ts'
 import type { Scenarios } from '../../simulator/directed/support.ts'
-import type { simulateMoves } from '../../simulator/moves/simulation.ts'
 import type { Profile } from '../../simulator/plan.ts'
 import { drawPlan } from '../../simulator/product/plan.ts'
 import type { simulateProduct } from '../../simulator/product/simulation.ts'
-import type { simulateRegions } from '../../simulator/regions/simulated.ts'
-import type { simulateRestore } from '../../simulator/restore/simulated.ts'
 import type { Report, simulate } from '../../simulator/simulation.ts'
 
 /** A mutant that passes this many seeds has survived. */
@@ -44,39 +42,22 @@ const loadCluster = (edits: Mutant): Promise<{ simulate: typeof simulate }> =>
 
 const original = loadCluster([])
 
-async function raftCheck(edits: Mutant): Promise<Check> {
-  const raft = await loadMutant<{ simulate: (seed: number) => unknown }>(
-    'test/raft/simulation.ts',
-    edits,
-  )
+/** The simulations that throw at a violation: their mutants, their file and their function. */
+const DRILLS = [
+  [RAFT_MUTANTS, 'test/raft/simulation.ts', 'simulate'],
+  [RESTORE_MUTANTS, 'test/simulator/restore/simulated.ts', 'simulateRestore'],
+  [REGION_MUTANTS, 'test/simulator/regions/simulated.ts', 'simulateRegions'],
+  [MOVE_MUTANTS, 'test/simulator/moves/simulation.ts', 'simulateMoves'],
+  [HISTORY_MUTANTS, 'test/simulator/histories/drill.ts', 'simulateHistories'],
+] as const
+
+async function drillCheck(file: string, name: string, edits: Mutant): Promise<Check> {
+  const drills = await loadMutant<Record<string, (seed: number) => unknown>>(file, edits)
+  const drill = must(drills[name], 'The file has the simulation')
   return (seed) =>
     Promise.resolve(seed)
-      .then(raft.simulate)
+      .then((one) => drill(one))
       .then(() => null, String)
-}
-
-async function restoreCheck(edits: Mutant): Promise<Check> {
-  const drills = await loadMutant<{ simulateRestore: typeof simulateRestore }>(
-    'test/simulator/restore/simulated.ts',
-    edits,
-  )
-  return (seed) => drills.simulateRestore(seed).then(() => null, String)
-}
-
-async function movesCheck(edits: Mutant): Promise<Check> {
-  const moves = await loadMutant<{ simulateMoves: typeof simulateMoves }>(
-    'test/simulator/moves/simulation.ts',
-    edits,
-  )
-  return (seed) => moves.simulateMoves(seed).then(() => null, String)
-}
-
-async function regionsCheck(edits: Mutant): Promise<Check> {
-  const drills = await loadMutant<{ simulateRegions: typeof simulateRegions }>(
-    'test/simulator/regions/simulated.ts',
-    edits,
-  )
-  return (seed) => drills.simulateRegions(seed).then(() => null, String)
 }
 
 /** Loads at the first seed, so that a control costs nothing until a mutant has failed. */
@@ -103,14 +84,10 @@ function seedsOf({ seed: known, needs }: ProductMutant): number[] {
 async function checksOf(name: string): Promise<readonly [Check, Check]> {
   const product = PRODUCT_MUTANTS[name]
   if (product !== undefined) return [productCheck(product.edits), productControl]
-  const raftEdits = RAFT_MUTANTS[name]
-  if (raftEdits !== undefined) return [await raftCheck(raftEdits), await raftCheck([])]
-  const restoreEdits = RESTORE_MUTANTS[name]
-  if (restoreEdits !== undefined) return [await restoreCheck(restoreEdits), await restoreCheck([])]
-  const moveEdits = MOVE_MUTANTS[name]
-  if (moveEdits !== undefined) return [await movesCheck(moveEdits), await movesCheck([])]
-  const regionEdits = REGION_MUTANTS[name]
-  if (regionEdits !== undefined) return [await regionsCheck(regionEdits), await regionsCheck([])]
+  for (const [mutants, file, drill] of DRILLS) {
+    const found = mutants[name]
+    if (found) return [await drillCheck(file, drill, found), await drillCheck(file, drill, [])]
+  }
   const { edits, profile } = must(CLUSTER_MUTANTS[name], 'The mutant exists')
   const checkOf =
     (module: Awaited<typeof original>): Check =>

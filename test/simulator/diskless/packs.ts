@@ -2,13 +2,17 @@
 // the archive from the bucket, so it shares nothing with the collector's eras and reports.
 import { must } from '../../../src/base/assert.ts'
 import type { Offset } from '../../../src/base/units.ts'
+import { doubtsIn } from '../../../src/cluster/decide/storage-mode.ts'
+import { restoresOf } from '../../../src/cluster/gateway-routing.ts'
 import type { ClusterImage } from '../../../src/cluster/image.ts'
 import { pointerOf } from '../../../src/record/placeholder.ts'
 import { expand } from '../../../src/tier/diskless/expand.ts'
-import type { PackSource } from '../../../src/tier/diskless/pack.ts'
-import { PACKS_PREFIX, headKey } from '../../../src/tier/keys.ts'
+import { eraInKey, packsPrefix, type PackSource } from '../../../src/tier/diskless/pack.ts'
+import { isDoubted } from '../../../src/tier/diskless/proof.ts'
+import { headKey } from '../../../src/tier/keys.ts'
 import { decodeHead } from '../../../src/tier/manifest/head.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
+import type { SimBucket } from '../../sim/object-store.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Machine } from '../machine.ts'
 import { TOOLS } from '../records.ts'
@@ -29,6 +33,13 @@ interface Witness {
   readonly cluster: SimCluster
   count(event: string): void
   fail(error: unknown): void
+}
+
+/** Describes the packs that must still go. Those in doubt may stay for the restore window. */
+export function leftoversIn(bucket: SimBucket, image: ClusterImage): string[] {
+  const keys = bucket.keys(packsPrefix(restoresOf(image)))
+  const due = keys.filter((key) => !isDoubted(doubtsIn(image), eraInKey(key) ?? -1))
+  return due.map((key) => `${key} is never collected`)
 }
 
 /** Fails a run once a committed placeholder has neither its pack nor a place in the archive. */
@@ -92,8 +103,7 @@ export class PackChecker {
 
   /** Describes the packs in the bucket. */
   leftovers(): string[] {
-    const keys = this.#run.cluster.bucket.keys(PACKS_PREFIX)
-    return keys.map((key) => `${key} is never collected`)
+    return leftoversIn(this.#run.cluster.bucket, must(this.#image, 'A broker has started'))
   }
 
   #onChange(nonce: string, bytes: Uint8Array | null): void {

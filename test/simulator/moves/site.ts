@@ -7,13 +7,13 @@ import type { Crypto } from '../../../src/ports/crypto.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { isHarmful } from '../../../src/tier/audit/report.ts'
 import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
-import { PACKS_PREFIX } from '../../../src/tier/keys.ts'
 import type { TopicRef } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { succeeded } from '../client.ts'
 import type { SimCluster } from '../cluster.ts'
 import { alter } from '../directed/support.ts'
+import { leftoversIn } from '../diskless/packs.ts'
 import type { Machine } from '../machine.ts'
 import { TOOLS, encodeBatch } from '../records.ts'
 import { Violation } from '../run.ts'
@@ -157,8 +157,8 @@ export class MoveSite {
   async checkCollection(): Promise<void> {
     for (const name of DISKLESS) await alter(this.cluster, name, { [LAG]: '1000' })
     await this.#eventually(() => {
-      const [key] = Object.values(this.stores).flatMap((bucket) => bucket.keys(PACKS_PREFIX))
-      return key === undefined ? null : `${key} is never collected`
+      const image = must(this.cluster.running[0], 'A broker runs').broker.member.image()
+      return Object.values(this.stores).flatMap((bucket) => leftoversIn(bucket, image))[0] ?? null
     })
     for (const name of DISKLESS) await alter(this.cluster, name, { [LAG]: null })
   }

@@ -5,6 +5,7 @@ import { simulate as simulateRaft } from '../../raft/simulation.ts'
 import { noChaosCounts } from '../../tier/chaos/counts.ts'
 import { simulate as simulateTier } from '../../tier/chaos/simulation.ts'
 import { simulateDiskless } from '../diskless/simulation.ts'
+import { simulateHistories } from '../histories/drill.ts'
 import { simulateMoves } from '../moves/simulation.ts'
 import { simulateProduct } from '../product/simulation.ts'
 import { simulateRegions } from '../regions/simulated.ts'
@@ -27,6 +28,7 @@ const SIMULATIONS: Record<Kind, Simulation> = {
   cluster: async (seed) => (await simulate(seed)).violation,
   diskless: async (seed) => (await simulateDiskless(seed)).violation,
   restore: throwing(simulateRestore),
+  histories: throwing(simulateHistories),
   moves: throwing(simulateMoves),
   regions: throwing(simulateRegions),
   tables: async (seed) => (await simulateTables(seed, 'linearizable', 7))[0] ?? null,

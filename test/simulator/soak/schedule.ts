@@ -6,6 +6,7 @@ export const SHARES = {
   cluster: 6,
   diskless: 4,
   restore: 2,
+  histories: 2,
   moves: 1,
   regions: 3,
   tables: 2,

@@ -8,6 +8,7 @@ const SEGMENT = 'seg/00000000000000000001-1-0123456789abcdef.enc'
 
 const KEYS: ByKind<string> = {
   owner: 'cluster.json',
+  history: 'history',
   snapshot: 'meta/1-a.snap',
   moment: 'moments/1-2-a',
   pack: 'packs/00000/0000000001-a.pack',

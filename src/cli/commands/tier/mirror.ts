@@ -15,7 +15,7 @@ import { copyMoments } from '../../../tier/cut/moments.ts'
 import { copyTails } from '../../../tier/diskless/copy-tails.ts'
 import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'
 import { RECEIPTS_PREFIX, REJECTED_PREFIX } from '../../../tier/intake/intake-keys.ts'
-import { COPIED_ALL_KEY, GONE_PREFIX, icebergPrefix } from '../../../tier/keys.ts'
+import { COPIED_ALL_KEY, GONE_PREFIX, HISTORY_KEY, icebergPrefix } from '../../../tier/keys.ts'
 import { stepsOf, type ByKind } from '../../../tier/kinds.ts'
 import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import { copyArchive, type CopyArchivePorts } from '../../../tier/mirror/copy-archive.ts'
@@ -84,6 +84,11 @@ const COPIES: ByKind<Step | null> = {
   gone: ofAllTopics((copy) => copyPrefix(copy, GONE_PREFIX)),
   snapshot: ({ from, to, crypto }) => copySnapshot(from, to, crypto),
   moment: ofAllTopics(({ from, to }) => copyMoments(from, to)),
+  // The copy is ahead of the same disks as its source.
+  history: ofAllTopics(async ({ from, to }) => {
+    const mark = await from.get(HISTORY_KEY)
+    if (mark !== null) await to.put(HISTORY_KEY, mark.bytes)
+  }),
   copied: ofAllTopics(({ to }) => to.put(COPIED_ALL_KEY, new Uint8Array(0))),
   // A table names its files by their URLs. A broker builds it again from the log.
   iceberg: null,

@@ -9,6 +9,7 @@ import type { Services } from '../../services.ts'
 import { pricesOf } from '../../../tier/cost/prices.ts'
 import { storageCost } from '../../../tier/cost/cost.ts'
 import { manifestsOf, withStore, withTier, type StoreFlags } from './archives.ts'
+import { adoptCommand } from './adopt.ts'
 import { doctorCommand } from './doctor.ts'
 import { exportCommand } from './export.ts'
 import { mirrorCommand } from './mirror.ts'
@@ -27,6 +28,7 @@ export function tierCommand(io: Io, tier: NonNullable<Services['tier']>): Comman
     .addCommand(restoreCommand(io, tier))
     .addCommand(exportCommand(io, tier))
     .addCommand(mirrorCommand(io, tier))
+    .addCommand(adoptCommand(io))
     .addCommand(skipCommand(io, tier))
     .addCommand(recoverCommand(io, tier))
     .addCommand(planCommand(io))

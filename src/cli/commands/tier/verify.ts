@@ -15,13 +15,14 @@ import { auditPartition, type AuditFinding } from '../../../tier/audit/audit-par
 import { auditTails } from '../../../tier/audit/audit-tails.ts'
 import { formatFindings, isHarmful } from '../../../tier/audit/report.ts'
 import { listAll } from '../../../tier/bucket/bulk-operations.ts'
+import { decodeMark } from '../../../tier/bucket/history-mark.ts'
 import { decodeClusterSnapshot } from '../../../tier/bucket/snapshot.ts'
 import { asideKey, listAsides, viewOf } from '../../../tier/cut/aside.ts'
 import { decodeMoment } from '../../../tier/cut/moments.ts'
 import { INTAKE_PREFIX, RECEIPTS_PREFIX } from '../../../tier/intake/intake-keys.ts'
 import { decodeIntake } from '../../../tier/intake/intake-object.ts'
 import { decodeReceipts } from '../../../tier/intake/receipt.ts'
-import { META_PREFIX, MOMENTS_PREFIX } from '../../../tier/keys.ts'
+import { HISTORY_KEY, META_PREFIX, MOMENTS_PREFIX } from '../../../tier/keys.ts'
 import { stepsOf, type ByKind } from '../../../tier/kinds.ts'
 import type { Io } from '../../io.ts'
 import { megabytes, printStatus, startProgress } from '../../output.ts'
@@ -72,6 +73,7 @@ const READS_MAX = 8
 const CHECKS: ByKind<Check | null> = {
   // Every command reads it first.
   owner: null,
+  history: decoding(HISTORY_KEY, decodeMark),
   snapshot: decoding(META_PREFIX, decodeClusterSnapshot),
   moment: decoding(MOMENTS_PREFIX, decodeMoment),
   head: checkArchives,

@@ -1,0 +1,207 @@
+// `tier adopt` lets a cluster go on with a bucket that another history has written since the two
+// parted. Each affected partition takes the bucket's later records, and continues after a gap.
+//
+// That keeps the records of both sides only if the log has none of its own at the bucket's offsets.
+// Two histories use the same epochs, so each leader compares the last batch that both have.
+//
+//   compare ▶ commit new epochs and forks ▶ replace the marks ▶ the leaders open as after a loss
+import { concatBytes, equalBytes } from '../../base/bytes.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
+import { MiB, offset } from '../../base/units.ts'
+import { storesAhead, type Adopted } from '../../cluster/decide/history.ts'
+import { OK, errorOutcome, type Outcome } from '../../cluster/decision.ts'
+import type { TopicImage } from '../../cluster/image.ts'
+import { hasUserRecords } from '../../cluster/topic-name.ts'
+import { decodeSnapshot } from '../../cluster/snapshot.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
+import * as header from '../../record/header.ts'
+import { realHeader } from '../../record/placeholder.ts'
+import type { Replica } from '../../replication/replica.ts'
+import { readLocalManifest } from '../../tier/bucket/local-manifest.ts'
+import { newestSnapshot } from '../../tier/bucket/snapshot.ts'
+import { openArchive } from '../../tier/compacted/download.ts'
+import { goneKey, topicPrefix } from '../../tier/keys.ts'
+import { archiveBase, archiveEnd } from '../../tier/manifest/manifest.ts'
+import type { PartitionTier } from '../../tier/partition-tier.ts'
+import { PageCache } from '../../tier/read/page-cache.ts'
+import type { ArchiveView } from '../append/diskless-port.ts'
+import type { Shared } from '../assembly/declaration.ts'
+import { atBroker } from '../cluster-log/serve-method.ts'
+import { keyOf } from '../moments/context.ts'
+import { COMPARE_WITH_BUCKET, type Comparison } from './adoption-method.ts'
+
+const COMPARE_MS = 300_000
+const PARTITIONS_MAX = 16
+
+const archivedTopics = ({ member, settings }: Shared): TopicImage[] =>
+  [...member.image().allTopics()].filter(({ configs }) => settings.topic(configs).isArchiving)
+
+/** Returns what an adoption does. If an outcome has an error, or in a dry run, nothing changes. */
+export async function adopt(broker: Shared, isDryRun: boolean): Promise<Outcome[]> {
+  const { member, tiering, log } = broker
+  await log.fresh.catchUp()
+  const ahead = storesAhead(member.image())
+  const { items, outcomes } = await plan(broker, ahead)
+  if (isDryRun || outcomes.some(({ code }) => code !== ErrorCode.NONE)) return outcomes
+  if (items.length + ahead.length > 0) await member.controller.adoptArchives(items)
+  for (const name of ahead) await tiering?.histories.get(name)?.adopt()
+  return outcomes
+}
+
+async function plan(
+  broker: Shared,
+  ahead: readonly string[],
+): Promise<{ items: Adopted[]; outcomes: Outcome[] }> {
+  const { member, ports, tiering } = broker
+  const image = member.image()
+  const calling = { peers: member.peers, clock: ports.clock }
+  const responses = await Promise.all(
+    image
+      .liveBrokers()
+      .map(({ id }) => atBroker(calling, id, COMPARE_WITH_BUCKET, { ahead }, COMPARE_MS)),
+  )
+  const found = new Map(
+    responses
+      .flatMap((one) => one?.partitions ?? [])
+      .map((one) => [keyOf(one.topicId, one.index), one]),
+  )
+  const first = tiering?.tier.stores.find(({ name }) => ahead.includes(name))
+  const snapshot = first && (await newestSnapshot(first.store, ports.crypto, () => undefined))
+  const other = snapshot ? decodeSnapshot(snapshot.metadata) : image
+  const items: Adopted[] = []
+  const outcomes: Outcome[] = ahead.map((name) => ({
+    ...OK,
+    message: `the store ${name} belongs to this cluster again, and refuses the other one`,
+  }))
+  for (const { id: topicId, name, partitions } of archivedTopics(broker)) {
+    for (const index of partitions.keys()) {
+      const one = found.get(keyOf(topicId, index))
+      const { isConflict, text } = one ?? {
+        isConflict: true,
+        text: 'has no leader that can read the bucket',
+      }
+      if (text === '') continue
+      const message = `${name}-${index} ${text}`
+      outcomes.push(
+        isConflict ? errorOutcome(ErrorCode.POLICY_VIOLATION, message) : { ...OK, message },
+      )
+      // An Iceberg table or a client may know epochs that the archive lacks.
+      const epoch = Math.max(one?.epoch ?? 0, other.partition(topicId, index)?.leaderEpoch ?? 0)
+      items.push({ topicId, index, epoch })
+    }
+  }
+  for (const { id, name } of other.allTopics()) {
+    if (image.topicById(id) !== undefined || !hasUserRecords(name)) continue
+    const message = `the other cluster's topic ${name} is given up; see ${topicPrefix(id)}`
+    outcomes.push({ ...OK, message })
+  }
+  return { items, outcomes }
+}
+
+/** Compares the partitions that this broker leads. It omits those whose store does not respond. */
+export async function compareAll(broker: Shared, ahead: readonly string[]): Promise<Comparison[]> {
+  const { partitions } = broker
+  const all = archivedTopics(broker).flatMap(({ id: topicId, partitions: own }) =>
+    Array.from(own.keys(), (index) => ({ topicId, index })),
+  )
+  const results: Comparison[] = []
+  await forEachConcurrent(all, PARTITIONS_MAX, async (identity) => {
+    const topic = partitions.byId(identity.topicId)
+    const leader = topic && (await partitions.lead(topic, identity.index))
+    const replica = topic?.replicas[identity.index]
+    if (!leader?.tier || !replica) return
+    // After an interrupted adoption, the leader waits for the mark.
+    const isForked = replica.core.log.lastEpoch < (replica.placement.forkEpoch ?? -1)
+    if (isForked) results.push({ ...identity, ...UNAFFECTED })
+    if (isForked || !leader.isOpen) return
+    try {
+      results.push({ ...identity, ...(await compare(broker, replica, leader.tier, ahead)) })
+    } catch (error) {
+      if (isDamage(error))
+        results.push({ ...identity, ...conflict(`cannot be compared: ${error.message}`) })
+      else if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
+    }
+  })
+  return results
+}
+
+type Finding = Omit<Comparison, 'topicId' | 'index'>
+
+const UNAFFECTED: Finding = { epoch: 0, isConflict: false, text: '' }
+
+const conflict = (text: string): Finding => ({ epoch: 0, isConflict: true, text })
+
+async function compare(
+  broker: Shared,
+  replica: Replica,
+  tier: PartitionTier,
+  ahead: readonly string[],
+): Promise<Finding> {
+  const { ports, partitions } = broker
+  const { log } = replica
+  await tier.openCopy()
+  const head = await tier.archive.refresh()
+  const primary = tier.primaryStore
+  if (!ahead.includes(primary.name) && !tier.isForeign) {
+    const mirror = log.settings.stores.find((name) => ahead.includes(name))
+    if (mirror === undefined) return UNAFFECTED
+    return conflict(`has another history in its mirror ${mirror}: give that an empty bucket`)
+  }
+  let store = primary.storeOf(head.topicId)
+  if ((await store.head(goneKey(head.topicId))) !== null)
+    return conflict('was deleted by the other cluster: copy its records, and delete the topic')
+  let manifest = head
+  if (log.settings.mayHavePlaceholders === true && partitions.diskless !== null)
+    ({ manifest, store } = await (await partitions.diskless.service()).withTail(head, store))
+  const [end, logEnd] = [archiveEnd(manifest), log.nextOffset]
+  const known = await readLocalManifest(ports, head)
+  const isNew = end > (known === null ? 0 : archiveEnd(known))
+  if (isNew && !(await agree(broker, replica, { manifest, store }))) {
+    return conflict(
+      `has other records than the bucket below offset ${Math.min(end, logEnd)}: ` +
+        'copy the ones that you need, and delete the records below that offset or the topic',
+    )
+  }
+  const gains = end > logEnd ? `takes offsets ${logEnd} to ${end - 1} from the bucket, and ` : ''
+  const loses =
+    manifest.logStart > log.logStart
+      ? `; the other cluster has deleted the offsets below ${manifest.logStart}`
+      : ''
+  return {
+    epoch: manifest.writerEpoch,
+    isConflict: false,
+    text: `${gains}continues after a gap${loses}`,
+  }
+}
+
+/** Whether the last batch that both have is the same. */
+async function agree(
+  { ports: { crypto } }: Shared,
+  { log, reader }: Replica,
+  { manifest, store }: ArchiveView,
+): Promise<boolean> {
+  const isReplaced = archiveEnd(manifest) > log.nextOffset
+  const limits = { end: log.nextOffset, maxBytes: 1, atLeastOne: true }
+  let at = Math.min(archiveEnd(manifest), log.nextOffset) - 1
+  while (at >= Math.max(log.logStart, log.localStart)) {
+    const read = await reader.read(offset(at), limits)
+    const stored = new Uint8Array(concatBytes(read.parts))
+    read.release()
+    if (stored.length === 0) return false
+    const own = realHeader(stored, 0)
+    // This disk's coordinator has aborted the transactions that were open in the backup.
+    if (isReplaced && header.isControl(own, 0)) {
+      at = header.baseOffset(own, 0) - 1
+      continue
+    }
+    if (at < archiveBase(manifest)) return false
+    const archive = openArchive({ store, crypto, pages: new PageCache(crypto, MiB) }, manifest)
+    const { value: [theirs] = [] } = await archive
+      .batches({ end: offset(at + 1) }, offset(at))
+      .next()
+    const headOf = (batch: Uint8Array): Uint8Array => batch.subarray(0, header.HEADER_BYTES)
+    return theirs !== undefined && equalBytes(headOf(theirs), headOf(own))
+  }
+  return true
+}

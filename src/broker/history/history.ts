@@ -1,0 +1,254 @@
+// Keeps two histories of one cluster from sharing a bucket. history-mark.ts has the rule.
+//
+// A process claims the bucket only after the mark has changed since its start, which shuts out
+// every copy from before. A snapshot of a running disk looks like a crash, and its original may be
+// idle. So a process first challenges the mark. A running controller answers with a new one, which
+// only the brokers of its own history know.
+//
+//   new ──challenge──▶ waiting ──a known mark, or no answer──▶ admitted
+//   any ──an unknown mark──▶ the bucket is ahead ──tier adopt, or another bucket──▶ admitted
+import { hex } from '../../base/bytes.ts'
+import { FormatError, OperatingError } from '../../base/errors.ts'
+import * as metadata from '../../cluster/decide/history.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
+import { sleep } from '../../flow/backoff.ts'
+import type { Cancel, Clock } from '../../ports/clock.ts'
+import type { Crypto } from '../../ports/crypto.ts'
+import type { ObjectToken } from '../../ports/object-store.ts'
+import {
+  decodeMark,
+  encodeMark,
+  standingOf,
+  withSuccessor,
+} from '../../tier/bucket/history-mark.ts'
+import type { Mark, Standing } from '../../tier/bucket/history-mark.ts'
+import { HISTORY_KEY } from '../../tier/keys.ts'
+import type { ClaimedStore } from '../../tier/tier-store.ts'
+import { FreshImage } from '../cluster-log/fresh-image.ts'
+import { hasPeers, updateProperty, type TierMember } from '../tier/membership.ts'
+
+/** The controller reads the mark at this interval. */
+const POLL_MS = 1_000
+/** The time for an answer. It covers a poll, a change of the metadata and a throttled write. */
+const ANSWER_MS = 3_000
+const ANSWER_POLL_MS = 100
+/** While the controller writes to the bucket, it replaces the mark at this interval. */
+const RENEWAL_MS = 10_000
+/** Steps before a claim fails, and is repeated after a backoff. */
+const STEPS_MAX = 100
+
+/** Dependencies of History. */
+export interface HistoryDeps {
+  readonly clock: Clock
+  readonly crypto: Crypto
+  readonly member: TierMember
+  /** Whether the disk is from a process that has stopped cleanly. */
+  readonly wasClean: boolean
+  /** The cluster's life, or null before its first claim. */
+  life(): Promise<string | null>
+  /** Runs before this cluster takes a bucket that may hold another history's records. */
+  beforeTakeover(bucket: ClaimedStore, isAdopted: boolean): Promise<void>
+  background(name: string, work: Promise<void>): void
+}
+
+/** The object as it was read. `mark` is null if it is missing, damaged or from another life. */
+interface Found {
+  readonly mark: Mark | null
+  readonly version: ObjectToken | null
+}
+
+/** One broker's part in the history of one bucket. */
+export class History {
+  readonly #deps: HistoryDeps
+  readonly #bucket: ClaimedStore
+  readonly #fresh: FreshImage
+  /** The tokens that a copy of the disks may know too. */
+  readonly #inherited: ReadonlySet<string>
+  /** The last mark that this process has recorded, and the object that it replaces. */
+  #reserved: { readonly mark: Mark; readonly version: ObjectToken | null } | null = null
+  #renewed = { atMs: -Infinity, writes: 0 }
+  #damaged: string | null = null
+  #isAdmitted = false
+  #isExpected = false
+  #isClosed = false
+  /** Null while a poll runs. */
+  #cancel: Cancel | null = () => undefined
+
+  /** Call it before the broker registers. */
+  constructor(deps: HistoryDeps, bucket: ClaimedStore) {
+    this.#deps = deps
+    this.#bucket = bucket
+    this.#fresh = new FreshImage(deps.member, deps.clock)
+    this.#inherited = new Set(metadata.tokensIn(deps.member.image()))
+  }
+
+  /** Reads the mark. Throws `refused` if the bucket is ahead, and tells all brokers. */
+  async check(): Promise<Found> {
+    const found = await this.#read()
+    if (this.#standing(found) !== 'ahead') return found
+    // Another broker may have recorded the mark a moment ago.
+    await this.#fresh.catchUp()
+    if (this.#standing(found) !== 'ahead') return found
+    await noteAhead(this.#deps.member, this.#bucket.name, true)
+    throw this.#aheadError()
+  }
+
+  /** Resolves once no other history can use the bucket. Throws like `check`. */
+  async admit(): Promise<void> {
+    const { clock, member, wasClean } = this.#deps
+    // No process has used a cleanly stopped disk since, or the mark would have changed.
+    const mayRun = !this.#isAdmitted && (!wasClean || hasPeers(member))
+    let dueMs = Infinity
+    for (let step = 0; step < STEPS_MAX && !this.#isClosed; step++) {
+      const readMs = clock.monotonicMs()
+      const found = await this.check()
+      const { mark } = found
+      if (mark !== null && this.#standing(found) === 'own' && !this.#inherited.has(mark.token)) {
+        this.#isAdmitted = true
+        return
+      }
+      if (mark?.isChallenged === true) dueMs = Math.min(dueMs, clock.monotonicMs() + ANSWER_MS)
+      if (mayRun && mark?.isChallenged === false)
+        await this.#put({ ...mark, isChallenged: true }, found)
+      else if (mayRun && mark !== null && readMs < dueMs) await sleep(clock, ANSWER_POLL_MS)
+      else {
+        if (!wasClean && !this.#isAdmitted) await this.#deps.beforeTakeover(this.#bucket, false)
+        await this.#renew(found)
+      }
+    }
+    const text = `Cannot claim ${this.#bucket.store.traits.url} yet: its mark keeps changing`
+    throw new OperatingError(this.#isClosed ? 'closed' : 'retry', text)
+  }
+
+  /** Starts a new chain if the bucket is ahead, which shuts the other history out. */
+  async adopt(): Promise<void> {
+    const found = await this.#read()
+    if (this.#standing(found) !== 'ahead') return
+    await this.#deps.beforeTakeover(this.#bucket, true)
+    await this.#renew({ ...found, mark: null })
+    await this.check()
+    await noteAhead(this.#deps.member, this.#bucket.name, false)
+  }
+
+  /** Follows the verdict of other brokers, and answers a new process before it has to ask. */
+  onMetadata({ before, image, brokers }: ImageDelta): void {
+    const name = metadata.aheadProperty(this.#bucket.name)
+    const isAhead = image.property(name) !== undefined
+    if (isAhead !== (before.property(name) !== undefined))
+      this.#bucket.release(isAhead ? this.#aheadError() : null)
+    if (brokers.every((id) => image.broker(id)?.epoch === before.broker(id)?.epoch)) return
+    this.#isExpected = this.#bucket.claimed && this.#deps.member.isController
+    if (this.#isExpected) this.start(0)
+  }
+
+  start(delayMs: number = POLL_MS): void {
+    const { clock, background } = this.#deps
+    if (this.#isClosed || this.#cancel === null) return
+    this.#cancel()
+    this.#cancel = clock.after(delayMs, () => {
+      this.#cancel = null
+      const poll = this.#poll(RENEWAL_MS).finally(() => {
+        this.#cancel = () => undefined
+        this.start(this.#isExpected ? 0 : POLL_MS)
+      })
+      background('renew the history mark', poll)
+    })
+  }
+
+  /** Stops polling. With `isClean`, it first marks the last writes. */
+  async close(isClean: boolean): Promise<void> {
+    this.#isClosed = true
+    this.#cancel?.()
+    if (isClean && this.#writes > this.#renewed.writes) await this.#poll(0)
+  }
+
+  /** The claim and the other users of the bucket report its failures. */
+  async #poll(renewalMs: number): Promise<void> {
+    const { clock, member } = this.#deps
+    const isExpected = this.#isExpected
+    this.#isExpected = false
+    if (!member.isController || !this.#bucket.claimed) return
+    const { atMs, writes } = this.#renewed
+    const isStale = this.#writes > writes && clock.monotonicMs() - atMs >= renewalMs
+    try {
+      const found = await this.#read()
+      const isCalm = this.#standing(found) === 'own' && found.mark?.isChallenged === false
+      if ((isExpected || isStale || !isCalm) && (await this.#bucket.confirm()))
+        await this.#renew(found)
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error
+    }
+  }
+
+  get #writes(): number {
+    const { counts } = this.#bucket.meter
+    return counts.put + counts.delete
+  }
+
+  /** Tries once to replace the mark. The next read shows whose write has won. */
+  async #renew(found: Found): Promise<void> {
+    const { clock, crypto, member } = this.#deps
+    const life = await this.#deps.life()
+    if (life === null || this.#standing(found) === 'ahead') return
+    const renewed = { atMs: clock.monotonicMs(), writes: this.#writes + 1 }
+    // A write that has failed may still arrive, so its mark is used again.
+    if (this.#reserved?.version !== found.version) {
+      const token = hex(crypto.randomBytes(8))
+      const chain = found.mark?.chain ?? token
+      let sequence = 0
+      await updateProperty(member, metadata.chainProperty(chain), (value) => {
+        const links = withSuccessor(metadata.linksIn(value), found.mark, token)
+        sequence = links.at(-1)?.sequence ?? 0
+        return JSON.stringify(links)
+      })
+      const mark = { life, chain, token, sequence, isChallenged: false }
+      this.#reserved = { mark, version: found.version }
+    }
+    const reserved = this.#reserved
+    await this.#put(reserved.mark, found)
+    if (this.#reserved === reserved) this.#reserved = null
+    this.#renewed = renewed
+  }
+
+  async #put(mark: Mark, { version: token }: Found): Promise<void> {
+    const condition =
+      token === null ? ({ kind: 'absent' } as const) : ({ kind: 'match', token } as const)
+    await this.#bucket.store.put(HISTORY_KEY, encodeMark(this.#deps.crypto, mark), { condition })
+  }
+
+  async #read(): Promise<Found> {
+    const object = await this.#bucket.store.get(HISTORY_KEY)
+    if (object === null) return { mark: null, version: null }
+    const { bytes, token: version } = object
+    try {
+      const mark = decodeMark(this.#deps.crypto, bytes)
+      return { mark: mark.life === (await this.#deps.life()) ? mark : null, version }
+    } catch (error) {
+      if (!(error instanceof FormatError)) throw error
+      // Damage on the way differs each time, and must not hide a mark.
+      if (this.#damaged === hex(bytes)) return { mark: null, version }
+      this.#damaged = hex(bytes)
+      return this.#read()
+    }
+  }
+
+  #standing({ mark }: Found): Standing {
+    if (mark === null) return 'behind'
+    const value = this.#deps.member.image().property(metadata.chainProperty(mark.chain))
+    return standingOf(metadata.linksIn(value), mark)
+  }
+
+  #aheadError(): OperatingError {
+    const { url } = this.#bucket.store.traits
+    return new OperatingError(
+      'refused',
+      `Cannot use ${url}: it is ahead of this disk, because another copy of the cluster has ` +
+        'written to it. Its topics take no records, and nothing is deleted. ' +
+        metadata.AHEAD_ADVICE,
+    )
+  }
+}
+
+/** Records whether a store is ahead of the cluster. */
+export const noteAhead = (member: TierMember, store: string, isAhead: boolean): Promise<void> =>
+  updateProperty(member, metadata.aheadProperty(store), () => (isAhead ? 'true' : null))

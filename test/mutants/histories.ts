@@ -1,0 +1,46 @@
+// Deliberate bugs in the rule that every object belongs to one history. The drills of
+// test/simulator/histories must find each. The simulator lane checks that.
+import type { Edit, Mutant } from './load.ts'
+
+const edit = (file: string, find: string, replace: string): Edit => ({
+  file: `src/${file}.ts`,
+  find,
+  replace,
+})
+
+const SWEEPER = 'broker/diskless/collection/sweeper'
+
+/** The mutants by name. */
+export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
+  'history-ignores-mark': [
+    edit('tier/bucket/history-mark', "? 'behind' : 'ahead'", "? 'behind' : 'behind'"),
+  ],
+  'history-without-challenge': [
+    edit('broker/history/history', 'const mayRun = !', 'const mayRun = false && !'),
+  ],
+  'history-writes-while-ahead': [
+    edit('broker/partitions/topic-rules', 'if (rules.readOnly ||', 'if (true ||'),
+  ],
+  'history-trusts-offsets': [edit('tier/manifest/departure', 'if (from >= end) return', 'return')],
+  'history-without-doubt': [
+    edit('broker/history/history', 'if (!wasClean && !this.#isAdmitted)', 'if (false)'),
+  ],
+  'history-trusts-restart': [
+    edit('broker/diskless/forks', 'if (!this.#isUnproven) return', 'return'),
+  ],
+  'history-without-last-report': [
+    edit('cluster/member/disk-witness', 'await Promise.allSettled(await this.#report())', ''),
+  ],
+  'history-without-coverage': [edit(SWEEPER, 'size === coverage.sizeOf(key)', 'true')],
+  'history-trusts-any-order': [
+    edit('tier/diskless/proof', 'last !== undefined && epochs.length > 0', 'false'),
+  ],
+  'history-trusts-one-clock': [edit(SWEEPER, 'if (!objects.some(isExpired)) return', 'return')],
+  'history-forgets-tail': [
+    edit('broker/diskless/forks', 'manifest !== head && supersedes', 'false && supersedes'),
+  ],
+  'history-adopts-blindly': [edit('broker/history/adoption', 'if (isNew && ', 'if (false && ')],
+  'history-adopts-without-fork': [
+    edit('replication/core/takeover', '(assignment.forkEpoch ?? -1)', '-1'),
+  ],
+}
