@@ -48,6 +48,8 @@ import { VOTERS, votersExpected } from '../decide/voter-plan.ts'
 const LEAVE_STEP_MS = 1000
 /** The longest wait for the other founders and their votes, so that a cluster starts complete. */
 const FOUNDERS_WAIT_MS = 3000
+/** A voter that hangs must not delay a stop for long. */
+const LAST_REPORT_MS = 200
 const DISK_FULL_RETRY_MS = 500
 const NO_IMAGE = ClusterImage.empty()
 
@@ -57,6 +59,7 @@ interface Parts {
   readonly steward: Steward
   readonly forwarder: Forwarder
   readonly registration: Registration
+  readonly witness: DiskWitness
 }
 
 /** This broker as a member of its cluster. Call `close` even if `open` has failed. */
@@ -261,8 +264,9 @@ export class ClusterMember {
   async leave(): Promise<void> {
     const { conditions, signal } = this.#context
     if (this.#parts === null || !this.isClustered || signal.aborted) return
-    const { registration, quorum } = this.#parts
+    const { registration, quorum, witness } = this.#parts
     await conditions.race(registration.leave(), () => false, LEAVE_STEP_MS)
+    await conditions.race(witness.finish(), () => false, LAST_REPORT_MS)
     const hasSuccessor = (): boolean => ![-1, this.peers.selfId].includes(quorum.leaderId)
     if (quorum.handOver()) await conditions.wait(hasSuccessor, LEAVE_STEP_MS)
     // Requests that wait for a lost quorum must not delay the rest of the shutdown.
@@ -419,7 +423,7 @@ export class ClusterMember {
       this.#discovery,
     )
     const witness: DiskWitness = new DiskWitness(context, this.#book, quorum)
-    this.#parts = { quorum, steward, forwarder, registration }
+    this.#parts = { quorum, steward, forwarder, registration, witness }
     this.#log = null
     await quorum.start()
     service.start()

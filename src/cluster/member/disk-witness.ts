@@ -9,7 +9,7 @@ import { REPORT_RUN } from './methods.ts'
 import type { Quorum } from './quorum.ts'
 import { voterIds } from './quorum.ts'
 
-/** A snapshot that is taken this close to the end of a process passes for the current disk. */
+/** A snapshot that is taken this close to a crash passes for the current disk. */
 const INTERVAL_MS = 2000
 
 /** Sends this broker's reports and records those of its peers. */
@@ -41,14 +41,19 @@ export class DiskWitness {
     this.#context.background(this.#report().finally(() => (this.#isWriting = false)))
   }
 
-  async #report(): Promise<void> {
+  /** Exposes every snapshot from before the call. Resolves once the voters have responded. */
+  async finish(): Promise<void> {
+    await Promise.allSettled(await this.#report())
+  }
+
+  async #report(): Promise<Promise<unknown>[]> {
     const { clock, options, peers } = this.#context
     await this.#book.advanceRun()
     const limits = { deadlineMs: clock.monotonicMs() + INTERVAL_MS }
-    for (const id of voterIds(this.#quorum.driver.members)) {
-      if (id === options.nodeId) continue
-      this.#context.background(peers.call(REPORT_RUN, id, this.#book.self, limits))
-    }
+    const others = voterIds(this.#quorum.driver.members).filter((id) => id !== options.nodeId)
+    const calls = others.map((id) => peers.call(REPORT_RUN, id, this.#book.self, limits))
+    for (const call of calls) this.#context.background(call)
+    return calls
   }
 
   #record(sender: BrokerProcess): void {
