@@ -72,7 +72,10 @@ const SETTING = object<types.TopicSetting>(
   'noEffect',
 )
 
-const COST = object<types.ModeCost>({ network: NUMBER, puts: NUMBER, gets: NUMBER, total: NUMBER })
+const COST = object<types.ModeCost>(
+  { network: NUMBER, puts: NUMBER, gets: NUMBER, packs: NUMBER, total: NUMBER },
+  'packs',
+)
 
 /** The routes of topics. */
 export const TOPICS: Descriptions<types.TopicRoutes> = {

@@ -81,6 +81,29 @@ resource "aws_s3_bucket_lifecycle_configuration" "data" {
       days_after_initiation = 7
     }
   }
+
+  # Every record of a diskless topic passes through a pack, which goes once the archive has it.
+  # S3 applies the shorter of two rules, and its shortest is one day.
+  dynamic "rule" {
+    for_each = ["packs", "order"]
+
+    content {
+      id     = "expire-old-${rule.value}"
+      status = "Enabled"
+
+      filter {
+        prefix = "${local.store_prefix}/${rule.value}/"
+      }
+
+      noncurrent_version_expiration {
+        noncurrent_days = 1
+      }
+
+      expiration {
+        expired_object_delete_marker = true
+      }
+    }
+  }
 }
 
 resource "aws_s3_object" "release" {

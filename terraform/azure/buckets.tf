@@ -53,6 +53,24 @@ resource "azurerm_storage_management_policy" "cluster" {
       }
     }
   }
+
+  # Every record of a diskless topic passes through a pack, which goes once the archive has it.
+  # Soft delete still applies, because it covers the whole account.
+  rule {
+    name    = "expireOldPacks"
+    enabled = true
+
+    filters {
+      blob_types   = ["blockBlob"]
+      prefix_match = [for kind in ["packs", "order"] : "${azurerm_storage_container.data.name}/${kind}/"]
+    }
+
+    actions {
+      version {
+        delete_after_days_since_creation = 0
+      }
+    }
+  }
 }
 
 resource "azurerm_storage_container" "data" {

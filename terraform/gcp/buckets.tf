@@ -31,9 +31,22 @@ resource "google_storage_bucket" "data" {
     }
   }
 
-  # The right to delete objects includes their old versions, but not soft-deleted ones.
+  # Every record of a diskless topic passes through a pack, which goes once the archive has it.
+  lifecycle_rule {
+    action {
+      type = "Delete"
+    }
+
+    condition {
+      with_state     = "ARCHIVED"
+      matches_prefix = ["${local.store_prefix}/packs/", "${local.store_prefix}/order/"]
+    }
+  }
+
+  # The right to delete objects includes their old versions, but not soft-deleted ones. No prefix
+  # can be exempt.
   soft_delete_policy {
-    retention_duration_seconds = 7 * 24 * 3600
+    retention_duration_seconds = var.soft_delete_days * 24 * 3600
   }
 
   depends_on = [terraform_data.checks]

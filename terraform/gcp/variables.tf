@@ -69,6 +69,18 @@ variable "disk_throughput_mib" {
   }
 }
 
+variable "soft_delete_days" {
+  description = "Days for which the bucket keeps and bills all deleted versions, also of packs. 0 turns that off."
+  type        = number
+  default     = 7
+  nullable    = false
+
+  validation {
+    condition     = contains(concat([0], range(7, 91)), var.soft_delete_days)
+    error_message = "Set soft_delete_days to 0, or to a whole number from 7 to 90."
+  }
+}
+
 variable "iap_ssh" {
   description = "Allows SSH through Identity-Aware Proxy and OS Login. The port is closed to all other sources."
   type        = bool

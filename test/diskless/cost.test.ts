@@ -21,25 +21,39 @@ const PLAN = {
 const planned = (bytesPerSecond: number) => plannedWorkload({ ...PLAN, bytesPerSecond })
 /** The monthly price of one request a second in S3. */
 const [PUT, GET] = [13.14, 1.0512]
+/** The order objects of three leaders and the moments, per second. */
+const ORDER = 3 / 10 + 1 / 20
 
 test('compareModes() prices zones, placeholders, packs and the reads of the archive', () => {
   const { disk, bucket, unhinted } = compareModes(planned(10e6), PRICES.s3)
   // 24,475 GiB a month at $0.0533.
   expect(disk.total).toBeCloseTo(1305.3, 0)
   expect(bucket.network).toBeCloseTo((disk.total * 86) / 16_384)
-  expect(bucket.puts).toBeCloseTo(12 * PUT)
+  expect(bucket.puts).toBeCloseTo((12 + ORDER) * PUT)
   // The cache holds 13.4 of a segment's 600 seconds.
   expect(bucket.gets).toBeCloseTo((12 * 2 + 12 * 12 * (1 - 13.42 / 600)) * GET)
   expect(unhinted.network).toBeCloseTo(disk.total / 4 + (bucket.network * 3) / 4)
 })
 
 test.each([
-  ['one for each batch', planned(16_384), 1],
-  ['one for each 4 MiB', planned(400 * 2 ** 20), 100],
-  ['shared with other topics', { ...planned(1e6), others: planned(3e6).own }, 3],
-  ['in each store', { ...planned(1e6), stores: 2 }, 24],
+  ['one for each batch', planned(16_384), 1 + ORDER],
+  ['one for each 4 MiB', planned(400 * 2 ** 20), 100 + ORDER],
+  ['shared with other topics', { ...planned(1e6), others: planned(3e6).own }, 3 + ORDER / 4],
+  ['in each store', { ...planned(1e6), stores: 2 }, 24 + 2 * ORDER],
 ])('compareModes() counts packs: %s', (_, load, puts) => {
   expect(compareModes(load, PRICES.s3).bucket.puts).toBeCloseTo(puts * PUT)
+})
+
+test.each([
+  ['s3', 1.5],
+  ['gcs', 8],
+  ['r2', 0],
+] as const)('compareModes() stores a pack in %s for ten minutes and %d days', (store, days) => {
+  const { gigabyte, storedGbMonth } = PRICES[store]
+  const { disk, bucket } = compareModes(planned(10e6), PRICES[store])
+  const packs = ((10e6 * (600 + days * 86_400)) / gigabyte) * storedGbMonth
+  expect([disk.packs, bucket.packs]).toEqual([0, expect.closeTo(packs)])
+  expect(bucket.total).toBeCloseTo(bucket.network + bucket.puts + bucket.gets + packs)
 })
 
 test.each([
@@ -79,7 +93,7 @@ test.each(['disk', 'bucket'])('a topic in the mode %s shows its real bytes and r
       Number(usage?.sizeBytes) / 900_000,
       Number(usage?.produceRate) / (900_000 / 34),
       cost.modes.disk.total / compareModes(planned(900_000 / 34), PRICES.s3).disk.total,
-      cost.modes.bucket.puts / (((mode === 'bucket' ? puts : 90) / 34) * PUT),
+      cost.modes.bucket.puts / (((mode === 'bucket' ? puts : 90) / 34 + 1 / 10 + 1 / 20) * PUT),
     ]
     for (const ratio of ratios) expect(ratio).toBeCloseTo(1, 1)
   }),
@@ -97,5 +111,6 @@ test('`topic cost` and `tier plan` say which mode costs more', async () => {
   await expect(cli(`topic cost absent ${url}`)).rejects.toThrow('no topic')
   const plan = 'tier plan --rate 10MB/s --retention 1d'
   expect(await cli(plan)).toContain('less than disk')
+  expect(await cli(`${plan} --keep-deleted 60d`)).toContain('more than disk')
   await expect(cli(`${plan} --batch 0`)).rejects.toThrow('--batch')
 })

@@ -13,7 +13,7 @@ const OWN_NAMES = {
     'variable session_manager',
   ],
   azure: ['variable run_command'],
-  gcp: ['variable iap_ssh'],
+  gcp: ['variable iap_ssh', 'variable soft_delete_days'],
 }
 const CLOUDS = Object.keys(OWN_NAMES)
 const ROOT = join(import.meta.dirname, '../../terraform')

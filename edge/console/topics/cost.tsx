@@ -12,7 +12,7 @@ const amount = (id: keyof ModeCost, label: string): Column<ModeCost> => ({
   label,
   numeric: true,
   optional: id !== 'total',
-  cell: (row) => formatDollars(row[id]),
+  cell: (row) => formatDollars(row[id] ?? 0),
 })
 
 const COLUMNS: readonly Column<ModeCost & { readonly mode: string }>[] = [
@@ -20,6 +20,7 @@ const COLUMNS: readonly Column<ModeCost & { readonly mode: string }>[] = [
   amount('network', 'Between zones'),
   amount('puts', 'Writes'),
   amount('gets', 'Reads'),
+  amount('packs', 'Stored packs'),
   amount('total', 'Per month'),
 ]
 

@@ -90,7 +90,10 @@ export interface TopicDetail extends TopicSummary {
 }
 
 /** US dollars a month. `network` is the traffic between zones. */
-export type ModeCost = Readonly<Record<'network' | 'puts' | 'gets' | 'total', number>>
+export interface ModeCost extends Readonly<Record<'network' | 'puts' | 'gets' | 'total', number>> {
+  /** The storage of packs, also after their deletion. An older broker leaves it out. */
+  readonly packs?: number
+}
 
 /** The cost of each `storage.mode`. `unhinted` is `bucket` with producers that name no zone. */
 export type ModeComparison = Readonly<Record<'disk' | 'bucket' | 'unhinted', ModeCost>>

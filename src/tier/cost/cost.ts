@@ -2,23 +2,12 @@
 // These are pure functions over a price table. Amounts are unrounded US dollars; callers format
 // them.
 import { assert, must } from '../../base/assert.ts'
-import { MiB } from '../../base/units.ts'
 import { PRICES } from './prices.ts'
 import type { StoreId, StorePrices } from './prices.ts'
+import { usageOf, type Usage } from './traffic.ts'
 
 /** The providers' billing month of 730 hours. */
 export const MONTH_MS: number = 730 * 3_600_000
-
-/** Billable requests and bytes. `StoreCounts` satisfies this interface. */
-export interface Usage {
-  /** Put requests, counting each request of a multipart upload. */
-  readonly putRequests: number
-  readonly get: number
-  readonly head: number
-  readonly list: number
-  readonly bytesUp: number
-  readonly bytesDown: number
-}
 
 /** A cost breakdown in US dollars. */
 export interface Cost {
@@ -90,7 +79,7 @@ export interface CostRow extends Cost {
   /** Year and month of the prices. */
   readonly asOf: string
   readonly storedBytes: number
-  /** Requests per month. Puts include parts and head swaps. Gets include upload verification. */
+  /** Requests per month. Puts include parts, heads and hints. Gets include upload verification. */
   readonly putRequests: number
   readonly getRequests: number
 }
@@ -102,14 +91,7 @@ export interface CostEstimate {
   readonly others: readonly CostRow[]
 }
 
-/** Counts an upload's requests: a single put, or its parts plus create and complete. */
-export const requestsOfUpload = (size: number, partBytes: number): number =>
-  size <= partBytes ? 1 : Math.ceil(size / partBytes) + 2
-
-/**
- * Estimates the monthly cost. Each segment costs one upload, one manifest head swap and one
- * verification request. `readFraction` should exclude cache hits.
- */
+/** Estimates the monthly cost. `readFraction` should exclude cache hits. */
 export function planCost(plan: CostPlan): CostEstimate {
   for (const value of [plan.bytesPerSecond, plan.retentionMs, plan.readFraction]) {
     assert(Number.isFinite(value), 'A plan has finite figures')
@@ -144,21 +126,12 @@ export function planCost(plan: CostPlan): CostEstimate {
 
 /** Computes one month of usage. */
 function monthlyUsage(plan: CostPlan): Usage {
-  const bytesUp = (plan.bytesPerSecond * MONTH_MS) / 1000
-  const bytesDown = bytesUp * plan.readFraction
-  const partitions = plan.partitions ?? 1
+  const { bytesPerSecond: bytes, partitions = 1, partBytes, readBytes: requestBytes } = plan
   assert(partitions >= 1, 'There is a partition')
   // A quiet partition seals by age, before its segments are full.
-  const byAge = plan.bytesPerSecond === 0 ? 0 : (partitions * MONTH_MS) / (plan.uploadLagMs ?? 1e99)
-  const segments = Math.max(bytesUp / plan.segmentBytes, byAge)
-  const size = segments === 0 ? 0 : bytesUp / segments
-  const perSegment = requestsOfUpload(size, plan.partBytes ?? 16 * MiB) + 1
-  return {
-    putRequests: segments * perSegment,
-    get: bytesDown / (plan.readBytes ?? MiB),
-    head: segments,
-    list: 0,
-    bytesUp,
-    bytesDown,
-  }
+  const byAge = bytes === 0 ? 0 : (partitions * 1000) / (plan.uploadLagMs ?? Infinity)
+  const segments = Math.max(bytes / plan.segmentBytes, byAge)
+  const readBytes = bytes * plan.readFraction
+  const load = { bytes, segments, readBytes, partitions, partBytes, requestBytes }
+  return usageOf(MONTH_MS / 1000, ({ archive }) => archive?.(load))
 }

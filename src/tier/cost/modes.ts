@@ -1,13 +1,15 @@
 // Compares the monthly cost of a topic's two storage modes. `disk` pays for bytes between zones,
-// and `bucket` pays for requests. The measured traffic of a topic and a planned one use the same
-// function. `MODE_ASSUMPTIONS` tells users what it leaves out.
+// and `bucket` pays for requests and for the packs that the store keeps. The measured traffic of a
+// topic and a planned one use the same function. `MODE_ASSUMPTIONS` has its small print.
 import { MiB } from '../../base/units.ts'
 import type { ModeComparison, ModeCost } from '../../ports/admin/topics.ts'
 import { PLACEHOLDER_BYTES } from '../../record/placeholder.ts'
-import { MONTH_MS, usageCost } from './cost.ts'
-import type { StorePrices } from './prices.ts'
+import { MONTH_MS, storageCost, usageCost } from './cost.ts'
+import { PRICES, type StorePrices } from './prices.ts'
+import { usageOf, type Packing } from './traffic.ts'
 
 const MONTH_S = MONTH_MS / 1000
+const DAY_S = 86_400
 
 /** Produced bytes and batches per second. */
 export interface Rates {
@@ -40,6 +42,9 @@ export interface Workload {
 export const MODE_ASSUMPTIONS: readonly string[] = [
   'Producers are spread evenly over the zones, and consumers read in their own zone.',
   'Diskless topics share the price of packs by their bytes. Requests are upper estimates.',
+  'Versioning and soft delete bill deleted packs. By default they count for as long ' +
+    `as in Terraform's buckets: ${PRICES.s3.deletedPackDays} days on S3, ` +
+    `${PRICES.gcs.deletedPackDays} on Google and ${PRICES.azure.deletedPackDays} on Azure.`,
   'Disks and the archive are left out. The mode bucket needs an archive, and almost no disk.',
 ]
 
@@ -65,10 +70,13 @@ export function plannedWorkload({ bytesPerSecond: bytes, batchBytes, ...plan }: 
   }
 }
 
-/** The topic's requests per second, if `uploaders` brokers take the batches of each partition. */
-function requestsOf(load: Workload, uploaders: number): Record<'puts' | 'gets', number> {
-  const { own, others, zones, partitions } = load
-  if (own.bytes === 0) return { puts: 0, gets: 0 }
+/** The time for which a segment fills, in seconds. Its packs stay about as long. */
+const segmentSecondsOf = ({ uploadLagMs, segmentBytes, partitions, own }: Workload): number =>
+  Math.min(uploadLagMs / 1000, (segmentBytes * partitions) / own.bytes)
+
+/** The topic's work, if `uploaders` brokers take the batches of each partition. */
+function packingOf(load: Workload, uploaders: number): Packing {
+  const { own, others, zones, partitions, stores } = load
   const bytes = own.bytes + others.bytes
   const brokers = others.bytes > 0 ? load.brokers : Math.min(load.brokers, partitions * uploaders)
   const due = Math.max((brokers * 1000) / load.intervalMs, bytes / load.packBytes)
@@ -76,10 +84,11 @@ function requestsOf(load: Workload, uploaders: number): Record<'puts' | 'gets', 
   const share = Math.min((packs * own.bytes) / bytes, own.batches)
   // The archive reads each partition's part of a pack on its own, once the pack has left the cache.
   const parts = Math.min((packs / brokers) * uploaders * partitions, own.batches)
-  const segmentS = Math.min(load.uploadLagMs / 1000, (load.segmentBytes * partitions) / own.bytes)
   const cachedS = (load.cacheBytes * load.brokers) / zones / bytes
-  const missed = Math.max(1 - cachedS / segmentS, 0)
-  return { puts: share * load.stores, gets: share * (zones - 1) + parts * missed }
+  const missed = Math.max(1 - cachedS / segmentSecondsOf(load), 0)
+  const reads = share * (zones - 1) + parts * missed
+  const leaders = others.bytes > 0 ? load.brokers : Math.min(load.brokers, partitions)
+  return { ...own, packs: share, reads, share: own.bytes / bytes, leaders, zones, stores }
 }
 
 /** Prices both modes. `unhinted` is `bucket` with producers that name no zone. */
@@ -87,18 +96,21 @@ export function compareModes(load: Workload, prices: StorePrices): ModeCompariso
   const { own, zones, farFollowers } = load
   const farProducers = 1 - 1 / zones
   const placeholders = own.batches * PLACEHOLDER_BYTES
-  const costOf = (crossing: number, { puts = 0, gets = 0 }): ModeCost => {
-    const packed = puts > 0 ? own.bytes * MONTH_S : 0
-    const requests = { putRequests: puts * MONTH_S, get: gets * MONTH_S, head: 0, list: 0 }
-    const bytes = { bytesUp: packed * load.stores, bytesDown: packed * zones }
-    const store = usageCost({ ...requests, ...bytes }, prices, 0)
+  const costOf = (crossing: number, uploaders: number): ModeCost => {
     const network = ((crossing * MONTH_S) / prices.gigabyte) * prices.zoneGb
-    return { network, puts: store.puts, gets: store.gets, total: network + store.total }
+    if (uploaders === 0 || own.bytes === 0)
+      return { network, puts: 0, gets: 0, packs: 0, total: network }
+    const work = packingOf(load, uploaders)
+    const usage = usageOf(MONTH_S, ({ packing }) => packing?.(work))
+    const { puts, gets, total } = usageCost(usage, prices, 0)
+    const keptS = segmentSecondsOf(load) + prices.deletedPackDays * DAY_S
+    const packs = storageCost((usage.bytesUp / MONTH_S) * keptS, prices)
+    return { network, puts, gets, packs, total: network + total + packs }
   }
   return {
-    disk: costOf(own.bytes * (farProducers + farFollowers), {}),
-    bucket: costOf(placeholders * (farProducers + farFollowers), requestsOf(load, zones)),
-    unhinted: costOf(own.bytes * farProducers + placeholders * farFollowers, requestsOf(load, 1)),
+    disk: costOf(own.bytes * (farProducers + farFollowers), 0),
+    bucket: costOf(placeholders * (farProducers + farFollowers), zones),
+    unhinted: costOf(own.bytes * farProducers + placeholders * farFollowers, 1),
   }
 }
 

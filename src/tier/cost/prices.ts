@@ -29,6 +29,8 @@ export interface StorePrices {
   readonly egressGb: number
   /** Price per gigabyte between two zones of the store's cloud, both directions added. */
   readonly zoneGb: number
+  /** Days for which a bucket of the Terraform modules still bills a deleted pack. */
+  readonly deletedPackDays: number
 }
 
 const GIB = 2 ** 30
@@ -50,6 +52,8 @@ export const PRICES: Readonly<Record<StoreId, StorePrices>> = {
     gotGb: 0,
     egressGb: 0.09,
     zoneGb: 0.02,
+    // The shortest rule has one day, and S3 rounds up to midnight.
+    deletedPackDays: 1.5,
   },
   // us-central1 or us-east1. Egress: premium tier within the Americas and EMEA, first TB.
   gcs: {
@@ -65,6 +69,8 @@ export const PRICES: Readonly<Record<StoreId, StorePrices>> = {
     gotGb: 0,
     egressGb: 0.12,
     zoneGb: 0.01,
+    // Seven days of soft delete, and one in which the lifecycle rule runs.
+    deletedPackDays: 8,
   },
   // Hot tier, locally redundant, first 50 TB; regions of the United States differ by a sixth, so
   // this row is approximate. Egress: first 10 TB.
@@ -81,6 +87,8 @@ export const PRICES: Readonly<Record<StoreId, StorePrices>> = {
     gotGb: 0,
     egressGb: 0.087,
     zoneGb: 0,
+    // As on Google.
+    deletedPackDays: 8,
   },
   // One price for all regions. Cloudflare runs no brokers, so zones have the price of AWS.
   r2: {
@@ -96,6 +104,7 @@ export const PRICES: Readonly<Record<StoreId, StorePrices>> = {
     gotGb: 0,
     egressGb: 0,
     zoneGb: 0.02,
+    deletedPackDays: 0,
   },
 }
 

@@ -97,8 +97,13 @@ run "defaults_are_closed_and_durable" {
   }
 
   assert {
-    condition     = one(aws_s3_bucket_lifecycle_configuration.data.rule).noncurrent_version_expiration[0].noncurrent_days == 7
+    condition     = [for rule in aws_s3_bucket_lifecycle_configuration.data.rule : rule.noncurrent_version_expiration[0].noncurrent_days] == [7, 1, 1]
     error_message = "Old versions must expire."
+  }
+
+  assert {
+    condition     = [for rule in slice(aws_s3_bucket_lifecycle_configuration.data.rule, 1, 3) : rule.filter[0].prefix] == ["data/packs/", "data/order/"]
+    error_message = "Only packs and order objects may expire early."
   }
 
   assert {

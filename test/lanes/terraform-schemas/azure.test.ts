@@ -168,7 +168,13 @@ describe('azure', () => {
       blob_properties: [{ versioning_enabled: true, delete_retention_policy: [{ days: 7 }] }],
     })
     expect(first?.get('azurerm_storage_management_policy.cluster')).toMatchObject({
-      rule: [{ actions: [{ base_blob: [], version: [{}] }] }],
+      rule: [
+        { actions: [{ base_blob: [], version: [{}] }] },
+        {
+          filters: [{ prefix_match: ['data/order/', 'data/packs/'] }],
+          actions: [{ base_blob: [], version: [{ delete_after_days_since_creation: 0 }] }],
+        },
+      ],
     })
   })
 

@@ -134,7 +134,11 @@ describe('gcp', () => {
       force_destroy: false,
       public_access_prevention: 'enforced',
       versioning: [{ enabled: true }],
-      lifecycle_rule: [{ condition: [{ with_state: 'ARCHIVED', days_since_noncurrent_time: 7 }] }],
+      lifecycle_rule: [
+        { condition: [{ with_state: 'ARCHIVED', days_since_noncurrent_time: 7 }] },
+        { condition: [{ with_state: 'ARCHIVED', matches_prefix: ['data/packs/', 'data/order/'] }] },
+      ],
+      soft_delete_policy: [{ retention_duration_seconds: 604_800 }],
     })
   })
 

@@ -1,10 +1,11 @@
 // Tests the cost model against provider examples and hand calculations.
 import { describe, expect, it } from 'vitest'
 import { GiB, MiB } from '../../../src/base/units.ts'
-import { MONTH_MS, planCost, requestsOfUpload } from '../../../src/tier/cost/cost.ts'
+import { MONTH_MS, planCost } from '../../../src/tier/cost/cost.ts'
 import { storageCost, usageCost } from '../../../src/tier/cost/cost.ts'
-import type { CostPlan, Usage } from '../../../src/tier/cost/cost.ts'
+import type { CostPlan } from '../../../src/tier/cost/cost.ts'
 import { PRICES } from '../../../src/tier/cost/prices.ts'
+import { requestsOfUpload, type Usage } from '../../../src/tier/cost/traffic.ts'
 
 const none: Usage = { putRequests: 0, get: 0, head: 0, list: 0, bytesUp: 0, bytesDown: 0 }
 const DAY_MS = 86_400_000
@@ -77,7 +78,8 @@ describe('planCost()', () => {
     expect(chosen.storedBytes).toBe(7 * 86_400 * MiB)
     expect(chosen.storage).toBeCloseTo(((7 * 86_400) / 1024) * 0.023, 8)
     // 20,531 segments, each with eight parts, create, complete, and a head swap.
-    expect(chosen.putRequests).toBeCloseTo((seconds / 128) * (8 + 2 + 1), 4)
+    // A hint follows every ten minutes.
+    expect(chosen.putRequests).toBeCloseTo((seconds / 128) * (8 + 2 + 1) + seconds / 600, 4)
     expect(chosen.puts).toBeCloseTo((chosen.putRequests / 1000) * 0.005, 8)
     expect(chosen.getRequests).toBeCloseTo(seconds + seconds / 128, 4)
     expect(chosen.egress).toBeCloseTo((seconds / 1024) * 0.09, 6)
@@ -105,7 +107,7 @@ describe('planCost()', () => {
   it('counts the uploads that the lag limit forces on quiet partitions', () => {
     const quiet = { ...plan, partitions: 1000, uploadLagMs: 60_000, egressFraction: 0 }
     const { chosen } = planCost(quiet)
-    expect(chosen.putRequests).toBeCloseTo(((1000 * MONTH_MS) / 60_000) * 2, 2)
+    expect(chosen.putRequests).toBeCloseTo(((1000 * MONTH_MS) / 60_000) * 2.1, 2)
     expect(chosen.puts).toBeGreaterThan(planCost({ ...plan, egressFraction: 0 }).chosen.total)
     expect(planCost({ ...quiet, bytesPerSecond: 0 }).chosen.total).toBe(0)
   })

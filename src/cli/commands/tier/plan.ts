@@ -28,6 +28,7 @@ interface PlanFlags {
   readonly zones: string
   readonly brokers: string
   readonly batch: string
+  readonly keepDeleted?: string
   readonly json?: true
 }
 
@@ -48,6 +49,10 @@ export function planCommand(io: Io): Command {
     .option('--zones <n>', 'zones of the cluster', '3')
     .option('--brokers <n>', 'brokers of the cluster', '3')
     .option('--batch <bytes>', "size of a producer's batch", '16KiB')
+    .option(
+      '--keep-deleted <time>',
+      "how long the bucket bills a deleted pack (default: Terraform's)",
+    )
     .option('--json', 'print JSON')
     .action(async (flags: PlanFlags) => {
       const plan = {
@@ -65,8 +70,11 @@ export function planCommand(io: Io): Command {
       }
       if (plan.batchBytes === 0) throw new UsageError('--batch takes a size above 0, such as 16KiB')
       const { chosen, others } = planCost(plan)
+      const kept = flags.keepDeleted !== undefined && {
+        deletedPackDays: duration(flags.keepDeleted, '--keep-deleted') / 86_400_000,
+      }
       const modesOf = ({ store }: CostRow): ModeComparison =>
-        compareModes(plannedWorkload(plan), PRICES[store])
+        compareModes(plannedWorkload(plan), { ...PRICES[store], ...kept })
       const json = flags.json === true
       if (json) {
         const rows = [chosen, ...others].map((row) => ({ ...row, modes: modesOf(row) }))
@@ -100,11 +108,12 @@ function parseNumber(text: string, name: string, max: number): number {
 
 /** Prints the cost of the storage modes, and says which is higher. */
 export async function printModes(io: Io, modes: ModeComparison): Promise<void> {
-  const rows = modeRows(modes).map(({ mode, network, puts, gets, total }) => ({
+  const rows = modeRows(modes).map(({ mode, network, puts, gets, packs = 0, total }) => ({
     mode,
     'between zones': dollars(network),
     puts: dollars(puts),
     gets: dollars(gets),
+    'stored packs': dollars(packs),
     '$/month': dollars(total),
   }))
   await io.out.write('\n')
