@@ -25,7 +25,8 @@ export function isComplete(copy: Manifest, archived: Archived): boolean {
   const { generation, known, logStart, localStart } = archived
   const end = archiveEnd(copy)
   if (copy.generation !== generation || Math.max(end, logStart) < localStart) return false
-  return known === null || (copy.sequence > known.sequence && end >= archiveEnd(known))
+  if (known === null || known.nonce === copy.nonce) return true
+  return copy.sequence > known.sequence && end >= archiveEnd(known)
 }
 
 /** Makes a copy the primary, and returns its new head. Throws without the proofs. */

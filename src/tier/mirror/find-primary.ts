@@ -1,7 +1,9 @@
 // Determines which store holds a partition's primary archive. Normally it is the first store
 // checked. A move interrupted between its two writes leaves only mirrors. The most complete mirror
-// is then promoted, and the move resumes from there.
+// is then promoted, and the move resumes from there. In a target of `tier mirror`,
+// adopt.ts decides on that.
 import { OperatingError } from '../../base/errors.ts'
+import { COPIED_ALL_KEY } from '../keys.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import type { ArchiveReplica } from '../archive-replica.ts'
 
@@ -52,6 +54,7 @@ export async function findPrimary(
     if (isFuller) fullest = candidate
   }
   if (fullest === null) return first
+  if ((await fullest.replica.store.head(COPIED_ALL_KEY)) !== null) return fullest.replica
   await fullest.replica.archive.change((copy) => (copy.isCopy ? { ...copy, isCopy: false } : null))
   return fullest.replica
 }

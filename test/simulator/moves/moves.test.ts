@@ -52,24 +52,27 @@ test.each([1, 3])('%i brokers go on in a copy, with packs that have no order yet
   }),
 )
 
-test('A broker refuses an outdated copy until it is completed', () =>
-  withMoves(1, ['main'], async (site) => {
-    const { cluster } = site
-    const [old, main] = [must(site.stores['main'], 'A store'), site.newBucket()]
-    await site.checkCollection()
-    await site.copy(old, main)
-    await site.write()
-    await site.checkCollection()
-    await stop(site)
-    site.stores = { main }
-    await site.start()
-    await cluster.until(() => cluster.logged('the copy is older than the archive').length > 0)
-    await cluster.sleep(10_000)
-    await site.copy(old, main)
-    await site.write()
-    await site.checkRestorable()
-    await site.checkReads()
-  }))
+test.each([1, 2])(
+  'A broker with %i stores refuses an outdated copy until it is complete',
+  (count) =>
+    withMoves(1, ['main', 'cold'].slice(0, count), async (site) => {
+      const { cluster } = site
+      const [old, main] = [must(site.stores['main'], 'A store'), site.newBucket()]
+      await site.checkCollection()
+      await site.copy(old, main)
+      await site.write()
+      await site.checkCollection()
+      await stop(site)
+      site.stores = { ...site.stores, main }
+      await site.start()
+      await cluster.until(() => cluster.logged('the copy is older than the archive').length > 0)
+      await cluster.sleep(10_000)
+      await site.copy(old, main)
+      await site.write()
+      await site.checkRestorable()
+      await site.checkReads()
+    }),
+)
 
 test('A topic that has moved and lists no store any more has its tail beside its archive', () =>
   withMoves(3, ['main', 'cold'], async (site) => {

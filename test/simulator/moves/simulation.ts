@@ -42,6 +42,23 @@ async function copy(site: MoveSite, key?: number): Promise<void> {
   await site.start()
 }
 
+/** Gives up the mirror, moves the one store that is left, and adds a new mirror. */
+async function copyAlone(site: MoveSite): Promise<void> {
+  const restartWith = async (others: MoveSite['stores']): Promise<void> => {
+    await Promise.all(site.machines.map((machine) => machine.stop()))
+    site.stores = { main: must(site.stores['main'], 'A store'), ...others }
+    await site.start()
+  }
+  await site.configure({ 'tier.stores': 'main', 'tier.ack.stores': null })
+  await site.checkCollection()
+  await site.checkRestorable(['main'])
+  await restartWith({})
+  await copy(site)
+  await site.write()
+  await site.checkRestorable()
+  await restartWith({ cold: site.newBucket() })
+}
+
 /** Loses all disks, and restores from a listed store or its copy. A mirror is added later. */
 async function restore(site: MoveSite): Promise<void> {
   const { cluster } = site
@@ -81,6 +98,7 @@ export function simulateMoves(seed: number): Promise<string[]> {
         await site.configure({ 'tier.stores': null, 'tier.ack.stores': null })
       },
       copy: () => copy(site),
+      copyAlone: () => copyAlone(site),
       rewrap: () => copy(site, ++key),
       restore: () => restore(site),
     }
