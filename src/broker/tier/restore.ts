@@ -16,7 +16,7 @@ import { leaderEpoch } from '../../base/units.ts'
 import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
-import { encodeEntry } from '../../cluster/records.ts'
+import { encodeEntry, type MetadataRecord } from '../../cluster/records.ts'
 import { notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
 import { decodeSnapshot } from '../../cluster/snapshot.ts'
 import {
@@ -70,6 +70,7 @@ import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { saveLife } from './bucket-claims.ts'
 import { RestoreJournal } from './restore-journal.ts'
 import { isKept, writeMetadata } from './restore-metadata.ts'
+import { restoreObjects } from './restore-objects.ts'
 import { decide, planOf, readArchives, remainingTails } from './restore-plan.ts'
 import type { Decisions, RestoreOptions, RestorePlan } from './restore-plan.ts'
 import {
@@ -341,23 +342,32 @@ async function writeDirectory(
   const ports = { ...given, disk }
   await removeOthers(disk, '', (name) => name === 'topics/' || names.includes(name))
   await saveLife(given.disk, { life, generation })
-  tails ??= await remainingTails({ ...given, image, warn }, decisions, generation)
-  await tails.archive(generation)
   // The brokers' default policy may have been another than this command's.
   const isCompacted = ({ topicId, compacted }: Manifest): boolean => {
     const configs = image.topicById(topicId)?.configs ?? NO_CONFIGS
     if (settings.topic(configs).isCompacting) return true
     return compacted !== undefined && !configs.has('cleanup.policy')
   }
-  const found = await restorePartitions(
-    { ...ports, ...plan, generation, isCompacted, notes },
-    image,
-    plan,
-  )
+  let found = new Map<string, RestoredPartition>()
+  let rollbacks: MetadataRecord[] = []
+  const endOf = (id: string, index: number) => found.get(keyOf(id, index))
+  await restoreObjects({
+    store,
+    async tails() {
+      tails ??= await remainingTails({ ...given, image, warn }, decisions, generation)
+      await tails.archive(generation)
+    },
+    async archives() {
+      const writing = { ...ports, ...plan, generation, isCompacted, notes }
+      found = await restorePartitions(writing, image, plan)
+    },
+    async tables() {
+      rollbacks = await restoreTables({ ...ports, generation }, image, endOf, warn)
+    },
+    endOf: (id, index) => endOf(id, index)?.archivedEnd ?? 0,
+  })
   const kept = new Set(keptTopics(image, found).map(({ id }) => `${id}/`))
   await removeOthers(disk, 'topics/', (name) => kept.has(name))
-  const endOf = (id: string, index: number) => found.get(keyOf(id, index))
-  const rollbacks = await restoreTables({ ...ports, generation }, image, endOf, warn)
   const node = await MetadataNode.open({
     ...ports,
     nodeId,

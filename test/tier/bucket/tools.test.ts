@@ -1,4 +1,4 @@
-// Tests `tier verify` and `tier mirror` on a bucket that has objects of many kinds.
+// Tests `tier verify`, `tier mirror` and `tier restore` on a bucket that has objects of many kinds.
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { copyBucket } from '../../../src/cli/commands/tier/mirror.ts'
@@ -6,6 +6,9 @@ import { verifyBucket, type VerifyOptions } from '../../../src/cli/commands/tier
 import { NAMED_PRODUCER_ID_MIN } from '../../../src/record/named-producers.ts'
 import { isHarmful } from '../../../src/tier/audit/report.ts'
 import { Inbox } from '../../../src/tier/intake/inbox.ts'
+import { intakeKey, receiptKey } from '../../../src/tier/intake/intake-keys.ts'
+import { encodeIntake } from '../../../src/tier/intake/intake-object.ts'
+import { encodeReceipts } from '../../../src/tier/intake/receipt.ts'
 import { kindOf, type ObjectKind } from '../../../src/tier/kinds.ts'
 import { PROMPT, valuesOf, withSite, type Site } from '../../diskless/support.ts'
 import { simCrypto } from '../../sim/crypto.ts'
@@ -152,4 +155,32 @@ test('copyBucket() names damaged objects in each run, and copies all others', ()
     for (const kind of ['pack', 'head'] as const)
       expect(keysOf(to, kind)).toHaveLength(keysOf(bucket, kind).length - 1)
     expect(keysOf(to, 'order')).toHaveLength(keysOf(bucket, 'order').length)
+  }))
+
+test('A restore appends a request again if it lacks the offsets of its receipt', () =>
+  withSite(ALONE, async (site) => {
+    const { cluster, topic } = site
+    await write(site, 'a')
+    await cluster.machine(1).stop()
+    const madeMs = Math.floor(cluster.clock.wallMs())
+    const name = { topicId: topic.topicId, madeMs, count: 0, nonce: '0'.repeat(32) }
+    const requests = ['a', 'b'].map((value, at) => {
+      const producer = { producerId: NAMED_PRODUCER_ID_MIN + at, producerEpoch: 0, baseSequence: 0 }
+      return [{ partition: 0, bytes: encodeBatch([{ key: 'k', value }], madeMs, producer) }]
+    })
+    const receipts = [0, 1].map((at) => ({
+      state: 'committed' as const,
+      partitions: [{ partition: 0, baseOffset: at, endOffset: at + 1 }],
+    }))
+    const store = cluster.bucket.connect()
+    await store.put(intakeKey(name), encodeIntake(TOOLS.crypto, { ...name, requests }))
+    await store.put(receiptKey(name), encodeReceipts(receipts))
+    const to = newBucket(site)
+    await copy(site, to)
+    await restoreMachine(cluster, undefined, to.connect())
+    expect(keysOf(to, 'copied')).toEqual([])
+    cluster.machine(1).bucket = to
+    await cluster.startAll()
+    await cluster.until(() => keysOf(to, 'intake').length === 0)
+    expect(await valuesOf(site)).toEqual(['a', 'b'])
   }))
