@@ -88,6 +88,7 @@ const TRAFFIC: ByKind<Traffic | null> = {
   iceberg: null,
   // No workload changes the traffic of these.
   owner: null,
+  history: null,
   snapshot: null,
   presence: null,
   // Only an outage, a restore, a deletion or a command writes these.

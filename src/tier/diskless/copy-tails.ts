@@ -68,14 +68,18 @@ export async function copyTails(
   await copyPacks(unordered)
   for (const key of unordered)
     if (lost.has(key) && (await from.head(key)) !== null) onFault(`${key} is damaged`)
-  return () => deleteCopies(to, spare, current)
+  return () => deleteCopies(to, spare, current, rest)
 }
 
-/** The source deletes an order object only when no partition needs the packs of its era. */
+/**
+ * The source deletes an order object only when no partition needs the packs of its era. It may
+ * still keep some of them for another history, and so does the copy.
+ */
 async function deleteCopies(
   to: ObjectStore,
   spare: ReadonlyMap<string, OrderName>,
   current: Collected,
+  kept: ReadonlyMap<string, unknown>,
 ): Promise<void> {
   await deleteKeys(to, [...spare.keys()])
   const floors = new Map([[current.restores, current.floor]])
@@ -86,7 +90,7 @@ async function deleteCopies(
     const floor = Math.min(collected, oldest.done === true ? Infinity : oldest.value.era)
     const keys: string[] = []
     for await (const { key } of listAll(to, packsPrefix(restores)))
-      if ((eraInKey(key) ?? floor) < floor) keys.push(key)
+      if ((eraInKey(key) ?? floor) < floor && !kept.has(key)) keys.push(key)
     await deleteKeys(to, keys)
   }
 }
