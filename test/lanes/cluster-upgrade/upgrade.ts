@@ -40,7 +40,9 @@ await brokers.run(async () => {
   await levelIs(OLD_LEVEL)
   const size = { partitions: 3, replicas: 3 }
   const tiering = ['remote.storage.enable=true', 'tier.upload.max.lag.ms=1000']
+  const diskless = ['storage.mode=bucket', 'tier.upload.max.lag.ms=5000']
   const partitions = [
+    ...(OLD_LEVEL < 4 ? [] : await brokers.createTopic('clicks', size, diskless)),
     ...(await brokers.createTopic('orders', size, tiering)),
     ...(await brokers.createTopic('strong', size, ['replication.mode=strong'])),
     ...(await brokers.createTopic('write', size, ['ack.after=write'])),
