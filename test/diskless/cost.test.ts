@@ -21,8 +21,8 @@ const PLAN = {
 const planned = (bytesPerSecond: number) => plannedWorkload({ ...PLAN, bytesPerSecond })
 /** The monthly price of one request a second in S3. */
 const [PUT, GET] = [13.14, 1.0512]
-/** The order objects of three leaders and the moments, per second. */
-const ORDER = 3 / 10 + 1 / 20
+/** The order objects of three leaders, the moments and the marks, per second. */
+const ORDER = 3 / 10 + 1 / 20 + 1 / 10
 
 test('compareModes() prices zones, placeholders, packs and the reads of the archive', () => {
   const { disk, bucket, unhinted } = compareModes(planned(10e6), PRICES.s3)

@@ -46,7 +46,7 @@ interface Traffic {
 }
 
 /** The intervals at which brokers write these objects, in seconds. */
-const [HINT_S, ORDER_S, MOMENT_S] = [600, 10, 20]
+const [HINT_S, ORDER_S, MOMENT_S, MARK_S] = [600, 10, 20, 10]
 
 /** Counts an upload's requests: a single put, or its parts plus create and complete. */
 export const requestsOfUpload = (size: number, partBytes: number): number =>
@@ -82,13 +82,13 @@ const TRAFFIC: ByKind<Traffic | null> = {
   },
   order: { packing: (load) => ({ putRequests: whileBusy(load, load.leaders / ORDER_S) }) },
   moment: { packing: (load) => ({ putRequests: whileBusy(load, 1 / MOMENT_S) }) },
+  history: { packing: (load) => ({ putRequests: whileBusy(load, 1 / MARK_S) }) },
   // One page lists many segments.
   page: null,
   // The cost metrics measure tables. Their size depends on the data.
   iceberg: null,
   // No workload changes the traffic of these.
   owner: null,
-  history: null,
   snapshot: null,
   presence: null,
   // Only an outage, a restore, a deletion or a command writes these.

@@ -48,6 +48,8 @@ export class Sweeper {
   #rounds = 0
   /** The circumstances in which the objects in doubt were last examined. */
   #examined = ''
+  /** For each earlier life that was listed whole, the spans that still have objects. */
+  readonly #remains = new Map<number, readonly number[]>()
 
   constructor(broker: Shared, bucket: ClaimedStore, deleted: Counter) {
     this.bucket = bucket
@@ -132,20 +134,31 @@ export class Sweeper {
     const period = Math.floor(this.#rounds++ / DOUBT_ROUNDS)
     const circumstances = JSON.stringify([period, doubts, mode.deletedTopicsIn(image)])
     if (!round.isComplete || circumstances === this.#examined) return
-    const results: boolean[] = []
-    for (let life = 0; life < restores; life++)
-      results.push(await this.#examine(round, { restores: life, spans: null }, () => true))
+    const results: (readonly number[] | null)[] = []
+    for (let life = 0; life < restores; life++) {
+      const scope = { restores: life, spans: this.#remains.get(life) ?? null }
+      const spans = await this.#examine(round, scope, () => true)
+      if (spans !== null) this.#remains.set(life, spans)
+      results.push(spans)
+    }
     for (const doubt of doubts) {
       const spans = spansBetween(spanOf(doubt.from), spanOf(doubt.to))
       results.push(
         await this.#examine(round, { restores, spans }, (era) => isDoubted([doubt], era)),
       )
     }
-    if (!results.includes(false)) this.#examined = circumstances
+    if (!results.includes(null)) this.#examined = circumstances
   }
 
-  /** Deletes the proven and the expired objects in doubt. Returns false if a piece is pending. */
-  async #examine(round: Round, scope: Scope, covers: (era: number) => boolean): Promise<boolean> {
+  /**
+   * Deletes the proven and the expired objects in doubt. Returns the spans that had any, or null if
+   * a piece is pending.
+   */
+  async #examine(
+    round: Round,
+    scope: Scope,
+    covers: (era: number) => boolean,
+  ): Promise<number[] | null> {
     const { store } = this.bucket
     const coverage = new Coverage(scope.restores)
     const orders: { object: EraObject; fates: Fate[]; packs: string[] }[] = []
@@ -158,11 +171,13 @@ export class Sweeper {
       orders.push({ object, fates: pieces.length > 0 ? fates : ['foreign'], packs: [...packs] })
     }
     const all = orders.flatMap(({ fates }) => fates)
-    if (all.includes('pending')) return false
+    if (all.includes('pending')) return null
     const packs: EraObject[] = []
     for await (const pack of listEras(store, 'packs', scope)) if (covers(pack.era)) packs.push(pack)
-    const isExpired = await this.#expiry([...packs, ...orders.map(({ object }) => object)])
-    const isAllDeleted = round.needs.size === 0 && !all.includes('foreign')
+    const objects = [...packs, ...orders.map(({ object }) => object)]
+    const isExpired = await this.#expiry(objects)
+    const hasDeleted = mode.deletedTopicsIn(round.image).length > 0
+    const isAllDeleted = hasDeleted && round.needs.size === 0 && !all.includes('foreign')
     const isProven = ({ key, size }: EraObject): boolean =>
       isAllDeleted || size === coverage.sizeOf(key)
     const kept = new Set(packs.filter((pack) => !isProven(pack) && !isExpired(pack)))
@@ -174,7 +189,7 @@ export class Sweeper {
         isExpired(object) || !(fates.includes('foreign') || named.some((key) => keptKeys.has(key))),
     )
     await this.#delete(spare.map(({ object }) => object))
-    return true
+    return [...new Set(objects.map(({ era }) => spanOf(era)))]
   }
 
   /** An object expires only if the clocks of both the broker and the store say so. */
