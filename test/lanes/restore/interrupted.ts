@@ -54,11 +54,16 @@ const site = new Processes(directory, prng, layout.brokerSettings)
 async function lostCluster(): Promise<Map<string, Uint8Array>> {
   await site.found(1)
   await create(site, { ...layout, brokers: 1 })
-  const pipeline = new Pipeline(site, layout)
-  pipeline.start()
-  await persist(site, () => pipeline.checkFlow())
-    .then(() => site.destroyAfter(layout.cutAgeMsMax))
-    .finally(() => pipeline.stop())
+  const first = new Pipeline(site, layout)
+  first.start()
+  await persist(site, () => first.checkFlow()).finally(() => first.stop())
+  // A busy machine may record no moment under load, so the cut catches up in a pause.
+  await site.untilCut(Math.max(...first.commits.map(({ startedMs }) => startedMs)))
+  const second = new Pipeline(site, layout, first)
+  second.start()
+  await site.sleep(layout.cutAgeMsMax)
+  await site.close()
+  await second.stop()
   const store = await openObjectStore(`file://${directory}/bucket`, {})
   const objects = new Map<string, Uint8Array>()
   for await (const { key } of listAll(store, ''))
@@ -148,6 +153,7 @@ try {
     }
   }
 } finally {
+  if (site.errors.trim() !== '') console.info(site.errors)
   await site.close()
   rmSync(directory, { recursive: true, force: true })
 }

@@ -167,14 +167,19 @@ export class Processes implements RestoreSite {
   async destroyAfter(delayMs: number): Promise<number> {
     const sinceMs = Date.now()
     await pause(delayMs)
-    await persist(this, async () => {
-      const { cutMs } = await this.#restore('--dry-run')
-      if ((cutMs ?? 0) < sinceMs) throw new Unavailable(`The cut stays at ${cutMs}`)
-    })
+    await this.untilCut(sinceMs)
     const lostMs = Date.now()
     await this.close()
     rmSync(this.#data, { recursive: true })
     return lostMs
+  }
+
+  /** Waits until a dry run returns to `sinceMs` or later. */
+  untilCut(sinceMs: number): Promise<void> {
+    return persist(this, async () => {
+      const { cutMs } = await this.#restore('--dry-run')
+      if ((cutMs ?? 0) < sinceMs) throw new Unavailable(`The cut stays at ${cutMs}`)
+    })
   }
 
   async restore(atMs: number | undefined): Promise<Restore> {

@@ -7,6 +7,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
+import { listMoments } from '../../../src/tier/cut/moments.ts'
 import type { StoreServerName } from '../../stores/server.ts'
 import type { BrokerProcess } from '../support/durability.ts'
 import { commitOffsets, committedOffsets, settingsOf } from './admin.ts'
@@ -62,6 +63,18 @@ function expectSame(read: unknown, expected: unknown): void {
 
 const recordsOf = (digests: PartitionDigests): number =>
   digests.reduce((sum, { records }) => sum + records, 0)
+
+/** Whether the newest moment has the group, because a restore takes offsets from moments. */
+async function hasOffsetsInMoment(): Promise<boolean> {
+  const store = await openObjectStore(place.store, place.environment)
+  try {
+    const newest = (await listMoments(store)).at(-1)
+    const found = newest && (await store.get(newest.key))
+    return Buffer.from(found?.bytes ?? []).includes(GROUP)
+  } finally {
+    await store.close()
+  }
+}
 
 /** Keys of the bucket's snapshots. */
 async function snapshots(): Promise<string> {
@@ -151,6 +164,7 @@ async function runSteps(broker: BrokerProcess): Promise<void> {
     const before = await snapshots()
     await commitOffsets(broker.bootstrap, GROUP, TOPIC, offsets)
     await until(async () => (await snapshots()) !== before)
+    await until(hasOffsetsInMoment)
     const settings = await settingsOf(broker.bootstrap, TOPIC, Object.keys(SETTINGS))
     await broker.stop('SIGKILL')
     fs.rmSync(join(stage.directory, 'data'), { recursive: true })

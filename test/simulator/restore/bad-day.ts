@@ -63,7 +63,7 @@ export class BadDay {
     const cleanMs = cluster.nowMs - startedMs
     if (prng.chance(0.5)) bucket.faults.rates = { throttle: 0.05, lost: 0.05, slow: 0.01 }
     for (let left = prng.below(4); left > 0; left--)
-      await this.#interrupt(disk, options, prng.below(1.3 * cleanMs))
+      await this.#interrupt(disk, options, prng.chance(0.3) ? 'late' : prng.below(1.3 * cleanMs))
     const result = await this.#start(bucket, disk, options, prng.chance(0.5)).done
     bucket.faults.rates = {}
     const [found, wanted] = [await stateOf(bucket, result), await stateOf(copy, clean)]
@@ -72,10 +72,14 @@ export class BadDay {
     throw new Violation(`INV-100: ${only(found, wanted)}\nin place of ${only(wanted, found)}`)
   }
 
-  async #interrupt(disk: SimDisk, options: RestoreOptions, afterMs: number): Promise<void> {
+  /** The last steps need no request, so a random time would seldom fall into them. */
+  async #interrupt(disk: SimDisk, options: RestoreOptions, when: number | 'late'): Promise<void> {
     const [cluster, prng] = [this.#cluster, this.#prng]
     const { done, kill } = this.#start(cluster.bucket, disk, options, prng.chance(0.5))
-    await Promise.race([done, cluster.sleep(afterMs)])
+    const runsFor = (delayMs: number): Promise<boolean> =>
+      Promise.race([done.then(() => false), cluster.sleep(delayMs).then(() => true)])
+    while (when === 'late' && !disk.has('raft/state') && (await runsFor(10)));
+    await runsFor(when === 'late' ? prng.below(100) : when)
     kill()
     disk[pick(prng, ['kill', 'crash'] as const)]()
   }
