@@ -373,4 +373,17 @@ describe('tier plan', () => {
     const { code, err } = await tier('plan', ...words)
     expect([code, err]).toEqual([2, expect.stringContaining(sentence)])
   })
+
+  test.each(['s3-express', 's3://log--use1-az4--x-s3/prefix'])('refuses %s', async (store) => {
+    const { code, err } = await tier(
+      'plan',
+      '--rate',
+      '1MB/s',
+      '--retention',
+      '1d',
+      '--store',
+      store,
+    )
+    expect([code, err]).toEqual([2, expect.stringContaining('cannot use S3 Express')])
+  })
 })

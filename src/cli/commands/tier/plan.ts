@@ -92,6 +92,8 @@ export function planCommand(io: Io): Command {
 }
 
 function parseStore(text: string): StoreId {
+  if (/^s3-express$|^s3:\/\/[^/?]*--x-s3\b/.test(text))
+    throw new UsageError('Brokers cannot use S3 Express, because it does not list keys in order')
   const name = text.split(':', 1)[0] ?? ''
   const id = SCHEMES[name] ?? name
   if (Object.hasOwn(PRICES, id)) return id as StoreId
