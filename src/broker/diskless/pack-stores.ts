@@ -23,8 +23,8 @@ import type { Shared } from '../assembly/declaration.ts'
 
 /** The time for an upload. It leaves room for a second attempt, and ends before clients give up. */
 const UPLOAD_MS = 15_000
-/** A broker that has just started waits this long for its claim of the bucket. */
-const CLAIM_MS = 3_000
+/** A broker that has just started waits this long for its claim, which challenges the mark. */
+const CLAIM_MS = 5_000
 const CLAIM_POLL_MS = 25
 /** The time for a read while another store may have the pack. */
 const FAILOVER_MS = 3_000

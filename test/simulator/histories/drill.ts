@@ -4,10 +4,13 @@
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { kindOf } from '../../../src/tier/kinds.ts'
+import { entryKey } from '../../../src/tier/manifest/entry.ts'
+import { decodeHead } from '../../../src/tier/manifest/head.ts'
 import { Api, type TopicRef } from '../../broker/requests.ts'
 import { succeeded } from '../client.ts'
 import { SimCluster } from '../cluster.ts'
 import { pick } from '../plan.ts'
+import { TOOLS } from '../records.ts'
 import { restoreMachine } from '../restored.ts'
 import { Line, VALUE, type Family } from './line.ts'
 
@@ -84,8 +87,13 @@ function watchDeletions(drill: Drill): void {
   const valuesIn = (bytes: Uint8Array): string[] =>
     new TextDecoder('latin1').decode(bytes).match(VALUE) ?? []
   const isSegment = (key: string): boolean => /segment/i.test(kindOf(key) ?? '')
+  // The disk of its uploader still has the records of a segment that no head has listed.
+  const listed = new Set<string>()
   cluster.bucket.state.watcher = ({ key, before, after }) => {
-    if (after !== null || before === null || !(isSegment(key) || kindOf(key) === 'pack')) return
+    const head =
+      after !== null && kindOf(key) === 'head' ? decodeHead(TOOLS.crypto, after.bytes) : null
+    if (head !== null) for (const entry of head.entries) listed.add(entryKey(head, entry))
+    if (after !== null || before === null || !(listed.has(key) || kindOf(key) === 'pack')) return
     count(drill, `deleted ${kindOf(key)}`)
     const others = [...cluster.bucket.state.objects].filter(([name]) => isSegment(name))
     const archived = new Set(others.flatMap(([, { bytes }]) => valuesIn(bytes)))
