@@ -207,7 +207,10 @@ async function adopt(drill: Drill, other: Line, endMs: number): Promise<void> {
   await line.writeAll()
   const isOrdered = ({ topic, atMs }: Line['acked'][number]): boolean =>
     topic.name === 'packed' && !resolved.has(topic.name) && atMs < endMs - ORDERED_MS
-  await line.check(other.acked.filter(isOrdered))
+  // A leader orders no record that it has taken just before it found another history's there.
+  const isTaken = ({ topic, offset }: Line['acked'][number]): boolean =>
+    line.acked.some((own) => own.topic === topic && own.offset === offset)
+  await line.check(other.acked.filter((one) => isOrdered(one) && !isTaken(one)))
 }
 
 async function giveUp({ line, lines }: Drill, topic: TopicRef, offset: number): Promise<void> {
