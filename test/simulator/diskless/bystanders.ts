@@ -144,7 +144,8 @@ async function loseStore(world: World, victim: Machine, restarts: boolean): Prom
   // A store that returns only briefly must not get the partitions back.
   const loss = victim.storeLoss
   victim.storeLoss = null
-  await cluster.sleep(cluster.prng.between(0, 15_000))
+  await cluster.sleep(cluster.prng.between(8_000, 20_000))
+  demand(isAvoided(), 'a broker is trusted as soon as its store returns')
   victim.storeLoss = loss
   await cluster.sleep(10_000)
   demand(epochsOf(world) === epochs, 'leaders follow a store that comes and goes')
