@@ -12,7 +12,6 @@ import type { OffsetAnswer, OffsetQuery, Placed } from '../append/diskless-port.
 const TOPIC_ID: Field = ['topicId', 'uuid']
 const list = (name: string, ...fields: Field[]): Field => [name, '[]struct', { fields }]
 const TICKET: readonly Field[] = [
-  ['at', 'int32'],
   ['client', 'int32'],
   ['broker', 'int32'],
   ['stamp', 'int64'],
@@ -53,7 +52,7 @@ export const APPEND_PLACEHOLDERS: PeerMethod<
     readonly indexes: readonly number[]
     readonly placeholders: Uint8Array
     /** `at` is a position in `indexes`. An older broker sends none, and ignores them. */
-    readonly tickets: readonly (Ticket & { readonly at: number })[]
+    readonly tickets: readonly { readonly at: number; readonly ticket: Ticket }[]
   },
   { readonly results: readonly Placement[] }
 > = peerMethod(
@@ -64,7 +63,17 @@ export const APPEND_PLACEHOLDERS: PeerMethod<
     ['transactionalId', 'string', { nullFrom: 0 }],
     ['indexes', '[]int32'],
     ['placeholders', 'bytes'],
-    ['tickets', '[]struct', { tag: 0, fields: TICKET }],
+    [
+      'tickets',
+      '[]struct',
+      {
+        tag: 0,
+        fields: [
+          ['at', 'int32'],
+          ['ticket', 'struct', { fields: TICKET }],
+        ],
+      },
+    ],
   ],
   [
     list(

@@ -57,7 +57,7 @@ export class Relay {
     this.#routes = routes
     broker.member.peers.handle(APPEND_PLACEHOLDERS, async (request) => {
       const deadlineMs = broker.ports.clock.monotonicMs() + APPEND_MS
-      const tickets = new Map(request.tickets.map((ticket) => [ticket.at, ticket]))
+      const tickets = new Map(request.tickets.map(({ at, ticket }) => [at, ticket]))
       const results = request.indexes.map((index, i) => {
         const at = i * PLACEHOLDER_BYTES
         const placeholder = request.placeholders.subarray(at, at + PLACEHOLDER_BYTES)
@@ -104,7 +104,7 @@ export class Relay {
     const { peers } = member
     const indexes = entries.map(({ index }) => index)
     const placeholders = concatBytes(entries.map(({ placeholder }) => placeholder))
-    const tickets = entries.flatMap(({ ticket }, at) => (ticket ? { ...ticket, at } : []))
+    const tickets = entries.flatMap(({ ticket }, at) => (ticket ? { at, ticket } : []))
     const request = { ...origin, indexes, placeholders, tickets }
     const abort = new AbortController()
     const options = { deadlineMs: ports.clock.monotonicMs() + CALL_MS, signal: abort.signal }

@@ -36,12 +36,18 @@ const DRAIN_MS = 2_000
 const LANES_MAX = 100_000
 
 const encoder = new TextEncoder()
+/** The latest result of `clientOf` for each connection. */
+const clients = new WeakMap<object, { readonly clientId: string; readonly hash: number }>()
 
 /** Producers that share all these traits count as one. That costs a wait or a retry at most. */
-function clientOf({ identity, clientId, software }: Sender): number {
+function clientOf({ identity, clientId, software, connection }: Sender): number {
+  const known = clients.get(connection)
+  if (known?.clientId === clientId) return known.hash
   const { principal, host, listener } = identity
   const bytes = encoder.encode([principal, host, listener, software.version, clientId].join('\n'))
-  return crc32cRange(bytes, 0, bytes.length) | 0
+  const hash = crc32cRange(bytes, 0, bytes.length) | 0
+  clients.set(connection, { clientId, hash })
+  return hash
 }
 
 const keyOf = (client: number, { topicId, index }: PartitionIdentity): string =>
@@ -57,8 +63,9 @@ export function mayFollow(last: Ticket | undefined, ticket: Ticket): boolean {
 /** One client's batches for one partition on this broker. */
 interface Lane {
   stamp: number
-  /** The route for which the other brokers were asked. */
-  route: string | null
+  /** The route and the `absences` for which the other brokers were asked. */
+  route: string | number | null
+  askedAt: number
   /** Counts the signs that the client has been elsewhere. Each starts a new route. */
   absences: number
   /** Resolves once the other brokers have ended their batches. */
@@ -136,33 +143,35 @@ export class RouteOrder {
         : this.#zones.standIn(zone, partition, sender.canReach)
     const isNamed = named === this.#selfId
     const former = this.#ledUntil.get(topicId)?.get(index) ?? (hasHint ? 0 : null)
-    const standIns =
-      hasHint && `${zone} ${this.#brokerChanges} ${image.property(BUCKETLESS_PROPERTY)}`
-    return { epoch, isNamed, stamp: isNamed ? image.version : former, name: `${epoch} ${standIns}` }
+    const marks = hasHint && image.property(BUCKETLESS_PROPERTY)
+    const name = hasHint ? `${epoch} ${zone} ${this.#brokerChanges} ${marks}` : epoch
+    return { epoch, isNamed, name, stamp: isNamed ? image.version : former }
   }
 
   /** Uploads a batch that has no sequence number, and appends it in its turn. */
   write(sender: Sender, write: BucketWrite, append: Append): Promise<Placed> {
     const to = { topicId: write.topicId, index: write.index }
-    const patience = { deadlineMs: write.deadlineMs, requester: write.requester ?? null }
+    const { deadlineMs, requester = null } = write
     const client = clientOf(sender)
     const key = keyOf(client, to)
     const { lane, pending } = this.#enter(key)
     const { absences } = lane
     const route = this.#routeOf(sender, to)
     let stamp = route.stamp === null ? null : (lane.stamp = Math.max(lane.stamp, route.stamp))
+    const batch: Pending = { deadlineMs, requester, stamp: stamp ?? 0 }
     const commit = (placeholder: Uint8Array): Promise<Placed> => {
       // The client may have heard of this broker's takeover before the broker did.
       const { name, stamp: latest } = stamp === null ? this.#routeOf(sender, to) : route
       stamp ??= latest
       if (stamp === null) return append(placeholder)
-      const hasWaited = lane.route !== `${name} ${absences}`
-      lane.route = `${name} ${absences}`
+      const hasWaited = lane.route !== name || lane.askedAt !== absences
+      lane.route = name
+      lane.askedAt = absences
       if (hasWaited) this.#wait(lane, client, { ...to, stamp })
       // A later leader knows nothing of the batches that its predecessors have admitted.
       const ticket = { client, broker: this.#selfId, stamp, hasWaited, epochMax: route.epoch + 1 }
       const send = (): Promise<Placed> =>
-        isAbandoned(patience, this.#broker.ports.clock)
+        isAbandoned(batch, this.#broker.ports.clock)
           ? Promise.reject(storeError(TOO_LATE))
           : append(placeholder, ticket)
       return lane.turn?.then(send) ?? send()
@@ -181,14 +190,20 @@ export class RouteOrder {
       this.#zones.cannotServe(sender, false, sender.connection.id)
     }
     const ended: Promise<unknown> = writing.then(end, end)
-    pending.set(ended, { ...patience, stamp: stamp ?? 0 })
+    pending.set(ended, batch)
     return writing
   }
 
   #enter(key: string) {
     const known = this.#busy.get(key)
     if (known !== undefined) return known
-    const lane = this.#lanes.get(key) ?? { stamp: 0, route: null, absences: 0, turn: null }
+    const lane = this.#lanes.get(key) ?? {
+      stamp: 0,
+      route: null,
+      askedAt: 0,
+      absences: 0,
+      turn: null,
+    }
     const busy = { lane, pending: new Map<Promise<unknown>, Pending>() }
     this.#lanes.set(key, lane)
     this.#busy.set(key, busy)
@@ -242,7 +257,8 @@ export class RouteOrder {
     if (isPlain && ticket.broker !== this.#selfId) return false
     const isNewest = ticket.stamp >= (last?.stamp ?? 0)
     assert(isNewest || last?.broker === ticket.broker, 'No batch follows one from a newer route')
-    if (isNewest) this.#admitted.set(key, ticket)
+    if (isNewest && (ticket.stamp !== last?.stamp || ticket.broker !== last.broker))
+      this.#admitted.set(key, ticket)
     return true
   }
 }
