@@ -132,3 +132,26 @@ test('an idle cluster sends no probes', () =>
     const packs = site.cluster.bucket.keys('packs/')
     expect(packs).toEqual([must(packsOf(site)[0], 'A pack')])
   }))
+
+test('a placeholder that meets a hand-over follows the new leader, and keeps its place', () =>
+  withSite({ settings: { 'diskless.upload.interval.ms': '1' } }, async (site) => {
+    const { cluster, client, topic } = site
+    cluster.network.latencyMs = [5, 10]
+    const admin = cluster.newClient('admin')
+    const topics = [{ name: topic.name, partitions: [{ partitionIndex: 0, replicas: [2, 3, 1] }] }]
+    const move = async (): Promise<void> => {
+      await cluster.sleep(300)
+      await admin.call(1, Api.alterPartitionReassignments, 0, { topics })
+      await admin.call(1, Api.electLeaders, 2, { topicPartitions: null, timeoutMs: 5000 })
+    }
+    const moving = move()
+    const sending = []
+    for (let i = 0; i < 300; i++) {
+      sending.push(client.produceTo(1, topic, ['a']))
+      await cluster.sleep(3)
+    }
+    await moving
+    const offsets = (await Promise.all(sending)).map(({ baseOffset }) => baseOffset)
+    expect(offsets).toEqual(offsets.map((_, i) => i))
+    expect(await client.leaderOf(topic)).toBe(2)
+  }))

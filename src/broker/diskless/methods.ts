@@ -40,6 +40,9 @@ export interface Ticket {
   readonly epochMax: number
 }
 
+/** The message of a broker that does not lead. It proves that nothing was appended. */
+export const NOT_LED = 'The leader is changing: retry'
+
 /** The outcome of one placeholder. */
 export interface Placement extends Placed {
   readonly code: number

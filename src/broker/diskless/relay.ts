@@ -3,6 +3,7 @@
 // order, and the leader appends in that order.
 //
 // Nothing is repeated here. The client gets a retriable error, and its sequence number decides.
+// clients/placeholder-queue.ts repeats for clients that have none.
 import { concatBytes } from '../../base/bytes.ts'
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
@@ -14,7 +15,13 @@ import { OVERTAKES } from '../append/admission.ts'
 import { REROUTED, type Placed } from '../append/diskless-port.ts'
 import type { Shared } from '../assembly/declaration.ts'
 import type { RouteOrder } from './clients/route-order.ts'
-import { APPEND_PLACEHOLDERS, type Origin, type Placement, type Ticket } from './methods.ts'
+import {
+  APPEND_PLACEHOLDERS,
+  NOT_LED,
+  type Origin,
+  type Placement,
+  type Ticket,
+} from './methods.ts'
 import type { Predecessors } from './predecessors.ts'
 
 /** The time for the leader's checks and its write quorum, and for the whole call. */
@@ -179,7 +186,8 @@ export class Relay {
   #appendNow(origin: Origin, entry: Entry, deadlineMs: number): Promise<Placement> {
     const { partitions } = this.#broker
     const leader = partitions.get(origin.topicId, entry.index)
-    if (leader === undefined) return Promise.resolve(failed(ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    if (leader === undefined)
+      return Promise.resolve(failed(ErrorCode.NOT_LEADER_OR_FOLLOWER, NOT_LED))
     if (partitions.store.pressed) return Promise.resolve(failed(ErrorCode.REQUEST_TIMED_OUT))
     if (this.#predecessors.isAwaited(leader, entry.placeholder))
       return Promise.resolve(failed(OVERTAKES.code, OVERTAKES.message))

@@ -29,6 +29,7 @@ import { END_ROUTES, type RouteEnd, type Ticket } from '../methods.ts'
 import { storeError } from '../packer.ts'
 import { TOO_LATE, isAbandoned, type Writer } from '../writer.ts'
 import type { Zones } from '../zones.ts'
+import { PlaceholderQueue } from './placeholder-queue.ts'
 
 /** The longest wait for older batches. It ends before the call does. */
 const DRAIN_MS = 2_000
@@ -68,11 +69,16 @@ interface Lane {
   askedAt: number
   /** Counts the signs that the client has been elsewhere. Each starts a new route. */
   absences: number
-  /** Resolves once the other brokers have ended their batches. */
-  turn: Promise<unknown> | null
 }
 
 type Pending = Pick<BucketWrite, 'deadlineMs' | 'requester'> & Pick<Ticket, 'stamp'>
+
+/** A lane with batches that have no result yet. */
+interface Busy {
+  readonly lane: Lane
+  readonly pending: Map<Promise<unknown>, Pending>
+  readonly queue: PlaceholderQueue
+}
 
 /** Sends a placeholder to its leader. */
 type Append = (placeholder: Uint8Array, ticket?: Ticket) => Promise<Placed>
@@ -83,8 +89,8 @@ export class RouteOrder {
   readonly #zones: Zones
   readonly #writer: Writer
   readonly #lanes = new Cache<string, Lane>({ entriesMax: LANES_MAX })
-  /** The lanes that must not be evicted, with the batches that have no result yet. */
-  readonly #busy = new Map<string, { lane: Lane; pending: Map<Promise<unknown>, Pending> }>()
+  /** The lanes that must not be evicted. */
+  readonly #busy = new Map<string, Busy>()
   /** The newest stamp with which another broker has started a route, by `keyOf`. */
   readonly #ended = new Cache<string, number>({ entriesMax: LANES_MAX })
   /** The ticket with the newest stamp that this leader has admitted, by `keyOf`. */
@@ -154,7 +160,7 @@ export class RouteOrder {
     const { deadlineMs, requester = null } = write
     const client = clientOf(sender)
     const key = keyOf(client, to)
-    const { lane, pending } = this.#enter(key)
+    const { lane, pending, queue } = this.#enter(key)
     const { absences } = lane
     const route = this.#routeOf(sender, to)
     let stamp = route.stamp === null ? null : (lane.stamp = Math.max(lane.stamp, route.stamp))
@@ -167,14 +173,14 @@ export class RouteOrder {
       const hasWaited = lane.route !== name || lane.askedAt !== absences
       lane.route = name
       lane.askedAt = absences
-      if (hasWaited) this.#wait(lane, client, { ...to, stamp })
+      if (hasWaited) this.#wait(queue, client, { ...to, stamp })
       // A later leader knows nothing of the batches that its predecessors have admitted.
       const ticket = { client, broker: this.#selfId, stamp, hasWaited, epochMax: route.epoch + 1 }
       const send = (): Promise<Placed> =>
         isAbandoned(batch, this.#broker.ports.clock)
           ? Promise.reject(storeError(TOO_LATE))
           : append(placeholder, ticket)
-      return lane.turn?.then(send) ?? send()
+      return queue.add(send)
     }
     const endedAt = this.#ended.get(key) ?? -1
     const isOvertaken = stamp !== null && (route.isNamed ? stamp < endedAt : stamp <= endedAt)
@@ -194,7 +200,7 @@ export class RouteOrder {
     return writing
   }
 
-  #enter(key: string) {
+  #enter(key: string): Busy {
     const known = this.#busy.get(key)
     if (known !== undefined) return known
     const lane = this.#lanes.get(key) ?? {
@@ -202,16 +208,15 @@ export class RouteOrder {
       route: null,
       askedAt: 0,
       absences: 0,
-      turn: null,
     }
-    const busy = { lane, pending: new Map<Promise<unknown>, Pending>() }
+    const busy = { lane, pending: new Map(), queue: new PlaceholderQueue(this.#broker.ports.clock) }
     this.#lanes.set(key, lane)
     this.#busy.set(key, busy)
     return busy
   }
 
   /** Holds the lane's placeholders until the other brokers have ended their older routes. */
-  #wait(lane: Lane, client: number, end: RouteEnd): void {
+  #wait(queue: PlaceholderQueue, client: number, end: RouteEnd): void {
     const { member, ports } = this.#broker
     const ask = async (ends: RouteEnd[]): Promise<unknown> => {
       await new Promise<void>((resolve) => ports.clock.turn(resolve))
@@ -224,9 +229,7 @@ export class RouteOrder {
     const question = this.#asking.get(client) ?? { ends, answered: ask(ends) }
     this.#asking.set(client, question)
     question.ends.push(end)
-    const turn = Promise.allSettled([lane.turn, question.answered])
-    void turn.then(() => lane.turn === turn && (lane.turn = null))
-    lane.turn = turn
+    queue.holdUntil(question.answered)
   }
 
   /** Resolves once a client's batches with these or older stamps have their results. */
