@@ -160,7 +160,9 @@ async function startFromBackup(drill: Drill): Promise<void> {
   // A clock that is a month ahead must not end the time for which packs are kept.
   if (prng.chance(0.3)) for (const { clock } of copy.cluster.running) clock.jumpWall(30 * DAY_MS)
   await copy.cluster.sleep(isCold ? 500 : 0)
-  const taken = prng.chance(0.7) ? await copy.write(20_000) : await copy.cluster.sleep(20_000)
+  const isIdle = !prng.chance(0.7)
+  if (isIdle) await copy.cluster.sleep(20_000)
+  const taken = !isIdle && (await copy.write(20_000))
   if (isCold && goesOn && taken)
     throw new Error('INV-110: a backup has reused the offsets of the bucket')
   await copy.check()
@@ -288,7 +290,8 @@ async function rollBackDisk(drill: Drill): Promise<void> {
   const [disk, known] = [machine.disk.copy(), line.acked.length]
   await line.send(topic)
   const isClean = cluster.prng.chance(0.3)
-  await (isClean ? machine.stop() : machine.kill())
+  if (isClean) await machine.stop()
+  else machine.kill()
   // Their packs must stay, unless the cluster notices the old disk and the operator accepts the
   // loss.
   const later = line.acked.splice(known)
