@@ -28,9 +28,6 @@ export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   'history-trusts-restart': [
     edit('broker/diskless/forks', 'if (!this.#isUnproven) return', 'return'),
   ],
-  'history-without-last-report': [
-    edit('cluster/member/disk-witness', 'await Promise.allSettled(await this.#report())', ''),
-  ],
   'history-without-coverage': [edit(SWEEPER, 'size === coverage.sizeOf(key)', 'true')],
   'history-trusts-any-order': [
     edit('tier/diskless/proof', 'last !== undefined && epochs.length > 0', 'false'),

@@ -300,6 +300,30 @@ test(
 )
 
 test(
+  'A snapshot from just before a clean stop is an older copy of the disk',
+  scenario({ configs: { 'ack.after': 'fsync' } }, async (it, cluster) => {
+    const restored = cluster.machine(3)
+    await it.produce('a')
+    await cluster.sleep(3000)
+    const snapshot = restored.disk.copy()
+    await it.produce('b')
+    await restored.stop()
+    await cluster.sleep(3000)
+    // A controller that keeps running would notice the missing metadata.
+    for (const machine of cluster.running) machine.kill()
+    restored.disk = snapshot
+    for (const id of [1, 2, 3])
+      cluster
+        .machine(id)
+        .start()
+        .catch(() => undefined)
+    await cluster.sleep(10_000)
+    expect(cluster.logged('older copy').map(({ host }) => host)).toEqual([restored.host])
+    expect(await it.values()).toEqual(['a', 'b'])
+  }),
+)
+
+test(
   'A copy of a running disk is incomplete once the quorum finds its metadata outdated',
   scenario({}, async (it, cluster) => {
     const machine = cluster.machine(3)
