@@ -519,17 +519,23 @@ export class PartitionTier {
     garbage.addEntries(await this.#uploader.mergeOnce())
   }
 
-  /** Finds the primary store and loads its manifest. */
-  async #loadPrimary(): Promise<Manifest> {
+  /** Finds the primary store and returns its head. It leaves a copy as it is. */
+  async findHead(): Promise<Manifest> {
     await this.#replicas.resolvePrimary(this.#fallbackManifest !== null || this.#hasPredecessor)
     this.#updatePrimary()
     const { archive } = this.#primary
     if (this.#fallbackManifest !== null) archive.seed(this.#fallbackManifest)
-    let manifest = await archive.load()
+    return archive.load()
+  }
+
+  /** Finds the primary store and loads its manifest. */
+  async #loadPrimary(): Promise<Manifest> {
+    let manifest = await this.findHead()
     if (manifest.isCopy) {
-      const { logStart, localStart } = this.log
       const own = { generation: this.#context.generation(), known: this.#fallbackManifest }
-      manifest = await adopt(this.#primary, { ...own, logStart, localStart })
+      const floor =
+        this.log.settings.mayHavePlaceholders && this.#context.diskless?.packs().floor?.()
+      manifest = await adopt(this.#primary, { ...own, log: this.log, floor: Number(floor ?? 0) })
     }
     this.#isLoaded = true
     return manifest

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { judgeData } from '../../src/cli/doctor/data-checks.ts'
+import { BUCKETLESS_PROPERTY } from '../../src/cluster/decide/bucketless.ts'
 import { Api, fetchBody, type TopicRef } from '../broker/requests.ts'
 import { SimBucket } from '../sim/object-store.ts'
 import { PROMPT, clientNear, disturbNext, packsOf, restart, valuesOf } from './support.ts'
@@ -123,6 +124,17 @@ test('a batch at the leader keeps its place when the stand-in of its zone return
     await cluster.sleep(10)
     await Promise.all([first, near.produceTo(2, topic, ['c'])])
     expect(await valuesOf(site)).toEqual(['a', 'b', 'c'])
+  }))
+
+test('a broker drops its mark for a store that it no longer has', () =>
+  withSite({}, async ({ cluster }) => {
+    const { member } = cluster.machine(1).broker
+    await member.controller.setProperty(BUCKETLESS_PROPERTY, null, '3:spare')
+    await cluster.sleep(5000)
+    expect(member.image().property(BUCKETLESS_PROPERTY)).toBe('3:spare')
+    await cluster.machine(3).stop()
+    await cluster.machine(3).start()
+    await cluster.until(() => member.image().property(BUCKETLESS_PROPERTY) === undefined, 5000)
   }))
 
 test('an idle cluster sends no probes', () =>

@@ -2,10 +2,11 @@
 import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
+import { doubtsIn } from '../../src/cluster/decide/storage-mode.ts'
 import {
   decodeMark,
   encodeMark,
-  standingOf,
+  isRecorded,
   withSuccessor,
 } from '../../src/tier/bucket/history-mark.ts'
 import { earlierSpan } from '../../src/tier/diskless/era-listing.ts'
@@ -13,26 +14,16 @@ import { withDoubt } from '../../src/tier/diskless/proof.ts'
 import { INTAKE_PREFIX, intakeKey } from '../../src/tier/intake/intake-keys.ts'
 import { HISTORY_KEY } from '../../src/tier/keys.ts'
 import { Api } from '../broker/requests.ts'
-import { Line } from '../simulator/histories/line.ts'
+import type { Line } from '../simulator/histories/line.ts'
 import { TOOLS } from '../simulator/records.ts'
 import { restoreMachine } from '../simulator/restored.ts'
-import { PROMPT, packsOf, valuesOf, withSite, type Site, type SiteOptions } from './support.ts'
-
-const QUICK = { 'diskless.collect.interval.ms': '1000' }
-
-const withLine = (options: SiteOptions, story: (line: Line, site: Site) => Promise<void>) =>
-  withSite(
-    { brokers: 1, replicas: 1, ...options, settings: { ...QUICK, ...options.settings } },
-    (site) =>
-      story(new Line(site.cluster, { topics: [site.topic], kept: new Set(), count: 0 }), site),
-  )
+import { TIERED, coldCopy, withLine } from './lines.ts'
+import { PROMPT, packsOf, valuesOf } from './support.ts'
 
 /** Stops the original for a copy, lets it write on, and starts the copy in its place. */
 async function backupOf(line: Line): Promise<Line> {
   await line.write(2000)
-  await line.stop()
-  const copy = line.fork()
-  await line.start()
+  const copy = await coldCopy(line)
   await line.writeAll()
   await line.write(3000)
   await line.stop()
@@ -50,7 +41,6 @@ describe('A broker that starts from a backup', () => {
           const copy = await backupOf(line)
           const changed: string[] = []
           cluster.bucket.state.watcher = ({ key }) => void changed.push(key)
-          await copy.cluster.sleep(brokers === 1 ? 0 : 500)
           expect(await copy.send(topic)).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
           const untiered = await copy.cluster.client.createTopic('untiered')
           expect(await copy.cluster.client.produce(untiered, ['a'])).toBe(0)
@@ -62,6 +52,33 @@ describe('A broker that starts from a backup', () => {
           expect(JSON.stringify(problems)).toContain('ahead of this disk')
         },
       ),
+  )
+
+  test.each([1, 2, 3, 4, 5])('takes no record while its brokers start, with seed %i', (seed) =>
+    withLine({ seed, brokers: 3, replicas: [[2, 3, 1]], configs: TIERED }, async (line, site) => {
+      const { cluster, topic } = site
+      const copy = await coldCopy(line)
+      await line.writeAll()
+      await cluster.sleep(5000)
+      await line.stop()
+      for (const machine of copy.cluster.machines)
+        machine.wrapStore = (store) => ({
+          traits: store.traits,
+          get: (...call) => cluster.sleep(50).then(() => store.get(...call)),
+          put: (...call) => store.put(...call),
+          head: (...call) => store.head(...call),
+          list: (options) => store.list(options),
+          delete: (...call) => store.delete(...call),
+          close: () => store.close(),
+        })
+      const starting = copy.start([line])
+      for (let i = 0; i < 200; i++) {
+        if (copy.cluster.running.length > 0) await copy.send(topic)
+        await cluster.sleep(20)
+      }
+      await starting
+      expect(copy.acked).toEqual([])
+    }),
   )
 
   test('leaves the intake to the original', () =>
@@ -107,12 +124,7 @@ describe('A broker that starts from a backup', () => {
   test('keeps the records that it took while the store was down, and refuses an adoption', () =>
     withLine(
       {
-        configs: {
-          ...PROMPT,
-          'storage.mode': 'disk',
-          'remote.storage.enable': 'true',
-          'local.retention.ms': '1',
-        },
+        configs: { ...TIERED, 'local.retention.ms': '1' },
       },
       async (line, { cluster }) => {
         await line.stop()
@@ -165,21 +177,30 @@ describe('The mark', () => {
     }))
 
   test('has a fixed encoding', () => {
-    const mark = { life: 'l', chain: 'c', token: 't', sequence: 300, isChallenged: true }
+    const mark = {
+      life: 'l',
+      chain: 'c',
+      token: 't',
+      sequence: 300,
+      isChallenged: true,
+      isFinal: true,
+    }
     const bytes = encodeMark(TOOLS.crypto, mark)
     expect(Buffer.from(bytes.subarray(0, -4)).toString('hex')).toBe(
-      '535448490001000000000019016c01630174ac0201',
+      '535448490001000000000019016c01630174ac0203',
     )
     expect(decodeMark(TOOLS.crypto, bytes)).toEqual(mark)
   })
 
-  test('of a sibling is ahead, however many writes have failed here', () => {
+  test('of a sibling is foreign at any sequence, however many writes have failed here', () => {
     const current = { sequence: 7, token: 'parent' }
     let known = [current]
     for (let failed = 0; failed < 200; failed++) known = withSuccessor(known, current, `${failed}`)
     expect(known.length).toBeLessThan(100)
-    const others = [current, { sequence: 8, token: 'sibling' }, { sequence: 2, token: 'old' }]
-    expect(others.map((mark) => standingOf(known, mark))).toEqual(['own', 'ahead', 'behind'])
+    const recorded = (token: string): boolean[] =>
+      [2, 7, 8].map((sequence) => isRecorded(known, { token, sequence }))
+    expect(recorded('parent')).toEqual([true, true, false])
+    expect(recorded('sibling')).toEqual([false, false, false])
   })
 })
 
@@ -237,14 +258,32 @@ describe('The collector', () => {
     expect([...new Set(draws)].sort((a, b) => a - b)).toEqual([...Array(20).keys()])
   })
 
-  test('joins doubts that touch, and ends old ones', () => {
-    const doubts = [
-      { from: 1, to: 2, atMs: 0 },
-      { from: 5, to: 9, atMs: 10 },
-      { from: 20, to: 21, atMs: 10 },
-    ]
-    expect(withDoubt(doubts, { from: 10, to: 12, atMs: 30 }, 5)).toEqual([
-      doubts[2],
+  test('keeps a doubt while a clock is ahead, and ends it after its objects', () =>
+    withLine(
+      { configs: PROMPT, settings: { 'tier.restore.window.ms': '300000' } },
+      async (line, site) => {
+        const copy = line.fork()
+        const machine = copy.cluster.machine(1)
+        await line.writeAll()
+        line.kill()
+        const [pack] = packsOf(site)
+        await copy.start()
+        await copy.write(20_000)
+        copy.kill()
+        await copy.start()
+        machine.clock.jumpWall(30 * 86_400_000)
+        await copy.write(30_000)
+        expect(packsOf(site)).toContain(pack)
+        const isOver = (): boolean => doubtsIn(machine.broker.member.image()).length === 0
+        await copy.cluster.until(isOver, 500_000)
+        expect(packsOf(site)).toEqual([])
+      },
+    ))
+
+  test('joins doubts that touch', () => {
+    const far = { from: 20, to: 21, atMs: 10 }
+    expect(withDoubt([{ from: 5, to: 9, atMs: 10 }, far], { from: 10, to: 12, atMs: 30 })).toEqual([
+      far,
       { from: 5, to: 12, atMs: 30 },
     ])
   })

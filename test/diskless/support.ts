@@ -125,10 +125,19 @@ export function clientNear({ cluster }: Site, id: number): SimClient {
 }
 
 /** Changes a setting of the topic. Null deletes it. */
-export async function configure({ client, topic }: Site, name: string, value: string | null) {
+export async function configure(
+  { cluster, client, topic }: Site,
+  name: string,
+  value: string | null,
+) {
   const configs = [{ name, value, configOperation: value === null ? 1 : 0 }]
   const resources = [{ resourceType: 2, resourceName: topic.name, configs }]
-  const { responses } = await client.call(3, Api.incrementalAlterConfigs, 1, { resources })
+  const { responses } = await client.call(
+    Math.min(3, cluster.machines.length),
+    Api.incrementalAlterConfigs,
+    1,
+    { resources },
+  )
   succeeded(responses[0])
 }
 

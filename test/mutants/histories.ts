@@ -13,7 +13,7 @@ const SWEEPER = 'broker/diskless/collection/sweeper'
 /** The mutants by name. */
 export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   'history-ignores-mark': [
-    edit('tier/bucket/history-mark', "? 'behind' : 'ahead'", "? 'behind' : 'behind'"),
+    edit('tier/bucket/history-mark', 'link.token === token && sequence <= link.sequence', 'true'),
   ],
   'history-without-challenge': [
     edit('broker/history/history', 'const mayRun = !', 'const mayRun = false && !'),
@@ -23,7 +23,7 @@ export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   ],
   'history-trusts-offsets': [edit('tier/manifest/departure', 'if (from >= end) return', 'return')],
   'history-without-doubt': [
-    edit('broker/history/history', 'if (!wasClean && !this.#isAdmitted)', 'if (false)'),
+    edit('broker/history/history', 'if (!hasStopped && !this.#isAdmitted)', 'if (false)'),
   ],
   'history-trusts-restart': [
     edit('broker/diskless/forks', 'if (!this.#isUnproven) return', 'return'),
@@ -36,7 +36,7 @@ export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   'history-forgets-tail': [
     edit('broker/diskless/forks', 'manifest !== head && supersedes', 'false && supersedes'),
   ],
-  'history-adopts-blindly': [edit('broker/history/adoption', 'if (isNew && ', 'if (false && ')],
+  'history-adopts-blindly': [edit('broker/history/adoption', 'isNew &&', 'false &&')],
   'history-adopts-without-fork': [
     edit('replication/core/takeover', '(assignment.forkEpoch ?? -1)', '-1'),
   ],

@@ -7,7 +7,7 @@
 // which the packs are garbage (collection/). zones.ts keeps clients in their zone. A restore
 // finds the records that are not archived through order-writer.ts, and so does a leader after
 // a loss (forks.ts).
-import { ERA_PROPERTY } from '../../cluster/decide/storage-mode.ts'
+import { ERA_PROPERTY, floorIn } from '../../cluster/decide/storage-mode.ts'
 import { lazy } from '../../flow/lazy.ts'
 import type { Declaration } from '../assembly/declaration.ts'
 import { onDemand } from '../assembly/on-demand.ts'
@@ -37,6 +37,7 @@ export const disklessService: Declaration<object> = {
       has: (pack) => diskless.loaded()?.packs.has(pack) === true,
       isWrittenOff: (pointer) => diskless.loaded()?.packs.isWrittenOff(pointer) === true,
       read: (span, reading) => diskless.with(({ packs }) => packs.read(span, reading)),
+      floor: () => floorIn(broker.member.image()),
       revivalOf: (log, segment) => revivalOf(broker, log, segment),
       archiveTail: (...call) => diskless.with(({ forks }) => forks.archiveTail(...call)),
     }

@@ -27,11 +27,10 @@ const tailsCode = lazy(() => import('../../tier/diskless/tails.ts'))
 
 /** Puts eras in doubt. Throws `retry` without a controller. */
 export function recordDoubt(broker: Shared, eras: Omit<Doubt, 'atMs'>): Promise<void> {
-  const { member, ports, settings } = broker
+  const { member, ports } = broker
   const atMs = Math.floor(ports.clock.wallMs())
-  const sinceMs = atMs - 2 * settings.broker.tierRestoreWindowMs
   return updateProperty(member, mode.DOUBTS_PROPERTY, (value) =>
-    JSON.stringify(withDoubt(mode.decodeDoubts(value), { ...eras, atMs }, sinceMs)),
+    JSON.stringify(withDoubt(mode.decodeDoubts(value), { ...eras, atMs })),
   )
 }
 
@@ -52,7 +51,7 @@ export class Forks {
     this.#broker = broker
     const { member, directory } = broker
     const image = member.image()
-    this.#floor = Number(image.property(mode.FLOOR_PROPERTY) ?? 0)
+    this.#floor = mode.floorIn(image)
     const isSole = (topic: TopicImage): boolean =>
       mode.mayHavePlaceholders(image, topic) &&
       [...topic.partitions.values()].some((one) => isSoleReplica(one, member.peers.selfId))

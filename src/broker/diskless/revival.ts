@@ -1,7 +1,7 @@
 // Finds the segments that may hold discarded placeholders (tier/diskless/discarded.ts). Two facts
 // must agree: the collector has passed the segment, and an election may have lost records since it
 // was written. A pack that the store has lost meets neither, and is never skipped.
-import { FLOOR_PROPERTY } from '../../cluster/decide/storage-mode.ts'
+import { floorIn } from '../../cluster/decide/storage-mode.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { Segment } from '../../log/segment/segment.ts'
 import { GAP_OFFSETS_MIN } from '../../tier/bucket/offset-gap.ts'
@@ -11,7 +11,7 @@ import type { Shared } from '../assembly/declaration.ts'
 /** See `PackSource.revivalOf`. */
 export function revivalOf(broker: Shared, log: PartitionLog, segment: Segment): Revival | null {
   if (segment.packed === undefined) return null
-  const floor = Number(broker.member.image().property(FLOOR_PROPERTY) ?? 0)
+  const floor = floorIn(broker.member.image())
   if (segment.packed.oldestEra >= floor) return null
   const { topicId, index: partition } = log.identity
   const isLaterGap = ({ base, end, recordCount }: Segment): boolean =>

@@ -10,9 +10,10 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
 import { MiB, offset } from '../../base/units.ts'
 import { storesAhead, type Adopted } from '../../cluster/decide/history.ts'
+import { mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
 import { OK, errorOutcome, type Outcome } from '../../cluster/decision.ts'
-import type { TopicImage } from '../../cluster/image.ts'
-import { hasUserRecords } from '../../cluster/topic-name.ts'
+import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
+import { TRANSACTIONS_TOPIC, hasUserRecords } from '../../cluster/topic-name.ts'
 import { decodeSnapshot } from '../../cluster/snapshot.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import * as header from '../../record/header.ts'
@@ -22,7 +23,8 @@ import { readLocalManifest } from '../../tier/bucket/local-manifest.ts'
 import { newestSnapshot } from '../../tier/bucket/snapshot.ts'
 import { openArchive } from '../../tier/compacted/download.ts'
 import { goneKey, topicPrefix } from '../../tier/keys.ts'
-import { archiveBase, archiveEnd } from '../../tier/manifest/manifest.ts'
+import { epochAt } from '../../tier/manifest/departure.ts'
+import { archiveBase, archiveEnd, type Manifest } from '../../tier/manifest/manifest.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'
 import { PageCache } from '../../tier/read/page-cache.ts'
 import type { ArchiveView } from '../append/diskless-port.ts'
@@ -30,9 +32,13 @@ import type { Shared } from '../assembly/declaration.ts'
 import { atBroker } from '../cluster-log/serve-method.ts'
 import { keyOf } from '../moments/context.ts'
 import { COMPARE_WITH_BUCKET, type Comparison } from './adoption-method.ts'
+import { noteAhead } from './history.ts'
 
 const COMPARE_MS = 300_000
 const PARTITIONS_MAX = 16
+const TORN =
+  "the other cluster's last transactions may be incomplete, because each partition continues " +
+  'from its own end in the bucket; a restore keeps them whole'
 
 const archivedTopics = ({ member, settings }: Shared): TopicImage[] =>
   [...member.image().allTopics()].filter(({ configs }) => settings.topic(configs).isArchiving)
@@ -45,7 +51,8 @@ export async function adopt(broker: Shared, isDryRun: boolean): Promise<Outcome[
   const { items, outcomes } = await plan(broker, ahead)
   if (isDryRun || outcomes.some(({ code }) => code !== ErrorCode.NONE)) return outcomes
   if (items.length + ahead.length > 0) await member.controller.adoptArchives(items)
-  for (const name of ahead) await tiering?.histories.get(name)?.adopt()
+  for (const name of ahead)
+    await (tiering?.histories.get(name)?.adopt() ?? noteAhead(member, name, false))
   return outcomes
 }
 
@@ -72,7 +79,9 @@ async function plan(
   const items: Adopted[] = []
   const outcomes: Outcome[] = ahead.map((name) => ({
     ...OK,
-    message: `the store ${name} belongs to this cluster again, and refuses the other one`,
+    message: tiering?.histories.has(name)
+      ? `the store ${name} belongs to this cluster again, and refuses the other one`
+      : `the store ${name} is no longer configured, and is forgotten`,
   }))
   for (const { id: topicId, name, partitions } of archivedTopics(broker)) {
     for (const index of partitions.keys()) {
@@ -91,12 +100,31 @@ async function plan(
       items.push({ topicId, index, epoch })
     }
   }
-  for (const { id, name } of other.allTopics()) {
-    if (image.topicById(id) !== undefined || !hasUserRecords(name)) continue
-    const message = `the other cluster's topic ${name} is given up; see ${topicPrefix(id)}`
-    outcomes.push({ ...OK, message })
-  }
+  if (other !== image) outcomes.push(...differences(broker, other))
   return { items, outcomes }
+}
+
+/** Names the records in the bucket that no leader here compares. */
+function* differences({ member, settings }: Shared, other: ClusterImage): Generator<Outcome> {
+  const image = member.image()
+  const isArchiving = ({ configs }: TopicImage): boolean => settings.topic(configs).isArchiving
+  for (const theirs of other.allTopics()) {
+    const { id, name, partitions } = theirs
+    const own = image.topicById(id)
+    if (name === TRANSACTIONS_TOPIC) yield { ...OK, message: TORN }
+    if (!hasUserRecords(name)) continue
+    const first = (text: string): Outcome =>
+      errorOutcome(ErrorCode.POLICY_VIOLATION, `the other cluster's topic ${name} ${text} first`)
+    if (own === undefined) {
+      const message = `the other cluster's topic ${name} is given up; see ${topicPrefix(id)}`
+      yield { ...OK, message }
+    } else if (mayHavePlaceholders(other, theirs) && !mayHavePlaceholders(image, own))
+      yield first('has diskless records: set storage.mode=bucket')
+    else if (isArchiving(theirs) && !isArchiving(own))
+      yield first('is tiered: set remote.storage.enable=true')
+    else if (isArchiving(theirs) && partitions.size > own.partitions.size)
+      yield first(`has ${partitions.size} partitions: add the missing ones`)
+  }
 }
 
 /** Compares the partitions that this broker leads. It omits those whose store does not respond. */
@@ -140,7 +168,7 @@ async function compare(
 ): Promise<Finding> {
   const { ports, partitions } = broker
   const { log } = replica
-  await tier.openCopy()
+  await tier.findHead()
   const head = await tier.archive.refresh()
   const primary = tier.primaryStore
   if (!ahead.includes(primary.name) && !tier.isForeign) {
@@ -157,10 +185,14 @@ async function compare(
   const [end, logEnd] = [archiveEnd(manifest), log.nextOffset]
   const known = await readLocalManifest(ports, head)
   const isNew = end > (known === null ? 0 : archiveEnd(known))
-  if (isNew && !(await agree(broker, replica, { manifest, store }))) {
+  if (
+    isNew &&
+    !isShared(replica, manifest, known) &&
+    !(await agree(broker, replica, { manifest, store }))
+  ) {
     return conflict(
-      `has other records than the bucket below offset ${Math.min(end, logEnd)}: ` +
-        'copy the ones that you need, and delete the records below that offset or the topic',
+      `has other records than the bucket below offset ${Math.min(end, logEnd)}, or the bucket ` +
+        'no longer has them: copy the ones that you need, and delete the records below that offset or the topic',
     )
   }
   const gains = end > logEnd ? `takes offsets ${logEnd} to ${end - 1} from the bucket, and ` : ''
@@ -173,6 +205,18 @@ async function compare(
     isConflict: false,
     text: `${gains}continues after a gap${loses}`,
   }
+}
+
+/**
+ * Whether the log ends in an epoch that it had archived before the histories parted. One process
+ * has then written those records for both, also if compaction or retention has removed them since.
+ */
+function isShared({ log }: Replica, manifest: Manifest, known: Manifest | null): boolean {
+  const last = log.nextOffset - 1
+  const epoch = epochAt(log.state.lineage.entries(), last)
+  if (known === null || epoch === null || !known.lineage.some((one) => one.epoch === epoch))
+    return false
+  return archiveEnd(manifest) > last && (epochAt(manifest.lineage, last) ?? epoch) === epoch
 }
 
 /** Whether the last batch that both have is the same. */

@@ -18,10 +18,10 @@ import type { ObjectToken } from '../../ports/object-store.ts'
 import {
   decodeMark,
   encodeMark,
-  standingOf,
+  isRecorded,
   withSuccessor,
 } from '../../tier/bucket/history-mark.ts'
-import type { Mark, Standing } from '../../tier/bucket/history-mark.ts'
+import type { Link, Mark } from '../../tier/bucket/history-mark.ts'
 import { HISTORY_KEY } from '../../tier/keys.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { FreshImage } from '../cluster-log/fresh-image.ts'
@@ -62,8 +62,10 @@ export class History {
   readonly #deps: HistoryDeps
   readonly #bucket: ClaimedStore
   readonly #fresh: FreshImage
-  /** The tokens that a copy of the disks may know too. */
-  readonly #inherited: ReadonlySet<string>
+  /** The marks that a copy of the disks may know too. */
+  readonly #inherited: readonly Link[]
+  /** It is drawn at the first renewal. */
+  #token: string | null = null
   /** The last mark that this process has recorded, and the object that it replaces. */
   #reserved: { readonly mark: Mark; readonly version: ObjectToken | null } | null = null
   #renewed = { atMs: -Infinity, writes: 0 }
@@ -79,16 +81,16 @@ export class History {
     this.#deps = deps
     this.#bucket = bucket
     this.#fresh = new FreshImage(deps.member, deps.clock)
-    this.#inherited = new Set(metadata.tokensIn(deps.member.image()))
+    this.#inherited = metadata.allLinksIn(deps.member.image())
   }
 
   /** Reads the mark. Throws `refused` if the bucket is ahead, and tells all brokers. */
   async check(): Promise<Found> {
     const found = await this.#read()
-    if (this.#standing(found) !== 'ahead') return found
+    if (!this.#isAhead(found)) return found
     // Another broker may have recorded the mark a moment ago.
     await this.#fresh.catchUp()
-    if (this.#standing(found) !== 'ahead') return found
+    if (!this.#isAhead(found)) return found
     await noteAhead(this.#deps.member, this.#bucket.name, true)
     throw this.#aheadError()
   }
@@ -96,23 +98,24 @@ export class History {
   /** Resolves once no other history can use the bucket. Throws like `check`. */
   async admit(): Promise<void> {
     const { clock, member, wasClean } = this.#deps
-    // No process has used a cleanly stopped disk since, or the mark would have changed.
-    const mayRun = !this.#isAdmitted && (!wasClean || hasPeers(member))
     let dueMs = Infinity
     for (let step = 0; step < STEPS_MAX && !this.#isClosed; step++) {
       const readMs = clock.monotonicMs()
       const found = await this.check()
       const { mark } = found
-      if (mark !== null && this.#standing(found) === 'own' && !this.#inherited.has(mark.token)) {
+      if (mark !== null && !isRecorded(this.#inherited, mark)) {
         this.#isAdmitted = true
         return
       }
+      // A clean stop on another bucket says nothing about the writer of this one.
+      const hasStopped = wasClean && (hasPeers(member) || mark?.isFinal !== false)
+      const mayRun = !this.#isAdmitted && (!hasStopped || hasPeers(member))
       if (mark?.isChallenged === true) dueMs = Math.min(dueMs, clock.monotonicMs() + ANSWER_MS)
       if (mayRun && mark?.isChallenged === false)
         await this.#put({ ...mark, isChallenged: true }, found)
       else if (mayRun && mark !== null && readMs < dueMs) await sleep(clock, ANSWER_POLL_MS)
       else {
-        if (!wasClean && !this.#isAdmitted) await this.#deps.beforeTakeover(this.#bucket, false)
+        if (!hasStopped && !this.#isAdmitted) await this.#deps.beforeTakeover(this.#bucket, false)
         await this.#renew(found)
       }
     }
@@ -123,7 +126,7 @@ export class History {
   /** Starts a new chain if the bucket is ahead, which shuts the other history out. */
   async adopt(): Promise<void> {
     const found = await this.#read()
-    if (this.#standing(found) !== 'ahead') return
+    if (!this.#isAhead(found)) return
     await this.#deps.beforeTakeover(this.#bucket, true)
     await this.#renew({ ...found, mark: null })
     await this.check()
@@ -159,7 +162,7 @@ export class History {
   async close(isClean: boolean): Promise<void> {
     this.#isClosed = true
     this.#cancel?.()
-    if (isClean && this.#writes > this.#renewed.writes) await this.#poll(0)
+    if (isClean) await this.#poll(0)
   }
 
   /** The claim and the other users of the bucket report its failures. */
@@ -169,12 +172,13 @@ export class History {
     this.#isExpected = false
     if (!member.isController || !this.#bucket.claimed) return
     const { atMs, writes } = this.#renewed
-    const isStale = this.#writes > writes && clock.monotonicMs() - atMs >= renewalMs
+    const isFinal = renewalMs === 0 && !hasPeers(member)
+    const isStale = isFinal || (this.#writes > writes && clock.monotonicMs() - atMs >= renewalMs)
     try {
       const found = await this.#read()
-      const isCalm = this.#standing(found) === 'own' && found.mark?.isChallenged === false
+      const isCalm = !this.#isAhead(found) && found.mark?.isChallenged === false
       if ((isExpected || isStale || !isCalm) && (await this.#bucket.confirm()))
-        await this.#renew(found)
+        await this.#renew(found, isFinal)
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error
     }
@@ -186,14 +190,14 @@ export class History {
   }
 
   /** Tries once to replace the mark. The next read shows whose write has won. */
-  async #renew(found: Found): Promise<void> {
+  async #renew(found: Found, isFinal = false): Promise<void> {
     const { clock, crypto, member } = this.#deps
     const life = await this.#deps.life()
-    if (life === null || this.#standing(found) === 'ahead') return
+    if (life === null || this.#isAhead(found)) return
     const renewed = { atMs: clock.monotonicMs(), writes: this.#writes + 1 }
     // A write that has failed may still arrive, so its mark is used again.
     if (this.#reserved?.version !== found.version) {
-      const token = hex(crypto.randomBytes(8))
+      const token = (this.#token ??= hex(crypto.randomBytes(8)))
       const chain = found.mark?.chain ?? token
       let sequence = 0
       await updateProperty(member, metadata.chainProperty(chain), (value) => {
@@ -201,11 +205,11 @@ export class History {
         sequence = links.at(-1)?.sequence ?? 0
         return JSON.stringify(links)
       })
-      const mark = { life, chain, token, sequence, isChallenged: false }
+      const mark = { life, chain, token, sequence, isChallenged: false, isFinal: false }
       this.#reserved = { mark, version: found.version }
     }
     const reserved = this.#reserved
-    await this.#put(reserved.mark, found)
+    await this.#put({ ...reserved.mark, isFinal }, found)
     if (this.#reserved === reserved) this.#reserved = null
     this.#renewed = renewed
   }
@@ -232,10 +236,10 @@ export class History {
     }
   }
 
-  #standing({ mark }: Found): Standing {
-    if (mark === null) return 'behind'
+  #isAhead({ mark }: Found): boolean {
+    if (mark === null) return false
     const value = this.#deps.member.image().property(metadata.chainProperty(mark.chain))
-    return standingOf(metadata.linksIn(value), mark)
+    return !isRecorded(metadata.linksIn(value), mark)
   }
 
   #aheadError(): OperatingError {

@@ -250,7 +250,7 @@ export class Tiering {
     const { clock, member } = this.#ports
     const histories = [...this.histories.values()]
     for (const history of histories) history.start()
-    if (!member.isController || member.image().topicNames().length === 0) return
+    if (member.image().topicNames().length === 0) return
     // The claim repeats the check, and reports its failure.
     const checks = Promise.allSettled(histories.map((history) => history.check()))
     await within(clock, HISTORY_WAIT_MS, checks)

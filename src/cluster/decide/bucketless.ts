@@ -14,6 +14,10 @@ const marksIn = (image: ClusterImage): readonly string[] =>
 export const lacksStore = (image: ClusterImage, id: number, store: string): boolean =>
   marksIn(image).includes(`${id}:${store}`)
 
+/** The names of the stores that a broker lacks. */
+export const storesLacked = (image: ClusterImage, id: number): string[] =>
+  marksIn(image).flatMap((mark) => (parseInt(mark) === id ? mark.slice(mark.indexOf(':') + 1) : []))
+
 /** Whether a broker lacks any store. */
 export const isBucketless = (image: ClusterImage, id: number): boolean =>
   marksIn(image).some((mark) => parseInt(mark) === id)

@@ -34,10 +34,10 @@ export const isHistoryProperty = (name: string): boolean => name.startsWith('his
 export const linksIn = (value?: string | null): readonly Link[] =>
   JSON.parse(value ?? '[]') as Link[]
 
-/** The tokens of all marks. */
-export const tokensIn = (image: ClusterImage): string[] =>
+/** The links of all chains. */
+export const allLinksIn = (image: ClusterImage): Link[] =>
   [...image.brokerConfigs(PROPERTY_OWNER)].flatMap(([name, value]) =>
-    name.startsWith(CHAIN) ? linksIn(value).map(({ token }) => token) : [],
+    name.startsWith(CHAIN) ? linksIn(value) : [],
   )
 
 /** The name of the property that exists while a store is ahead of the cluster. */

@@ -37,6 +37,9 @@ const property = (name: string, value: string | null): MetadataRecord => {
 /** The era of new packs. */
 export const eraIn = (image: ClusterImage): number => Number(image.property(ERA_PROPERTY) ?? 0)
 
+/** The era below which no partition needs a pack. */
+export const floorIn = (image: ClusterImage): number => Number(image.property(FLOOR_PROPERTY) ?? 0)
+
 /** Decodes the value of DOUBTS_PROPERTY. */
 export const decodeDoubts = (value?: string | null): Doubt[] => JSON.parse(value ?? '[]') as Doubt[]
 

@@ -109,6 +109,8 @@ export interface PackSource {
    * `corrupt` if no store has them, and the errors of a store that does not respond.
    */
   read(span: Span, reading: Reading): Promise<Uint8Array>
+  /** The era below which no partition needs a pack. */
+  floor?(): number
   /** Null unless an election may have brought back batches of an unarchived segment. */
   revivalOf?(log: PartitionLog, segment: Segment): Revival | null
   /** Archives the records that packs and their order have beyond a log that has lost some. */

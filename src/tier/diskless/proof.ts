@@ -88,13 +88,12 @@ const DOUBTS_MAX = 256
 export const isDoubted = (doubts: readonly Doubt[], from: number, to: number = from): boolean =>
   doubts.some((doubt) => doubt.from <= from && to <= doubt.to)
 
-/** Adds a doubt. It joins those that it touches, and ends those from before `sinceMs`. */
-export function withDoubt(doubts: readonly Doubt[], added: Doubt, sinceMs: number): Doubt[] {
-  const live = doubts.filter(({ atMs }) => atMs >= sinceMs)
+/** Adds a doubt. It joins those that it touches. */
+export function withDoubt(doubts: readonly Doubt[], added: Doubt): Doubt[] {
   const isJoined = ({ from, to }: Doubt, at: number): boolean =>
     (from <= added.to + 1 && added.from <= to + 1) || at >= DOUBTS_MAX - 1
-  const joined = [added, ...live.filter(isJoined)]
+  const joined = [added, ...doubts.filter(isJoined)]
   const from = Math.min(...joined.map((doubt) => doubt.from))
   const to = Math.max(...joined.map((doubt) => doubt.to))
-  return [...live.filter((doubt, at) => !isJoined(doubt, at)), { ...added, from, to }]
+  return [...doubts.filter((doubt, at) => !isJoined(doubt, at)), { ...added, from, to }]
 }

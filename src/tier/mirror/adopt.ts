@@ -13,7 +13,10 @@ import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import { staleCopy } from '../upload/partition-archive.ts'
 
 /** What a leader knows of its archive without a store. */
-export interface Archived extends Pick<PartitionLog, 'logStart' | 'localStart'> {
+export interface Archived {
+  readonly log: Pick<PartitionLog, 'logStart' | 'localStart' | 'segments'>
+  /** The packs of earlier eras are archived. A former follower knows no more than that. */
+  readonly floor: number
   /** The cluster's restore count. */
   readonly generation: number | null
   /** The last head that it has seen. */
@@ -22,9 +25,14 @@ export interface Archived extends Pick<PartitionLog, 'logStart' | 'localStart'> 
 
 /** Whether a copy lacks nothing that was archived. A copy's sequence is above its source's. */
 export function isComplete(copy: Manifest, archived: Archived): boolean {
-  const { generation, known, logStart, localStart } = archived
+  const { generation, known, log, floor } = archived
   const end = archiveEnd(copy)
-  if (copy.generation !== generation || Math.max(end, logStart) < localStart) return false
+  const doneEnd = Math.max(end, log.logStart)
+  if (copy.generation !== generation || doneEnd < log.localStart) return false
+  if (
+    log.segments.some(({ base, packed }) => base >= doneEnd && packed && packed.oldestEra < floor)
+  )
+    return false
   if (known === null || known.nonce === copy.nonce) return true
   return copy.sequence > known.sequence && end >= archiveEnd(known)
 }

@@ -159,7 +159,6 @@ async function startFromBackup(drill: Drill): Promise<void> {
   await start(drill, copy)
   // A clock that is a month ahead must not end the time for which packs are kept.
   if (prng.chance(0.3)) for (const { clock } of copy.cluster.running) clock.jumpWall(30 * DAY_MS)
-  await copy.cluster.sleep(isCold ? 500 : 0)
   const isIdle = !prng.chance(0.7)
   if (isIdle) await copy.cluster.sleep(20_000)
   const taken = !isIdle && (await copy.write(20_000))

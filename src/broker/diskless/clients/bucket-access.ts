@@ -5,7 +5,12 @@
 // Probes start with a failed or slow request and end with a success, so a healthy broker sends
 // none. outage.ts has the rules.
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
-import { BUCKETLESS_PROPERTY, lacksStore, marksWith } from '../../../cluster/decide/bucketless.ts'
+import {
+  BUCKETLESS_PROPERTY,
+  lacksStore,
+  marksWith,
+  storesLacked,
+} from '../../../cluster/decide/bucketless.ts'
 import { HISTORY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
 import { mayHavePlaceholders } from '../../../cluster/decide/storage-mode.ts'
 import type { Cancel } from '../../../ports/clock.ts'
@@ -31,6 +36,7 @@ export class BucketAccess {
   readonly #stores: PackStores
   readonly #watches = new Map<string, Watch>()
   readonly #ask
+  #cancelRemoval: Cancel | null = null
   #isClosed = false
 
   constructor(broker: Shared, stores: PackStores) {
@@ -51,10 +57,22 @@ export class BucketAccess {
     this.#stores.onTrouble = (bucket) => this.#suspect(bucket)
     for (const { bucket } of this.#watches.values())
       if (!bucket.claimed || this.#isMarked(bucket)) this.#suspect(bucket)
+    this.#forgetRemoved()
+  }
+
+  /** No probe would ever disprove the mark for a store that is no longer configured. */
+  #forgetRemoved(): void {
+    const { member, ports, supervisor } = this.#broker
+    const [image, id] = [member.image(), member.peers.selfId]
+    const store = storesLacked(image, id).find((name) => !this.#watches.has(name))
+    if (store === undefined || this.#isClosed) return
+    supervisor.watch('remove the mark for a store', this.#setMark(store, false))
+    this.#cancelRemoval = ports.clock.after(PROBE_MS, () => this.#forgetRemoved())
   }
 
   close(): void {
     this.#isClosed = true
+    this.#cancelRemoval?.()
     for (const { cancel } of this.#watches.values()) cancel?.()
   }
 
@@ -128,22 +146,27 @@ export class BucketAccess {
   /** The next tick repeats it after a failure, or after another broker's change. */
   async #publish(watch: Watch, isMarked: boolean): Promise<void> {
     if (watch.isPublishing) return
-    const { member, ports } = this.#broker
+    const { ports } = this.#broker
     const { name: store, outage: reason } = watch.bucket
+    watch.isPublishing = true
+    const isSet = await this.#setMark(store, isMarked).finally(() => (watch.isPublishing = false))
+    if (!isSet) return
+    watch.outage.marked(ports.clock.monotonicMs(), isMarked)
+    if (isMarked)
+      ports.telemetry.log('warn', 'diskless topics avoid this broker', { store, reason })
+    else ports.telemetry.log('info', 'diskless topics use this broker again', { store })
+  }
+
+  /** Tries once, and returns whether that has succeeded. */
+  async #setMark(store: string, isMarked: boolean): Promise<boolean> {
+    const { member } = this.#broker
     const known = member.image().property(BUCKETLESS_PROPERTY) ?? null
     const wanted = marksWith(member.image(), { id: member.peers.selfId, store }, isMarked)
-    watch.isPublishing = true
     try {
-      if ((await member.controller.setProperty(BUCKETLESS_PROPERTY, known, wanted)) !== wanted)
-        return
-      watch.outage.marked(ports.clock.monotonicMs(), isMarked)
-      if (isMarked)
-        ports.telemetry.log('warn', 'diskless topics avoid this broker', { store, reason })
-      else ports.telemetry.log('info', 'diskless topics use this broker again', { store })
+      return (await member.controller.setProperty(BUCKETLESS_PROPERTY, known, wanted)) === wanted
     } catch (error) {
       if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
-    } finally {
-      watch.isPublishing = false
+      return false
     }
   }
 }

@@ -3,14 +3,21 @@
 // the next era.
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import { ERA_PROPERTY, eraIn, mayHavePlaceholders } from '../../../cluster/decide/storage-mode.ts'
-import { FLOOR_PROPERTY } from '../../../cluster/decide/storage-mode.ts'
+import {
+  DOUBTS_PROPERTY,
+  FLOOR_PROPERTY,
+  decodeDoubts,
+} from '../../../cluster/decide/storage-mode.ts'
+import { deepEqual } from '../../../cluster/image-delta.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../../cluster/image.ts'
 import { FailureLog } from '../../../flow/failure-log.ts'
 import type { Cancel } from '../../../ports/clock.ts'
 import { floorOf, oldestNeeded, type Floor } from '../../../tier/diskless/eras.ts'
+import type { Doubt } from '../../../tier/diskless/proof.ts'
 import type { Shared } from '../../assembly/declaration.ts'
 import { serveMethod } from '../../cluster-log/serve-method.ts'
 import { keyOf } from '../../moments/context.ts'
+import { updateProperty } from '../../tier/membership.ts'
 import type { Forks } from '../forks.ts'
 import { REPORT_NEEDS, type PartitionNeed } from '../methods.ts'
 import type { OrderWriter } from '../order-writer.ts'
@@ -145,10 +152,24 @@ export class Collector {
         sweep.finally(() => this.#sweeping.delete(sweeper)),
       )
     }
+    await this.#endDoubts()
     // An idle cluster keeps its era, and so writes no metadata.
     if (this.#sweepers.every(({ oldestEra }) => oldestEra === null)) return
     this.#noteHolder(floor)
     await member.controller.setProperty(ERA_PROPERTY, String(agedEra), String(agedEra + 1))
+  }
+
+  /** A doubt ends once no store has an object of it, and it is too old for a late upload. */
+  #endDoubts(): Promise<void> {
+    const { member, ports, settings } = this.#broker
+    const sinceMs = ports.clock.wallMs() - settings.broker.tierRestoreWindowMs
+    const isOver = (doubt: Doubt): boolean =>
+      doubt.atMs < sinceMs &&
+      this.#sweepers.every(({ empty }) => empty.some((one) => deepEqual(one, doubt)))
+    return updateProperty(member, DOUBTS_PROPERTY, (value) => {
+      const rest = decodeDoubts(value).filter((doubt) => !isOver(doubt))
+      return rest.length > 0 ? JSON.stringify(rest) : null
+    })
   }
 
   async #gather(image: ClusterImage): Promise<Round['needs']> {

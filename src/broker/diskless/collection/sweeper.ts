@@ -43,6 +43,8 @@ export class Sweeper {
   readonly bucket: ClaimedStore
   /** The era of the oldest object that waits for the floor or an archive. Null if none does. */
   oldestEra: number | null = null
+  /** The doubts that had no objects at the last examination. */
+  empty: readonly Doubt[] = []
   readonly #broker: Shared
   readonly #deleted: Counter
   #rounds = 0
@@ -147,6 +149,7 @@ export class Sweeper {
         await this.#examine(round, { restores, spans }, (era) => isDoubted([doubt], era)),
       )
     }
+    this.empty = doubts.filter((_, at) => results[restores + at]?.length === 0)
     if (!results.includes(null)) this.#examined = circumstances
   }
 

@@ -2,13 +2,15 @@
 // target belongs to the same cluster, so it can be verified, restored from, or given to the brokers
 // as their store. `COPIES` has the step of each kind of object.
 import { Command } from 'commander'
-import { OperatingError } from '../../../base/errors.ts'
-import { FLOOR_PROPERTY } from '../../../cluster/decide/storage-mode.ts'
+import { FormatError, OperatingError } from '../../../base/errors.ts'
+import { floorIn } from '../../../cluster/decide/storage-mode.ts'
 import { restoresOf } from '../../../cluster/gateway-routing.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
+import type { ObjectStore } from '../../../ports/object-store.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
 import type { AuditFinding } from '../../../tier/audit/audit-partition.ts'
 import { claimBucket } from '../../../tier/bucket/claim.ts'
+import { decodeMark, type Mark } from '../../../tier/bucket/history-mark.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
 import { listAsides, viewOf } from '../../../tier/cut/aside.ts'
 import { copyMoments } from '../../../tier/cut/moments.ts'
@@ -56,6 +58,8 @@ interface Copy extends CopyArchivePorts {
   readonly generation: number
   /** The source's snapshot from before all steps. */
   readonly image: ClusterImage | null
+  /** Whether the cluster has gone on in the target, whose metadata is then the newer one. */
+  readonly hasMoved: boolean
   /** The ids of the copied topics. */
   readonly archived: Set<string>
   /** Deletions of earlier copies, which wait until the archives have replaced them. */
@@ -82,13 +86,10 @@ const COPIES: ByKind<Step | null> = {
     for (const id of restoredTopics(copy)) await copyPrefix(copy, `${icebergPrefix(id)}aside/`)
   },
   gone: ofAllTopics((copy) => copyPrefix(copy, GONE_PREFIX)),
-  snapshot: ({ from, to, crypto }) => copySnapshot(from, to, crypto),
-  moment: ofAllTopics(({ from, to }) => copyMoments(from, to)),
+  snapshot: unlessMoved(({ from, to, crypto }) => copySnapshot(from, to, crypto)),
+  moment: ofAllTopics(unlessMoved(({ from, to }) => copyMoments(from, to))),
   // The copy is ahead of the same disks as its source.
-  history: ofAllTopics(async ({ from, to }) => {
-    const mark = await from.get(HISTORY_KEY)
-    if (mark !== null) await to.put(HISTORY_KEY, mark.bytes)
-  }),
+  history: ofAllTopics(unlessMoved(copyMark)),
   copied: ofAllTopics(({ to }) => to.put(COPIED_ALL_KEY, new Uint8Array(0))),
   // A table names its files by their URLs. A broker builds it again from the log.
   iceberg: null,
@@ -109,7 +110,8 @@ export async function copyBucket(
 ): Promise<Copied> {
   const { from: store, crypto } = ports
   const { generation } = await readArchiveOwner(store)
-  const facts = { options, generation, image: await newestImage({ store, crypto }) }
+  const image = await newestImage({ store, crypto })
+  const facts = { options, generation, image, hasMoved: await hasMoved(ports) }
   const copy: Copy = { ...ports, ...facts, archived: new Set(), deletions: [], result }
   for (const step of stepsOf(COPIES)) await step(copy)
   for (const deletion of copy.deletions) await deletion()
@@ -118,6 +120,31 @@ export async function copyBucket(
 
 function ofAllTopics(step: Step): Step {
   return (copy) => (copy.options.topic === undefined ? step(copy) : Promise.resolve())
+}
+
+function unlessMoved(step: Step): Step {
+  return (copy) => (copy.hasMoved ? Promise.resolve() : step(copy))
+}
+
+async function copyMark({ from, to }: Copy): Promise<void> {
+  const mark = await from.get(HISTORY_KEY)
+  if (mark !== null) await to.put(HISTORY_KEY, mark.bytes)
+}
+
+/** Whether the target's mark is later in the chain than the source's. */
+async function hasMoved({ from, to, crypto }: CopyArchivePorts): Promise<boolean> {
+  const markIn = async (store: ObjectStore): Promise<Mark | null> => {
+    const found = await store.get(HISTORY_KEY)
+    try {
+      return found && decodeMark(crypto, found.bytes)
+    } catch (error) {
+      if (!(error instanceof FormatError)) throw error
+      return null
+    }
+  }
+  // The source may be in use, and a broker's mirror may share its chain.
+  const [target, source] = [await markIn(to), await markIn(from)]
+  return source !== null && target?.chain === source.chain && target.sequence > source.sequence
 }
 
 /** The start of the wanted keys, for a kind whose keys continue with a topic id. */
@@ -132,7 +159,7 @@ async function copyDiskless(copy: Copy): Promise<void> {
   const { image, generation: restores, result } = copy
   if (copy.options.topic !== undefined) return
   const isCurrent = image !== null && restoresOf(image) === restores
-  const floor = isCurrent ? Number(image.property(FLOOR_PROPERTY) ?? 0) : 0
+  const floor = isCurrent ? floorIn(image) : 0
   copy.deletions.push(
     await copyTails(copy, (text) => result.faults.push(text), { restores, floor }),
   )

@@ -1,0 +1,83 @@
+// Copies of a bucket, next to copies of the disks.
+import { expect, test } from 'vitest'
+import { ErrorCode } from '../../src/base/error-codes.ts'
+import { restoreMachine } from '../simulator/restored.ts'
+import { TIERED, coldCopy, mirrorTo, withLine } from './lines.ts'
+import { PROMPT } from './support.ts'
+
+test.each([TIERED, PROMPT])('A backup adopts a later copy of the bucket: %j', (configs) =>
+  withLine({ configs }, async (line, site) => {
+    await line.write(3000)
+    const backup = await coldCopy(line)
+    await line.writeAll()
+    await site.cluster.sleep(15_000)
+    backup.cluster.machine(1).bucket = site.cluster.neighbour('other').bucket
+    await mirrorTo(site, backup.cluster.machine(1).bucket)
+    await backup.start([line])
+    await backup.check()
+    expect((await backup.adopt()).filter(({ code }) => code !== ErrorCode.NONE)).toEqual([])
+    await backup.writeAll()
+    await backup.check([...line.acked, ...backup.acked])
+  }),
+)
+
+test.each(['cold', 'hot'])(
+  'A %s backup that was tested on a copy does not take the bucket from its idle original',
+  (kind) =>
+    withLine({ configs: PROMPT }, async (line, site) => {
+      const { cluster, topic } = site
+      await line.write(2000)
+      await cluster.sleep(60_000)
+      const copy = cluster.neighbour('other').bucket
+      await mirrorTo(site, copy)
+      const backup = kind === 'cold' ? await coldCopy(line) : line.fork()
+      backup.cluster.machine(1).bucket = copy
+      await backup.start([line])
+      await backup.writeAll()
+      await backup.write(60_000)
+      await backup.stop()
+      backup.cluster.machine(1).bucket = cluster.bucket
+      await backup.start([line])
+      await cluster.sleep(15_000)
+      expect(await backup.send(topic)).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+      expect(await line.send(topic)).toBe(ErrorCode.NONE)
+      await line.check()
+    }),
+)
+
+test('A repeated tier mirror keeps the snapshot that the cluster has written after its move', () =>
+  withLine({ configs: TIERED }, async (line, site) => {
+    const { cluster, client } = site
+    const next = cluster.neighbour('other').bucket
+    await line.write(3000)
+    await line.stop()
+    await mirrorTo(site, next)
+    cluster.machine(1).bucket = next
+    await line.start()
+    await client.createTopic('later', { replicas: 1, configs: TIERED })
+    await cluster.sleep(30_000)
+    await mirrorTo(site, next)
+    await restoreMachine(cluster, cluster.machine(1), next.connect())
+    await line.start()
+    expect(cluster.machine(1).broker.member.image().topicNames()).toContain('later')
+  }))
+
+test('A former follower refuses a copy that lacks the archive of collected packs', () =>
+  withLine({ brokers: 3, replicas: [[1, 2, 3]], configs: PROMPT }, async (line, site) => {
+    const { cluster } = site
+    const next = cluster.neighbour('other').bucket
+    await line.write(3000)
+    await cluster.sleep(10_000)
+    await mirrorTo(site, next)
+    await line.writeAll()
+    await cluster.sleep(20_000)
+    for (const id of [3, 2, 1]) await cluster.machine(id).stop()
+    for (const machine of cluster.machines) machine.bucket = next
+    await Promise.all([2, 3].map((id) => cluster.machine(id).start()))
+    await cluster.sleep(30_000)
+    expect(cluster.logged('the copy is older than the archive')).not.toEqual([])
+    expect((await mirrorTo(site, next)).faults).toEqual([])
+    await cluster.sleep(60_000)
+    await line.writeAll()
+    await line.check()
+  }))
