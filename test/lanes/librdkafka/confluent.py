@@ -262,6 +262,8 @@ def consumer_protocol(bootstrap):
         equal(found, expected)
 
     classic = consumer(bootstrap, group, **{"heartbeat.interval.ms": 100})
+    # librdkafka may repeat an offset reset after a rebalance, despite a committed offset.
+    classic.commit(offsets=[TopicPartition(name, at, 0) for at in range(4)], asynchronous=False)
     classic.subscribe([name])
     settle([classic], ("CLASSIC", "STABLE", [4]))
     modern = consumer(bootstrap, group, **{"group.protocol": "consumer"})
