@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { restoreMachine } from '../simulator/restored.ts'
-import { TIERED, coldCopy, mirrorTo, withLine } from './lines.ts'
+import { TIERED, coldCopy, withLine } from './lines.ts'
 import { PROMPT } from './support.ts'
 
 test.each([TIERED, PROMPT])('A backup adopts a later copy of the bucket: %j', (configs) =>
@@ -11,8 +11,9 @@ test.each([TIERED, PROMPT])('A backup adopts a later copy of the bucket: %j', (c
     const backup = await coldCopy(line)
     await line.writeAll()
     await site.cluster.sleep(15_000)
-    backup.cluster.machine(1).bucket = site.cluster.neighbour('other').bucket
-    await mirrorTo(site, backup.cluster.machine(1).bucket)
+    const copy = site.cluster.neighbour('other').bucket
+    await line.mirrorTo(copy)
+    backup.cluster.machine(1).bucket = copy
     await backup.start([line])
     await backup.check()
     expect((await backup.adopt()).filter(({ code }) => code !== ErrorCode.NONE)).toEqual([])
@@ -29,7 +30,7 @@ test.each(['cold', 'hot'])(
       await line.write(2000)
       await cluster.sleep(60_000)
       const copy = cluster.neighbour('other').bucket
-      await mirrorTo(site, copy)
+      await line.mirrorTo(copy)
       const backup = kind === 'cold' ? await coldCopy(line) : line.fork()
       backup.cluster.machine(1).bucket = copy
       await backup.start([line])
@@ -51,12 +52,12 @@ test('A repeated tier mirror keeps the snapshot that the cluster has written aft
     const next = cluster.neighbour('other').bucket
     await line.write(3000)
     await line.stop()
-    await mirrorTo(site, next)
+    await line.mirrorTo(next)
     cluster.machine(1).bucket = next
     await line.start()
     await client.createTopic('later', { replicas: 1, configs: TIERED })
     await cluster.sleep(30_000)
-    await mirrorTo(site, next)
+    await line.mirrorTo(next)
     await restoreMachine(cluster, cluster.machine(1), next.connect())
     await line.start()
     expect(cluster.machine(1).broker.member.image().topicNames()).toContain('later')
@@ -68,7 +69,7 @@ test('A former follower refuses a copy that lacks the archive of collected packs
     const next = cluster.neighbour('other').bucket
     await line.write(3000)
     await cluster.sleep(10_000)
-    await mirrorTo(site, next)
+    await line.mirrorTo(next)
     await line.writeAll()
     await cluster.sleep(20_000)
     for (const id of [3, 2, 1]) await cluster.machine(id).stop()
@@ -76,7 +77,7 @@ test('A former follower refuses a copy that lacks the archive of collected packs
     await Promise.all([2, 3].map((id) => cluster.machine(id).start()))
     await cluster.sleep(30_000)
     expect(cluster.logged('the copy is older than the archive')).not.toEqual([])
-    expect((await mirrorTo(site, next)).faults).toEqual([])
+    expect((await line.mirrorTo(next)).faults).toEqual([])
     await cluster.sleep(60_000)
     await line.writeAll()
     await line.check()

@@ -1,9 +1,5 @@
 // A site whose cluster is the first of several histories.
-import { copyBucket, type Copied } from '../../src/cli/commands/tier/mirror.ts'
-import { simCrypto } from '../sim/crypto.ts'
-import type { SimBucket } from '../sim/object-store.ts'
 import { Line } from '../simulator/histories/line.ts'
-import { TOOLS } from '../simulator/records.ts'
 import { PROMPT, withSite, type Site, type SiteOptions } from './support.ts'
 
 /** The settings of a tiered topic that is not diskless. */
@@ -25,11 +21,4 @@ export async function coldCopy(line: Line): Promise<Line> {
   const copy = line.fork()
   await line.start()
   return copy
-}
-
-/** Runs `tier mirror` from the site's bucket. */
-export function mirrorTo({ cluster }: Site, target: SimBucket): Promise<Copied> {
-  const crypto = simCrypto(cluster.prng.fork(), TOOLS.crypto)
-  const [from, to] = [cluster.bucket.connect(), target.connect()]
-  return copyBucket({ crypto, clock: cluster.clock, from, to }, {})
 }

@@ -18,6 +18,7 @@ export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   'history-without-challenge': [
     edit('broker/history/history', 'const mayRun = !', 'const mayRun = false && !'),
   ],
+  'history-trusts-sequences': [edit('tier/bucket/history-mark', 'link.token === token &&', '')],
   'history-writes-while-ahead': [
     edit('broker/partitions/topic-rules', 'if (rules.readOnly ||', 'if (true ||'),
   ],

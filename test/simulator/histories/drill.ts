@@ -122,22 +122,33 @@ async function backUp(drill: Drill): Promise<{ copy: Line; isCold: boolean }> {
 const start = (drill: Drill, line: Line): Promise<void> =>
   line.start(drill.lines.filter((one) => one !== line))
 
-/** The copy runs beside the original, which must not notice. */
+/** The copy runs beside the original, which must not notice. It may try another bucket first. */
 async function testBackup(drill: Drill): Promise<void> {
   const { line } = drill
   const { prng, logs } = line.cluster
   const { copy } = await backUp(drill)
+  const bucket = must(line.cluster.machine(1).bucket, 'A bucket')
+  const isRehearsed = prng.chance(0.4)
+  if (isRehearsed) await line.mirrorTo(copy.cluster.bucket, bucket)
   await start(drill, line)
   await line.cluster.until(() =>
     line.cluster.running.every(({ broker }) => broker.stores[0]?.claimed),
   )
+  if (isRehearsed) {
+    for (const machine of copy.cluster.machines) machine.bucket = copy.cluster.bucket
+    await start(drill, copy)
+    await copy.write(pick(prng, [5000, 50_000]))
+    await copy.stop()
+    for (const machine of copy.cluster.machines) machine.bucket = bucket
+    count(drill, 'copy of the bucket')
+  }
   await line.write(pick(prng, [0, 0, 500, 5000]))
   const seen = logs.length
   await start(drill, copy)
   await Promise.all(
     [line, copy].map((one) => (prng.chance(0.5) ? one.write(15_000) : one.cluster.sleep(15_000))),
   )
-  await copy.check()
+  if (!isRehearsed) await copy.check()
   copy.kill()
   if (logs.slice(seen).some(({ fields }) => String(fields['reason']).includes('is ahead')))
     throw new Error('INV-112: a copy has taken the bucket from its running original')

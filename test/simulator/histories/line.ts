@@ -1,12 +1,16 @@
 // One history of a cluster: its machines, and the records that it has acknowledged. A fork copies
 // the disks to other machines, which share the bucket and cannot reach the first ones.
 import { ErrorCode } from '../../../src/base/error-codes.ts'
+import { copyBucket, type Copied } from '../../../src/cli/commands/tier/mirror.ts'
 import type { Outcome } from '../../../src/cluster/decision.ts'
 import { ClusterAction } from '../../../src/wire/cluster-admin.ts'
 import { Api } from '../../broker/authorization/secured.ts'
 import type { TopicRef } from '../../broker/requests.ts'
+import { simCrypto } from '../../sim/crypto.ts'
+import type { SimBucket } from '../../sim/object-store.ts'
 import { isRetriable, succeeded } from '../client.ts'
 import type { SimCluster } from '../cluster.ts'
+import { TOOLS } from '../records.ts'
 
 /** An acknowledged record in partition 0 of a topic. */
 export interface Acked {
@@ -118,6 +122,13 @@ export class Line {
         )
       }
     }
+  }
+
+  /** Runs `tier mirror` from the cluster's first bucket. */
+  mirrorTo(target: SimBucket, source: SimBucket = this.cluster.bucket): Promise<Copied> {
+    const { prng, clock } = this.cluster
+    const crypto = simCrypto(prng.fork(), TOOLS.crypto)
+    return copyBucket({ crypto, clock, from: source.connect(), to: target.connect() }, {})
   }
 
   /** Runs `tier adopt`. */
