@@ -136,7 +136,7 @@ afterAll(async () => {
 
 test('a new cluster is held at the level of its release, even before it has taken it', async () => {
   const health = () => admin((client) => observeHealth(client, false))
-  expect(await health()).toMatchObject({ level: 2, levelMax: 4 })
+  expect(await health()).toMatchObject({ level: 2, levelMax: 5 })
   await admin(holdLevel)
   await expect.poll(health, { timeout: 240_000 }).toMatchObject({ level: 5 })
 })

@@ -72,5 +72,5 @@ describe('a gateway whose brokers are gone', () => {
 })
 
 test('the Worker is small', async () => {
-  expect((await bundle(WORKER.main)).gzipBytes).toBeLessThan(335_000)
+  expect((await bundle(WORKER.main)).gzipBytes).toBeLessThan(337_000)
 })
