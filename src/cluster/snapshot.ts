@@ -5,7 +5,6 @@
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
-import { isHistoryProperty } from './decide/history.ts'
 import type { ConfigMap, TopicImage } from './image.ts'
 import { ClusterImage, PROPERTY_OWNER } from './image.ts'
 import { imageOf } from './image-apply.ts'
@@ -106,7 +105,9 @@ export const encodeBucketSnapshot = (
   const { acls, roleMembers, quotas } = image.security
   const security = { ...NO_SECURITY, acls, roleMembers, quotas, secrets }
   const isRestored = (record: MetadataRecord): boolean =>
-    record.kind !== 'config' || record.ownerId !== PROPERTY_OWNER || !isHistoryProperty(record.name)
+    record.kind !== 'config' ||
+    record.ownerId !== PROPERTY_OWNER ||
+    !record.name.startsWith('history.')
   const records = [...imageRecords(new ClusterImage({ ...image.state, security }))]
   return encodeRecords(image, records.filter(isRestored).map(exported))
 }

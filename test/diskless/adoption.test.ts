@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { aheadProperty, storesAhead } from '../../src/cluster/decide/history.ts'
+import { GONE_PREFIX, HISTORY_KEY } from '../../src/tier/keys.ts'
 import { Api } from '../broker/requests.ts'
 import { World } from '../services/transactions/producer.ts'
 import type { Line } from '../simulator/histories/line.ts'
@@ -33,6 +34,12 @@ const LATER_CHANGES = [
     advice: 'set remote.storage.enable=true first',
     configs: { ...TIERED, 'remote.storage.enable': 'false' },
     change: (site: Site) => configure(site, 'remote.storage.enable', 'true'),
+    partition: 0,
+  },
+  {
+    advice: 'set retention.ms=-1 first',
+    configs: TIERED,
+    change: (site: Site) => configure(site, 'retention.ms', '-1'),
     partition: 0,
   },
   {
@@ -87,6 +94,40 @@ test('An adoption takes an archive in which compaction has removed the last shar
     expect((await own.client.readAll(topic)).slice(-3)).toEqual(kept.slice(-3))
   })
 })
+
+test('An adoption names a topic that the other cluster has deleted long ago', () =>
+  withLine(
+    { configs: TIERED, settings: { 'tier.delete.grace.ms': '1000' } },
+    async (line, site) => {
+      await line.writeAll()
+      await site.cluster.sleep(5000)
+      const backup = await coldCopy(line)
+      const topicNames = [site.topic.name]
+      await site.client.call(1, Api.deleteTopics, 5, { topicNames, timeoutMs: 5000 })
+      await replace(line, backup, site)
+      expect(site.cluster.bucket.keys(GONE_PREFIX)).toEqual([])
+      expect(await conflictsOf(backup)).toEqual([
+        expect.stringContaining('was deleted by the other'),
+      ])
+    },
+  ))
+
+test('A backup notices the later records in a bucket without a mark, and adopts them', () =>
+  withLine({}, async (line, site) => {
+    await line.writeAll()
+    const backup = await coldCopy(line)
+    await line.writeAll()
+    await line.stop()
+    site.cluster.bucket.lose(HISTORY_KEY)
+    for (let starts = 0; starts < 3; starts++) {
+      await backup.stop()
+      await backup.start([line])
+      expect(await backup.send(site.topic)).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+    }
+    expect(await conflictsOf(backup)).toEqual([])
+    await backup.writeAll()
+    await backup.check([...line.acked, ...backup.acked])
+  }))
 
 test('An adoption says that it does not keep transactions whole', () =>
   withLine({ configs: TIERED }, async (line, site) => {

@@ -1,6 +1,8 @@
 // Copies of a bucket, next to copies of the disks.
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
+import { GONE_PREFIX, topicPrefix } from '../../src/tier/keys.ts'
+import { Api } from '../broker/requests.ts'
 import { restoreMachine } from '../simulator/restored.ts'
 import { TIERED, coldCopy, withLine } from './lines.ts'
 import { PROMPT } from './support.ts'
@@ -62,6 +64,44 @@ test('A repeated tier mirror keeps the snapshot that the cluster has written aft
     await line.start()
     expect(cluster.machine(1).broker.member.image().topicNames()).toContain('later')
   }))
+
+test.each([false, true])('A move warns unless the copy is complete: %s', (isComplete) =>
+  withLine({}, async (line, { cluster }) => {
+    const next = cluster.neighbour('other').bucket
+    await line.writeAll()
+    await line.mirrorTo(next)
+    await line.writeAll()
+    await line.stop()
+    if (isComplete) await line.mirrorTo(next)
+    cluster.machine(1).bucket = next
+    await line.start()
+    await line.writeAll()
+    expect(cluster.logged('outdated copy')).toHaveLength(isComplete ? 0 : 1)
+    await line.mirrorTo(next)
+    await line.check()
+  }),
+)
+
+test('A move erases a topic that was deleted between two copies', () =>
+  withLine(
+    { configs: TIERED, settings: { 'tier.delete.grace.ms': '1000' } },
+    async (line, site) => {
+      const { cluster, client, topic } = site
+      const next = cluster.neighbour('other').bucket
+      await line.writeAll()
+      await cluster.sleep(5000)
+      await line.mirrorTo(next)
+      await client.call(1, Api.deleteTopics, 5, { topicNames: [topic.name], timeoutMs: 5000 })
+      await cluster.sleep(30_000)
+      await line.stop()
+      expect(cluster.bucket.keys(GONE_PREFIX)).toEqual([])
+      await line.mirrorTo(next)
+      expect(next.keys(topicPrefix(topic.topicId))).not.toEqual([])
+      cluster.machine(1).bucket = next
+      await line.start()
+      await cluster.until(() => next.keys(topicPrefix(topic.topicId)).length === 0)
+    },
+  ))
 
 test('A former follower refuses a copy that lacks the archive of collected packs', () =>
   withLine({ brokers: 3, replicas: [[1, 2, 3]], configs: PROMPT }, async (line, site) => {

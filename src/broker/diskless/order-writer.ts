@@ -91,6 +91,7 @@ export class OrderWriter {
   flush(): Promise<void> {
     return new Promise((resolve) => {
       const cancel = this.#broker.ports.clock.after(FINAL_WAIT_MS, resolve)
+      this.#running = this.#running.then(() => this.#logged(this, () => this.#loadHeads()))
       this.#enqueue(() => {
         cancel()
         resolve()
@@ -119,6 +120,14 @@ export class OrderWriter {
     const logStart = Math.max(manifest.logStart, written?.logStart ?? 0)
     const doneEnd = Math.max(archiveEnd(manifest), logStart)
     return { logStart, doneEnd, orderedEnd: Math.max(doneEnd, written?.end ?? 0) }
+  }
+
+  /** A leader that has only just begun does not know its archive yet. */
+  async #loadHeads(): Promise<void> {
+    const isNew = ({ log, tier }: Partition): boolean =>
+      log.settings.mayHavePlaceholders === true && tier?.archive.manifest === null
+    const leaders = this.bucket.claimed ? [...this.#broker.partitions.archived()].filter(isNew) : []
+    await forEachConcurrent(leaders, READS_MAX, async ({ tier }) => void (await tier?.openCopy()))
   }
 
   #enqueue(done: (isComplete: boolean) => void): void {

@@ -15,6 +15,7 @@ import { OK, errorOutcome, type Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { TRANSACTIONS_TOPIC, hasUserRecords } from '../../cluster/topic-name.ts'
 import { decodeSnapshot } from '../../cluster/snapshot.ts'
+import type { TopicSettings } from '../../config/topic-values.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import * as header from '../../record/header.ts'
 import { realHeader } from '../../record/placeholder.ts'
@@ -36,6 +37,7 @@ import { noteAhead } from './history.ts'
 
 const COMPARE_MS = 300_000
 const PARTITIONS_MAX = 16
+const DELETED = 'was deleted by the other cluster: copy its records, and delete the topic'
 const TORN =
   "the other cluster's last transactions may be incomplete, because each partition continues " +
   'from its own end in the bucket; a restore keeps them whole'
@@ -91,7 +93,8 @@ async function plan(
         text: 'has no leader that can read the bucket',
       }
       if (text === '') continue
-      const message = `${name}-${index} ${text}`
+      const isDeleted = isConflict && one !== undefined && other.topicById(topicId) === undefined
+      const message = `${name}-${index} ${isDeleted ? DELETED : text}`
       outcomes.push(
         isConflict ? errorOutcome(ErrorCode.POLICY_VIOLATION, message) : { ...OK, message },
       )
@@ -116,7 +119,7 @@ function* differences({ member, settings }: Shared, other: ClusterImage): Genera
     const first = (text: string): Outcome =>
       errorOutcome(ErrorCode.POLICY_VIOLATION, `the other cluster's topic ${name} ${text} first`)
     if (own === undefined) {
-      const message = `the other cluster's topic ${name} is given up; see ${topicPrefix(id)}`
+      const message = `the other cluster's topic ${name} is given up. Unless you have deleted it here, its objects stay in ${topicPrefix(id)}`
       yield { ...OK, message }
     } else if (mayHavePlaceholders(other, theirs) && !mayHavePlaceholders(image, own))
       yield first('has diskless records: set storage.mode=bucket')
@@ -124,7 +127,23 @@ function* differences({ member, settings }: Shared, other: ClusterImage): Genera
       yield first('is tiered: set remote.storage.enable=true')
     else if (isArchiving(theirs) && partitions.size > own.partitions.size)
       yield first(`has ${partitions.size} partitions: add the missing ones`)
+    else if (isArchiving(theirs)) {
+      const longer = longerRetention(settings.topic(theirs.configs), settings.topic(own.configs))
+      if (longer !== null) yield first(`keeps more records: set ${longer}`)
+    }
   }
+}
+
+/** The setting without which this cluster would delete records that the other one keeps. */
+function longerRetention(theirs: TopicSettings, own: TopicSettings): string | null {
+  const isMore = (a: number, b: number): boolean => b >= 0 && (a < 0 || a > b)
+  if (own.isCompacting && !theirs.isCompacting) return 'cleanup.policy=delete'
+  if (!own.isDeleting) return null
+  if (!theirs.isDeleting) return 'cleanup.policy=compact'
+  if (isMore(theirs.retentionMs, own.retentionMs)) return `retention.ms=${theirs.retentionMs}`
+  if (isMore(theirs.retentionBytes, own.retentionBytes))
+    return `retention.bytes=${theirs.retentionBytes}`
+  return null
 }
 
 /** Compares the partitions that this broker leads. It omits those whose store does not respond. */
@@ -177,8 +196,7 @@ async function compare(
     return conflict(`has another history in its mirror ${mirror}: give that an empty bucket`)
   }
   let store = primary.storeOf(head.topicId)
-  if ((await store.head(goneKey(head.topicId))) !== null)
-    return conflict('was deleted by the other cluster: copy its records, and delete the topic')
+  if ((await store.head(goneKey(head.topicId))) !== null) return conflict(DELETED)
   let manifest = head
   if (log.settings.mayHavePlaceholders === true && partitions.diskless !== null)
     ({ manifest, store } = await (await partitions.diskless.service()).withTail(head, store))

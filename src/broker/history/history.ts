@@ -10,11 +10,15 @@
 import { hex } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import * as metadata from '../../cluster/decide/history.ts'
+import { restoresOf } from '../../cluster/gateway-routing.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
+import { decodeSnapshot } from '../../cluster/snapshot.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectToken } from '../../ports/object-store.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
 import {
   decodeMark,
   encodeMark,
@@ -22,7 +26,8 @@ import {
   withSuccessor,
 } from '../../tier/bucket/history-mark.ts'
 import type { Link, Mark } from '../../tier/bucket/history-mark.ts'
-import { HISTORY_KEY } from '../../tier/keys.ts'
+import { newestSnapshot } from '../../tier/bucket/snapshot.ts'
+import { COPIED_ALL_KEY, HISTORY_KEY } from '../../tier/keys.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { FreshImage } from '../cluster-log/fresh-image.ts'
 import { hasPeers, updateProperty, type TierMember } from '../tier/membership.ts'
@@ -41,7 +46,9 @@ const STEPS_MAX = 100
 export interface HistoryDeps {
   readonly clock: Clock
   readonly crypto: Crypto
+  readonly telemetry: Pick<Telemetry, 'log'>
   readonly member: TierMember
+  readonly clusterId: string
   /** Whether the disk is from a process that has stopped cleanly. */
   readonly wasClean: boolean
   /** The cluster's life, or null before its first claim. */
@@ -55,6 +62,8 @@ export interface HistoryDeps {
 interface Found {
   readonly mark: Mark | null
   readonly version: ObjectToken | null
+  /** The object is missing, and the snapshot shows that the bucket is ahead. */
+  readonly isLater?: boolean
 }
 
 /** One broker's part in the history of one bucket. */
@@ -64,6 +73,8 @@ export class History {
   readonly #fresh: FreshImage
   /** The marks that a copy of the disks may know too. */
   readonly #inherited: readonly Link[]
+  /** The metadata on the disk of a single broker, until it is admitted. */
+  #stored: ClusterImage | null
   /** It is drawn at the first renewal. */
   #token: string | null = null
   /** The last mark that this process has recorded, and the object that it replaces. */
@@ -82,6 +93,7 @@ export class History {
     this.#bucket = bucket
     this.#fresh = new FreshImage(deps.member, deps.clock)
     this.#inherited = metadata.allLinksIn(deps.member.image())
+    this.#stored = hasPeers(deps.member) ? null : deps.member.image()
   }
 
   /** Reads the mark. Throws `refused` if the bucket is ahead, and tells all brokers. */
@@ -105,6 +117,7 @@ export class History {
       const { mark } = found
       if (mark !== null && !isRecorded(this.#inherited, mark)) {
         this.#isAdmitted = true
+        this.#stored = null
         return
       }
       // A clean stop on another bucket says nothing about the writer of this one.
@@ -116,6 +129,7 @@ export class History {
       else if (mayRun && mark !== null && readMs < dueMs) await sleep(clock, ANSWER_POLL_MS)
       else {
         if (!hasStopped && !this.#isAdmitted) await this.#deps.beforeTakeover(this.#bucket, false)
+        if (wasClean && mark !== null) await this.#warnOfOldCopy(mark)
         await this.#renew(found)
       }
     }
@@ -123,12 +137,26 @@ export class History {
     throw new OperatingError(this.#isClosed ? 'closed' : 'retry', text)
   }
 
+  /** A partition notices that the copy lacks its packs only when it reads them. */
+  async #warnOfOldCopy({ chain, sequence }: Mark): Promise<void> {
+    const { member, telemetry } = this.#deps
+    const links = metadata.linksIn(member.image().property(metadata.chainProperty(chain)))
+    const isOld = links.some(
+      (link) => link.sequence > sequence && isRecorded(this.#inherited, link),
+    )
+    if (!isOld || (await this.#bucket.store.head(COPIED_ALL_KEY)) === null) return
+    telemetry.log('warn', 'the bucket may be an outdated copy', {
+      store: this.#bucket.name,
+      fix: 'repeat "stratalog tier mirror" before you delete the old bucket',
+    })
+  }
+
   /** Starts a new chain if the bucket is ahead, which shuts the other history out. */
   async adopt(): Promise<void> {
     const found = await this.#read()
     if (!this.#isAhead(found)) return
     await this.#deps.beforeTakeover(this.#bucket, true)
-    await this.#renew({ ...found, mark: null })
+    await this.#renew({ mark: null, version: found.version })
     await this.check()
     await noteAhead(this.#deps.member, this.#bucket.name, false)
   }
@@ -222,7 +250,8 @@ export class History {
 
   async #read(): Promise<Found> {
     const object = await this.#bucket.store.get(HISTORY_KEY)
-    if (object === null) return { mark: null, version: null }
+    if (object === null)
+      return { mark: null, version: null, isLater: await this.#hasLaterSnapshot() }
     const { bytes, token: version } = object
     try {
       const mark = decodeMark(this.#deps.crypto, bytes)
@@ -236,8 +265,24 @@ export class History {
     }
   }
 
-  #isAhead({ mark }: Found): boolean {
-    if (mark === null) return false
+  /**
+   * A bucket of an earlier version has no mark. Its snapshot may show a start that this disk lacks.
+   */
+  async #hasLaterSnapshot(): Promise<boolean> {
+    const { clusterId, crypto, member } = this.#deps
+    if (this.#isAdmitted || member.image().topicNames().length === 0) return false
+    const snapshot = await newestSnapshot(this.#bucket.store, crypto, () => undefined)
+    if (snapshot?.clusterId !== clusterId) return false
+    await this.#fresh.catchUp()
+    const [other, image] = [decodeSnapshot(snapshot.metadata), member.image()]
+    if (restoresOf(other) !== restoresOf(image)) return false
+    const own = hasPeers(member) ? image : (this.#stored ?? image)
+    const wasAhead = metadata.storesAhead(image).includes(this.#bucket.name)
+    return wasAhead || metadata.hasLaterEpoch(other, own)
+  }
+
+  #isAhead({ mark, isLater = false }: Found): boolean {
+    if (mark === null) return isLater
     const value = this.#deps.member.image().property(metadata.chainProperty(mark.chain))
     return !isRecorded(metadata.linksIn(value), mark)
   }

@@ -120,7 +120,17 @@ export class Tiering {
     )
     const life = (): Promise<string | null> => this.#claims.life()
     const beforeTakeover: HistoryDeps['beforeTakeover'] = (...call) => this.beforeTakeover(...call)
-    const own = { clock, crypto, member, wasClean, life, beforeTakeover, background }
+    const own = {
+      clock,
+      crypto,
+      telemetry,
+      member,
+      clusterId,
+      wasClean,
+      life,
+      beforeTakeover,
+      background,
+    }
     const outside = this.tier.stores.slice(values.storeUrl === null ? 1 : 0)
     this.histories = new Map(outside.map((bucket) => [bucket.name, new History(own, bucket)]))
     this.#snapshots = new Snapshots(

@@ -12,6 +12,7 @@ import { PRODUCER_ID_FLOOR, valueRecord } from '../links/state.ts'
 import type { MetadataRecord } from '../records.ts'
 import { HISTORY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
 
+// A bucket's snapshots omit the properties with this prefix.
 const CHAIN = 'history.chain.'
 const AHEAD = 'history.ahead.'
 const FORKS = 'forks/'
@@ -26,9 +27,6 @@ export const AHEAD_ADVICE: string =
 
 /** The name of the property with the marks of a chain. */
 export const chainProperty = (chain: string): string => CHAIN + chain
-
-/** Whether a property belongs to this file. A bucket's snapshots omit those. */
-export const isHistoryProperty = (name: string): boolean => name.startsWith('history.')
 
 /** Decodes the value of a `chainProperty`. */
 export const linksIn = (value?: string | null): readonly Link[] =>
@@ -56,6 +54,14 @@ export function storesAhead(image: ClusterImage): readonly string[] {
   aheadStores.set(properties, names)
   return names
 }
+
+/** Whether `other` has opened an epoch that `own` has not reached. */
+export const hasLaterEpoch = (other: ClusterImage, own: ClusterImage): boolean =>
+  [...other.allTopics()].some(({ id, partitions }) =>
+    [...partitions.values()].some(
+      ({ index, leaderEpoch }) => leaderEpoch > (own.partition(id, index)?.leaderEpoch ?? Infinity),
+    ),
+  )
 
 /** A log that has not reached this epoch must continue after its bucket's end. -1 if none. */
 export const forkEpochOf = (image: ClusterImage, topicId: string, index: number): number =>

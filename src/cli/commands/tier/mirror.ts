@@ -9,6 +9,7 @@ import type { ClusterImage } from '../../../cluster/image.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
 import type { AuditFinding } from '../../../tier/audit/audit-partition.ts'
+import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
 import { claimBucket } from '../../../tier/bucket/claim.ts'
 import { decodeMark, type Mark } from '../../../tier/bucket/history-mark.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
@@ -17,7 +18,14 @@ import { copyMoments } from '../../../tier/cut/moments.ts'
 import { copyTails } from '../../../tier/diskless/copy-tails.ts'
 import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'
 import { RECEIPTS_PREFIX, REJECTED_PREFIX } from '../../../tier/intake/intake-keys.ts'
-import { COPIED_ALL_KEY, GONE_PREFIX, HISTORY_KEY, icebergPrefix } from '../../../tier/keys.ts'
+import {
+  COPIED_ALL_KEY,
+  GONE_PREFIX,
+  HISTORY_KEY,
+  goneKey,
+  icebergPrefix,
+  topicPrefix,
+} from '../../../tier/keys.ts'
 import { stepsOf, type ByKind } from '../../../tier/kinds.ts'
 import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import { copyArchive, type CopyArchivePorts } from '../../../tier/mirror/copy-archive.ts'
@@ -85,7 +93,7 @@ const COPIES: ByKind<Step | null> = {
   icebergAside: async (copy) => {
     for (const id of restoredTopics(copy)) await copyPrefix(copy, `${icebergPrefix(id)}aside/`)
   },
-  gone: ofAllTopics((copy) => copyPrefix(copy, GONE_PREFIX)),
+  gone: ofAllTopics(copyDeletions),
   snapshot: unlessMoved(({ from, to, crypto }) => copySnapshot(from, to, crypto)),
   moment: ofAllTopics(unlessMoved(({ from, to }) => copyMoments(from, to))),
   // The copy is ahead of the same disks as its source.
@@ -124,6 +132,18 @@ function ofAllTopics(step: Step): Step {
 
 function unlessMoved(step: Step): Step {
   return (copy) => (copy.hasMoved ? Promise.resolve() : step(copy))
+}
+
+/** The source's marker of a deleted topic may have come and gone since the last copy. */
+async function copyDeletions(copy: Copy): Promise<void> {
+  const { from, to, crypto, image } = copy
+  await copyPrefix(copy, GONE_PREFIX)
+  const before = copy.hasMoved ? null : await newestImage({ store: to, crypto })
+  if (image === null || before === null || restoresOf(before) !== restoresOf(image)) return
+  for (const { id } of before.allTopics()) {
+    if (image.topicById(id) !== undefined || (await hasObjects(from, topicPrefix(id)))) continue
+    if (await hasObjects(to, topicPrefix(id))) await to.put(goneKey(id), new Uint8Array(0))
+  }
 }
 
 async function copyMark({ from, to }: Copy): Promise<void> {
