@@ -53,13 +53,16 @@ test('A repeated tier mirror keeps the snapshot that the cluster has written aft
     const { cluster, client } = site
     const next = cluster.neighbour('other').bucket
     await line.write(3000)
+    await cluster.sleep(10_000)
     await line.stop()
     await line.mirrorTo(next)
     cluster.machine(1).bucket = next
     await line.start()
     await client.createTopic('later', { replicas: 1, configs: TIERED })
+    await line.writeAll()
     await cluster.sleep(30_000)
-    await line.mirrorTo(next)
+    const { faults } = await line.mirrorTo(next)
+    expect(faults).toEqual(['clicks-0 has gone on in the target, and stays as it is'])
     await restoreMachine(cluster, cluster.machine(1), next.connect())
     await line.start()
     expect(cluster.machine(1).broker.member.image().topicNames()).toContain('later')

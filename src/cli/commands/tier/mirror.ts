@@ -222,9 +222,19 @@ async function copyPartition(copy: Copy, head: Manifest | AuditFinding): Promise
   } catch (error) {
     const isOwn = error instanceof OperatingError && /^(corrupt|absent|fenced)$/.test(error.kind)
     if (!isOwn) throw error
-    result.faults.push(error.message)
+    const hasGoneOn = copy.hasMoved && !('fault' in head) && (await isPrimaryIn(copy, head))
+    result.faults.push(
+      hasGoneOn
+        ? `${head.topicName}-${head.partition} has gone on in the target, and stays as it is`
+        : error.message,
+    )
     return false
   }
+}
+
+async function isPrimaryIn({ to, crypto }: Copy, identity: Manifest): Promise<boolean> {
+  const head = await auditHead({ store: to, crypto }, identity)
+  return head !== null && !('fault' in head) && !head.isCopy
 }
 
 interface MirrorFlags extends StoreFlags, CopyOptions {
