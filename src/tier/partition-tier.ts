@@ -530,13 +530,9 @@ export class PartitionTier {
 
   /** Finds the primary store and loads its manifest. */
   async #loadPrimary(): Promise<Manifest> {
-    let manifest = await this.findHead()
-    if (manifest.isCopy) {
-      const own = { generation: this.#context.generation(), known: this.#fallbackManifest }
-      const floor =
-        this.log.settings.mayHavePlaceholders && this.#context.diskless?.packs().floor?.()
-      manifest = await adopt(this.#primary, { ...own, log: this.log, floor: Number(floor ?? 0) })
-    }
+    const head = await this.findHead()
+    const own = { log: this.log, known: this.#fallbackManifest }
+    const manifest = head.isCopy ? await adopt(this.#context, this.#primary, own) : head
     this.#isLoaded = true
     return manifest
   }

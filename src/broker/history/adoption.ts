@@ -119,7 +119,9 @@ function* differences({ member, settings }: Shared, other: ClusterImage): Genera
     const first = (text: string): Outcome =>
       errorOutcome(ErrorCode.POLICY_VIOLATION, `the other cluster's topic ${name} ${text} first`)
     if (own === undefined) {
-      const message = `the other cluster's topic ${name} is given up. Unless you have deleted it here, its objects stay in ${topicPrefix(id)}`
+      const message =
+        `the other cluster's topic ${name} is given up. Unless you have deleted it here, its ` +
+        `objects stay in ${topicPrefix(id)}`
       yield { ...OK, message }
     } else if (mayHavePlaceholders(other, theirs) && !mayHavePlaceholders(image, own))
       yield first('has diskless records: set storage.mode=bucket')
@@ -210,7 +212,8 @@ async function compare(
   ) {
     return conflict(
       `has other records than the bucket below offset ${Math.min(end, logEnd)}, or the bucket ` +
-        'no longer has them: copy the ones that you need, and delete the records below that offset or the topic',
+        'no longer has them: copy the ones that you need, and delete the records below that ' +
+        'offset or the topic',
     )
   }
   const gains = end > logEnd ? `takes offsets ${logEnd} to ${end - 1} from the bucket, and ` : ''

@@ -10,6 +10,7 @@ import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { ArchiveReplica } from '../archive-replica.ts'
 import { COPIED_ALL_KEY } from '../keys.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
+import type { TierContext } from '../tier-context.ts'
 import { staleCopy } from '../upload/partition-archive.ts'
 
 /** What a leader knows of its archive without a store. */
@@ -39,8 +40,9 @@ export function isComplete(copy: Manifest, archived: Archived): boolean {
 
 /** Makes a copy the primary, and returns its new head. Throws without the proofs. */
 export async function adopt(
+  context: TierContext,
   { archive, owner, store, tierStore }: ArchiveReplica,
-  archived: Archived,
+  own: Pick<Archived, 'log' | 'known'>,
 ): Promise<Manifest> {
   const prefix = `Cannot archive ${owner.topicName}-${owner.partition} to ${store.traits.url}`
   if ((await store.head(COPIED_ALL_KEY)) === null) {
@@ -52,6 +54,8 @@ export async function adopt(
   }
   if (tierStore.hold !== null || !(await tierStore.confirm()))
     throw new OperatingError('retry', `${prefix} yet: ${tierStore.hold ?? 'it is not claimed'}`)
+  const floor = context.diskless?.packs().floor?.() ?? 0
+  const archived = { ...own, floor, generation: context.generation() }
   await archive.refresh()
   const head = await archive.change((copy) =>
     copy.isCopy && isComplete(copy, archived) ? { ...copy, isCopy: false } : null,

@@ -228,8 +228,9 @@ export class Drill {
       persist(site, () =>
         call(site.http, 'POST topics/scratch/records', { partition: 0, key, value: key }),
       )
-    const isMirrored = async (key: string): Promise<boolean> =>
-      checks.readable(await readLogs(target.site.http, ['scratch'])).some((one) => one.key === key)
+    const has = async ({ site: { http } }: Region, key: string): Promise<boolean> =>
+      checks.readable(await readLogs(http, ['scratch'])).some((one) => one.key === key)
+    const isMirrored = (key: string): Promise<boolean> => has(target, key)
     const restart = await this.#nemesis.strike(hosts, 'kill')
     const backups = hosts.map((host) => host.backUp())
     restart()
@@ -238,8 +239,14 @@ export class Drill {
     const restartAgain = await this.#nemesis.strike(hosts, 'kill')
     for (const putBack of backups) putBack()
     restartAgain()
+    await this.#source.adopt?.()
     for (const key of ['other', 'later']) await write(key)
     await until(site, async () => {
+      // The bucket may have brought the record back.
+      if (await has(this.#source, 'forgotten')) {
+        await target.link({ action: 'resume' })
+        return (await isMirrored('later')) ? [] : ['The mirror does not follow an adoption']
+      }
       const { topics } = await target.link({ action: 'status' })
       if (await isMirrored('later')) report(['No prefix: the mirror continues another log'], '')
       const problem = topics.find(({ name }) => name === 'scratch')?.problem

@@ -7,6 +7,7 @@ import { Api } from '../../broker/requests.ts'
 import { request } from '../../services/links/regions.ts'
 import { succeeded } from '../client.ts'
 import { SimCluster, formatLine } from '../cluster.ts'
+import { Line } from '../histories/line.ts'
 import { KAFKA_PORT } from '../kafka-connection.ts'
 import type { Machine } from '../machine.ts'
 import { drawDisklessSettings, pick } from '../plan.ts'
@@ -44,10 +45,17 @@ const hostOf = ({ client }: SimCluster, machine: Machine): Host => ({
       .catch(unavailable),
 })
 
-const regionOf = (name: string, cluster: SimCluster): Region => ({
+async function adopt(cluster: SimCluster): Promise<void> {
+  const line = new Line(cluster, { topics: [], kept: new Set(), count: 0 })
+  await cluster.sleep(10_000)
+  await cluster.until(async () => (await line.adopt()).every(({ code }) => code === 0))
+}
+
+const regionOf = (name: string, cluster: SimCluster, isDiskless: boolean): Region => ({
   name,
   site: new SimSite(cluster, PATIENCE_MS),
   hosts: cluster.machines.map((machine) => hostOf(cluster, machine)),
+  ...(isDiskless && { adopt: () => adopt(cluster) }),
   async link(body) {
     const [status] = await request(cluster, { ...body, name: LINK }).catch(unavailable)
     return must(status, 'The link exists')
@@ -77,7 +85,7 @@ export function simulateRegions(seed: number, isDiskless = false): Promise<Summa
   return SimCluster.run(options, async (east) => {
     const west = await east.region('west', { ...options, brokers: plan.brokers[1] })
     const world: World = {
-      regions: [regionOf('east', east), regionOf('west', west)],
+      regions: [regionOf('east', east, isDiskless), regionOf('west', west, isDiskless)],
       block: ({ name: from }, { name: to }, isBlocked) =>
         isBlocked ? east.network.cut(from, to, true) : east.network.mend(from, to),
       note: (text) => void story.push(`${(east.nowMs / 1000).toFixed(4)} ${text}`),

@@ -27,6 +27,8 @@ export interface Region {
   readonly hosts: readonly Host[]
   /** Sends one request to any broker. Throws Unavailable, also if the cluster refuses it. */
   link(request: Omit<LinkRequest, 'name'>): Promise<LinkStatus>
+  /** Runs `tier adopt`. Only a cluster whose topics are all diskless has it. */
+  adopt?(): Promise<void>
 }
 
 /** Both clusters, and the network. */
