@@ -104,7 +104,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'lost-pack-is-discarded': bug(
     'A new leader never skips',
     'broker/diskless/revival',
-    'Number(broker.member.image().property(FLOOR_PROPERTY) ?? 0)',
+    'floorIn(broker.member.image())',
     'Infinity',
   ),
   'duplicate-of-discarded-batch': bug(
