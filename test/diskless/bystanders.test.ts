@@ -7,7 +7,7 @@ import { BUCKETLESS_PROPERTY } from '../../src/cluster/decide/bucketless.ts'
 import { Api, fetchBody, type TopicRef } from '../broker/requests.ts'
 import { SimBucket } from '../sim/object-store.ts'
 import { PROMPT, clientNear, disturbNext, packsOf, restart, valuesOf } from './support.ts'
-import { verdictOf, withSite, zoneOf, type Site } from './support.ts'
+import { configure, verdictOf, withSite, zoneOf, type Site } from './support.ts'
 
 const ALONE = { brokers: 1, replicas: 1, partitions: 2 }
 
@@ -124,6 +124,21 @@ test('a batch at the leader keeps its place when the stand-in of its zone return
     await cluster.sleep(10)
     await Promise.all([first, near.produceTo(2, topic, ['c'])])
     expect(await valuesOf(site)).toEqual(['a', 'b', 'c'])
+  }))
+
+test('a slow batch at a stand-in does not follow a plain one, also if the mode returns', () =>
+  withSite({ replicas: [[1, 2, 3]] }, async (site) => {
+    const near = clientNear(site, 2)
+    await near.produce(site.topic, ['a'])
+    disturbNext(site, 1500)
+    const slow = near.produceTo(2, site.topic, ['b'])
+    await site.cluster.sleep(10)
+    await configure(site, 'storage.mode', 'disk')
+    await site.cluster.sleep(100)
+    await near.produceTo(1, site.topic, ['c'])
+    await configure(site, 'storage.mode', 'bucket')
+    expect((await slow).errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect(await valuesOf(site)).toEqual(['a', 'c'])
   }))
 
 test('a broker drops its mark for a store that it no longer has', () =>

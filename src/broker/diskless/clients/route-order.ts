@@ -97,6 +97,8 @@ export class RouteOrder {
   readonly #admitted = new Cache<string, Ticket>({ entriesMax: LANES_MAX })
   /** By diskless topic and partition, the last version in which this broker led. 0 is unknown. */
   readonly #ledUntil = new Map<string, Map<number, number>>()
+  /** By topic, the last version in which it took plain batches. */
+  readonly #plainUntil = new Map<string, number>()
   /** By client, the question that still takes partitions in this turn. */
   readonly #asking = new Map<number, { ends: RouteEnd[]; readonly answered: Promise<unknown> }>()
   readonly #ask
@@ -119,8 +121,16 @@ export class RouteOrder {
   onMetadata(delta: ImageDelta): void {
     const { image, before } = delta
     if (delta.brokers.length > 0) this.#brokerChanges++
-    for (const { id } of delta.removedTopics) this.#ledUntil.delete(id)
-    for (const id of delta.topicConfigs) this.#follow(image, image.topicById(id))
+    for (const { id } of delta.removedTopics) {
+      this.#ledUntil.delete(id)
+      this.#plainUntil.delete(id)
+    }
+    for (const id of delta.topicConfigs) {
+      const former = before.topicById(id)
+      if (former && !isDiskless(former.configs) && this.#ledUntil.has(id))
+        this.#plainUntil.set(id, before.version)
+      this.#follow(image, image.topicById(id))
+    }
     for (const { topicId, index } of delta.partitions) {
       const { leader, leaderEpoch = Infinity } = before.partition(topicId, index) ?? {}
       const hasSkipped = (image.partition(topicId, index)?.leaderEpoch ?? 0) > leaderEpoch + 1
@@ -255,8 +265,11 @@ export class RouteOrder {
     const key = keyOf(ticket.client, leader)
     const last = this.#admitted.get(key)
     if (leader.leaderEpoch > ticket.epochMax || !mayFollow(last, ticket)) return false
-    // Plain batches have no tickets. They are on the newest route once the topic has left the mode.
-    const isPlain = this.#broker.partitions.byId(leader.topicId)?.storage !== 'bucket'
+    // Plain batches have no tickets. They are on a newer route than all from before the topic left
+    // the mode, also after its return.
+    const isPlain =
+      this.#broker.partitions.byId(leader.topicId)?.storage !== 'bucket' ||
+      ticket.stamp <= (this.#plainUntil.get(leader.topicId) ?? -1)
     if (isPlain && ticket.broker !== this.#selfId) return false
     const isNewest = ticket.stamp >= (last?.stamp ?? 0)
     assert(isNewest || last?.broker === ticket.broker, 'No batch follows one from a newer route')
