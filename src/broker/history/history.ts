@@ -147,7 +147,7 @@ export class History {
     if (!isOld || (await this.#bucket.store.head(COPIED_ALL_KEY)) === null) return
     telemetry.log('warn', 'the bucket may be an outdated copy', {
       store: this.#bucket.name,
-      fix: 'repeat "stratalog tier mirror" before you delete the old bucket',
+      fix: 'repeat "stratalog tier mirror --store URL --to URL" before you delete the old bucket',
     })
   }
 
