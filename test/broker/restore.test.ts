@@ -14,6 +14,7 @@ import { createTelemetry } from '../../src/platform/telemetry.ts'
 import type { Disk } from '../../src/ports/disk.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
+import { listMoments, readMoment } from '../../src/tier/cut/moments.ts'
 import { commit, fetchUntil } from './consumer.ts'
 import { Client, batchOf, keptOpen, openBroker, recordsIn, until } from './harness.ts'
 import type { TopicRef } from './requests.ts'
@@ -90,6 +91,15 @@ async function snapshotOf(topic: TopicRef, groups = 0): Promise<void> {
   })
 }
 
+/** Waits until the newest moment has `count` offsets. A restore takes them from there. */
+async function momentWith(count: number): Promise<void> {
+  const newest = async () => {
+    const key = (await listMoments(store)).at(-1)?.key
+    return key === undefined ? null : readMoment({ store, crypto: createCrypto() }, key)
+  }
+  await until(newest, (found) => found !== null && found.groups.length >= count)
+}
+
 describe('restoreCluster()', () => {
   test('brings back the type and offsets of a consumer group, whose members rejoin', async () => {
     const topic = await createTopic(client, { configs: TIERED })
@@ -131,6 +141,7 @@ describe('restoreCluster()', () => {
     const snapshots = async (): Promise<number> =>
       (await store.list({ prefix: 'meta/', limit: 100 })).objects.length
     await until(snapshots, (count) => count > 0)
+    await momentWith(1)
     await new Promise((resolve) => setTimeout(resolve, 100))
 
     // The disk is lost while the old life is still running.
@@ -183,6 +194,7 @@ describe('restoreCluster()', () => {
     for (const [group, offset] of Object.entries(places)) await commit(client, group, topic, offset)
     await commit(client, 'done', plain, 2)
     await snapshotOf(topic, Object.keys(places).length + 1)
+    await momentWith(Object.keys(places).length + 1)
 
     // The old life keeps acknowledging records until it detects the takeover.
     const old = { broker, client }
