@@ -61,6 +61,35 @@ test.each([
 )
 
 test(
+  'A leader reads past archived offsets that another has compacted, up to its own disk',
+  scenario(
+    {
+      settings: (id) => ({ ...settings, 'log.local.retention.bytes': id === 2 ? '1' : '-2' }),
+      configs: { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' },
+      replicas: [2, 1, 3],
+    },
+    async (it, cluster) => {
+      const model = new Model(it)
+      await model.write(-1, 'first')
+      await model.fill(4, 'hot')
+      await cluster.until(() => logOf(it, 2).localStart >= 10)
+      await cluster.machine(2).stop()
+      await cluster.until(() => it.metadata.leader === 1)
+      await alter(cluster, it.topic.name, { ...COMPACTED, 'max.compaction.lag.ms': '3000' })
+      await model.fill(4, 'hot')
+      await model.write(-1, 'last')
+      await cluster.sleep(30_000)
+      await cluster.machine(2).start()
+      await it.caughtUp(2)
+      await elect(it)
+      await cluster.until(() => it.metadata.leader === 2)
+      const keys = (await cluster.client.readAll(it.topic)).map(({ key }) => key)
+      expect([keys[0], keys.at(-1)]).toEqual(['first', 'last'])
+    },
+  ),
+)
+
+test(
   'A topic that is compacted after an eviction still clears its later values from the bucket',
   scenario({ brokers: 1, replicas: [1], settings, configs: TIERED }, async (it, cluster) => {
     const model = new Model(it)

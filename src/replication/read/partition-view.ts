@@ -17,6 +17,7 @@ import { abortedIn, isInDoubt } from '../../log/partition/transactions.ts'
 import type { Lineage } from '../../log/state/lineage.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
 import type { RecordTools } from '../../record/section.ts'
+import { archiveEnd } from '../../tier/manifest/manifest.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'
 import type { ColdLimits } from '../../tier/read/cold-reader.ts'
 import type { Frozen, ReplicaState } from '../core/state.ts'
@@ -354,8 +355,12 @@ async function readArchived(
   // that has copied compacted records cannot tell which of them were aborted.
   const end = Math.min(limits.end, tier.log.localStart)
   const read = await tier.read(from, { ...limits, end: offset(end) })
-  // The records are neither on disk nor archived. An empty result would look like the log end.
+  // Unless compaction has removed them, the records are neither on disk nor archived. An empty
+  // result would look like the log end.
   if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {
+    const isCompacted = from < end && tier.manifest !== null && archiveEnd(tier.manifest) >= end
+    read.release()
+    if (isCompacted) return failedRead(ErrorCode.NONE, offset(end))
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from)
   }
   try {
