@@ -1,4 +1,4 @@
-// What a restore does to each kind of object, once it owns the bucket. An interrupted restore
+// The step of a restore for each kind of object, once it owns the bucket. An interrupted restore
 // repeats all steps, so each must be safe to repeat.
 import { FormatError } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
