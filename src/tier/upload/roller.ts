@@ -26,7 +26,8 @@ export class Roller {
     const { archive } = log.settings
     const { firstAppendMs, dataLength } = log.active
     if (archive === null || log.closed || firstAppendMs < 0 || dataLength === 0) return
-    if (wallMs - firstAppendMs < archive.lagMaxMs) return
+    // A clock that has gone back must not stop the archive until it has caught up.
+    if (Math.abs(wallMs - firstAppendMs) < archive.lagMaxMs) return
     if (archive.mayLag !== true || dataLength > QUIET_BYTES_MAX) log.roll()
     else if (firstAppendMs < (this.#oldest?.active.firstAppendMs ?? Infinity)) this.#oldest = log
   }
