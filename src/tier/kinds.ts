@@ -50,7 +50,7 @@ type TopicKind =
 /** A kind of object. */
 export type ObjectKind = RootKind | TopicKind
 
-/** What one tool does with each kind. */
+/** One tool's step for each kind. */
 export type ByKind<T> = Readonly<Record<ObjectKind, T>>
 
 const ROOTS = Object.entries(PREFIXES) as [RootKind, string][]

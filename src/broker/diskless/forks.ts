@@ -15,6 +15,7 @@ import { ORDER_PREFIX } from '../../tier/keys.ts'
 import { supersedes } from '../../tier/manifest/departure.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
+import { withGet } from '../../tier/store/with-get.ts'
 import type { ArchiveView } from '../append/diskless-port.ts'
 import type { Shared } from '../assembly/declaration.ts'
 import { isSoleReplica } from '../partitions/placement.ts'
@@ -132,21 +133,13 @@ export class Forks {
   }
 
   #cached(store: ObjectStore): ObjectStore {
-    return {
-      traits: store.traits,
-      put: (...call) => store.put(...call),
-      head: (...call) => store.head(...call),
-      list: (options) => store.list(options),
-      delete: (...call) => store.delete(...call),
-      close: () => Promise.resolve(),
-      get: (key, options) => {
-        if (!key.startsWith(ORDER_PREFIX)) return store.get(key, options)
-        const name = `${store.traits.url} ${key}`
-        const reading = this.#orders.get(name) ?? store.get(key, options)
-        this.#orders.set(name, reading)
-        reading.catch(() => this.#orders.delete(name))
-        return reading
-      },
-    }
+    return withGet(store, (key, options) => {
+      if (!key.startsWith(ORDER_PREFIX)) return store.get(key, options)
+      const name = `${store.traits.url} ${key}`
+      const reading = this.#orders.get(name) ?? store.get(key, options)
+      this.#orders.set(name, reading)
+      reading.catch(() => this.#orders.delete(name))
+      return reading
+    })
   }
 }

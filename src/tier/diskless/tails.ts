@@ -25,6 +25,7 @@ import { PageCache } from '../read/page-cache.ts'
 import { PartitionArchive, type ArchiveOwner } from '../upload/partition-archive.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
 import type { SplicedFile } from '../upload/spliced-file.ts'
+import { withGet } from '../store/with-get.ts'
 import { allOrders, readOrder, type OrderPorts, type Piece } from './order.ts'
 import type { PackSource } from './pack.ts'
 import { stitch } from './stitch.ts'
@@ -93,19 +94,11 @@ export class Tails {
   /** The store with the segments of the preview. */
   get view(): ObjectStore {
     const { store } = this.#ports
-    return {
-      traits: store.traits,
-      put: (...call) => store.put(...call),
-      head: (...call) => store.head(...call),
-      list: (options) => store.list(options),
-      delete: (...call) => store.delete(...call),
-      close: () => Promise.resolve(),
-      get: async (key, options) => {
-        const { from = 0, to = Infinity } = options?.range ?? {}
-        const bytes = await this.#previews.get(key)?.(from, to)
-        return bytes === undefined ? store.get(key, options) : { bytes, token: key }
-      },
-    }
+    return withGet(store, async (key, options) => {
+      const { from = 0, to = Infinity } = options?.range ?? {}
+      const bytes = await this.#previews.get(key)?.(from, to)
+      return bytes === undefined ? store.get(key, options) : { bytes, token: key }
+    })
   }
 
   /** Keeps the pieces that add to an archive. A later life's replace those of an earlier one. */
