@@ -9,7 +9,11 @@ skip_lane() {
   exit 77
 }
 
-in_namespaces() { unshare --net --mount --pid --fork --mount-proc --kill-child "$@"; }
+# Process ids repeat from lane to lane. Programs name shared memory by them, so it is private too.
+in_namespaces() {
+  unshare --net --mount --pid --fork --mount-proc --kill-child \
+    sh -c 'mount -t tmpfs tmpfs /dev/shm && exec "$@"' sh "$@"
+}
 isolated() { in_namespaces node --disable-warning=TimeoutNegativeWarning "$@"; }
 
 in_namespaces sh -c 'ip link add name br0 type bridge && ip link add type veth' 2>/dev/null ||

@@ -41,6 +41,11 @@ export class BrokerProcess {
     this.bootstrap = `127.0.0.1:${port}`
   }
 
+  /** The id of the running process. */
+  get pid(): number | undefined {
+    return this.#child?.pid
+  }
+
   /** Starts it and waits for its ready line. */
   async start(): Promise<void> {
     const flags = ['--data-dir', this.#directory, '--kafka', this.bootstrap]

@@ -3,6 +3,7 @@
 // cause once, and archive everything after the fix.
 //   node test/lanes/tier-clouds/failures.ts azurite|fake-gcs-server|versitygw [part of a name]
 import { execFileSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import type { StoreServerName } from '../../stores/server.ts'
@@ -211,6 +212,13 @@ const scenarios: Record<string, () => Promise<string>> = {
     const place = stage.place('six')
     const environment = { ...place.environment, ...hourBehind() }
     const faulty = await started('six', { ...place, environment })
+    // libfaketime names these by the process id, and leaves them behind after an `exec`.
+    const shared = ['sem.faketime_sem', 'faketime_shm'].map(
+      (one) => `/dev/shm/${one}_${faulty.pid}`,
+    )
+    process.once('exit', () => {
+      for (const path of shared) rmSync(path, { force: true })
+    })
     await createTopic(faulty, TOPIC, TIERED)
     await produceAndCheck(faulty, RECORDS)
     const pattern = /Cannot \w+ \w+:[^"]*the clocks differ[^"]*/
