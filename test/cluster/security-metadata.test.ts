@@ -5,7 +5,7 @@ import { FormatError } from '../../src/base/errors.ts'
 import { restoreCluster } from '../../src/broker/tier/restore.ts'
 import {
   SECURITY_FEATURE,
-  requireFeatures,
+  featureFault,
   withSecurityLevel,
 } from '../../src/cluster/decide/features.ts'
 import type { ClusterImage } from '../../src/cluster/image.ts'
@@ -113,7 +113,7 @@ test('The first security record needs and finalizes level 2', () => {
   for (const image of [cluster(1), brokers(2, 2)]) {
     expect(withSecurityLevel(image, { ...decision, entries: [] }, true).entries).toEqual([])
     const after = fold(image, withSecurityLevel(image, decision, true).entries)
-    expect(() => requireFeatures(after, 3, supporting(1))).toThrow('upgrade this broker')
+    expect(featureFault(after, supporting(1))).toContain('upgrade this broker')
   }
 })
 

@@ -11,7 +11,7 @@ import { deepEqual } from '../image-delta.ts'
 import type { BrokerDetails, Endpoint, MetadataRecord } from '../records.ts'
 import { pinInternalTopics } from './configs.ts'
 import { failoverEntries, repairEpochs } from './epochs.ts'
-import { requireFeatures } from './features.ts'
+import { featureFault } from './features.ts'
 
 /** The registration request of a broker process. */
 export interface BrokerRegistration {
@@ -92,7 +92,9 @@ export const registerBroker = (
 
 const detailsRecord = (image: ClusterImage, id: number, details: BrokerDetails): MetadataRecord => {
   const { internal, http, features } = details
-  requireFeatures(image, id, features)
+  const fault = featureFault(image, features)
+  if (fault !== null)
+    throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `Cannot register broker ${id}: ${fault}`)
   return { kind: 'brokerDetails', id, internal, http, features }
 }
 

@@ -76,23 +76,19 @@ const hasNeverJoined = (image: ClusterImage): boolean =>
 const rangeOf = (features: readonly FeatureRange[], name: string): FeatureRange =>
   features.find((feature) => feature.name === name) ?? { name, min: 0, max: 0 }
 
-/** Throws UNSUPPORTED_VERSION unless `features` covers every finalized level. */
-export const requireFeatures = (
+/** Returns the reason why a broker with `features` cannot run in the cluster, or null. */
+export function featureFault(
   image: ClusterImage,
-  brokerId: number,
   features: readonly FeatureRange[],
-): void => {
+): string | null {
   for (const name of image.state.features.keys()) {
     const level = image.state.features.get(name) ?? 0
     const { min, max } = rangeOf(features, name)
     if (min <= level && level <= max) continue
     const advice = level > max ? 'upgrade this broker' : 'upgrade the cluster one release at a time'
-    throw new KafkaError(
-      ErrorCode.UNSUPPORTED_VERSION,
-      `Cannot register broker ${brokerId}: the cluster uses ${name} ${level}, and the broker ` +
-        `supports ${min} to ${max}; ${advice}`,
-    )
+    return `the cluster uses ${name} ${level}, and the broker supports ${min} to ${max}; ${advice}`
   }
+  return null
 }
 
 /** A requested level of a feature. */

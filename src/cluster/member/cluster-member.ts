@@ -19,6 +19,7 @@ import { membership } from '../../raft/membership.ts'
 import { isSoleVoter } from '../../raft/quorum.ts'
 import type { ControllerApi } from '../controller-api.ts'
 import { Controller } from '../controller.ts'
+import { SUPPORTED_FEATURES, featureFault } from '../decide/features.ts'
 import type { BrokerIdentity } from '../decision.ts'
 import type { ImageDelta } from '../image-delta.ts'
 import { imageDelta } from '../image-delta.ts'
@@ -206,6 +207,9 @@ export class ClusterMember {
         if (!isTransient(error)) throw error
       }
     }
+    // A lone broker registers no features, so no controller would refuse it.
+    const fault = this.isClustered ? null : featureFault(this.image(), SUPPORTED_FEATURES)
+    if (fault !== null) throw new OperatingError('refused', `Cannot start: ${fault}`)
     this.#isCaughtUp = true
     this.#running.quorum.driver.trustLog()
     if (this.#book.state.isLogUnproven === true) await this.#book.update({ isLogUnproven: false })
