@@ -5,7 +5,14 @@ import { GONE_PREFIX, topicPrefix } from '../../src/tier/keys.ts'
 import { Api } from '../broker/requests.ts'
 import { restoreMachine } from '../simulator/restored.ts'
 import { TIERED, coldCopy, withLine } from './lines.ts'
-import { PROMPT } from './support.ts'
+import { PROMPT, type Site } from './support.ts'
+
+/** The error that `topic describe` shows. */
+async function tierErrorOf({ client, topic }: Site): Promise<string | null> {
+  const resources = [{ resourceType: 2, resourceName: topic.name, configurationKeys: null }]
+  const { results } = await client.call(1, Api.describeConfigs, 4, { resources })
+  return results[0]?.configs.find(({ name }) => name === 'tier.error')?.value ?? null
+}
 
 test.each([TIERED, PROMPT])('A backup adopts a later copy of the bucket: %j', (configs) =>
   withLine({ configs }, async (line, site) => {
@@ -69,7 +76,8 @@ test('A repeated tier mirror keeps the snapshot that the cluster has written aft
   }))
 
 test.each([false, true])('A move warns unless the copy is complete: %s', (isComplete) =>
-  withLine({}, async (line, { cluster }) => {
+  withLine({}, async (line, site) => {
+    const { cluster } = site
     const next = cluster.neighbour('other').bucket
     await line.writeAll()
     await line.mirrorTo(next)
@@ -80,8 +88,12 @@ test.each([false, true])('A move warns unless the copy is complete: %s', (isComp
     await line.start()
     await line.writeAll()
     expect(cluster.logged('outdated copy')).toHaveLength(isComplete ? 0 : 1)
+    await cluster.sleep(30_000)
+    const error = await tierErrorOf(site)
+    expect(error).toEqual(isComplete ? null : expect.stringMatching(/packs\/.* is missing/))
     await line.mirrorTo(next)
     await line.check()
+    await cluster.until(async () => (await tierErrorOf(site)) === null)
   }),
 )
 

@@ -138,6 +138,8 @@ test.each(['lose', 'flip'] as const)('a pack that we %s is reported, and never s
     const keys: string[] = []
     site.beforePut = (key) => void keys.push(key)
     for (const values of [['a'], ['b', 'c'], ['d']]) await client.produce(topic, values)
+    // A leader that noticed the loss at its first order would archive the records from memory.
+    await cluster.sleep(11_000)
     cluster.bucket[harm](must(keys[1], 'A second pack'), 12)
     await restart(site)
     await configure(site, 'tier.upload.max.lag.ms', '1000')

@@ -22,7 +22,7 @@ import { SimBucket } from '../sim/object-store.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
 import { TOOLS, encodeBatch } from '../simulator/records.ts'
 import { keyringOf } from '../tier/encryption/keys.ts'
-import { configure, packsOf, sequenced, valuesOf, withSite } from './support.ts'
+import { configure, packsOf, restart, sequenced, valuesOf, withSite } from './support.ts'
 import type { Site, SiteOptions } from './support.ts'
 
 const QUICK = { 'tier.snapshot.interval.ms': '1000', 'diskless.collect.interval.ms': '1000' }
@@ -402,3 +402,24 @@ test.each<[string, Partial<Seam>, Piece[], string]>([
     found = found.padEnd(header.baseOffset(batch, 0), '-') + String(header.leaderEpoch(batch, 0))
   expect(found).toBe(epochs)
 })
+
+test.each([false, true])('the order goes on past a pack that no store has: mirror %s', (has) =>
+  withSite(
+    {
+      ...ALONE,
+      settings: { ...QUICK, ...(has && { 'store.mirrors': 'spare=memory:' }) },
+      prepare(machine, { scheduler, prng }) {
+        if (has) machine.mirrors = { spare: new SimBucket(scheduler, prng.fork()) }
+      },
+    },
+    async (site) => {
+      const { bucket } = site.cluster
+      await write(site, 'ab')
+      bucket.lose(must(packsOf(site)[1], 'A pack'))
+      await restart(site)
+      await write(site, 'cd')
+      expect((await restore(site, { isLatest: true })).warnings.join()).toMatch('offsets 1 to 1')
+      expect(await valuesOf(site)).toEqual(['a', 'c', 'd'])
+    },
+  ),
+)

@@ -5,7 +5,7 @@
 //
 // A store may lack a pack: it has missed an upload, or the topic's stores have changed. A
 // partition's primary store then gets the pack from another. In a mirror the order ends before that
-// pack, and goes on once the archive has passed it.
+// pack, and goes on once the archive has passed it. A pack that no store has holds back no order.
 import { concatBytes } from '../../base/bytes.ts'
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { MiB, offset } from '../../base/units.ts'
@@ -17,7 +17,8 @@ import * as header from '../../record/header.ts'
 import type { PackId } from '../../record/placeholder.ts'
 import type { Partition } from '../../replication/partition.ts'
 import type { Replica } from '../../replication/replica.ts'
-import { Inventory } from '../../tier/diskless/inventory.ts'
+import { isLoss } from '../../tier/diskless/expand.ts'
+import { Inventory, type Fetched } from '../../tier/diskless/inventory.ts'
 import { batchesIn, encodeOrder, type Piece } from '../../tier/diskless/order.ts'
 import { archiveEnd } from '../../tier/manifest/manifest.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'
@@ -147,10 +148,13 @@ export class OrderWriter {
     const room = { bytes: OBJECT_BYTES }
     const { member, tiering } = this.#broker
     const hasMirrors = (tiering?.tier.stores.length ?? 0) > 1
-    const packs = hasMirrors ? new Inventory(this.bucket.store, restoresIn(member.image())) : null
+    const packs = new Inventory(this.bucket.store, restoresIn(member.image()))
     await forEachConcurrent(all, READS_MAX, async (due) => {
       const read = await this.#logged(due.replica, () => this.#read(due, room))
-      const piece = read && packs ? await this.#restorable(due, read, packs) : read
+      // A sole store has confirmed each upload, but may since have been replaced by an old copy.
+      if (read && (hasMirrors || !this.#written.has(due.tier)))
+        await this.#logged(due.tier, () => this.#fill(due, read, packs))
+      const piece = read && hasMirrors ? await this.#restorable(due, read, packs) : read
       // A follower's log may have other batches at these offsets.
       if (piece === null || due.tier.isGone) return
       if (piece.stored.length > 0 || due.hasNewStart) pieces.set(due.tier, piece)
@@ -224,14 +228,24 @@ export class OrderWriter {
     return { ...due, end, stored }
   }
 
+  /** Gives a primary its missing packs. A lost one seals its segment, whose upload reports it. */
+  async #fill({ tier, topicId }: Due, { stored }: Piece, packs: Inventory): Promise<void> {
+    const isPrimary = primaryOf(tier) === this.bucket.name
+    const fetch = async (key: string, pack: PackId): Promise<Fetched> => {
+      const bytes = await this.#stores.getWhole(topicId, pack).catch((error: unknown) => {
+        if (!isLoss(error)) throw error
+      })
+      if (bytes === undefined) return 'lost'
+      if (isPrimary) await this.#stores.send(this.bucket, key, bytes)
+      return isPrimary ? 'here' : 'elsewhere'
+    }
+    const at = await packs.fill(stored, isPrimary ? FETCHES_MAX : 1, fetch)
+    if (at !== null && !tier.isGone && tier.log.active.base <= header.baseOffset(stored, at))
+      tier.log.roll()
+  }
+
   /** Ends a piece before its first missing pack. A late upload has until the next round. */
   async #restorable({ tier, replica, from }: Due, piece: Piece, packs: Inventory): Promise<Piece> {
-    if (primaryOf(tier) === this.bucket.name) {
-      const { topicId } = piece
-      const fetch = async (key: string, pack: PackId): Promise<void> =>
-        this.#stores.send(this.bucket, key, await this.#stores.getWhole(topicId, pack))
-      await this.#logged(tier, () => packs.fill(piece.stored, FETCHES_MAX, fetch))
-    }
     const position = await packs.firstMissing(piece.stored)
     if (position === null || tier.isGone) return piece
     const end = Math.max(header.baseOffset(piece.stored, position), from)

@@ -15,6 +15,9 @@ interface Missing {
   readonly listed: Set<string>
 }
 
+/** Where a missing pack is after a fetch. */
+export type Fetched = 'here' | 'elsewhere' | 'lost'
+
 /** Each fetch holds a whole pack in memory. */
 const FETCHES_MAX = 2
 
@@ -23,7 +26,7 @@ export class Inventory {
   readonly #store: ObjectStore
   readonly #restores: number
   readonly #eras = new Map<number, Promise<Set<string>>>()
-  readonly #fetches = new Map<string, Promise<void>>()
+  readonly #fetches = new Map<string, Promise<Fetched>>()
 
   constructor(store: ObjectStore, restores: number) {
     this.#store = store
@@ -36,21 +39,27 @@ export class Inventory {
     return null
   }
 
-  /** Calls `fetch` for the first `count` missing packs. Partitions share a call. */
+  /**
+   * Calls `fetch` for the first `count` missing packs. Partitions share a call. A lost pack no
+   * longer counts as missing, because it will not come. Returns the position of a batch in one.
+   */
   async fill(
     stored: Uint8Array,
     count: number,
-    fetch: (key: string, pack: PackId) => Promise<void>,
-  ): Promise<void> {
+    fetch: (key: string, pack: PackId) => Promise<Fetched>,
+  ): Promise<number | null> {
     const wanted = new Map<string, Missing>()
     for await (const one of this.#missingIn(stored))
       if (wanted.set(one.key, one).size >= count) break
-    await forEachConcurrent(wanted.values(), FETCHES_MAX, async ({ key, pack, listed }) => {
+    let lostAt: number | null = null
+    await forEachConcurrent(wanted.values(), FETCHES_MAX, async ({ at, key, pack, listed }) => {
       const fetching = this.#fetches.get(key) ?? fetch(key, pack)
       this.#fetches.set(key, fetching)
-      await fetching
-      listed.add(key)
+      const fetched = await fetching
+      if (fetched === 'lost') lostAt = Math.max(lostAt ?? 0, at)
+      if (fetched !== 'elsewhere') listed.add(key)
     })
+    return lostAt
   }
 
   async *#missingIn(stored: Uint8Array): AsyncGenerator<Missing> {
