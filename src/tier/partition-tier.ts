@@ -25,8 +25,8 @@ import { lineageOf } from './manifest/change.ts'
 import { departureOf, departureText, supersedes } from './manifest/departure.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
 import { archiveEnd, hasRecordsFrom, segmentsAfter, type Manifest } from './manifest/manifest.ts'
-import { adopt } from './mirror/adopt.ts'
 import type { Mirror } from './mirror/mirror.ts'
+import { promoteCopy } from './mirror/promote-copy.ts'
 import { ArchiveReplicaSet } from './mirror/replica-set.ts'
 import type { Sweep } from './mirror/sweep.ts'
 import { AbortedLists } from './read/aborted.ts'
@@ -532,7 +532,7 @@ export class PartitionTier {
   async #loadPrimary(): Promise<Manifest> {
     const head = await this.findHead()
     const own = { log: this.log, known: this.#fallbackManifest }
-    const manifest = head.isCopy ? await adopt(this.#context, this.#primary, own) : head
+    const manifest = head.isCopy ? await promoteCopy(this.#context, this.#primary, own) : head
     this.#isLoaded = true
     return manifest
   }

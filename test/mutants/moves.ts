@@ -23,8 +23,8 @@ export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     "name === 'tier.stores'",
     'false',
   ),
-  'copy-never-adopted': bug(
-    'tier/mirror/adopt',
+  'copy-never-promoted': bug(
+    'tier/mirror/promote-copy',
     'copy.isCopy && isComplete',
     'false && isComplete',
   ),

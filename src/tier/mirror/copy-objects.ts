@@ -4,7 +4,7 @@
 // not show that it was drained. Each copy therefore gets a mark first, and only marked ones go.
 //
 //   copied/<topicId>/<name>     the intake object of this name is a copy
-//   copied/all                  `tier mirror` has been through the whole source (adopt.ts)
+//   copied/all                  `tier mirror` has been through the whole source (promote-copy.ts)
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { deleteKeys, listAll } from '../bucket/bulk-operations.ts'

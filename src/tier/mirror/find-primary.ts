@@ -1,7 +1,7 @@
 // Determines which store holds a partition's primary archive. Normally it is the first store
 // checked. A move interrupted between its two writes leaves only mirrors. The most complete mirror
 // is then promoted, and the move resumes from there. In a target of `tier mirror`,
-// adopt.ts decides on that.
+// promote-copy.ts decides on that.
 import { OperatingError } from '../../base/errors.ts'
 import { COPIED_ALL_KEY } from '../keys.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'

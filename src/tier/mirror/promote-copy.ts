@@ -39,7 +39,7 @@ export function isComplete(copy: Manifest, archived: Archived): boolean {
 }
 
 /** Makes a copy the primary, and returns its new head. Throws without the proofs. */
-export async function adopt(
+export async function promoteCopy(
   context: TierContext,
   { archive, owner, store, tierStore }: ArchiveReplica,
   own: Pick<Archived, 'log' | 'known'>,
