@@ -140,7 +140,10 @@ export class MoveSite {
           let records = 0
           for (const name of group) {
             const store = this.open(must(this.stores[name], 'A store'))
-            const found = await verifyBucket({ store, crypto: this.crypto }, { topic: ref.name })
+            const found = await verifyBucket(
+              { store, crypto: this.crypto, clock: this.cluster.clock },
+              { topic: ref.name },
+            )
             const [fault] = found.findings.filter(isHarmful)
             if (fault !== undefined) return `${name}: ${fault.key}: ${fault.text}`
             // An interrupted move can leave the partitions of a topic in different stores.

@@ -25,7 +25,7 @@ const keysOf = (bucket: SimBucket, kind: ObjectKind): string[] =>
   bucket.keys().filter((key) => kindOf(key) === kind)
 
 async function faultsIn(site: Site, bucket: SimBucket, options: VerifyOptions = {}) {
-  const ports = { store: bucket.connect(), crypto: cryptoOf(site) }
+  const ports = { store: bucket.connect(), crypto: cryptoOf(site), clock: site.cluster.clock }
   const { findings } = await verifyBucket(ports, options)
   return findings.filter(isHarmful).map(({ fault, key, text }) => `${fault} ${key}: ${text}`)
 }
@@ -106,6 +106,21 @@ test.each([
     expect(await faultsIn(site, bucket, { topic: 'other' })).toEqual([])
   }),
 )
+
+test('verifyBucket() finds segments without a head, unless they may be the first upload', () =>
+  withSite({ ...ALONE, configs: PROMPT }, async (site) => {
+    const { cluster } = site
+    const { bucket } = cluster
+    await write(site, 'a')
+    await cluster.until(() => keysOf(bucket, 'pack').length === 0)
+    await cluster.machine(1).stop()
+    bucket.lose(must(keysOf(bucket, 'head')[0], 'A head'))
+    expect(await faultsIn(site, bucket)).toEqual([])
+    await cluster.sleep(120_000)
+    expect(await faultsIn(site, bucket)).toEqual([
+      expect.stringMatching(/^missing .*head: .*recover/),
+    ])
+  }))
 
 test('copyBucket() copies all but what a broker builds again', () =>
   withSite(ALONE, async (site) => {

@@ -7,10 +7,12 @@ import { icebergMark } from '../../../cluster/iceberg-rules.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { rewindsOf } from '../../../cluster/links/state.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
+import type { Clock } from '../../../ports/clock.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import { icebergHeadKey } from '../../../services/iceberg/core/head.ts'
 import { readTables } from '../../../services/iceberg/core/reader.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
+import { auditHeadless } from '../../../tier/audit/audit-headless.ts'
 import { auditPartition, type AuditFinding } from '../../../tier/audit/audit-partition.ts'
 import { auditTails } from '../../../tier/audit/audit-tails.ts'
 import { formatFindings, isHarmful } from '../../../tier/audit/report.ts'
@@ -22,7 +24,7 @@ import { decodeMoment } from '../../../tier/cut/moments.ts'
 import { INTAKE_PREFIX, RECEIPTS_PREFIX } from '../../../tier/intake/intake-keys.ts'
 import { decodeIntake } from '../../../tier/intake/intake-object.ts'
 import { decodeReceipts } from '../../../tier/intake/receipt.ts'
-import { HISTORY_KEY, META_PREFIX, MOMENTS_PREFIX } from '../../../tier/keys.ts'
+import { HISTORY_KEY, META_PREFIX, MOMENTS_PREFIX, headKey } from '../../../tier/keys.ts'
 import { stepsOf, type ByKind } from '../../../tier/kinds.ts'
 import type { Io } from '../../io.ts'
 import { megabytes, printStatus, startProgress } from '../../output.ts'
@@ -59,7 +61,9 @@ export interface Verified {
   readonly archived: Map<string, string>
 }
 
-interface Audit extends ArchivePorts {
+type VerifyPorts = ArchivePorts & { readonly clock: Clock }
+
+interface Audit extends VerifyPorts {
   readonly options: VerifyOptions
   readonly depth: 'names' | 'bytes'
   readonly image: ClusterImage | null
@@ -105,7 +109,7 @@ export const nothingVerified = (): Verified => {
 
 /** Verifies a bucket. Throws if it is no archive, and the errors of the store. */
 export async function verifyBucket(
-  ports: ArchivePorts,
+  ports: VerifyPorts,
   options: VerifyOptions,
   result: Verified = nothingVerified(),
 ): Promise<Verified> {
@@ -145,8 +149,10 @@ function decoding(
 }
 
 async function checkArchives(audit: Audit): Promise<void> {
-  const { depth, result } = audit
+  const { image, depth, result } = audit
+  const heads = new Set<string>()
   for await (const head of archives(audit, { scan: audit.options.scan === true })) {
+    heads.add('fault' in head ? head.key : headKey(head))
     if ('fault' in head) result.findings.push(head)
     if ('fault' in head || !isWanted(audit, head.topicName)) continue
     result.archived.set(head.topicId, head.topicName)
@@ -160,12 +166,26 @@ async function checkArchives(audit: Audit): Promise<void> {
     })
     for await (const finding of findings) result.findings.push(finding)
   }
+  // A store that a topic leaves loses the head first.
+  if (image === null || hasOtherStores(image)) return
+  const topics = [...image.allTopics()].filter(({ name }) => isWanted(audit, name))
+  await forEachConcurrent(topics, READS_MAX, async ({ id: topicId, name, partitions }) => {
+    const all = Array.from(partitions.keys(), (partition) => ({ topicId, partition }))
+    const headless = all.filter((one) => !heads.has(headKey(one)))
+    for await (const finding of auditHeadless(audit, headless)) {
+      result.archived.set(topicId, name)
+      result.findings.push(finding)
+    }
+  })
 }
+
+const hasOtherStores = (image: ClusterImage): boolean =>
+  (gatewayFactsOf(image)?.stores.length ?? 1) > 1
 
 async function checkTails(audit: Audit): Promise<void> {
   const { image, depth, result } = audit
   if (image === null) return
-  const mayHaveMoved = (gatewayFactsOf(image)?.stores.length ?? 1) > 1
+  const mayHaveMoved = hasOtherStores(image)
   const { findings, packs, records } = await auditTails(audit, {
     depth,
     restores: restoresOf(image),
