@@ -107,9 +107,22 @@ test.each(['refuses it', 'is another one'])(
       await client.produce(topic, ['a'])
       await cluster.until(() => packsOf(site).length === 0)
       expect(await valuesOf(site)).toEqual(['a'])
-      expect((await verdictOf(site)).problems).toMatchObject([{ kind: 'no-bucket', broker: 1 }])
+      const { problems } = await verdictOf(site)
+      expect(problems).toMatchObject([{ kind: 'no-bucket', broker: 1 }])
+      expect(problems[0]?.advice).toContain('avoid this broker')
     }),
 )
+
+test('the status does not say that topics avoid a broker if all have lost the store', () =>
+  withSite({}, async (site) => {
+    const { cluster, client, topic } = site
+    for (const machine of cluster.machines) machine.storeLoss = 'refusal'
+    await client.produceTo(1, topic, ['a'])
+    await cluster.sleep(30_000)
+    const { problems } = await verdictOf(site)
+    expect(problems[0]?.kind).toBe('no-bucket')
+    expect(JSON.stringify(problems)).not.toContain('avoid')
+  }))
 
 test('a batch at the leader keeps its place when the stand-in of its zone returns', () =>
   withSite({}, async (site) => {

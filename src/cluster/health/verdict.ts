@@ -1,6 +1,7 @@
 // The one verdict on a cluster's health. `cluster status`, `cluster maintenance-check`, `doctor`,
 // /syncz, /stopz and the metrics all present the result of `judge`, so they cannot disagree. The
 // functions are pure. Each problem is a plain sentence with the action to take.
+import { lacksStore } from '../decide/bucketless.ts'
 import { hasLevel, HEALING_LEVEL } from '../decide/features.ts'
 import type { ClusterImage } from '../image.ts'
 import { VOTERS, VOTERS_MAX } from '../decide/voter-plan.ts'
@@ -220,11 +221,12 @@ function indexProblems({ reports }: Survey): Problem[] {
   })
 }
 
-function noticedProblems({ reports }: Survey): Problem[] {
+function noticedProblems({ image, reports }: Survey): Problem[] {
   return [...reports].flatMap(([broker, { notices }]) => [
     ...(notices?.stores ?? []).map(({ name, reason }) => {
       const text = `broker ${broker} cannot use the store ${name}`
-      const advice = `${reason.replace(/\.$/, '')}. Diskless topics avoid this broker.`
+      const effect = lacksStore(image, broker, name) ? ' Diskless topics avoid this broker.' : ''
+      const advice = `${reason.replace(/\.$/, '')}.${effect}`
       return problem('no-bucket', { broker, text, advice })
     }),
     ...(notices?.producers ?? []).map(({ text, advice }) =>
