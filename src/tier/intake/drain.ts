@@ -149,6 +149,7 @@ export class Drain {
     let count = 0
     for await (const { key, modifiedMs } of listAll(store, RECEIPTS_PREFIX)) {
       if (modifiedMs < 0 || modifiedMs >= beforeMs) continue
+      if (count === 0 && !(await this.#deps.isOurs())) break
       await store.delete([key])
       count++
     }
