@@ -4,7 +4,8 @@
 // That keeps the records of both sides only if the log has none of its own at the bucket's offsets.
 // Two histories use the same epochs, so each leader compares the last batch that both have.
 //
-//   compare ▶ commit new epochs and forks ▶ replace the marks ▶ the leaders open as after a loss
+//   compare ▶ commit rollbacks of tables, new epochs and forks ▶ replace the marks
+//           ▶ the leaders open as after a loss
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
@@ -51,7 +52,10 @@ export async function adopt(broker: Shared, isDryRun: boolean): Promise<Outcome[
   await log.fresh.catchUp()
   const ahead = storesAhead(member.image())
   const { items, outcomes } = await plan(broker, ahead)
+  const tables = (await tiering?.planTables(ahead)) ?? []
+  for (const { message } of tables) if (message !== null) outcomes.push({ ...OK, message })
   if (isDryRun || outcomes.some(({ code }) => code !== ErrorCode.NONE)) return outcomes
+  for (const table of tables) await table.commit()
   if (items.length + ahead.length > 0) await member.controller.adoptArchives(items)
   for (const name of ahead)
     await (tiering?.histories.get(name)?.adopt() ?? noteAhead(member, name, false))

@@ -54,11 +54,19 @@ export interface TieringSources extends Pick<SnapshotSources, 'security'>, Momen
   readonly compression: IntakeDrainsDeps['compression']
 }
 
+/** The effect of `tier adopt` on one Iceberg table. `message` is null if it keeps its rows. */
+export interface TablePlan {
+  readonly message: string | null
+  commit(): Promise<void>
+}
+
 /** Owns all of a broker's object store activity. */
 export class Tiering {
   readonly tier: Tier
   /** The Iceberg service sets it, so that the cost metrics include its files. */
   tableSizes: CostSources['tables'] = () => []
+  /** The Iceberg service sets it. It plans the adoption of the tables in the stores `ahead`. */
+  planTables: (ahead: readonly string[]) => Promise<TablePlan[]> = () => Promise.resolve([])
   /** The service of diskless topics sets it. */
   beforeTakeover: HistoryDeps['beforeTakeover'] = () => Promise.resolve()
   /** By store name. The default store has none, because a copy of the disk includes it. */

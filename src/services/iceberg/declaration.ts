@@ -14,6 +14,7 @@ import type { SchemaParts } from '../schemas/declaration.ts'
 import { changedTopics, type IcebergDeps } from './broker/context.ts'
 
 const code = lazy(() => import('./broker/service.ts'))
+const departure = lazy(() => import('./broker/departure.ts'))
 
 /** The Iceberg tables of a broker. */
 export interface BrokerIceberg extends Service {
@@ -29,7 +30,8 @@ export const icebergService: Declaration<{ readonly iceberg: BrokerIceberg }, Sc
 }
 
 function openIceberg(deps: IcebergDeps): BrokerIceberg {
-  const { member, settings, supervisor } = deps
+  const { member, settings, supervisor, tiering } = deps
+  if (tiering) tiering.planTables = async (ahead) => (await departure()).planTables(deps, ahead)
   const hasTable = (id: string): boolean => {
     const configs = member.image().topicById(id)?.configs
     const isOn = configs?.has('iceberg.enable') && settings.topic(configs).iceberg !== undefined

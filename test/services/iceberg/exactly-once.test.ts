@@ -194,11 +194,11 @@ test.each([1, 3, 5])('A table gets all %i records that reuse the offsets of 3 lo
     await cluster.sleep(70_000)
     await client.produce(lake.topic, ['next'], 1)
     await cluster.sleep(5000)
-    expect(await lake.values()).toEqual(['both', 'lost1', 'lost2', 'lost3', ...added, 'next'])
+    expect(await lake.values()).toEqual(['both', ...added, 'next'])
   }),
 )
 
-test('A table keeps its rows through a declared loss, and crosses the offset gap', () =>
+test('A table sets aside the rows of a declared loss, and crosses the offset gap', () =>
   SimCluster.run({}, async (cluster) => {
     const configs = { ...EAGER, 'unclean.leader.election.enable': 'true' }
     const lake = await Lake.create(cluster, { partitions: 2, replicas: [[1], [2]], configs })
@@ -208,7 +208,8 @@ test('A table keeps its rows through a declared loss, and crosses the offset gap
     await cluster.machine(2).start()
     expect(await cluster.client.produce(lake.topic, ['after'], 1)).toBeGreaterThanOrEqual(1e9)
     await cluster.sleep(30_000)
-    expect(await lake.values()).toEqual(['after', 'lost'])
+    expect(await lake.values()).toEqual(['after'])
+    expect(lake.keys.filter((key) => key.includes('/aside/'))).toHaveLength(1)
   }))
 
 test('A table waits out a store that fails for an hour, and producers do not notice', () =>

@@ -26,6 +26,8 @@ export interface Family {
   /** The values that any line has acknowledged, and nobody has deleted. */
   readonly kept: Set<string>
   count: number
+  /** Further traffic, and its observer. */
+  services?: { write(line: Line): Promise<void>; watch(line: Line): void }
 }
 
 /** Matches the values of a family in any bytes. */
@@ -52,7 +54,9 @@ export class Line {
       machine.disk = cluster.machine(machine.id).disk.copy()
       machine.bucket = cluster.machine(machine.id).bucket
     }
-    return new Line(other, family, this.acked)
+    const copy = new Line(other, family, this.acked)
+    family.services?.watch(copy)
+    return copy
   }
 
   /** Starts the brokers, cut off from those of `others`. */
@@ -94,13 +98,16 @@ export class Line {
   async write(forMs: number): Promise<number> {
     const { cluster, family } = this
     const [untilMs, before] = [cluster.nowMs + forMs, this.acked.length]
-    const keepWriting = async (topic: TopicRef): Promise<void> => {
+    const keepWriting = async (send: () => Promise<unknown>): Promise<void> => {
       while (cluster.nowMs < untilMs) {
-        await this.send(topic)
+        await send()
         await cluster.sleep(cluster.prng.between(50, 1200))
       }
     }
-    await Promise.all(family.topics.map(keepWriting))
+    const { topics, services } = family
+    const writers = topics.map((topic) => keepWriting(() => this.send(topic)))
+    if (services) writers.push(keepWriting(() => services.write(this)))
+    await Promise.all(writers)
     return this.acked.length - before
   }
 

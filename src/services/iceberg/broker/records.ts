@@ -2,8 +2,8 @@
 // old offsets from the archive, so a backfill is only a read that starts early. A partition that
 // cannot be read does not hold up the others.
 //
-// Some settings let a log lose records and reuse their offsets. The table then has offsets that a
-// later leader epoch has filled again. It moves back to the first of them, as in KIP-320.
+// A log can lose records, or start from a snapshot of its disk. The table then has offsets that a
+// later leader epoch fills again. It moves back to the first of them, as in KIP-320.
 import { concatBytes } from '../../../base/bytes.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
@@ -15,6 +15,7 @@ import { forEachConcurrent } from '../../../flow/for-each.ts'
 import { voidFrom, type Rewind } from '../../../log/truncation/rewind.ts'
 import { UNCOMMITTED, type Bounds } from '../../../ports/upstream.ts'
 import * as header from '../../../record/header.ts'
+import { GAP_OFFSETS_MIN } from '../../../tier/bucket/offset-gap.ts'
 import { REQUESTS_MAX } from '../core/reader.ts'
 import type { Slice } from '../core/rows/convert.ts'
 import type { IcebergDeps } from './context.ts'
@@ -73,8 +74,10 @@ export class TopicRecords {
   readonly #topicId: string
   readonly #signal: AbortSignal
   #reachable: number[] = []
-  /** The partitions in which a read has met a reused offset. */
-  readonly #diverged = new Set<number>()
+  /** The leader epoch of each partition at the last survey. */
+  readonly #leaderEpochs: number[] = []
+  /** The partitions that have a new leader epoch, or in which a read has met a reused offset. */
+  readonly #suspects = new Set<number>()
   /** The partition that the next pass reads first, so that none starves. */
   #first = 0
 
@@ -88,13 +91,18 @@ export class TopicRecords {
   async survey(topic: TopicImage): Promise<void> {
     this.failure = null
     this.#reachable = []
-    await forEachConcurrent(topic.partitions.values(), REQUESTS_MAX, ({ index, leader }) =>
-      this.#attempt(async () => {
-        if (leader < 0) throw new OperatingError('retry', `Partition ${index} has no leader`)
-        const call = { signal: this.#signal }
-        this.bounds[index] = await this.#deps.log.bounds(this.#target(index), call)
-        this.#reachable.push(index)
-      }),
+    await forEachConcurrent(
+      topic.partitions.values(),
+      REQUESTS_MAX,
+      ({ index, leader, leaderEpoch }) =>
+        this.#attempt(async () => {
+          if (leader < 0) throw new OperatingError('retry', `Partition ${index} has no leader`)
+          const call = { signal: this.#signal }
+          this.bounds[index] = await this.#deps.log.bounds(this.#target(index), call)
+          this.#reachable.push(index)
+          if (this.#leaderEpochs[index] !== leaderEpoch) this.#suspects.add(index)
+          this.#leaderEpochs[index] = leaderEpoch
+        }),
     )
   }
 
@@ -106,10 +114,10 @@ export class TopicRecords {
       const { start, end } = this.bounds[partition] as Bounds
       const from = Math.max(positions[partition] as number, start)
       positions[partition] = from
-      if (from <= end && !this.#diverged.has(partition)) continue
+      if (from <= end && !this.#suspects.has(partition)) continue
       await this.#attempt(async () => {
         positions[partition] = await this.#afterLoss(partition, from, epochs[partition] ?? -1)
-        this.#diverged.delete(partition)
+        if (positions[partition] === from) this.#suspects.delete(partition)
       })
     }
     return { nextOffsets: positions, epochs: positions.map((_, at) => epochs[at] ?? -1) }
@@ -159,8 +167,8 @@ export class TopicRecords {
         throw new OperatingError('retry', `The leader of partition ${partition} has yet to rewind`)
       const known = epochs[partition] as number
       const epoch = Math.max(lastEpochOf(batches), known)
-      if (epoch > known && (await this.#isReused(partition, request.from - 1, known))) {
-        this.#diverged.add(partition)
+      if (epoch > known && (await this.#afterLoss(partition, request.from, known)) < request.from) {
+        this.#suspects.add(partition)
         hasDiverged = true
         return
       }
@@ -180,41 +188,44 @@ export class TopicRecords {
     return Math.min(this.bounds[partition]?.end ?? 0, limits ? (limits[partition] ?? 0) : Infinity)
   }
 
-  /** Whether a leader after `epoch` has written `offset`. Throws if that is beyond the log. */
-  async #isReused(partition: number, offset: number, epoch: number): Promise<boolean> {
-    if (epoch < 0 || offset < (this.bounds[partition]?.start ?? 0)) return false
+  /**
+   * Returns the start of the batch at or after `offset` if its epoch is above `epoch`, or else
+   * null. A read skips an offset gap, which counts as part of that batch. Throws beyond the log.
+   */
+  async #laterBatch(partition: number, offset: number, epoch: number): Promise<number | null> {
+    if (epoch < 0 || offset < (this.bounds[partition]?.start ?? 0)) return null
     const request = { from: offset, bytesMax: 1, waitMs: 0 }
     const call = { ...UNCOMMITTED, signal: this.#signal }
     const read = await this.#deps.log.read(this.#target(partition), request, call)
     const [batch] = read.parts
-    const isReused = batch !== undefined && header.leaderEpoch(batch, 0) > epoch
+    const base = batch && header.leaderEpoch(batch, 0) > epoch ? header.baseOffset(batch, 0) : null
     read.release()
-    return isReused
+    return base !== null && base - offset > GAP_OFFSETS_MIN / 2 ? offset : base
   }
 
   /** Returns the first offset before `from` whose record the log has lost, or else `from`. */
   async #afterLoss(partition: number, from: number, epoch: number): Promise<number> {
-    const { log, ports } = this.#deps
+    const { log } = this.#deps
     const [target, call] = [this.#target(partition), { ...UNCOMMITTED, signal: this.#signal }]
+    const { start, end } = this.bounds[partition] as Bounds
     let high = from
     try {
       // A replaced leader ends early too, but never calls an offset out of range.
-      const read = await log.read(target, { from, bytesMax: 1, waitMs: 0 }, call)
-      read.release()
+      if (from > end) (await log.read(target, { from, bytesMax: 1, waitMs: 0 }, call)).release()
     } catch (error) {
       if (!hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) throw error
       high = Math.min(from, (await log.bounds(target, call)).end)
     }
-    const hasReused = await this.#isReused(partition, high - 1, epoch)
-    for (let low = this.bounds[partition]?.start ?? 0; hasReused && low < high;) {
+    // Offsets that compaction has emptied are not lost, so only the start of a batch counts.
+    let first = await this.#laterBatch(partition, high - 1, epoch)
+    if (first === null || first >= high) return high
+    for (let low = start; low < high;) {
       const middle = low + Math.floor((high - low) / 2)
-      if (await this.#isReused(partition, middle, epoch)) high = middle
-      else low = middle + 1
+      const base = await this.#laterBatch(partition, middle, epoch)
+      if (base === null) low = middle + 1
+      else [high, first] = [middle, base]
     }
-    if (high === from) return from
-    const fields = { ...target, tableEnd: from, firstLost: high }
-    ports.telemetry.log('warn', 'an Iceberg table has records that the log has lost', fields)
-    return high
+    return Math.max(first, start)
   }
 
   #target(partition: number): { topicId: string; partition: number } {

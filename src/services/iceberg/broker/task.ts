@@ -15,14 +15,15 @@ import type { Counter } from '../../../ports/telemetry.ts'
 import { sumOf } from '../core/format/manifest.ts'
 import { columnsOf, epochsOf, nextOffsetsOf, repeatsOf } from '../core/format/metadata.ts'
 import { TABLES, type TableName } from '../core/head.ts'
-import { rollBack, type Rollback, type RollbackDeps } from '../core/rollback.ts'
+import { reaches, rollBack, type Rollback, type RollbackDeps } from '../core/rollback.ts'
 import type { Refusal } from '../core/rows/convert.ts'
 import { columnNotes, rebuildReasons } from '../core/rows/review.ts'
 import type { Change, Place } from '../core/table.ts'
 import type { KnownFile } from '../core/upkeep.ts'
-import { TableWriter, engineUrl, unlessCorrupt, type Side } from '../core/writer.ts'
+import { TableWriter, engineUrl, unlessCorrupt, type Side, type Tables } from '../core/writer.ts'
 import type { IcebergDeps } from './context.ts'
 import { Converter } from './converter.ts'
+import { requestRollback } from './departure.ts'
 import { lostRow } from './loss.ts'
 import { Placement } from './placement.ts'
 import { PASS_BYTES, TopicRecords } from './records.ts'
@@ -189,6 +190,8 @@ export class TableTask {
     if (writer.isBroken && !rebuilds) throw new OperatingError('retry', 'Its rebuild was cancelled')
     await this.#rollBack(writer, writerDeps, rebuilds)
     if (isDue && !writer.isBroken) await this.#append(writer, startMs)
+    // The next round does the rollback that this pass has requested.
+    if (member.image().property(icebergRollback(this.#topicId)) !== undefined) return rewriteMs || 1
     if (rebuilds) await this.#rebuild(writer, writerDeps, topic, values)
     else await writer.unstage()
     if (writer.staged === null) this.progress = this.#stopped = null
@@ -274,7 +277,7 @@ export class TableTask {
     this.notes = columnNotes(columnsOf(metadata))
   }
 
-  /** Does the rollback that a restore could not do. Repeating it loses no row of the log. */
+  /** Does the rollback that the metadata asks for. Repeating it loses no row of the log. */
   async #rollBack(writer: TableWriter, place: Place, rebuilds: boolean): Promise<void> {
     const { member, log, jobs, ports } = this.#deps
     const name = icebergRollback(this.#topicId)
@@ -289,7 +292,7 @@ export class TableTask {
     const rowsAside = await (rebuilds ? rolling?.catch(unlessCorrupt) : rolling)
     const fields = { ...this.#fields, rowsAside: rowsAside ?? 0 }
     if (typeof rowsAside !== 'number') await writer.abandon()
-    else ports.telemetry.log('info', 'an Iceberg table agrees with the restored log', fields)
+    else ports.telemetry.log('info', 'an Iceberg table agrees with its log again', fields)
     await member.controller.setProperty(name, text, null)
     await log.fresh.catchUp()
   }
@@ -308,11 +311,13 @@ export class TableTask {
     accepts?: (refusals: readonly Refusal[]) => Promise<boolean>,
   ): Promise<boolean> {
     const { jobs, rows } = this.#deps
-    const { metadata } = must(writer[side], 'A rebuild has begun').topics
+    const tables = must(writer[side], 'A rebuild has begun')
+    const { metadata } = tables.topics
     const stored = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata) }
     const positions = await records.positions(stored)
     const { nextOffsets, epochs } = positions
     const movesBack = stored.nextOffsets.some((next, at) => next > (nextOffsets[at] as number))
+    if (movesBack && (await this.#departs(tables, stored.nextOffsets, nextOffsets))) return false
     const repeats = records.hasBelow(positions, repeatsOf(metadata))
     const operation = repeats ? 'overwrite' : 'append'
     const pass = async (): Promise<boolean> => {
@@ -342,6 +347,24 @@ export class TableTask {
       return isComplete && stop === null && !repeats
     }
     return jobs.with(1, pass, this.#stop.signal)
+  }
+
+  /** Requests a rollback if the tables have rows at the offsets that the log has lost. */
+  async #departs(tables: Tables, tableEnds: number[], positions: number[]): Promise<boolean> {
+    const ends = positions.map((next, at) =>
+      next < (tableEnds[at] ?? 0) ? next : Number.MAX_SAFE_INTEGER,
+    )
+    if (!TABLES.some((name) => tables[name].files.some((file) => reaches(file, ends)))) return false
+    const { log, ports } = this.#deps
+    await requestRollback(this.#deps, this.#topicId, { ends, stables: ends })
+    for (const [partition, firstLost] of ends.entries()) {
+      const tableEnd = tableEnds[partition] ?? 0
+      const fields = { ...this.#fields, partition, tableEnd, firstLost }
+      if (firstLost < tableEnd)
+        ports.telemetry.log('warn', 'an Iceberg table has records that the log has lost', fields)
+    }
+    await log.fresh.catchUp()
+    return true
   }
 
   /** Adds records that the survey at `startMs` has seen. */

@@ -17,7 +17,10 @@ import type { TableWriter } from './writer.ts'
 
 /** The state of a restored topic. Offsets are by partition, and 0 for a missing one. */
 export interface Rollback {
-  /** The cluster's restore count. It is 0 for a link's rewind, which sets no rows aside. */
+  /**
+   * The cluster's restore count, or the wall time of a departure. It is 0 for a link's rewind,
+   * which sets no rows aside.
+   */
   readonly generation: number
   /** The exclusive ends of the restored records. */
   readonly ends: readonly number[]
@@ -34,7 +37,8 @@ export interface RollbackDeps extends Place {
 export const asidePrefix = (topicId: string, generation: number): string =>
   `${icebergPrefix(topicId)}aside/${generation}/`
 
-const reaches = ({ origin }: KnownFile, offsets: readonly number[]): boolean =>
+/** Whether a file has a row at or after the offset of its partition. */
+export const reaches = ({ origin }: KnownFile, offsets: readonly number[]): boolean =>
   origin.offsets.some(([partition, , last]) => last >= (offsets[partition] ?? 0))
 
 const startsBelow = ({ origin }: KnownFile, offsets: readonly number[]): boolean =>
@@ -91,7 +95,9 @@ export async function rollBack(
     const nextOffsets = before.map((next, at) => Math.min(next, stables[at] ?? 0))
     if (removed.length === 0 && nextOffsets.join() === before.join()) continue
     // The restored log may continue with a lower epoch than the lost records had.
-    const epochs = epochsOf(metadata).map(() => -1)
+    const epochs = epochsOf(metadata).map((epoch, at) =>
+      nextOffsets[at] === before[at] ? epoch : -1,
+    )
     const streamed = keptOf(deps, removed, stables)
     const repeats = before.map((next, at) =>
       Math.min(Math.max(next, repeatsOf(metadata)[at] ?? 0), ends[at] ?? 0),
