@@ -41,4 +41,12 @@ export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   'history-adopts-without-fork': [
     edit('replication/core/takeover', '(assignment.forkEpoch ?? -1)', '-1'),
   ],
+  'history-table-keeps-rows': [
+    edit('services/iceberg/broker/task', 'if (movesBack && (', 'if (false && ('),
+  ],
+  'history-table-trusts-epochs': [edit('broker/history/adoption', 'await table.commit()', ';')],
+  'history-drains-while-ahead': [
+    edit('broker/tier/intake-drains', 'if (!bucket.claimed) return', 'if (false) return'),
+    edit('broker/tier/intake-drains', '=> bucket.confirm()', '=> Promise.resolve(true)'),
+  ],
 }

@@ -13,6 +13,7 @@ import { pick } from '../plan.ts'
 import { TOOLS } from '../records.ts'
 import { restoreMachine } from '../restored.ts'
 import { Line, VALUE, type Family } from './line.ts'
+import { Services } from './services.ts'
 
 /** The time after which the bucket has the order of a record. */
 const ORDERED_MS = 12_000
@@ -36,12 +37,14 @@ const count = ({ counts }: Drill, event: string): void =>
 
 /** Runs one seed, and throws at a violation. Returns how often each event has happened. */
 export function simulateHistories(seed: number): Promise<Counts> {
+  const hasServices = seed % 7 >= 5
   const settings = {
     'store.url': 's3://bucket',
     'diskless.collect.interval.ms': String([1000, 3000][seed % 2]),
     'tier.snapshot.interval.ms': String([1000, 4000, 60_000][seed % 3]),
     'tier.delete.grace.ms': '2000',
     'log.retention.check.interval.ms': '1000',
+    ...(hasServices && { 'intake.check.interval.ms': '1000' }),
   }
   const options = { seed, brokers: seed % 5 < 3 ? 1 : 3, settings, limitMs: 3_600_000 }
   return SimCluster.run(options, async (cluster) => {
@@ -49,6 +52,8 @@ export function simulateHistories(seed: number): Promise<Counts> {
     const drill: Drill = { counts: {}, lines: [line], line }
     watchDeletions(drill)
     await createTopics(line)
+    const services = hasServices ? await Services.start(line) : null
+    if (services) line.family.services = services
     await line.writeAll()
     for (let round = 0; round < 2; round++) {
       const { prng, machines } = drill.line.cluster
@@ -56,7 +61,9 @@ export function simulateHistories(seed: number): Promise<Counts> {
       const losses = machines.length > 1 ? [loseDisk, rollBackDisk] : [restore]
       await pick(prng, [testBackup, startFromBackup, startFromBackup, ...losses])(drill)
       await drill.line.writeAll()
+      await services?.check(drill.line)
       await drill.line.check()
+      if (services) count(drill, 'tables and intake')
     }
     return drill.counts
   })

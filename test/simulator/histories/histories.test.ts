@@ -12,6 +12,7 @@ const EVENTS = [
   'lost disk',
   'old disk',
   'restore',
+  'tables and intake',
 ]
 
 test('Copies of disks neither swap nor delete the records of another history', async () => {
