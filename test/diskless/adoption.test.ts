@@ -139,6 +139,19 @@ test('An adoption says that it does not keep transactions whole', () =>
     expect(JSON.stringify(await backup.adopt(true))).toContain('transactions may be incomplete')
   }))
 
+test('An adoption notices by itself that the bucket is ahead', () =>
+  withLine({ configs: TIERED }, async (line, site) => {
+    const backup = await coldCopy(line)
+    await line.writeAll()
+    await site.cluster.sleep(30_000)
+    line.kill()
+    site.cluster.bucket.faults.window('outage', site.cluster.nowMs)
+    await backup.start([line])
+    await backup.cluster.sleep(120_000)
+    site.cluster.bucket.faults.clear()
+    expect(JSON.stringify(await backup.adopt(true))).toContain('belongs to this cluster again')
+  }))
+
 test('An adoption forgets a store that was ahead and is no longer configured', () =>
   withLine({ configs: TIERED }, async (line, { cluster }) => {
     const { member } = cluster.machine(1).broker

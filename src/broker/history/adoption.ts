@@ -49,6 +49,8 @@ const archivedTopics = ({ member, settings }: Shared): TopicImage[] =>
 /** Returns what an adoption does. If an outcome has an error, or in a dry run, nothing changes. */
 export async function adopt(broker: Shared, isDryRun: boolean): Promise<Outcome[]> {
   const { member, tiering, log } = broker
+  // The claim may be in its backoff, and so not know yet. A store that does not respond is skipped.
+  await Promise.allSettled(Array.from(tiering?.histories.values() ?? [], (one) => one.check()))
   await log.fresh.catchUp()
   const ahead = storesAhead(member.image())
   const { items, outcomes } = await plan(broker, ahead)
