@@ -199,7 +199,12 @@ export class RetentionSweeper {
     countMax: number,
   ): Promise<number> {
     const { log } = partition
-    const expired = await archive.expiredTo(this.#time.nowFor(log.settings.retentionMs))
+    const nowMs = this.#time.nowFor(log.settings.retentionMs)
+    // The archive expires only sealed segments, and the next upload may be due much later.
+    const context = { nowMs, logStart: log.logStart, limit: partition.limit(), countMax: 1 }
+    if (planRetention([log.active], { ...log.settings, retentionBytes: -1 }, context).roll)
+      log.roll()
+    const expired = await archive.expiredTo(nowMs)
     // Unarchived local records can be expired but still uncommitted.
     const limit = partition.limit()
     const start = expired < limit ? expired : limit

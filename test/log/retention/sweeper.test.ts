@@ -249,6 +249,22 @@ describe('RetentionSweeper', () => {
     await scheduler.settle(sweeper.close())
   })
 
+  test('seals an expired active segment of a tiered partition before its upload is due', async () => {
+    const at = bed()
+    const archive = { localRetentionMs: -1, localRetentionBytes: -1, lagMaxMs: 30 * DAY_MS }
+    const logs = [await at.log(0, { archive }), await at.log(1, { archive })]
+    for (const [index, log] of logs.entries()) {
+      const time = at.clock.wallMs() - 9 * index * DAY_MS
+      log.append(makeBatch({ base: 0, time }), at.clock.wallMs())
+      at.archives.set(log, { archivedEnd: null, expiredTo: () => Promise.resolve(log.active.base) })
+    }
+    const sweeper = at.sweeper()
+    sweeper.start()
+    await at.scheduler.advance(CHECK_MS + 1_000)
+    expect(logs.map(({ logStart }) => logStart)).toEqual([0, 1])
+    await at.scheduler.settle(sweeper.close())
+  })
+
   test('is not stopped by an open transaction [D2]', async () => {
     const at = bed()
     const log = await at.log(0)

@@ -9,7 +9,7 @@ import { GATEWAY, safeMsOf, type Feature, type World } from '../world.ts'
 const NAME = 'inbox'
 /** The topic's limit on a batch. */
 export const BYTES_MAX = 4000
-const HOUR_MS = 3_600_000
+const FUTURE_MS = 7_200_000
 
 /** Waits until the brokers have drained the intake. Throws if they have rejected a write. */
 export async function drained({ site, cluster }: World): Promise<void> {
@@ -26,6 +26,8 @@ export async function intake(world: World): Promise<Feature> {
   world.topics.push({ name: NAME, isTiered })
   const book = world.book(NAME)
   const http = world.http(GATEWAY)
+  // The drain applies the settings of its own time, and another timestamp type has other limits.
+  const isFixed = !world.plan.features.includes('settings')
   /** Returns whether the response is final. */
   const send = async (
     write: Write,
@@ -53,7 +55,7 @@ export async function intake(world: World): Promise<Feature> {
       key: write.ids.join(),
       partition: pick(prng, PARTITIONS),
       value: 'x'.repeat(prng.below(world.does('breaks limits', 0.1) ? 2 * BYTES_MAX : 500)),
-      ...(world.does('breaks limits', 0.05) && { timestamp: site.wallMs() + 2 * HOUR_MS }),
+      ...(world.does('breaks limits', 0.05) && isFixed && { timestamp: site.wallMs() + FUTURE_MS }),
     }
     const isKeyed = prng.chance(0.7)
     for (let attempt = 0; attempt < (isKeyed ? 3 : 1); attempt++) {
