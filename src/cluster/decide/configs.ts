@@ -8,7 +8,7 @@ import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decisi
 import { OK, errorOutcome, findDuplicates, imageWith } from '../decision.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import { holdersOf, NO_CONFIGS, PROPERTY_OWNER } from '../image.ts'
-import { settingsRefusal } from '../links/rules.ts'
+import { ownershipRecords, settingsRefusal } from '../links/rules.ts'
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
 import { scopedId, scopedNames, type Scope } from '../scopes.ts'
@@ -216,9 +216,11 @@ const validateConfigs = (
   return error === null ? OK : errorOutcome(ErrorCode.INVALID_REQUEST, error)
 }
 
-const configRecords = (target: Target, next: ConfigMap): MetadataRecord[] => {
+type ConfigRecord = MetadataRecord & { readonly kind: 'config' }
+
+const configRecords = (target: Target, next: ConfigMap): ConfigRecord[] => {
   const { owner, ownerId, configs } = target
-  const records: MetadataRecord[] = []
+  const records: ConfigRecord[] = []
   for (const name of new Set([...configs.keys(), ...next.keys()])) {
     const value = next.get(name) ?? null
     if (value === (configs.get(name) ?? null)) continue
@@ -327,9 +329,15 @@ export const alterConfigs = (
       if (count >= countMax) return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
       counts.set(scope, count + 1)
     }
+    const changed = configRecords(target, next)
+    // A replacement restates the settings that its author has only read.
+    const touched = (change.steps ?? changed).map((one) => one.name)
     const records = [
       ...ofServices,
-      ...configRecords(target, next),
+      ...changed,
+      ...(target.owner === 'topic'
+        ? ownershipRecords(current, target.ownerId, { touched, next })
+        : []),
       ...epochsFor(current, policy, target, next),
       ...(target.owner === 'topic' ? deadJobsTopicsOf(image, name) : []).flatMap(
         ({ id, configs }) =>

@@ -4,11 +4,19 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { TopicInfo } from '../../ports/upstream.ts'
 import { errorOutcome, type Outcome } from '../decision.ts'
+import { deepEqual } from '../image-delta.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
+import type { MetadataRecord } from '../records.ts'
 import { REGISTRY_SETTING } from '../topic-name.ts'
-import { isCopy, rewindsOf, roleOf, writeRefusal } from './state.ts'
+import { Owner, isCopy, rewindsOf, roleOf, valueRecord, writeRefusal } from './state.ts'
 
-const FIXED = ['cleanup.policy', 'table.enable', 'queue.retry.offset', REGISTRY_SETTING]
+/** The settings that every mirror takes from its source. */
+export const FIXED: readonly string[] = [
+  'cleanup.policy',
+  'table.enable',
+  'queue.retry.offset',
+  REGISTRY_SETTING,
+]
 
 /** Throws POLICY_VIOLATION if a link keeps clients from writing to a topic. */
 export function checkWritable(image: ClusterImage, topicId: string): void {
@@ -48,4 +56,24 @@ export function settingsRefusal(image: ClusterImage, id: string, next: ConfigMap
   if (changed === undefined) return null
   const text = `${changed} of a mirror follows the link ${role.link}: change it at the source.`
   return errorOutcome(ErrorCode.INVALID_CONFIG, text)
+}
+
+/**
+ * Records whose the settings are that a user has set or removed, and that are `next` now. On a
+ * mirror they become this cluster's own. On any other topic they follow again.
+ */
+export function ownershipRecords(
+  image: ClusterImage,
+  topicId: string,
+  { touched, next }: { readonly touched: readonly string[]; readonly next: ConfigMap },
+): MetadataRecord[] {
+  const role = roleOf(image, topicId)
+  if (role === undefined) return []
+  const others = (names: readonly string[] = []): string[] =>
+    names.filter((name) => !touched.includes(name))
+  const chosen = touched.filter((name) => isCopy(role) && next.has(name) && !FIXED.includes(name))
+  const own = [...others(role.own), ...chosen].sort()
+  const implied = isCopy(role) ? (role.implied ?? []) : others(role.implied)
+  if (deepEqual([own, implied], [role.own ?? [], role.implied ?? []])) return []
+  return [valueRecord(Owner.role + topicId, 'role', { ...role, own, implied })]
 }

@@ -95,6 +95,14 @@ export interface Role {
   readonly origins: readonly string[]
   /** The source's settings, as the link has last copied them. */
   readonly followed: Readonly<Record<string, string>>
+  /** The settings that a user has given the topic while it was a mirror. They do not follow. */
+  readonly own?: readonly string[] | undefined
+  /** The settings that the source has made its own. They do not follow to a former source. */
+  readonly held?: readonly string[] | undefined
+  /** The settings that no user has given the topic, but that come from a cluster's defaults. */
+  readonly implied?: readonly string[] | undefined
+  /** Set if the source already lacked the topic when the link began to follow its history. */
+  readonly isStranded?: true | undefined
   /** When the mirror last had no value whose deletion it could miss, in Unix milliseconds. */
   readonly sinceMs: number
   /** By partition: the offset at which the mirror began. */

@@ -15,6 +15,7 @@ import { PRODUCT_MUTANTS } from '../../mutants/product.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
 import { REGION_MUTANTS } from '../../mutants/regions.ts'
 import { RESTORE_MUTANTS } from '../../mutants/restore.ts'
+import { TOUR_MUTANTS } from '../../mutants/tours.ts'
 import { REUSED_MEMORY, THROUGHPUT_FLAGS } from '../../node-flags.ts'
 import { WAYS } from '../../simulator/faults/corruption.ts'
 import { FAULT_NAMES, PROFILE_NAMES, TASK_NAMES, profileOf } from '../../simulator/plan.ts'
@@ -160,6 +161,7 @@ async function runMutants(names: readonly string[]): Promise<void> {
           ...RAFT_MUTANTS,
           ...REGION_MUTANTS,
           ...RESTORE_MUTANTS,
+          ...TOUR_MUTANTS,
         })
   let [tried, killed] = [0, 0]
   await distribute(

@@ -12,6 +12,7 @@ import { PRODUCT_MUTANTS, type ProductMutant } from '../../mutants/product.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
 import { REGION_MUTANTS } from '../../mutants/regions.ts'
 import { RESTORE_MUTANTS } from '../../mutants/restore.ts'
+import { TOUR_MUTANTS } from '../../mutants/tours.ts'
 import type { Scenarios } from '../../simulator/directed/support.ts'
 import type { Profile } from '../../simulator/plan.ts'
 import { drawPlan } from '../../simulator/product/plan.ts'
@@ -47,6 +48,7 @@ const DRILLS = [
   [RAFT_MUTANTS, 'test/raft/simulation.ts', 'simulate'],
   [RESTORE_MUTANTS, 'test/simulator/restore/simulated.ts', 'simulateRestore'],
   [REGION_MUTANTS, 'test/simulator/regions/simulated.ts', 'simulateRegions'],
+  [TOUR_MUTANTS, 'test/simulator/tours/tour.ts', 'simulateTour'],
   [MOVE_MUTANTS, 'test/simulator/moves/simulation.ts', 'simulateMoves'],
   [HISTORY_MUTANTS, 'test/simulator/histories/drill.ts', 'simulateHistories'],
 ] as const

@@ -1,11 +1,9 @@
 // A source that compacts ahead of its link: no deleted key stays, and no transaction is torn.
 import { expect, test } from 'vitest'
-import { must } from '../../../src/base/assert.ts'
-import { linksOf } from '../../../src/cluster/links/state.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import { COMPACTED, SMALL, configure, produce, producerOf, transact } from './actions.ts'
-import { act, brokerOf, caughtUp, committed, end, link, regions, stopped } from './regions.ts'
+import { act, caughtUp, committed, end, link, regions, stopped, treatAs } from './regions.ts'
 
 const KINDS = ['stratalog', 'kafka'] as const
 const KEPT = 'delete.retention.ms'
@@ -20,10 +18,7 @@ async function linkAs(
   kind: (typeof KINDS)[number],
 ): Promise<void> {
   await link(west, east, { bytesPerSecond: 1024, topics: ['!*'] })
-  const { member } = brokerOf(west)
-  const own = must(linksOf(member.image()).get('dr'), 'The link exists')
-  const changed = { ...own, source: { ...own.source, kind } }
-  await member.controller.alterLink({ name: 'dr', revision: null, link: changed })
+  await treatAs(west, kind)
 }
 
 const selectAll = (west: SimCluster): Promise<unknown> =>

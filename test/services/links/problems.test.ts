@@ -5,6 +5,7 @@ import { encodeBatch } from '../../simulator/records.ts'
 import { restoreMachine } from '../../simulator/restored.ts'
 import { COMPACTED, SMALL, commit, configure, offsetOf, produce, remove, trim } from './actions.ts'
 import {
+  accept,
   act,
   addressesOf,
   caughtUp,
@@ -110,6 +111,7 @@ test.each([0, 1, 3])('A source that has lost a record and written %i others stop
     machine.disk = backup
     await machine.start()
     for (let i = 0; i < count; i++) await produce(east, 'orders', ['else'])
+    await accept(west)
     expect(await stopped(west, 'orders')).toMatchObject({ kind: 'diverged' })
     expect(await committed(west, 'orders')).toEqual(['0:kept', '1:lost'])
   }),
@@ -137,6 +139,7 @@ test.each(['delete', 'compact'])(
       await east.startAll()
       const offset = await produce(east, 'level', ['later'])
       await produce(east, 'ahead', ['later'])
+      await accept(west)
       expect(await stopped(west, 'ahead')).toMatchObject({ kind: 'diverged' })
       await caughtUp(west)
       expect(await committed(west, 'ahead')).toEqual(['0:archived', '1:lost'])

@@ -2,6 +2,7 @@
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
+import { linksOf } from '../../../src/cluster/links/state.ts'
 import { decodeValues, encodeValues } from '../../../src/cluster/member/forward/plain-data.ts'
 import type {
   LinkOptions,
@@ -87,6 +88,26 @@ export async function end(target: SimCluster, action: 'promote' | 'failover'): P
 export async function stopped(target: SimCluster, topic: string): Promise<Problem> {
   const find = ({ topics }: LinkStatus) => topics.find(({ name }) => name === topic)?.problem
   return must(find(await until(target, (status) => Boolean(find(status)))), 'The topic has stopped')
+}
+
+/** Waits until `dr` has noticed that its source was replaced, and lets it follow the new one. */
+export async function accept(target: SimCluster): Promise<void> {
+  await until(target, ({ problem }) => problem?.kind === 'replaced')
+  await act(target, 'resume', { acceptSource: true })
+}
+
+/** Reverses `dr` in the former source, and waits until it has caught up. */
+export async function reverse(former: SimCluster, source: SimCluster): Promise<LinkStatus> {
+  await act(former, 'reverse', { options: { from: addressesOf(source) } })
+  return caughtUp(former)
+}
+
+/** Makes `dr` treat its source as one of this kind, which it then must meet anew. */
+export async function treatAs(target: SimCluster, kind: 'kafka' | 'stratalog'): Promise<void> {
+  const { member } = brokerOf(target)
+  const own = must(linksOf(member.image()).get('dr'), 'The link exists')
+  const link = { ...own, id: 0, source: { ...own.source, kind } }
+  await member.controller.alterLink({ name: 'dr', revision: null, link })
 }
 
 /** Any running broker of a cluster. */

@@ -242,6 +242,8 @@ export class Drill {
     await this.#source.adopt?.()
     for (const key of ['other', 'later']) await write(key)
     await until(site, async () => {
+      const { problem: own } = await target.link({ action: 'status' })
+      if (own?.kind === 'replaced') await target.link({ action: 'resume', acceptSource: true })
       // The bucket may have brought the record back.
       if (await has(this.#source, 'forgotten')) {
         await target.link({ action: 'resume' })

@@ -12,6 +12,7 @@ import { simulateRegions } from '../regions/simulated.ts'
 import { simulateRestore } from '../restore/simulated.ts'
 import { simulate } from '../simulation.ts'
 import { simulateTables } from '../tables/simulation.ts'
+import { simulateTour } from '../tours/tour.ts'
 import type { Kind } from './schedule.ts'
 
 type Simulation = (seed: number) => Promise<string | null>
@@ -31,6 +32,7 @@ const SIMULATIONS: Record<Kind, Simulation> = {
   histories: throwing(simulateHistories),
   moves: throwing(simulateMoves),
   regions: throwing(simulateRegions),
+  tours: throwing(simulateTour),
   tables: async (seed) => (await simulateTables(seed, 'linearizable', 7))[0] ?? null,
   membership: throwing(simulateMembership),
   tier: throwing((seed) => simulateTier(seed, noChaosCounts())),

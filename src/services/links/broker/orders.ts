@@ -2,22 +2,32 @@
 // next one and returns. The steward and the copiers then follow the metadata. It checks no rights.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
+import { updateProperty } from '../../../broker/tier/membership.ts'
 import { deepEqual } from '../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { LinkChange } from '../../../cluster/links/decide.ts'
-import { linksOf, type Link } from '../../../cluster/links/state.ts'
+import { isCopy, linksOf, roleOf, type Link } from '../../../cluster/links/state.ts'
 import { SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
-import { asIn, copiesOf, linkedTopics, type Linked, type Plan } from '../core/plan.ts'
-import type { SourceTopic } from '../core/plan.ts'
+import type { Handover } from '../core/handover.ts'
+import { proofProperty } from '../core/lineage.ts'
+import { asIn, copiesOf, isSelected, linkedTopics, withoutOwn } from '../core/plan.ts'
+import type { Linked, Plan, Rejoin, SourceTopic } from '../core/plan.ts'
 import { linkProblem } from '../core/problems.ts'
 import { DEFAULT_OPTIONS, refused } from '../core/requests.ts'
 import { unsharing } from '../core/sharing.ts'
-import { NO_SIGHT, hasEnded, isLive, statusOf } from '../core/status.ts'
-import type { LinkCredentials, LinkRequest, LinkState, LinkStatus } from '../ports/links.ts'
+import { NO_SIGHT, about, hasEnded, isLive, statusOf } from '../core/status.ts'
+import type {
+  Cutover,
+  LinkCredentials,
+  LinkRequest,
+  LinkState,
+  LinkStatus,
+} from '../ports/links.ts'
 import type { LinkDeps } from './context.ts'
 import type { Endings } from './copy/endings.ts'
 import { SourceCluster, credentialsOf } from './source/cluster.ts'
 import { surveyOf } from './source/survey.ts'
+import { askHandover } from './steward/handover.ts'
 import { freezing, planRejoins } from './steward/rejoin.ts'
 import type { Stewards } from './steward/stewards.ts'
 import { TopicFollower } from './steward/topics.ts'
@@ -96,6 +106,20 @@ function takenOver(all: readonly SourceTopic[], link: string, clusterId: string)
     role?.link === link && role.state === 'writable' && role.origins[0] === clusterId ? name : [],
   )
   return { ...DEFAULT_OPTIONS, topics, schemas: topics.includes(SCHEMAS_TOPIC) }
+}
+
+/** The topics that the other cluster has taken over and deleted. They must save their own records. */
+function deletedRejoins(
+  image: ClusterImage,
+  { options }: Link,
+  handover: Handover | null,
+): Rejoin[] {
+  return (handover?.deleted ?? []).flatMap(({ id, sourceId, parting }) => {
+    const topic = image.topicById(sourceId)
+    if (topic === undefined || isCopy(roleOf(image, sourceId))) return []
+    const isWanted = isSelected(options, topic.name, Object.fromEntries(topic.configs))
+    return isWanted ? { topic, source: null, sourceId: id, parting } : []
+  })
 }
 
 /** The requests of one broker. */
@@ -181,6 +205,7 @@ export class Orders {
         return store({ link: { ...link, state: 'paused' } })
       case 'resume':
         allow('active', 'paused', 'promoting')
+        if (request.acceptSource === true && !dryRun) await this.#forgetSource(name)
         return store({ link: { ...link, state: 'active' }, topics: this.#resumed(request) })
       case 'delete': {
         allow('active', 'paused', 'promoted', 'failed-over', 'handed-over', 'deleted')
@@ -189,11 +214,12 @@ export class Orders {
           ...asIn(this.#image, topic.name),
           role: { ...role, state: 'writable' } as const,
         }))
-        return store({
+        await store({
           link: null,
           secret: null,
           topics: [...topics, ...unsharing(this.#image, link)],
         })
+        return dryRun ? null : this.#forgetSource(name).then(() => null)
       }
       case 'promote': {
         allow('active', 'paused', 'promoting', 'finishing', 'promoted')
@@ -214,6 +240,10 @@ export class Orders {
         allow('promoted', 'failed-over')
         return this.#passOn(request, link)
     }
+  }
+
+  #forgetSource(name: string): Promise<void> {
+    return updateProperty(this.#deps.member, proofProperty(name), () => null)
   }
 
   /** Lets the stopped topics try again. */
@@ -250,16 +280,12 @@ export class Orders {
     if (linksOf(this.#image).size >= LINKS_MAX)
       throw refused(`A cluster has at most ${LINKS_MAX} links`)
     const createdMs = this.#deps.ports.clock.wallMs()
-    const { link, plan } = await this.#probe(
-      { ...blank(name, 'active'), options, isReversed, createdMs },
-      credentials,
-      request,
-    )
+    const given = { ...blank(name, 'active'), options, isReversed, createdMs }
+    const { link, plan, cutover } = await this.#probe(given, credentials, request)
     if (link.options.acls) request.demandAcls?.()
     if (isReversed && plan.rejoins.length + plan.creations.length === 0)
       throw refused(`Cannot reverse ${name}: the other cluster has taken over no topic of this one`)
     if (request.dryRun === true) {
-      const { cutover } = await planRejoins(this.#deps, plan.rejoins)
       const status = statusOf(this.#image, link, { ...NO_SIGHT, problems: plan.problems }, 0)
       const mirrors = plan.creations.map(
         ({ name: topic, partitions }) =>
@@ -275,7 +301,7 @@ export class Orders {
       return {
         ...status,
         topics: [...mirrors, ...status.topics],
-        cutover: isReversed ? cutover : null,
+        cutover,
       }
     }
     const topics = freezing(this.#deps, name, plan.rejoins)
@@ -294,7 +320,7 @@ export class Orders {
     given: Link,
     credentials: LinkCredentials,
     request?: LinkRequest,
-  ): Promise<{ readonly link: Link; readonly plan: Plan }> {
+  ): Promise<{ readonly link: Link; readonly plan: Plan; readonly cutover: Cutover | null }> {
     const { name } = given
     if (given.options.from.length === 0) throw refused('A link needs the address of its source')
     const { clusterId } = this.#image
@@ -305,6 +331,7 @@ export class Orders {
       if (link.source.clusterId === clusterId)
         throw refused('The source is this cluster itself, or a restored copy of it')
       const survey = () => surveyOf(source, link, this.#deps.ports.clock, clusterId).topics()
+      let handover: Handover | null = null
       if (request?.action === 'reverse') {
         if (link.source.kind === 'kafka') throw refused('The other cluster has no links to reverse')
         const all = await source.ask<LinkStatus[]>({ action: 'list', name: '' })
@@ -314,12 +341,35 @@ export class Orders {
             `The other cluster's link ${name} has not taken over from this one: ` +
               'promote it or fail over first',
           )
-        const former = theirs?.options ?? takenOver(await survey(), name, clusterId)
-        link = { ...link, options: { ...former, startMs: null, ...request.options } }
+        const former = theirs?.options ?? takenOver((await survey()).topics, name, clusterId)
+        handover = await askHandover(source, name)
+        const startMs = handover?.startMs ?? null
+        link = {
+          ...link,
+          options: { ...former, startMs, ...request.options, from: this.#homeward(link) },
+        }
       }
-      const topics = await survey()
-      return { link, plan: await new TopicFollower(this.#deps, link, source).plan(topics) }
+      const listing = await survey()
+      const own = handover?.wasAway === false ? handover.ownTopics : []
+      const { kept: topics } = withoutOwn(this.#image, link, listing.topics, own)
+      const plan = await new TopicFollower(this.#deps, link, source).plan({ ...listing, topics })
+      plan.rejoins.push(...deletedRejoins(this.#image, link, handover))
+      if (request?.action !== 'reverse' || request.dryRun !== true)
+        return { link, plan, cutover: null }
+      const { cutover } = await planRejoins(this.#deps, source, plan.rejoins)
+      const added = plan.creations.map((topic) => topic.name)
+      const warnings = [
+        ...cutover.warnings,
+        ...about('These topics are new here, and a promotion moves their writes too', added),
+      ]
+      return { link, plan, cutover: { ...cutover, warnings } }
     })
+  }
+
+  /** A link that returns keeps the addresses that it had, if they include the given ones. */
+  #homeward({ name, options: { from } }: Link): readonly string[] {
+    const known = linksOf(this.#image).get(name)?.options.from ?? []
+    return from.every((address) => known.includes(address)) ? known : from
   }
 
   /** Sends a reversal to the former source, with this link's access to it. */

@@ -8,7 +8,6 @@ import { keyOf } from '../../../broker/moments/context.ts'
 import { participate, type Participants } from '../../../broker/moments/participant.ts'
 import { demand } from '../../../broker/admin/actor.ts'
 import { QUEUE_TOPIC } from '../../../cluster/decide/internal-topics.ts'
-import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
 import type { TopicImage } from '../../../cluster/image.ts'
 import type { TopicChange } from '../../../cluster/links/decide.ts'
 import { isCopy, roleOf } from '../../../cluster/links/state.ts'
@@ -20,13 +19,14 @@ import type { Rights } from '../../../security/acl/guard.ts'
 import { decodeRecord } from '../../groups/core/records.ts'
 import { fromArchived } from '../../queues/core/state/archive.ts'
 import { HOLD_MS } from '../core/cuts.ts'
-import { ESSENTIAL, follows } from '../core/followed.ts'
+import { describeSettings } from '../core/followed.ts'
 import { NO_ROLE, asIn, type SourceTopic } from '../core/plan.ts'
 import { refused } from '../core/requests.ts'
 import type { Compaction, Moment, Position, Progress, SourceRequest } from '../ports/source.ts'
 import type { LinkDeps } from './context.ts'
 import type { Endings } from './copy/endings.ts'
 import { leaderOf } from './copy/log.ts'
+import { Marks } from './marks.ts'
 import type { TopicList } from './source/survey.ts'
 import { commitAll, orNull, type Task, type Tasks } from './tasks.ts'
 
@@ -39,6 +39,7 @@ const READERS_MAX = 100
 
 /** The source's side on one broker. */
 export class Origin {
+  readonly marks: Marks
   readonly #deps: LinkDeps
   readonly #endings: Endings
   readonly #brokers: Participants
@@ -54,6 +55,7 @@ export class Origin {
       const task = tasks.define(name, handle)
       return (id, request) => orNull(task(id, request))
     }
+    this.marks = new Marks(deps)
     this.#deps = deps
     this.#endings = endings
     this.#brokers = {
@@ -65,32 +67,23 @@ export class Origin {
   }
 
   async topics({ version }: Request<'topics'>, access: Rights): Promise<TopicList> {
-    await this.#deps.log.fresh.catchUp()
-    const image = this.#deps.member.image()
-    if (image.version === version) return { version, topics: null }
+    const { image, mark } = await this.marks.current()
+    if (image.version === version) return { version, mark, topics: null }
     const visible = [...image.allTopics()].filter(
       (topic) => hasUserRecords(topic.name) && may(access, Operation.DESCRIBE, topic),
     )
-    return { version: image.version, topics: visible.map((topic) => this.#describe(topic, access)) }
+    const topics = visible.map((topic) => this.#describe(topic, access))
+    return { version: image.version, mark, topics }
   }
 
   #describe(topic: TopicImage, access: Rights): SourceTopic {
     const { name, id, partitions, configs } = topic
     const { settings, member } = this.#deps
-    // A diskless topic is tiered without the override, and its mirror must be tiered too.
-    const isOwn = (key: string): boolean =>
-      configs.has(key) || (key === 'remote.storage.enable' && isDiskless(configs))
-    const entries = settings
-      .describeTopic(configs)
-      .flatMap(({ setting: { name: key }, value }) =>
-        value !== null && (ESSENTIAL.includes(key) || (isOwn(key) && follows(key)))
-          ? [[key, value] as const]
-          : [],
-      )
     const facts = { name, id, partitions: partitions.size }
     if (![Operation.READ, Operation.DESCRIBE_CONFIGS].every((one) => may(access, one, topic)))
       return { ...facts, settings: null }
-    return { ...facts, settings: Object.fromEntries(entries), role: roleOf(member.image(), id) }
+    const role = roleOf(member.image(), id)
+    return { ...facts, ...describeSettings(settings, configs, role), role }
   }
 
   async moment(

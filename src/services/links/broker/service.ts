@@ -85,6 +85,8 @@ export class LinkService implements Service {
     )
     if (!mayRead) demand(actor, Operation.DESCRIBE)
     const request = checkRequest(body)
+    if (request.action === 'history') return this.#origin.marks.has(request.mark)
+    if (request.action === 'handover') return this.#stewards.handover(request.name)
     if (request.action === 'topics') return this.#origin.topics(request, access)
     if (request.action === 'moment') return this.#origin.moment(request, access)
     if (request.action === 'compaction') return this.#origin.compaction(request, access)
@@ -96,10 +98,11 @@ export class LinkService implements Service {
       if (topics.length > 0) await record(actor, () => [[`Link:${name}`, 0, { action, topics }]])
       return moving
     }
-    const { options, here, acceptLoss, credentials, dryRun } = request
+    const { options, here, acceptLoss, acceptSource, credentials, dryRun } = request
     const order = { ...request, demandAcls: () => demand(actor, Operation.ALTER) }
     if (dryRun === true) return this.#orders.run(order)
-    const content = { action, options, here, acceptLoss, hasCredentials: credentials !== undefined }
+    const hasCredentials = credentials !== undefined
+    const content = { action, options, here, acceptLoss, acceptSource, hasCredentials }
     const result = await attempt(actor, this.#orders.run(order), `Link:${name}`, content)
     await record(actor, () => [[`Link:${name}`, 0, content]])
     return result

@@ -106,9 +106,13 @@ function listCommand(io: Io): Command {
 function resumeCommand(io: Io): Command {
   return named('resume', 'copy again after a pause, or call a promotion off')
     .option('--accept-loss', 'skip the records that the source deleted before they were copied')
-    .action((name: string, flags: Flags & { readonly acceptLoss?: true }) =>
-      send(io, flags, { action: 'resume', name, acceptLoss: flags.acceptLoss === true }),
-    )
+    .option('--accept-source', 'follow a source that was emptied, restored or set back')
+    .action((name: string, flags: Flags & Pick<LinkRequest, 'acceptLoss' | 'acceptSource'>) => {
+      const { acceptLoss = false, acceptSource } = flags
+      // An older broker refuses a field that it does not know.
+      const consent = { acceptLoss, ...(acceptSource && { acceptSource }) }
+      return send(io, flags, { action: 'resume', name, ...consent })
+    })
 }
 
 function deleteCommand(io: Io): Command {

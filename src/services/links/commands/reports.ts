@@ -10,15 +10,23 @@ const secondsText = (seconds: number | null): string | null =>
   seconds === null ? null : `${seconds.toFixed(1)} s`
 
 const lagText = ({ lagRecords, lagSeconds }: Lag): string | null =>
-  lagRecords === null ? null : `${lagRecords} records, ${secondsText(lagSeconds) ?? 'unknown age'}`
+  (lagRecords ?? lagSeconds) === null
+    ? null
+    : `${lagRecords ?? 'unknown'} records, ${secondsText(lagSeconds) ?? 'unknown age'}`
 
 /** Prints a value as it came from the cluster. */
 export const printJson = (io: Io, value: unknown): Promise<void> =>
   io.out.write(`${JSON.stringify(value, null, 2)}\n`)
 
+/** A replaced source stops every topic, and is named once. */
+const troubled = (link: LinkStatus): Pick<LinkStatus, 'name' | 'problem'>[] => [
+  link,
+  ...link.topics.filter(({ problem }) => problem?.kind !== link.problem?.kind),
+]
+
 /** Describes each problem with its remedy. */
 const problemsOf = (status: LinkStatus): string[] =>
-  [status, ...status.topics].flatMap(({ name, problem }) =>
+  troubled(status).flatMap(({ name, problem }) =>
     problem ? `problem: ${name}: ${problem.cause}\n  remedy: ${problem.remedy}` : [],
   )
 

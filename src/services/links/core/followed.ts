@@ -1,11 +1,15 @@
 // The settings that a mirror takes from its source. They describe the records and how long they
 // stay. Replication, stores and Iceberg are each cluster's own.
 //
-// The link copies a setting when it changes at the source. A value that a user has given the mirror
-// stays, so that a mirror can keep its records longer than its source.
+// A setting that a user gives a mirror is that cluster's own, and the role records it. It stays
+// through a failover, and does not follow to the former source. A mirror can thus keep its records
+// longer than its source. A change on the writable topic makes the setting follow again.
+import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
 import type { ConfigEntry } from '../../../cluster/decision.ts'
 import type { ConfigMap } from '../../../cluster/image.ts'
+import { FIXED } from '../../../cluster/links/rules.ts'
 import type { Role } from '../../../cluster/links/state.ts'
+import type { Settings } from '../../../config/settings.ts'
 
 /** Settings by name. */
 export type Values = Readonly<Record<string, string>>
@@ -25,6 +29,59 @@ const OWN = /^(iceberg|storage)\.|^remote\.log\.|\.stores$|\.quorum$|^min\.insyn
 
 /** Whether a setting that the source's topic has itself follows. */
 export const follows = (name: string): boolean => !OWN.test(name)
+
+/** The settings of a topic that follow, and those of them that no user has given it. */
+export interface Described {
+  readonly settings: Values
+  readonly implied: readonly string[]
+}
+
+/** The settings of a source's topic. They are null if the link may not read them. */
+interface Source {
+  readonly settings: Values | null
+  readonly implied?: readonly string[] | undefined
+  readonly role?: Role | undefined
+}
+
+/** A difference from the copied value shows a user's choice too, which older brokers do not record. */
+export const ownOf = (configs: ConfigMap, role: Role): string[] => {
+  const differing = [...configs].flatMap(([name, value]) =>
+    follows(name) && value !== role.followed[name] ? name : [],
+  )
+  return [...new Set([...(role.own ?? []), ...differing])].sort()
+}
+
+/** The settings that a topic states only because its link has copied a default. */
+const impliedOf = (configs: ConfigMap, role: Role | undefined): string[] =>
+  (role?.implied ?? []).filter((name) => role && !ownOf(configs, role).includes(name))
+
+/** Describes a topic of this cluster. */
+export function describeSettings(all: Settings, configs: ConfigMap, role?: Role): Described {
+  // A diskless topic is tiered without the override, and its mirror must be tiered too.
+  const isStated = (name: string): boolean =>
+    configs.has(name) || (name === 'remote.storage.enable' && isDiskless(configs))
+  const entries = all
+    .describeTopic(configs)
+    .flatMap(({ setting: { name }, value }) =>
+      value !== null && (ESSENTIAL.includes(name) || (isStated(name) && follows(name)))
+        ? [[name, value] as const]
+        : [],
+    )
+  const copied = impliedOf(configs, role)
+  const implied = entries.flatMap(([name]) =>
+    !configs.has(name) || copied.includes(name) ? name : [],
+  )
+  return { settings: Object.fromEntries(entries), implied }
+}
+
+/** Removes the copied defaults that equal this cluster's, once a topic is writable again. */
+export function defaultChanges(all: Settings, configs: ConfigMap, role: Role): ConfigEntry[] {
+  const names = impliedOf(configs, role).filter((name) => configs.has(name))
+  const defaults = all.describeTopic(new Map([...configs].filter(([key]) => !names.includes(key))))
+  return defaults.flatMap(({ setting: { name }, value }) =>
+    names.includes(name) && value === configs.get(name) ? { name, value: null } : [],
+  )
+}
 
 /**
  * Separates the values that this cluster accepts from the reasons against the others. Some are
@@ -49,20 +106,88 @@ export function accepted(
   return { values: Object.fromEntries(kept), faults: [...faults.values()] }
 }
 
-/**
- * Returns the changes of a mirror's `configs` after the source has gone from `before` to `next`.
- */
+/** Returns the changes of `configs` after the source has gone from `before` to `next`. */
 export const settingChanges = (configs: ConfigMap, before: Values, next: Values): ConfigEntry[] =>
   Object.keys({ ...before, ...next })
     .filter((name) => configs.get(name) === before[name] || !configs.has(name))
     .filter((name) => configs.get(name) !== next[name])
     .map((name) => ({ name, value: next[name] ?? null }))
 
+/** The changes of a mirror, and the part of its role that records them. */
+export interface Following {
+  readonly changes: ConfigEntry[]
+  readonly role: Pick<Role, 'followed' | 'own' | 'held' | 'implied'>
+}
+
+/** Makes a mirror follow its source. A former source keeps what the new one has made its own. */
+export function following(configs: ConfigMap, role: Role, source: Source): Following {
+  const held = role.parting ? (source.role?.own ?? []) : []
+  const isHeld = (name: string): boolean => held.includes(name)
+  const followed = Object.fromEntries([
+    ...Object.entries(source.settings ?? {}).filter(([name]) => !isHeld(name)),
+    ...Object.entries(role.followed).filter(([name]) => isHeld(name)),
+  ])
+  const own = ownOf(configs, role)
+  const implied = [
+    ...(source.implied ?? []).filter((name) => !isHeld(name)),
+    ...(role.implied ?? []).filter(isHeld),
+  ]
+  const changes = settingChanges(configs, role.followed, followed)
+  return {
+    changes: changes.filter(({ name }) => !own.includes(name)),
+    role: { followed, own, held, implied },
+  }
+}
+
 const RETENTION = ['retention.ms', 'retention.bytes']
+const TIERING = /^(remote|local)\./
+
+/** The settings of a former source as a mirror. */
+export interface Rejoined extends Following {
+  /** All of them, for a topic that is made anew. */
+  readonly all: ConfigEntry[]
+  /** Those that differ in the new source, and become this cluster's own. */
+  readonly kept: readonly string[]
+}
 
 /**
- * Returns the log start that a mirror takes from its source's, or 0. A mirror with its own
- * retention takes none. A former source keeps its older records until the new one deletes any.
+ * A former source keeps the settings that were changed here since the other cluster last copied
+ * them, and those that keep more records. `source` is null if that cluster has deleted the topic.
+ */
+export function rejoinedSettings(
+  here: Described & { readonly configs: ConfigMap; readonly role: Role },
+  source: Source | null,
+): Rejoined {
+  const { configs, settings: ours, implied } = here
+  const theirs = source?.settings ?? ours
+  const { followed: copied = ours, own: held = [] } = source?.role ?? {}
+  const sizeOf = (value?: string): number => (Number(value) < 0 ? Infinity : Number(value))
+  const isKept = (name: string): boolean =>
+    ours[name] !== copied[name] ||
+    (!held.includes(name) &&
+      RETENTION.includes(name) &&
+      sizeOf(ours[name]) > sizeOf(theirs[name])) ||
+    (TIERING.test(name) && theirs[name] === undefined)
+  const earlier = here.role.own ?? []
+  const kept = Object.keys({ ...ours, ...theirs }).filter(
+    (name) =>
+      ours[name] !== theirs[name] &&
+      !FIXED.includes(name) &&
+      !earlier.includes(name) &&
+      isKept(name),
+  )
+  const stated = Object.fromEntries([...configs].filter(([name]) => follows(name)))
+  const role = { ...here.role, followed: stated, own: [...earlier, ...kept], implied }
+  const next = following(configs, role, source ?? here)
+  const changed = new Map<string, string | null>(configs)
+  for (const { name, value } of next.changes) changed.set(name, value)
+  const all = [...changed].flatMap(([name, value]) => (value === null ? [] : { name, value }))
+  return { ...next, all, kept }
+}
+
+/**
+ * Returns the log start that a mirror takes from its source's, or 0. A mirror takes none if either
+ * cluster has its own retention. A former source keeps its older records until the new one deletes any.
  */
 export function followedStart(
   configs: ConfigMap,
@@ -70,17 +195,11 @@ export function followedStart(
   index: number,
   start: number,
 ): number {
-  const isFollowed = RETENTION.every((name) => configs.get(name) === role.followed[name])
-  return isFollowed && start > (role.parting?.starts?.[index] ?? 0) ? start : 0
-}
-
-/** The limits of retention in `before` that keep more than those in `next`. */
-export function longerRetention(before: Values, next: Values): Values {
-  const sizeOf = (value?: string): number => (Number(value) < 0 ? Infinity : Number(value))
-  const longer = Object.entries(before).filter(
-    ([name, value]) => RETENTION.includes(name) && sizeOf(value) > sizeOf(next[name]),
-  )
-  return Object.fromEntries(longer)
+  const isFollowed = (name: string): boolean =>
+    configs.get(name) === role.followed[name] &&
+    !role.own?.includes(name) &&
+    !role.held?.includes(name)
+  return RETENTION.every(isFollowed) && start > (role.parting?.starts?.[index] ?? 0) ? start : 0
 }
 
 const keptBy = (settings: Values): number =>

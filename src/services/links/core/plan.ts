@@ -8,7 +8,7 @@ import { isCopy, linksOf, roleOf } from '../../../cluster/links/state.ts'
 import type { Link, Parting, Role } from '../../../cluster/links/state.ts'
 import { SCHEMAS_TOPIC, isDeadJobsTopic, isInternalTopic } from '../../../cluster/topic-name.ts'
 import type { LinkOptions, Problem } from '../ports/links.ts'
-import { settingChanges, type Values } from './followed.ts'
+import { following, type Values } from './followed.ts'
 import { problemOf, type ProblemKind } from './problems.ts'
 import { selects } from './requests.ts'
 
@@ -19,6 +19,8 @@ export interface SourceTopic {
   readonly partitions: number
   /** The settings that follow, or null if the link may not read the topic. */
   readonly settings: Values | null
+  /** See `Role.implied`. An older broker sends none. */
+  readonly implied?: readonly string[] | undefined
   readonly role?: Role | undefined
 }
 
@@ -31,7 +33,9 @@ export interface Linked {
 /** A topic that the source has taken over from this cluster. */
 export interface Rejoin {
   readonly topic: TopicImage
-  readonly source: SourceTopic
+  /** Null if the source has deleted it since. */
+  readonly source: SourceTopic | null
+  readonly sourceId: string
   readonly parting: Parting
 }
 
@@ -42,6 +46,8 @@ export interface Plan {
   readonly rejoins: Rejoin[]
   /** The mirrors whose topic the source lacks. */
   readonly orphans: Linked[]
+  /** The topics that the link names in full, and that neither cluster shows. */
+  readonly absent: string[]
   readonly problems: Map<string, Problem>
 }
 
@@ -52,11 +58,17 @@ export function isSelected(options: LinkOptions, name: string, settings?: Values
     const queue = settings?.[QUEUE_TOPIC]
     return options.groups.length > 0 && queue !== undefined && isSelected(options, queue)
   }
-  if (isInternalTopic(name) || selects(options.sharedTables, name)) return false
-  // Brokers keep their state under these prefixes, so such a topic must be asked for by name.
-  const isReserved = /^(__|_confluent-(?!ksql)|_redpanda\.)/.test(name)
-  return selects(options.topics, name) && (!isReserved || options.topics.includes(name))
+  return fitsPatterns(options, name) && !isReserved(options, name)
 }
+
+const fitsPatterns = ({ topics, sharedTables }: LinkOptions, name: string): boolean =>
+  !isInternalTopic(name) && !selects(sharedTables, name) && selects(topics, name)
+
+/** Brokers keep their state under these prefixes, so such a topic must be asked for by name. */
+export const isReserved = (options: LinkOptions, name: string): boolean =>
+  /^(__|_confluent-(?!ksql)|_redpanda\.)/.test(name) &&
+  fitsPatterns(options, name) &&
+  !options.topics.includes(name)
 
 const indexes = new WeakMap<ClusterImage, Map<string, Linked[]>>()
 
@@ -95,6 +107,31 @@ export const NO_ROLE: Role = {
   sinceMs: 0,
 }
 
+/** Whether a topic holds the records that a link has removed from another. */
+export const isSaved = (role: Role | undefined): boolean =>
+  role?.link === '' && role.sourceId !== ''
+
+/** A frozen topic whose heir is gone still has records to save. */
+export const orphanedRejoin = ({ topic, role: { state, sourceId, parting } }: Linked): Rejoin[] =>
+  state === 'frozen' && parting ? [{ topic, source: null, sourceId, parting }] : []
+
+/** Leaves out the source's own topics, unless the link names them in full or has them already. */
+export function withoutOwn<Topic extends Pick<SourceTopic, 'name' | 'id'>>(
+  image: ClusterImage,
+  { options }: Link,
+  topics: readonly Topic[],
+  ownTopics: readonly string[] = [],
+): { readonly kept: Topic[]; readonly leftOut: string[] } {
+  const ids = new Set(ownTopics)
+  const isOwn = ({ id, name }: Topic): boolean =>
+    ids.has(id) &&
+    (isDeadJobsTopic(name) || isSelected(options, name)) &&
+    !options.topics.includes(name) &&
+    asIn(image, name).before?.sourceId !== id
+  const { kept = [], own = [] } = Object.groupBy(topics, (one) => (isOwn(one) ? 'own' : 'kept'))
+  return { kept, leftOut: own.flatMap(({ name }) => (isDeadJobsTopic(name) ? [] : name)) }
+}
+
 /** The role of a new mirror of `source`. */
 export const mirrorRole = (link: Link, source: SourceTopic, sinceMs: number): Role => ({
   state: 'mirror',
@@ -104,12 +141,22 @@ export const mirrorRole = (link: Link, source: SourceTopic, sinceMs: number): Ro
   originalId: source.role?.originalId ?? source.id,
   origins: [link.source.clusterId, ...(isCopy(source.role) ? (source.role?.origins ?? []) : [])],
   followed: source.settings ?? {},
+  own: [],
+  held: [],
+  implied: source.implied ?? [],
   sinceMs,
 })
 
 /** Plans the topics of a link. The settings of `sources` must be valid in this cluster. */
 export function planTopics(image: ClusterImage, link: Link, sources: readonly SourceTopic[]): Plan {
-  const plan: Plan = { creations: [], changes: [], rejoins: [], orphans: [], problems: new Map() }
+  const plan: Plan = {
+    creations: [],
+    changes: [],
+    rejoins: [],
+    orphans: [],
+    absent: [],
+    problems: new Map(),
+  }
   const stop = (topic: string, [kind, cause]: Obstacle): void =>
     void plan.problems.set(topic, problemOf(kind, { link: link.name, topic }, cause))
   const selected = sources.filter(({ name, settings }) => isSelected(link.options, name, settings))
@@ -127,6 +174,11 @@ export function planTopics(image: ClusterImage, link: Link, sources: readonly So
       stop(name, ['excluded', "The link's patterns no longer select the topic"])
     } else if (!names.has(name) && !dropped.includes(name)) plan.orphans.push(linked)
   }
+  for (const name of link.options.topics) {
+    const isNamed = !/[*!]/.test(name) && isSelected(link.options, name)
+    if (isNamed && !names.has(name) && !isCopy(asIn(image, name).before ?? undefined))
+      plan.absent.push(name)
+  }
   return plan
 }
 
@@ -137,6 +189,7 @@ function droppedJobs(image: ClusterImage, link: Link, selected: readonly SourceT
   const ids = new Set(selected.flatMap(({ id, settings }) => (settings === null ? [] : id)))
   return copiesOf(image, link.name).flatMap(({ topic: { name }, role }) => {
     if (!isDeadJobsTopic(name) || role.state !== 'mirror' || ids.has(role.sourceId)) return []
+    if (role.isStranded) return []
     const queue = asIn(image, role.followed[QUEUE_TOPIC] ?? '').before
     const isFollowed = queue?.problem === undefined && isSelected(link.options, name, role.followed)
     return isFollowed && ids.has(queue?.sourceId ?? '') ? name : []
@@ -168,16 +221,20 @@ function planTopic(
     if (role.sourceId !== source.id || role.origins[0] !== link.source.clusterId)
       return ['recreated', 'The source has made the topic anew, and the mirror has the former one']
     const { generation, origins } = mirrorRole(link, source, 0)
-    const next = { ...role, link: link.name, generation, origins, followed: settings }
-    const configs = settingChanges(topic.configs, role.followed, settings)
+    const { changes: configs, role: recorded } = following(topic.configs, role, source)
+    const { isStranded: _, ...former } = role
+    const next = { ...former, ...recorded, link: link.name, generation, origins }
     if (configs.length > 0 || partitions > topic.partitions.size || !deepEqual(role, next))
       plan.changes.push({ ...asIn(image, name), partitions, configs, role: next })
     return null
   }
   const isHeir = theirs?.sourceId === topic.id && theirs.generation > role.generation
-  if (!isHeir || theirs.parting === undefined)
+  if (!isHeir || theirs.parting === undefined) {
+    if (link.isReversed && role.link === link.name)
+      plan.rejoins.push(...orphanedRejoin({ topic, role }))
     return ['exists', 'This cluster has its own topic of that name']
+  }
   if (!link.isReversed) return ['parted', 'The source has taken the topic over from this cluster']
-  plan.rejoins.push({ topic, source, parting: theirs.parting })
+  plan.rejoins.push({ topic, source, sourceId: source.id, parting: theirs.parting })
   return null
 }

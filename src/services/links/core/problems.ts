@@ -24,6 +24,9 @@ const REMEDIES = {
     `run 'stratalog link resume ${of.link} --accept-loss' ` +
     `to go on without them, or ${copyAgain(of)}`,
   deleted: ({ topic }: Subject) => `keep the mirror, or run 'stratalog topic delete ${topic}' here`,
+  vanished: ({ topic }: Subject) =>
+    `fail over if the source has lost its topics, or run 'stratalog topic delete ${topic}' here`,
+  missing: (of: Subject) => `create it at the source, or ${exclude(of)}`,
   excluded: ({ topic }: Subject) =>
     `select it again, or run 'stratalog topic delete ${topic}' here`,
   early: () => "wait for that time, or change the link's start time",
@@ -62,6 +65,11 @@ const LINK_REMEDIES = {
     `check the source and the network; if it is gone, run 'stratalog link failover ${link}'`,
   unready: () => "run 'stratalog doctor' in both clusters; the link tries again by itself",
   rejected: () => "correct the link's addresses or credentials, or its user's rights at the source",
+  replaced: (link: string) =>
+    `to go on from the mirrors, run 'stratalog link failover ${link}'; to follow this source, ` +
+    `run 'stratalog link resume ${link} --accept-source'`,
+  moved: () =>
+    'if that cluster reverses its link, this one goes on; otherwise link this cluster to it',
   unattended: () => "run 'stratalog cluster status' here",
 }
 

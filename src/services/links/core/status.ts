@@ -20,6 +20,8 @@ export interface Sight {
   readonly problems: ReadonlyMap<string, Problem>
   readonly problem: Problem | null
   readonly notes: readonly string[]
+  /** Set to get the lag at the last contact, also if that was none and is long ago. */
+  readonly isHistoric?: true
 }
 
 /** The sight of a broker that has only the metadata. */
@@ -34,6 +36,8 @@ export const NO_SIGHT: Sight = {
 
 const NO_LAG: Lag = { lagRecords: null, lagSeconds: null }
 const NAMES_MAX = 10
+/** No lag is reported only if the source's end was seen within this time. */
+const RECENT_MS = 10_000
 
 /** Whether a link in this state appends to its mirrors. */
 export const isCopying = (state: LinkState): boolean => state === 'active' || state === 'promoting'
@@ -50,6 +54,10 @@ export function listed(names: readonly string[]): string {
   const rest = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
   return names.filter((_, at) => at < NAMES_MAX).join(', ') + rest
 }
+
+/** A sentence that lists some names, or none if there are no names. */
+export const about = (text: string, names: readonly string[]): string[] =>
+  names.length === 0 ? [] : [`${text}: ${listed(names)}`]
 
 /** Returns why a mirror has stopped, or null. */
 export const problemIn = (
@@ -80,13 +88,15 @@ function lagOf(
   report: Report | undefined,
   source: Position | undefined,
   role: Role | undefined,
-  nowMs: number,
+  { nowMs, latestMs }: { readonly nowMs: number; readonly latestMs: number },
 ): Lag {
   if (report === undefined) return NO_LAG
   const end = Math.max(report.sourceEnd, source?.end ?? -1)
   const at = { partition: report.index, offset: report.end || (source?.start ?? 0) }
+  const lag = withoutGap(role, at, Math.max(end - at.offset, 0))
+  const isRecent = nowMs - Math.max(report.freshMs, source ? latestMs : 0) <= RECENT_MS
   return {
-    lagRecords: end < 0 ? null : withoutGap(role, at, Math.max(end - at.offset, 0)),
+    lagRecords: end < 0 || (lag === 0 && !isRecent) ? null : lag,
     lagSeconds: secondsSince(Math.max(report.freshMs, role?.sinceMs ?? 0), nowMs),
   }
 }
@@ -98,17 +108,21 @@ export function statusOf(image: ClusterImage, link: Link, sight: Sight, nowMs: n
   const seen = new Map((sight.latest ?? cut)?.topics.map((topic) => [topic.name, topic]))
   const topics = new Map<string, TopicStatus>()
   const lags: Lag[] = []
+  const times = { nowMs, latestMs: (sight.latest ?? cut)?.atMs ?? 0 }
+  if (sight.isHistoric) times.latestMs = Infinity
+  const replaced = problem?.kind === 'replaced' ? problem : null
   for (const linked of linkedTopics(image).get(name) ?? []) {
     const { topic, role } = linked
     if (role.state === 'writable' && !(hasEnded(state) && role.parting)) continue
-    const own = isCopy(role) ? problemIn(sight, linked) : null
+    const own = isCopy(role) ? (replaced ?? problemIn(sight, linked)) : null
     const { id, positions } = seen.get(topic.name) ?? {}
     const partitions = Array.from(topic.partitions.keys(), (at) =>
-      lagOf(reports.get(topic.id)?.[at], positions?.[at], role, nowMs),
+      lagOf(reports.get(topic.id)?.[at], positions?.[at], role, times),
     )
-    const hasSource = isCopy(role) && (own === null || (id === role.sourceId && !isHarmless(own)))
+    const counts = isCopy(role) && (own === null || !isHarmless(own))
+    const hasSource = counts && !replaced && (own === null || id === role.sourceId)
     const lag = hasSource ? total(partitions) : NO_LAG
-    if (hasSource) lags.push(lag)
+    if (counts) lags.push(lag)
     const facts = { name: topic.name, partitions: partitions.length, problem: own }
     topics.set(topic.name, { ...facts, state: own === null ? role.state : 'stopped', ...lag })
   }
@@ -117,7 +131,7 @@ export function statusOf(image: ClusterImage, link: Link, sight: Sight, nowMs: n
     const own = problemIn(sight, linked)
     const { positions } = seen.get(topic.name) ?? {}
     const partitions = Array.from(topic.partitions.keys(), (at) =>
-      lagOf(reports.get(topic.id)?.[at], positions?.[at], undefined, nowMs),
+      lagOf(reports.get(topic.id)?.[at], positions?.[at], undefined, times),
     )
     const facts = { name: topic.name, partitions: partitions.length, problem: own }
     if (share.state === 'merging') lags.push(total(partitions))

@@ -64,7 +64,7 @@ export interface Problem {
 
 /** The distance to the source. Null if it is unknown. */
 export interface Lag {
-  /** Offsets that the source had at the last contact, and that the mirror lacks. */
+  /** Offsets that the source had at the last contact, and that the mirror lacks. 0 is recent. */
   readonly lagRecords: number | null
   /** The age of the source's newest state that the mirror has in full. */
   readonly lagSeconds: number | null
@@ -137,6 +137,8 @@ export interface LinkRequest {
   readonly credentials?: LinkCredentials
   /** For `resume`: skips the records that the source has deleted before they were copied. */
   readonly acceptLoss?: boolean
+  /** For `resume`: follows a source that was emptied, restored or started from a backup. */
+  readonly acceptSource?: boolean
   /** Checks the request and changes nothing. */
   readonly dryRun?: boolean
   /**

@@ -45,8 +45,24 @@ export interface Compaction {
   readonly purgedTo: number
 }
 
+/** A point in the history of a Stratalog source (core/lineage.ts). */
+export interface Mark {
+  readonly token: string
+  readonly sequence: number
+}
+
 /** The requests of a link to a Stratalog source. */
 export type SourceRequest =
+  | {
+      /** Responds whether the cluster has given out this mark. */
+      readonly action: 'history'
+      readonly mark: Mark
+    }
+  | {
+      /** Responds with the Handover of a link that has ended (core/handover.ts), or with null. */
+      readonly action: 'handover'
+      readonly name: string
+    }
   | {
       /** Describes the topics, unless the metadata still has this version. */
       readonly action: 'topics'

@@ -31,6 +31,7 @@ const ORDER = object<LinkOrder>({
   options: { ...OPTIONS, ...OPTIONAL },
   credentials: about('No response contains them. TLS takes PEM', { ...CREDENTIALS, ...OPTIONAL }),
   acceptLoss: about('For resume: skip the records that the source has deleted', FLAG),
+  acceptSource: about('For resume: follow a source that was emptied or restored', FLAG),
   dryRun: FLAG,
   here: about('For reverse on the new source: the addresses of this cluster', TEXTS),
 })

@@ -6,7 +6,18 @@ import { TOOLS, encodeBatch } from '../../../simulator/records.ts'
 import { restoreMachine } from '../../../simulator/restored.ts'
 import { bytes } from '../../tables/broker/support.ts'
 import { SMALL, configure, produce, remove } from '../actions.ts'
-import { act, addressesOf, end, link, regions, request, sever, stopped, until } from '../regions.ts'
+import {
+  accept,
+  act,
+  addressesOf,
+  end,
+  link,
+  regions,
+  request,
+  sever,
+  stopped,
+  until,
+} from '../regions.ts'
 import { MODES, create, erase, merged, offer, tableIn, valuesIn } from './stage.ts'
 
 async function share(east: SimCluster, west: SimCluster): Promise<void> {
@@ -197,6 +208,7 @@ test('A table that is restored to before a purged deletion stops in both cluster
       await west.sleep(2000).then(() => tableIn(west).put('filler', 'v'))
     await restoreMachine(east)
     await east.startAll()
+    await accept(west)
     await offer(east, west)
     await east.sleep(5000)
     expect(await valuesIn(east, 'k')).toEqual(['old'])

@@ -2,7 +2,9 @@
 // so each task can run again on any leader. Only compaction makes its results differ.
 import { MiB, offset } from '../../../../base/units.ts'
 import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
+import { holdersOf, type PartitionImage, type TopicImage } from '../../../../cluster/image.ts'
 import { roleOf } from '../../../../cluster/links/state.ts'
+import { sleep } from '../../../../flow/backoff.ts'
 import { forEachConcurrent } from '../../../../flow/for-each.ts'
 import { DECOMPRESSED_MAX } from '../../../../log/compaction/filter.ts'
 import { buildBatch, type NewRecord } from '../../../../record/builder.ts'
@@ -10,9 +12,10 @@ import * as header from '../../../../record/header.ts'
 import { NAMED_PRODUCER_ID_MIN } from '../../../../record/named-producers.ts'
 import { readBatch } from '../../../../record/reader.ts'
 import type { Partition } from '../../../../replication/partition.ts'
+import { cleanedToOf } from '../../../../tier/compacted/rules.ts'
 import { Tail, batchesOf, type Boundary } from '../../core/batches.ts'
 import type { LinkDeps } from '../context.ts'
-import { later, type Tasks } from '../tasks.ts'
+import { later, orNull, type Tasks } from '../tasks.ts'
 import { abortOpen, committed, fillTo, leaderOf, read } from './log.ts'
 
 const READ_BYTES = MiB
@@ -21,13 +24,12 @@ const READING_MAX = 32
 const CHANGING_MAX = 1024
 /** A scan may read from the bucket. */
 const TASK_MS = 3_600_000
+const COMPACTING_MS = 100
 
 /** Asks where a partition ends at a boundary. */
 export interface TailRequest extends Target, Boundary {
   /** An offset before all transactions that are open at the boundary. */
   readonly from: number
-  /** Set if the topic will be made anew. A log with records below this offset is saved whole. */
-  readonly sharedFrom?: number
   /** The id of the topic that gets the lost records. Without it they are only counted. */
   readonly saveTo?: string
 }
@@ -53,6 +55,8 @@ export interface Endings {
   seal(requests: readonly SealRequest[]): Promise<number[]>
   /** Returns the topic of each fenced partition whose end may still move. */
   moving(targets: readonly Target[]): Promise<string[]>
+  /** By partition, how far any replica or its archive is compacted. Infinity if one does not tell. */
+  cleaned(topic: TopicImage): Promise<number[]>
 }
 
 /** Serves the tasks on this broker. */
@@ -74,7 +78,18 @@ export function serveEndings(deps: LinkDeps, tasks: Tasks): Endings {
     const task = tasks.define(name, handle, TASK_MS)
     return (items) => tasks.atLeaders(items, task)
   }
+  const cleanedAt = tasks.define('cleaned', (target: Target) => cleanedTo(deps, target), TASK_MS)
+  const cleaned = async (
+    { id: topicId }: TopicImage,
+    partition: PartitionImage,
+  ): Promise<number> => {
+    const target = { topicId, partition: partition.index }
+    const all = await Promise.all(holdersOf(partition).map((id) => orNull(cleanedAt(id, target))))
+    return Math.max(...all.map((end) => end ?? Infinity))
+  }
   return {
+    cleaned: (topic) =>
+      Promise.all(Array.from(topic.partitions.values(), (one) => cleaned(topic, one))),
     tails: define('tails', READING_MAX, findTail),
     seal: define('seal', CHANGING_MAX, seal),
     moving: define('moving', CHANGING_MAX, (_, { topic, log }) =>
@@ -83,13 +98,22 @@ export function serveEndings(deps: LinkDeps, tasks: Tasks): Endings {
   }
 }
 
+/** A frozen topic starts no round of compaction, so the result stays true. */
+async function cleanedTo({ partitions, ports }: LinkDeps, target: Target): Promise<number | null> {
+  const replica = partitions.byId(target.topicId)?.replicas[target.partition]
+  if (replica === undefined) return null
+  const { log, view } = replica
+  while (log.compacting !== null && !log.closed) await sleep(ports.clock, COMPACTING_MS)
+  const manifest = view.tier?.manifest
+  return Math.max(log.purgeOffset.cleanedTo, manifest ? cleanedToOf(manifest) : 0)
+}
+
 async function findTail(
   deps: LinkDeps,
   leader: Partition,
-  asked: TailRequest,
+  request: TailRequest,
 ): Promise<FoundTail[]> {
   const { logStart, highWatermark } = leader.offsets
-  const request = logStart < (asked.sharedFrom ?? 0) ? { ...asked, from: 0, offset: 0 } : asked
   if (highWatermark <= request.offset) return []
   async function* reads(): AsyncGenerator<Uint8Array[]> {
     for (let at = Math.max(request.from, logStart); at < highWatermark;) {

@@ -29,7 +29,7 @@ export async function compactionOf(
   })
   const all = await source.ask<(Compaction | null)[]>(
     { action: 'compaction', partitions },
-    brokerId,
+    await source.at(source.brokers.get(brokerId)),
   )
   return new Map(mirrors.flatMap((mirror, at) => (all[at] ? [[mirror, all[at]]] : [])))
 }

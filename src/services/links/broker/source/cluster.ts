@@ -1,6 +1,7 @@
 // A link's client of its source. It keeps one connection to each broker for short requests, and
 // opens further ones for fetches. Every new connection must prove the source's cluster id, because
-// an address may come to name another cluster, such as this one after a move.
+// an address may come to name another cluster, such as this one after a move. It must also show
+// the history that the link has followed (core/lineage.ts).
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { secretOf, type Link } from '../../../../cluster/links/state.ts'
@@ -18,7 +19,9 @@ import {
   type MetadataResponse,
 } from '../../../../wire/messages/03-metadata.ts'
 import type { Input } from '../../../../wire/schema.ts'
+import { ReplacedSourceError, checkWitnesses, proofOf, type Proof } from '../../core/lineage.ts'
 import { addressOf } from '../../core/requests.ts'
+import { isLive } from '../../core/status.ts'
 import type { LinkCredentials, LinkRequest } from '../../ports/links.ts'
 import type { SourceRequest } from '../../ports/source.ts'
 import type { LinkDeps } from '../context.ts'
@@ -44,10 +47,34 @@ export function check(code: number, action: string): void {
     throw new KafkaError(code, `Cannot ${action} at the source: ${errorName(code)}`)
 }
 
+/** Throws unless the broker of a connection has the history of the proof. */
+async function prove(connection: SourceConnection, proof: Proof): Promise<void> {
+  const { mark, witnesses } = proof
+  if (mark !== undefined && connection.versionOf(LINKS) >= 0) {
+    const request: SourceRequest = { action: 'history', mark }
+    const { errorCode, body } = await connection.call(LINKS, { body: encodeValues([request]) })
+    // An older broker does not know the request.
+    if (errorCode !== ErrorCode.INVALID_REQUEST) {
+      check(errorCode, 'read the history')
+      if (decodeValues(body)[0] === true) return
+      throw new ReplacedSourceError('it was emptied, restored or started from a backup')
+    }
+  }
+  if (witnesses.length === 0) return
+  const asked = { topics: witnesses.map(({ name }) => ({ name })), allowAutoTopicCreation: false }
+  const { topics } = await connection.call(METADATA, asked)
+  const found = topics.filter(({ partitions }) => partitions.length > 0)
+  checkWitnesses(
+    proof,
+    found.map(({ name, topicId: id }) => ({ name: name ?? '', id })),
+  )
+}
+
 /** The source of one revision of a link. Its owner must close it. */
 export class SourceCluster {
   readonly #dialer: Dialer
   readonly #link: Link
+  readonly #member: LinkDeps['member']
   readonly #all = new Set<SourceConnection>()
   readonly #shared = new Map<string, Promise<SourceConnection>>()
   #brokers: ReadonlyMap<number, Address> = new Map()
@@ -61,6 +88,12 @@ export class SourceCluster {
       tls === undefined ? ports.network : haltingNetwork(ports.tlsNetwork(tls), supervisor)
     this.#dialer = { ...ports, network, login, clientId: `stratalog-link-${link.name}` }
     this.#link = link
+    this.#member = deps.member
+  }
+
+  /** A link that has ended may meet a rebuilt source, and changes nothing by it. */
+  get proof(): Proof | null {
+    return isLive(this.#link.state) ? proofOf(this.#member.image(), this.#link) : null
   }
 
   /** The brokers of the latest metadata. */
@@ -88,10 +121,13 @@ export class SourceCluster {
       await connection.open()
       const { clusterId } = await connection.call(METADATA, { topics: [] })
       const expected = this.#link.source.clusterId
-      if (expected === '' || clusterId === expected) return connection
-      const text =
-        `${address.host}:${address.port} is in the ` + `cluster ${clusterId}, not in ${expected}`
-      throw new OperatingError('refused', text)
+      if (expected !== '' && clusterId !== expected) {
+        const text = `${address.host}:${address.port} is in the cluster ${clusterId}`
+        throw new OperatingError('refused', `${text}, not in ${expected}`)
+      }
+      const { proof } = this
+      if (proof !== null) await prove(connection, proof)
+      return connection
     } catch (error) {
       connection.close()
       throw error
@@ -136,9 +172,13 @@ export class SourceCluster {
     })
   }
 
-  /** Sends a request to any broker. */
-  async call<Q, R>(operation: Operation<Q, R>, body: Input<Q>): Promise<R> {
-    const connection = await this.any()
+  /** Sends a request over this connection, or to any broker. */
+  async call<Q, R>(
+    operation: Operation<Q, R>,
+    body: Input<Q>,
+    over?: SourceConnection,
+  ): Promise<R> {
+    const connection = over ?? (await this.any())
     return connection.call(operation, body).catch((error: unknown) => {
       this.#preferred = null
       throw error
@@ -160,12 +200,13 @@ export class SourceCluster {
     return { clusterId: clusterId ?? '', kind }
   }
 
-  /** Sends a request of the Links API to this broker, or to any. */
-  async ask<Result>(request: LinkRequest | SourceRequest, brokerId?: number): Promise<Result> {
-    const to = brokerId === undefined ? this : await this.at(this.#brokers.get(brokerId))
-    const { errorCode, errorMessage, body } = await to.call(LINKS, {
-      body: encodeValues([request]),
-    })
+  /** Sends a request of the Links API over this connection, or to any broker. */
+  async ask<Result>(
+    request: LinkRequest | SourceRequest,
+    over?: SourceConnection,
+  ): Promise<Result> {
+    const asked = { body: encodeValues([request]) }
+    const { errorCode, errorMessage, body } = await this.call(LINKS, asked, over)
     if (errorCode === ErrorCode.NONE) return decodeValues(body)[0] as Result
     this.distrust()
     throw new KafkaError(errorCode, `The other cluster responds: ${errorMessage}`)

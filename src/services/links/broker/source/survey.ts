@@ -18,10 +18,11 @@ import {
   describeConfigsResponse,
 } from '../../../../wire/messages/32-describe-configs.ts'
 import * as shares from '../../../../wire/messages/90-describe-share-group-offsets.ts'
-import { ESSENTIAL, follows, type Values } from '../../core/followed.ts'
+import { ESSENTIAL, follows, type Described } from '../../core/followed.ts'
+import { checkWitnesses } from '../../core/lineage.ts'
 import { isSelected, type SourceTopic } from '../../core/plan.ts'
 import { selects } from '../../core/requests.ts'
-import type { Moment, Position, Progress, TopicPositions } from '../../ports/source.ts'
+import type { Mark, Moment, Position, Progress, TopicPositions } from '../../ports/source.ts'
 import { At, check, type SourceCluster } from './cluster.ts'
 import type { SourceConnection } from './connection.ts'
 
@@ -47,13 +48,20 @@ const ABSENT: readonly number[] = [
 /** Stratalog's response to `topics`. The list is null if the version has not changed. */
 export interface TopicList {
   readonly version: number
+  /** An older broker sends none. */
+  readonly mark?: Mark | undefined
   readonly topics: readonly SourceTopic[] | null
+}
+
+/** All topics that the link's user may see. Those that it does not select may lack settings. */
+export interface Listing extends Pick<TopicList, 'mark'> {
+  readonly topics: readonly SourceTopic[]
 }
 
 /** A source of either kind. */
 export interface Survey {
-  /** The settings of a topic keep their identity while they are cached. */
-  topics(): Promise<readonly SourceTopic[]>
+  /** Settings keep their identity while they are cached. Throws if the source was replaced. */
+  topics(): Promise<Listing>
   /** `needed` asks Stratalog to compact no further than these offsets. */
   moment(needed: Readonly<Record<string, readonly number[]>>): Promise<Omit<Moment, 'atMs'>>
 }
@@ -66,24 +74,34 @@ export function surveyOf(
   clusterId: string,
 ): Survey {
   if (link.source.kind === 'kafka') return new KafkaSurvey(source, link, clock)
-  let known: TopicList = { version: 0, topics: [] }
+  // Versions of two histories may be equal, and one connection sees only one history.
+  const lists = new WeakMap<SourceConnection, TopicList>()
   return {
     async topics() {
       if (source.brokers.size === 0) await source.metadata([])
-      const list = await source.ask<TopicList>({ action: 'topics', version: known.version })
-      if (list.topics !== null) known = list
-      return known.topics ?? []
+      const connection = await source.any()
+      const known = lists.get(connection)
+      const version = known?.version ?? 0
+      const list = await source.ask<TopicList>({ action: 'topics', version }, connection)
+      if (list.topics !== null) lists.set(connection, list)
+      return proven(source, { mark: list.mark, topics: list.topics ?? known?.topics ?? [] })
     },
     moment: (needed) =>
       source.ask({ action: 'moment', reader: `${clusterId}/${link.name}`, needed }),
   }
 }
 
+/** The last witness may go while a connection lasts. */
+function proven({ proof }: SourceCluster, listing: Listing): Listing {
+  if (proof !== null && listing.mark === undefined) checkWitnesses(proof, listing.topics)
+  return listing
+}
+
 class KafkaSurvey implements Survey {
   readonly #source: SourceCluster
   readonly #link: Link
   readonly #clock: Clock
-  readonly #settings = new Map<string, Values | null>()
+  readonly #settings = new Map<string, Described | null>()
   #settingsMs = -Infinity
 
   constructor(source: SourceCluster, link: Link, clock: Clock) {
@@ -92,28 +110,30 @@ class KafkaSurvey implements Survey {
     this.#clock = clock
   }
 
-  async #selected(): Promise<MetadataResponse['topics']> {
+  async #all(): Promise<MetadataResponse['topics']> {
     const { topics } = await this.#source.metadata(null)
-    return topics.filter(
-      ({ name, partitions }) => partitions.length > 0 && isSelected(this.#link.options, name ?? ''),
-    )
+    return topics.filter(({ partitions }) => partitions.length > 0)
   }
 
-  async topics(): Promise<SourceTopic[]> {
-    const topics = await this.#selected()
+  #selected(topics: MetadataResponse['topics']): MetadataResponse['topics'] {
+    return topics.filter(({ name }) => isSelected(this.#link.options, name ?? ''))
+  }
+
+  async topics(): Promise<Listing> {
+    const all = await this.#all()
     if (this.#clock.monotonicMs() - this.#settingsMs >= SETTINGS_MS) {
       this.#settingsMs = this.#clock.monotonicMs()
       this.#settings.clear()
     }
-    await this.#describe(
-      topics.map(({ name }) => name ?? '').filter((name) => !this.#settings.has(name)),
-    )
-    return topics.map(({ name, topicId: id, partitions }) => ({
+    const names = this.#selected(all).map(({ name }) => name ?? '')
+    await this.#describe(names.filter((name) => !this.#settings.has(name)))
+    const topics = all.map(({ name, topicId: id, partitions }) => ({
       name: name ?? '',
       id,
       partitions: partitions.length,
-      settings: this.#settings.get(name ?? '') ?? null,
+      ...(this.#settings.get(name ?? '') ?? { settings: null }),
     }))
+    return proven(this.#source, { topics })
   }
 
   async #describe(names: readonly string[]): Promise<void> {
@@ -134,7 +154,11 @@ class KafkaSurvey implements Survey {
         },
       )
       if (resourceName === SCHEMAS_TOPIC) entries.push([REGISTRY_SETTING, 'true'])
-      this.#settings.set(resourceName, isDenied ? null : Object.fromEntries(entries))
+      const implied = result.configs.flatMap(({ name, configSource }) =>
+        configSource !== ConfigSource.DYNAMIC_TOPIC && ESSENTIAL.includes(name) ? name : [],
+      )
+      const described = { settings: Object.fromEntries(entries), implied }
+      this.#settings.set(resourceName, isDenied ? null : described)
     }
   }
 
@@ -164,7 +188,7 @@ class KafkaSurvey implements Survey {
 
   async #positions(): Promise<TopicPositions[]> {
     const source = this.#source
-    const topics = await this.#selected()
+    const topics = this.#selected(await this.#all())
     const [starts, stables, ends] = await Promise.all([
       source.offsets(topics, At.start),
       source.offsets(topics, At.end, 1),

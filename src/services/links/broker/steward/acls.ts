@@ -1,16 +1,20 @@
-// Copies the source's ACLs on topics, groups and transactional ids. Rights on the cluster stay each
-// cluster's own. The link removes only the ACLs that it has added, so it notes them first.
+// Copies the source's ACLs, as core/acls.ts decides. The link removes only the ACLs that follow its
+// source, so it notes them first.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
-import type { Link } from '../../../../cluster/links/state.ts'
-import { PatternType, ResourceType, aclKey, type Acl } from '../../../../security/acl/acl.ts'
+import { deepEqual } from '../../../../cluster/image-delta.ts'
+import { roleOf, type Link } from '../../../../cluster/links/state.ts'
+import { isInternalTopic } from '../../../../cluster/topic-name.ts'
+import { aclKey, type Acl } from '../../../../security/acl/acl.ts'
 import { anonymousIdentity } from '../../../../security/identity.ts'
 import {
   describeAclsRequest,
   describeAclsResponse,
 } from '../../../../wire/messages/29-describe-acls.ts'
-import { maySelect, selects } from '../../core/requests.ts'
-import type { LinkOptions } from '../../ports/links.ts'
+import { planAcls } from '../../core/acls.ts'
+import { copiesOf, isSaved } from '../../core/plan.ts'
+import { sharedBy } from '../../core/sharing.ts'
+import { about } from '../../core/status.ts'
 import { check, type SourceCluster } from '../source/cluster.ts'
 import type { StewardDeps } from './tracker.ts'
 
@@ -25,43 +29,62 @@ const ALL = {
   permissionType: ANY,
 }
 
-/** Whether an ACL may apply to a name that the link selects. */
-function isFollowed(
-  { topics, groups }: LinkOptions,
-  { resourceType, resourceName: name, patternType }: Acl,
-): boolean {
-  if (resourceType === ResourceType.TRANSACTIONAL_ID) return true
-  if (resourceType !== ResourceType.TOPIC && resourceType !== ResourceType.GROUP) return false
-  const patterns = resourceType === ResourceType.TOPIC ? topics : groups
-  if (patternType === PatternType.LITERAL && name !== '*') return selects(patterns, name)
-  return maySelect(patterns, patternType === PatternType.LITERAL ? '' : name)
+async function readAcls(source: SourceCluster): Promise<Acl[]> {
+  const response = await source.call([describeAclsRequest, describeAclsResponse, 3], ALL)
+  check(response.errorCode, 'read the ACLs')
+  return response.resources.flatMap(({ acls, ...resource }) =>
+    acls.map(({ permissionType: permission, ...rule }) => ({ ...resource, ...rule, permission })),
+  )
 }
 
-/** Makes this cluster's copies match the source. */
+const namesOf = (acls: readonly Acl[]): string[] => [
+  ...new Set(acls.map(({ principal, resourceName }) => `${principal} on ${resourceName}`)),
+]
+
+/** Makes this cluster's copies match the source. Returns sentences on those that differ. */
 export async function followAcls(
   deps: StewardDeps,
   source: SourceCluster,
   link: Link,
-): Promise<void> {
+): Promise<string[]> {
+  const { member, notebook } = deps
+  const theirs = await readAcls(source)
+  const image = member.image()
+  const mirrors = [...copiesOf(image, link.name), ...sharedBy(image, link)].map(
+    ({ topic }) => topic.name,
+  )
+  const linked = new Set(mirrors)
+  const ownTopics = [...image.allTopics()].flatMap(({ id, name }) =>
+    linked.has(name) || isInternalTopic(name) || isSaved(roleOf(image, id)) ? [] : name,
+  )
+  const inheritance = notebook.of('inheritance', link)
+  const target = { options: link.options, mirrors, ownTopics, inheritance }
+  const { wanted, revoked, seen, narrowed } = planAcls(theirs, target)
+  await copy(deps, link, wanted)
+  // A reversal takes an ACL that was seen and is missing for revoked, so this comes last.
+  if (!deepEqual(notebook.read('seen', link.name), { seen, narrowed }))
+    await notebook.write('seen', link.name, { seen, narrowed })
+  if (inheritance !== null && revoked.length < inheritance.revoked.length)
+    await notebook.write('inheritance', link.name, { ...inheritance, revoked: revoked.map(aclKey) })
+  const present = new Set(theirs.map(aclKey))
+  const withdrawn = (inheritance?.narrowed ?? []).filter((acl) => !present.has(aclKey(acl)))
+  return [
+    ...about('These ACLs were revoked here, and still apply in the source', namesOf(revoked)),
+    ...about(
+      'These ACLs were revoked in the source, but wider ones apply here',
+      namesOf(withdrawn),
+    ),
+  ]
+}
+
+async function copy(deps: StewardDeps, link: Link, acls: readonly Acl[]): Promise<void> {
   const { member, notebook, audit } = deps
-  const response = await source.call([describeAclsRequest, describeAclsResponse, 3], ALL)
-  check(response.errorCode, 'read the ACLs')
-  const theirs = response.resources
-    .flatMap(({ acls, ...resource }) =>
-      acls.map(({ permissionType: permission, ...rule }): Acl => ({
-        ...resource,
-        ...rule,
-        permission,
-      })),
-    )
-    .filter((acl) => isFollowed(link.options, acl))
-  const wanted = new Set(theirs.map(aclKey))
+  const wanted = new Set(acls.map(aclKey))
   const copied = notebook.read('acls', link.name) ?? []
-  const added = theirs.filter((acl) => !member.image().security.acls.has(aclKey(acl)))
+  const added = acls.filter((acl) => !member.image().security.acls.has(aclKey(acl)))
   const removed = copied.filter((acl) => !wanted.has(aclKey(acl)))
   if (added.length + removed.length === 0) return
-  const all = [...new Map([...copied, ...added].map((acl) => [aclKey(acl), acl])).values()]
-  await notebook.write('acls', link.name, all)
+  const all = await noteFollowing(deps, link, added)
   const outcomes = [
     ...(await member.controller.createAcls(added)),
     ...(await member.controller.deleteAcls(removed)),
@@ -82,4 +105,16 @@ export async function followAcls(
     link.name,
     all.filter((acl) => wanted.has(aclKey(acl))),
   )
+}
+
+/** Records that these ACLs follow the source too, and returns all that do. */
+export async function noteFollowing(
+  { notebook }: StewardDeps,
+  { name }: Link,
+  acls: readonly Acl[],
+): Promise<Acl[]> {
+  const known = notebook.read('acls', name) ?? []
+  const all = [...new Map([...known, ...acls].map((acl) => [aclKey(acl), acl])).values()]
+  await notebook.write('acls', name, all)
+  return all
 }

@@ -11,19 +11,20 @@ import { RETRY_OFFSET } from '../../../../cluster/decide/internal-topics.ts'
 import type { Link } from '../../../../cluster/links/state.ts'
 import { OffsetGap } from '../../../../tier/bucket/offset-gap.ts'
 import type { Report } from '../../core/cuts.ts'
-import { followedStart } from '../../core/followed.ts'
+import { defaultChanges, followedStart, ownOf } from '../../core/followed.ts'
 import { copiesOf, type Linked } from '../../core/plan.ts'
 import { isHarmless } from '../../core/problems.ts'
 import { selects } from '../../core/requests.ts'
 import { sharedBy } from '../../core/sharing.ts'
-import { listed, statusOf, type Reports } from '../../core/status.ts'
+import { about, statusOf, type Reports } from '../../core/status.ts'
 import type { Cutover, LinkStatus } from '../../ports/links.ts'
 import type { Position, Progress } from '../../ports/source.ts'
 import type { TailRequest } from '../copy/endings.ts'
 import type { Write } from '../groups.ts'
 import { progressOf } from '../origin.ts'
-import { commitAll, later } from '../tasks.ts'
+import { commit, commitAll, later } from '../tasks.ts'
 import { cuttingOf, saveTails, type Cutting } from './asides.ts'
+import { recordOwnership } from './handover.ts'
 import { keyOf, type StewardDeps, type Tracker } from './tracker.ts'
 
 /** The topics of a link with their ends, and the description for the user. */
@@ -101,7 +102,7 @@ export async function planCutover(
   const status = statusOf(
     image,
     link,
-    { reports: all, cut, latest, problems, problem: null, notes: [] },
+    { reports: all, cut, latest, problems, problem: null, notes: [], isHistoric: true },
     nowMs,
   )
   // A mirror's retention goes on during a pause, even if the source has raised its own.
@@ -110,6 +111,9 @@ export async function planCutover(
       Math.max(start, mirror.role.starts?.[at] ?? 0) < (mirror.reports[at]?.start ?? 0)
     return link.state === 'finishing' && atCut(mirror)?.some(isShorter) === true
   })
+  const late = mirrors.filter((mirror) =>
+    atCut(mirror)?.some(({ start }, at) => start < (mirror.role.starts?.[at] ?? 0)),
+  )
   const warnings = [
     ...about(
       'The retention of these mirrors has deleted records that the source still has',
@@ -122,6 +126,11 @@ export async function planCutover(
       [...new Set((await strayProgress(deps, tracker, link)).map(({ group }) => group))],
     ),
     ...tracker.schemaWarnings(link),
+    ...tracker.omissions,
+    ...about(
+      'These mirrors begin at the start time, and lack older records that the source has',
+      late.map(({ topic }) => topic.name),
+    ),
     ...about(
       'These topics lack older records that a group had yet to read',
       lackingUnread(tracker, cuttings),
@@ -139,9 +148,6 @@ export async function planCutover(
     cutover: { cutMs: cut?.atMs ?? null, lagRecords, lagSeconds, topics, warnings },
   }
 }
-
-const about = (text: string, names: readonly string[]): string[] =>
-  names.length === 0 ? [] : [`${text}: ${listed(names)}`]
 
 function commonWarnings({ cut, keptGroups }: Tracker, { state, topics }: LinkStatus): string[] {
   const stopped = topics.filter(
@@ -251,7 +257,8 @@ export async function freeze(deps: StewardDeps, tracker: Tracker, link: Link): P
       atMs: 0,
     }
     const rewinds = tails.map(({ partition, end }) => [partition, end] as const)
-    const role = { ...before, state: 'frozen', problem: undefined, parting } as const
+    const own = ownOf(topic.configs, before)
+    const role = { ...before, state: 'frozen', problem: undefined, parting, own } as const
     // The offsets of the gap would count as jobs that were sent back.
     const isAhead = Number(topic.configs.get(RETRY_OFFSET)) > (ends[0] ?? 0)
     const configs = isAhead ? [{ name: RETRY_OFFSET, value: String(ends[0]) }] : []
@@ -265,6 +272,19 @@ export async function freeze(deps: StewardDeps, tracker: Tracker, link: Link): P
     link: { ...link, cutover },
     topics: [...topics, ...saved],
   })
+}
+
+/** A refusal only leaves a setting stated, so it must not stop the cutover. */
+async function dropDefaults(
+  deps: StewardDeps,
+  link: Link,
+  frozen: readonly Linked[],
+): Promise<void> {
+  const topics = frozen.flatMap(({ topic, role: before }) => {
+    const configs = defaultChanges(deps.settings, topic.configs, before)
+    return configs.length === 0 ? [] : { name: topic.name, id: topic.id, before, configs }
+  })
+  if (topics.length > 0) await commit(deps, { name: link.name, revision: link.revision, topics })
 }
 
 /** Steps 3 and 4. */
@@ -282,6 +302,8 @@ export async function release(deps: StewardDeps, tracker: Tracker, link: Link): 
     .reduce((max, id) => Math.max(max, id), 0)
   const strays = await strayProgress(deps, tracker, link)
   await tracker.write(link, finalProgress(tracker, frozen, strays), true)
+  await recordOwnership(deps, link)
+  await dropDefaults(deps, link, frozen)
   const atMs = deps.ports.clock.wallMs()
   const topics = frozen.map(({ topic: { name, id }, role: before }) => {
     const parting = before.parting && { ...before.parting, atMs }

@@ -1,13 +1,15 @@
-// The state of the stewards that must outlive a broker: each link's cut, and the ACLs that it has
-// copied. It changes too often for the metadata log, so it lies in an internal topic of one
+// The state of the stewards that must outlive a broker: each link's cut, and whose its topics and
+// ACLs are. It changes too often, or is too large, for the metadata log, so it lies in an internal topic of one
 // partition. A record's key is `PAGE/LINK`, and its value is a JSON list of one item.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { decodeValues, encodeValues } from '../../../../cluster/member/forward/plain-data.ts'
+import type { Link } from '../../../../cluster/links/state.ts'
 import type { KeyValue } from '../../../../coordinator/batches.ts'
 import type { StateMachine } from '../../../../coordinator/options.ts'
 import type { Writer } from '../../../../coordinator/writer.ts'
 import type { Acl } from '../../../../security/acl/acl.ts'
 import type { Values } from '../../core/followed.ts'
+import type { Inheritance, Ownership, SeenAcls } from '../../core/handover.ts'
 import type { Moment, Progress } from '../../ports/source.ts'
 import { later } from '../tasks.ts'
 
@@ -20,9 +22,19 @@ export interface Cut extends Moment {
   readonly gone?: readonly Progress[]
 }
 
-interface Pages {
+/** The pages that count only for the link that has written them. */
+interface OwnPages {
+  readonly ownership: Ownership
+  readonly inheritance: Inheritance
+  /** The ids of the topics that the source had at the start time, or at the first contact after. */
+  readonly earlier: { readonly linkId: number; readonly startMs: number; readonly ids: string[] }
+}
+
+interface Pages extends OwnPages {
   readonly cut: Cut
+  /** The ACLs here that follow the source. */
   readonly acls: readonly Acl[]
+  readonly seen: SeenAcls
   /** The settings of groups, as the link has last copied them. */
   readonly groups: readonly (readonly [group: string, Values])[]
 }
@@ -68,6 +80,12 @@ export class Notebook implements StateMachine {
   read<Page extends keyof Pages>(page: Page, link: string): Pages[Page] | null {
     const value = this.#values.get(`${page}/${link}`)
     return value === undefined ? null : (decodeValues(value)[0] as Pages[Page])
+  }
+
+  /** Like `read`, but ignores the page of an earlier link of that name. */
+  of<Page extends keyof OwnPages>(page: Page, { name, id }: Link): Pages[Page] | null {
+    const value = this.read(page, name)
+    return value?.linkId === id ? value : null
   }
 
   /** Resolves to the size of the record once it is durable. */

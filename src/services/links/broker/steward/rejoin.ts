@@ -1,64 +1,152 @@
 // Turns the topics of a former source into mirrors of the cluster that has taken them over.
-//
-//   former source   ───────── shared ─────────┼── only here: saved, then cut
-//   new source      ───────── shared ─────────┼·· gap ··┼── new records ──▶
-//
-// A compacted topic is copied anew instead, if its own later records may have cancelled shared
-// ones, or if the new source may have purged tombstones since.
+// core/rejoin.ts decides which records stay, and core/followed.ts which settings.
+import { assert } from '../../../../base/assert.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
-import { follows, longerRetention, settingChanges } from '../../core/followed.ts'
-import { NO_ROLE, asIn, mirrorRole, type Rejoin } from '../../core/plan.ts'
+import { describeSettings, rejoinedSettings, type Rejoined } from '../../core/followed.ts'
+import { NO_ROLE, asIn, mirrorRole, type Rejoin, type SourceTopic } from '../../core/plan.ts'
+import { renewalCause } from '../../core/rejoin.ts'
+import { about } from '../../core/status.ts'
 import type { Cutover } from '../../ports/links.ts'
+import type { Compaction } from '../../ports/source.ts'
 import type { LinkDeps } from '../context.ts'
-import type { Endings } from '../copy/endings.ts'
-import { commitAll, orNull } from '../tasks.ts'
+import type { Endings, FoundTail, TailRequest } from '../copy/endings.ts'
+import { At, type SourceCluster } from '../source/cluster.ts'
+import { commitAll, later, orNull } from '../tasks.ts'
 import { cuttingOf, saveTails, type Cutting } from './asides.ts'
 import type { StewardDeps } from './tracker.ts'
 
-/** Finds the records that only this cluster has. It changes nothing. */
-export async function planRejoins(
-  { member, endings, tiering }: LinkDeps & { readonly endings: Endings },
-  rejoins: readonly Rejoin[],
-): Promise<{ readonly cutover: Cutover; readonly cuttings: readonly (Cutting & Rejoin)[] }> {
-  const image = member.image()
-  const requests = rejoins.flatMap(({ topic, source, parting: { ends, stables, starts } }) =>
-    Array.from(topic.partitions.keys(), (partition) => {
-      return {
-        topicId: topic.id,
-        partition,
-        from: stables[partition] ?? 0,
-        offset: ends[partition] ?? 0,
-        isExact: true,
-        sharedFrom: topic.partitions.size > source.partitions ? (starts?.[partition] ?? 0) : 0,
-      }
-    }),
-  )
-  const found = Map.groupBy(await endings.tails(requests), ({ topicId }) => topicId)
-  const cuttings = rejoins.map((rejoin) => {
-    const {
-      topic,
-      parting: { ends },
-    } = rejoin
-    const linked = { topic, role: roleOf(image, topic.id) ?? NO_ROLE }
-    return {
-      ...rejoin,
-      ...cuttingOf(image, linked, { ends, tails: found.get(topic.id) ?? [], word: 'unmirrored' }),
-    }
+type Deps = LinkDeps & { readonly endings: Endings }
+
+/** The plan for one topic. */
+interface Planned extends Cutting, Rejoin {
+  /** Why the topic is saved whole and copied anew, or null. */
+  readonly renewal: string | null
+  readonly settings: Rejoined
+}
+
+/** Asks for the records beyond the shared part, or for all. */
+const tailRequests = ({ topic, parting }: Rejoin, isWhole: boolean): TailRequest[] =>
+  Array.from(topic.partitions.keys(), (partition) => {
+    const [from = 0, offset = 0] = isWhole
+      ? []
+      : [parting.stables, parting.ends].map((all) => all[partition])
+    return { topicId: topic.id, partition, from, offset, isExact: true }
   })
-  const topics = cuttings.map(({ outcome }) => outcome)
-  const waiting = tiering && (await orNull(tiering.waitingTopics()))
-  const warnings = rejoins
-    .filter(({ topic }) => waiting?.has(topic.id))
-    .map(
-      ({ topic }) =>
-        `Records of ${topic.name} wait in the intake. A mirror rejects them, and the bucket ` +
-        'keeps them under rejected/',
-    )
-  return {
-    cuttings,
-    cutover: { cutMs: null, lagRecords: null, lagSeconds: null, topics, warnings },
+
+/** How far the new source has purged each partition. */
+async function purgesOf(
+  source: SourceCluster,
+  { name, id: topicId }: SourceTopic,
+): Promise<number[]> {
+  const [{ partitions = [] } = {}] = (await source.metadata([name])).topics
+  const purges: number[] = []
+  const asking = Array.from(
+    Map.groupBy(partitions, ({ leaderId }) => leaderId),
+    async ([id, led]) => {
+      const asked = led.map(({ partitionIndex: partition, leaderEpoch: epoch }) => ({
+        topicId,
+        partition,
+        epoch,
+      }))
+      const connection = await source.at(source.brokers.get(id))
+      const all = await source.ask<(Compaction | null)[]>(
+        { action: 'compaction', partitions: asked },
+        connection,
+      )
+      for (const [at, { partition }] of asked.entries()) {
+        const purgedTo = all[at]?.purgedTo
+        if (purgedTo === undefined) throw later(`${name}-${partition} has no leader at the source`)
+        purges[partition] = purgedTo
+      }
+    },
+  )
+  await Promise.all(asking)
+  return purges
+}
+
+async function renewalOf(
+  { endings, settings }: Deps,
+  cluster: SourceCluster,
+  { topic, source, parting }: Rejoin,
+  tails: readonly FoundTail[],
+): Promise<string | null> {
+  if (source === null) return null
+  const { isCompacting } = settings.topic(topic.configs)
+  const cleaned = isCompacting ? await endings.cleaned(topic) : []
+  const purges = isCompacting ? await purgesOf(cluster, source) : []
+  return renewalCause({
+    parting,
+    hasMorePartitions: topic.partitions.size > source.partitions,
+    isSourceCompacting: source.settings?.['cleanup.policy']?.includes('compact') === true,
+    partitions: cleaned.map((cleanedTo, at) => {
+      const tailEnd = tails.find(({ partition }) => partition === at)?.end ?? null
+      return { cleanedTo, tailEnd, purgedTo: purges[at] ?? 0 }
+    }),
+  })
+}
+
+async function planOne(
+  deps: Deps,
+  cluster: SourceCluster,
+  rejoin: Rejoin,
+  own: readonly FoundTail[],
+): Promise<Planned> {
+  const { topic, source, parting } = rejoin
+  const image = deps.member.image()
+  const role = roleOf(image, topic.id) ?? NO_ROLE
+  const renewal = await renewalOf(deps, cluster, rejoin, own)
+  const tails = renewal === null ? own : await deps.endings.tails(tailRequests(rejoin, true))
+  const here = {
+    configs: topic.configs,
+    role,
+    ...describeSettings(deps.settings, topic.configs, role),
   }
+  return {
+    ...rejoin,
+    ...cuttingOf(image, { topic, role }, { ends: parting.ends, tails, word: 'unmirrored' }),
+    renewal,
+    settings: rejoinedSettings(here, source),
+  }
+}
+
+/** Finds the records and the settings that only this cluster has. It changes nothing. */
+export async function planRejoins(
+  deps: Deps,
+  source: SourceCluster,
+  rejoins: readonly Rejoin[],
+): Promise<{ readonly cutover: Cutover; readonly planned: readonly Planned[] }> {
+  const { endings, tiering } = deps
+  const all = await endings.tails(rejoins.flatMap((one) => tailRequests(one, false)))
+  const found = Map.groupBy(all, ({ topicId }) => topicId)
+  const planned: Planned[] = []
+  for (const one of rejoins)
+    planned.push(await planOne(deps, source, one, found.get(one.topic.id) ?? []))
+  const waiting = tiering && (await orNull(tiering.waitingTopics()))
+  const where = (holds: (one: Planned) => boolean): string[] =>
+    planned.filter(holds).map(({ topic }) => topic.name)
+  const warnings = [
+    ...where(({ topic }) => waiting?.has(topic.id) === true).map(
+      (name) =>
+        `Records of ${name} wait in the intake. A mirror rejects them, and the bucket keeps them ` +
+        'under rejected/',
+    ),
+    ...planned.flatMap(({ topic, renewal }) =>
+      renewal === null ? [] : `${topic.name} is saved whole and copied anew, because ${renewal}`,
+    ),
+    ...about(
+      'The new source has deleted these topics',
+      where((one) => one.source === null),
+    ),
+    ...about(
+      'These settings differ in the new source, and stay as they are here',
+      planned.flatMap(({ topic, settings }) =>
+        settings.kept.map((name) => `${name} of ${topic.name}`),
+      ),
+    ),
+  ]
+  const topics = planned.map(({ outcome }) => outcome)
+  return { planned, cutover: { cutMs: null, lagRecords: null, lagSeconds: null, topics, warnings } }
 }
 
 /** Returns the changes that stop the writes to these topics. */
@@ -67,63 +155,91 @@ export const freezing = (
   link: string,
   rejoins: readonly Rejoin[],
 ): TopicChange[] =>
-  rejoins.flatMap(({ topic, source, parting }) => {
+  rejoins.flatMap(({ topic, source, sourceId, parting }) => {
     const current = asIn(member.image(), topic.name)
     if (current.before?.state === 'frozen' && current.before.link === link) return []
-    const { generation } = current.before ?? NO_ROLE
-    return {
-      ...current,
-      id: topic.id,
-      role: {
-        ...NO_ROLE,
-        state: 'frozen',
-        link,
-        generation,
-        parting,
-        followed: source.settings ?? {},
-      },
-    }
+    const { generation, originalId = topic.id, own, implied } = current.before ?? NO_ROLE
+    const followed = source?.settings ?? Object.fromEntries(topic.configs)
+    const kept = { generation, originalId, own, implied }
+    const role = {
+      ...NO_ROLE,
+      ...kept,
+      state: 'frozen',
+      link,
+      sourceId,
+      parting,
+      followed,
+    } as const
+    return { ...current, id: topic.id, role }
   })
+
+/** A new copy begins at the source's log start. */
+async function startsOf(
+  source: SourceCluster,
+  { name, partitions }: SourceTopic,
+): Promise<number[]> {
+  const found = await source.offsets((await source.metadata([name])).topics, At.start)
+  return Array.from({ length: partitions }, (_, at) => {
+    const start = found.get(name)?.[at] ?? -1
+    if (start < 0) throw later(`${name}-${at} has no leader at the source`)
+    return start
+  })
+}
+
+async function mirroring(
+  { ports }: Deps,
+  cluster: SourceCluster,
+  link: Link,
+  { topic, role: before, source, sourceId, parting, tails, renewal, settings }: Planned,
+): Promise<TopicChange> {
+  const { name, id, partitions } = topic
+  const theirs = source ?? {
+    name,
+    id: sourceId,
+    partitions: partitions.size,
+    settings: null,
+    role: { ...NO_ROLE, generation: before.generation + 1, originalId: before.originalId ?? id },
+  }
+  const change = { name, id, before, partitions: theirs.partitions }
+  const role = { ...mirrorRole(link, theirs, parting.atMs), ...settings.role, parting }
+  if (renewal === null) {
+    const rewinds = tails.map(({ partition, end }) => [partition, end] as const)
+    return { ...change, configs: settings.changes, role, rewinds }
+  }
+  assert(
+    tails.every(({ offset }) => offset === 0),
+    'A topic is saved whole before it is removed',
+  )
+  const anew = { sinceMs: ports.clock.wallMs(), starts: await startsOf(cluster, theirs) }
+  return { ...change, removes: true, configs: settings.all, role: { ...role, ...anew } }
+}
 
 /** Freezes the topics, saves their own records, and makes them mirrors. */
 export async function rejoin(
   deps: StewardDeps,
+  source: SourceCluster,
   link: Link,
   rejoins: readonly Rejoin[],
 ): Promise<void> {
   const { name, revision } = link
   await commitAll(deps, { name, revision, topics: freezing(deps, name, rejoins) })
-  const { cutover, cuttings } = await planRejoins(deps, rejoins)
-  if (cuttings.some(({ role }) => role.state !== 'frozen')) return
-  const saved = await saveTails(deps, link, cuttings)
-  const nowMs = deps.ports.clock.wallMs()
-  const topics = cuttings.map(({ topic, role: before, source, parting, tails }): TopicChange => {
-    const { isCompacting, deleteRetentionMs } = deps.settings.topic(topic.configs)
-    const mayMissKeys = tails.length > 0 || nowMs - parting.atMs > deleteRetentionMs / 2
-    const removes = (isCompacting && mayMissKeys) || topic.partitions.size > source.partitions
-    const own = [...topic.configs].filter(([key]) => !follows(key) || /^(remote|local)\./.test(key))
-    const retention = longerRetention(source.role?.followed ?? {}, source.settings ?? {})
-    const wanted = { ...Object.fromEntries(own), ...source.settings, ...retention }
-    const had = removes ? new Map<string, string>() : topic.configs
-    return {
-      name: topic.name,
-      id: topic.id,
-      before,
-      removes,
-      partitions: source.partitions,
-      configs: settingChanges(had, Object.fromEntries(had), wanted),
-      role: { ...mirrorRole(link, source, removes ? nowMs : parting.atMs), parting },
-      rewinds: removes ? [] : tails.map(({ partition, end }) => [partition, end]),
-    }
-  })
-  const outcomes = [...(link.cutover?.topics ?? []), ...cutover.topics]
-  const createdMs = link.cutover === null ? nowMs : link.createdMs
-  const reversed = { ...link, createdMs, cutover: { ...cutover, topics: outcomes } }
+  const { cutover, planned } = await planRejoins(deps, source, rejoins)
+  if (planned.some(({ role }) => role.state !== 'frozen')) return
+  const saved = await saveTails(deps, link, planned)
+  const topics: TopicChange[] = []
+  for (const one of planned) topics.push(await mirroring(deps, source, link, one))
+  const { topics: earlier = [], warnings = [] } = link.cutover ?? {}
+  const result = {
+    ...cutover,
+    topics: [...earlier, ...cutover.topics],
+    warnings: [...warnings, ...cutover.warnings],
+  }
+  const createdMs = link.cutover === null ? deps.ports.clock.wallMs() : link.createdMs
   await commitAll(deps, {
     name,
     revision,
     stewardEpoch: deps.epoch(),
-    link: reversed,
+    link: { ...link, createdMs, cutover: result },
     topics: [...topics, ...saved],
   })
 }

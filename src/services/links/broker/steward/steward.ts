@@ -159,7 +159,7 @@ export class Steward {
     const before = this.#logged
     this.#logged = new Map()
     for (const { name: topic, problem } of [{ ...status, name: '' }, ...status.topics]) {
-      if (problem === null) continue
+      if (problem === null || (topic !== '' && problem === status.problem)) continue
       this.#logged.set(topic, problem.kind)
       if (before.get(topic) === problem.kind) continue
       const fields = { link: status.name, ...(topic !== '' && { topic }), ...problem }

@@ -6,12 +6,14 @@ import { LINKS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { COORDINATOR_LIMITS } from '../../../../coordinator/options.ts'
 import { CoordinatorRuntime } from '../../../../coordinator/runtime.ts'
 import { sleep } from '../../../../flow/backoff.ts'
+import type { Handover } from '../../core/handover.ts'
 import { copiesOf } from '../../core/plan.ts'
 import { NO_SIGHT, hasEnded, statusOf } from '../../core/status.ts'
 import type { LinkStatus } from '../../ports/links.ts'
 import { Loop } from '../loop.ts'
 import { registerGauges } from '../metrics.ts'
 import { later, type Task, type Tasks } from '../tasks.ts'
+import { handoverOf } from './handover.ts'
 import { Notebook } from './notebook.ts'
 import { Steward } from './steward.ts'
 import type { StewardDeps } from './tracker.ts'
@@ -38,6 +40,7 @@ export class Stewards {
   readonly #runtime: CoordinatorRuntime<Notebook>
   readonly #stewards = new Map<string, Steward>()
   readonly #ask: Task<Question, LinkStatus>
+  readonly #handover: Task<string, Handover | null>
   readonly #creating = new Loop()
   #notebook: Notebook | null = null
 
@@ -53,6 +56,10 @@ export class Stewards {
       create: (writer) => new Notebook(writer, onChange),
     })
     this.#ask = tasks.define('ask', (question: Question) => this.#answer(question), ANSWER_MS)
+    this.#handover = tasks.define('handover', (name: string) => {
+      if (this.#notebook === null) throw later('No broker tends the links at the moment')
+      return handoverOf({ ...deps, notebook: this.#notebook }, name)
+    })
   }
 
   start(): void {
@@ -84,13 +91,25 @@ export class Stewards {
   }
 
   /** Asks a link's steward. Throws `retry` if none answers. */
-  async ask(question: Question): Promise<LinkStatus> {
+  ask(question: Question): Promise<LinkStatus> {
+    return this.#atSteward(this.#ask, question)
+  }
+
+  /** Describes a link that has ended for its reversal. Throws like `ask`. */
+  async handover(name: string): Promise<Handover | null> {
+    await this.#deps.log.fresh.catchUp()
+    return linksOf(this.#deps.member.image()).has(name)
+      ? this.#atSteward(this.#handover, name)
+      : null
+  }
+
+  async #atSteward<Q, R>(task: Task<Q, R>, question: Q): Promise<R> {
     const { member, ports, log } = this.#deps
     const deadlineMs = ports.clock.monotonicMs() + FAILOVER_MS
     for (;;) {
       log.waits.check(undefined)
       try {
-        return await this.#ask(
+        return await task(
           member.image().topicByName(LINKS_TOPIC)?.partitions.get(0)?.leader ?? -1,
           question,
         )

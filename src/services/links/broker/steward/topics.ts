@@ -5,23 +5,30 @@ import type { Link } from '../../../../cluster/links/state.ts'
 import { isDeadJobsTopic } from '../../../../cluster/topic-name.ts'
 import { validates } from '../../../schemas/ports/payloads.ts'
 import { accepted, type Values } from '../../core/followed.ts'
-import { isSelected, mirrorRole, planTopics, type Plan, type SourceTopic } from '../../core/plan.ts'
+import { copiesOf, isSelected, mirrorRole } from '../../core/plan.ts'
+import { orphanedRejoin, planTopics, type Plan } from '../../core/plan.ts'
 import { problemOf, type ProblemKind } from '../../core/problems.ts'
 import { listed } from '../../core/status.ts'
 import type { LinkDeps } from '../context.ts'
 import { At, type SourceCluster } from '../source/cluster.ts'
+import type { Listing } from '../source/survey.ts'
 import { commit } from '../tasks.ts'
 
 /** The topics of one change of the metadata. */
 const CHUNK_TOPICS = 50
-/** A broker of the source may lag, so a topic must be gone for this long before its mirror goes. */
-const GONE_MS = 5000
+/**
+ * A topic must be gone for this long before its mirror goes. Without a mark, the time also shows
+ * whether other topics vanish with it.
+ */
+const GONE_MS = { marked: 5000, unmarked: 30_000 }
 const NOTES_MAX = 10
 
 /** The topics of one revision of a link. */
 export class TopicFollower {
   /** The source's settings that this cluster refuses. */
   notes: readonly string[] = []
+  /** Whether a mirror waits for its deletion. A promotion would bring the topic back. */
+  isDeleting = false
   readonly #deps: LinkDeps
   readonly #link: Link
   readonly #source: SourceCluster
@@ -36,7 +43,7 @@ export class TopicFollower {
   }
 
   /** Plans the source's topics, and finds out why some are missing. It changes nothing. */
-  async plan(sources: readonly SourceTopic[]): Promise<Plan> {
+  async plan({ topics: sources, mark }: Listing): Promise<Plan> {
     const { member, settings } = this.#deps
     const notes: string[] = []
     const validated: string[] = []
@@ -59,14 +66,17 @@ export class TopicFollower {
       )
     this.notes = notes.splice(0, NOTES_MAX)
     const plan = planTopics(member.image(), this.#link, valid)
-    await this.#judgeOrphans(plan)
+    await this.#judgeAbsences(plan, mark !== undefined)
     return plan
   }
 
-  /** Carries a plan out, apart from its rejoins. It adds the topics that fail to its problems. */
-  async apply(plan: Plan): Promise<void> {
+  /**
+   * Carries a plan out, apart from its rejoins. It adds the topics that fail to its problems. The
+   * start time applies to the source's topics with the ids `earlier`, or with null to all.
+   */
+  async apply(plan: Plan, earlier: readonly string[] | null): Promise<void> {
     const { name, revision } = this.#link
-    const changes = [...plan.changes, ...(await this.#creations(plan))]
+    const changes = [...plan.changes, ...(await this.#creations(plan, earlier))]
     while (changes.length > 0) {
       const topics = changes.splice(0, CHUNK_TOPICS)
       const outcomes = await commit(this.#deps, { name, revision, topics })
@@ -81,34 +91,49 @@ export class TopicFollower {
   }
 
   /** A list of all topics also omits those that the link's user may no longer describe. */
-  async #judgeOrphans(plan: Plan): Promise<void> {
+  async #judgeAbsences(plan: Plan, isMarked: boolean): Promise<void> {
+    const { member, ports } = this.#deps
+    const { name: link, options, source } = this.#link
     const before = this.#goneMs
     this.#goneMs = new Map()
-    if (plan.orphans.length === 0) return
-    const { topics } = await this.#source.metadata(plan.orphans.map(({ topic }) => topic.name))
-    const codes = new Map(topics.map(({ name, errorCode }) => [name, errorCode]))
-    const nowMs = this.#deps.ports.clock.monotonicMs()
-    for (const {
-      topic: { name, id },
-      role,
-    } of plan.orphans) {
-      if (codes.get(name) === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-        this.#stop(plan, name, 'denied', 'The source no longer shows the topic to the link')
-      if (codes.get(name) !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
+    this.isDeleting = false
+    const names = [...plan.absent, ...plan.orphans.map(({ topic }) => topic.name)]
+    if (names.length === 0) return
+    const { topics } = await this.#source.metadata(names)
+    const unknown = new Set<string | null>()
+    for (const { name, errorCode } of topics) {
+      if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) unknown.add(name)
+      if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+        this.#stop(plan, name ?? '', 'denied', 'The source does not show the topic to the link')
+    }
+    for (const name of plan.absent)
+      if (unknown.has(name)) this.#stop(plan, name, 'missing', 'The source has no such topic')
+    const gone = plan.orphans.filter(({ topic }) => unknown.has(topic.name))
+    const isMost = 2 * gone.length > copiesOf(member.image(), link).length
+    const nowMs = ports.clock.monotonicMs()
+    for (const { topic, role } of gone) {
+      const { name, id } = topic
+      if (this.#link.isReversed) plan.rejoins.push(...orphanedRejoin({ topic, role }))
+      // The mirror of an earlier source may be the last copy.
+      const isStranded = role.origins[0] !== source.clusterId || role.isStranded === true
+      if (role.state === 'mirror' && isMost && (isStranded || (!isMarked && gone.length > 1))) {
+        const cause = 'The source lacks the topic, and nothing shows that a user has deleted it'
+        this.#stop(plan, name, 'vanished', cause)
+        continue
+      }
       this.#stop(plan, name, 'deleted', 'The source has deleted the topic')
       const sinceMs = before.get(id) ?? nowMs
       this.#goneMs.set(id, sinceMs)
-      const follows =
-        this.#link.options.deletions &&
-        role.state === 'mirror' &&
-        role.origins[0] === this.#link.source.clusterId
-      if (follows && nowMs - sinceMs >= GONE_MS && !isDeadJobsTopic(name))
+      if (!options.deletions || isStranded || role.state !== 'mirror' || isDeadJobsTopic(name))
+        continue
+      this.isDeleting = true
+      if (nowMs - sinceMs >= GONE_MS[isMarked ? 'marked' : 'unmarked'])
         plan.changes.push({ name, id, before: role, removes: true })
     }
   }
 
   /** A new mirror notes where it begins, so that the link notices records that it has missed. */
-  async #creations(plan: Plan): Promise<TopicChange[]> {
+  async #creations(plan: Plan, earlier: readonly string[] | null): Promise<TopicChange[]> {
     if (plan.creations.length === 0) return []
     const nowMs = this.#deps.ports.clock.wallMs()
     const { startMs } = this.#link.options
@@ -121,6 +146,7 @@ export class TopicFollower {
     const ordered = plan.creations.toSorted(
       (a, b) => Number(isDeadJobsTopic(a.name)) - Number(isDeadJobsTopic(b.name)),
     )
+    const timedIds = earlier && new Set(earlier)
     return ordered.flatMap((source) => {
       const { name, partitions, settings } = source
       // The source lists dead jobs with their queue's topic, but a fetch needs their own right.
@@ -128,7 +154,9 @@ export class TopicFollower {
         this.#stop(plan, name, 'denied', 'The source does not let the link read the topic')
       // The old records of a compacted topic are its present state.
       const isWhole =
-        isDeadJobsTopic(name) || settings?.['cleanup.policy']?.includes('compact') === true
+        isDeadJobsTopic(name) ||
+        settings?.['cleanup.policy']?.includes('compact') === true ||
+        timedIds?.has(source.id) === false
       const found = (isWhole ? firsts : (timed ?? firsts)).get(name) ?? []
       if (found.includes(-1) && (startMs ?? 0) > nowMs) {
         this.#stop(

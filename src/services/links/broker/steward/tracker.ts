@@ -65,6 +65,8 @@ export class Tracker {
   /** From the source's list of topics: their problems, and the names that the link leaves out. */
   problems: ReadonlyMap<string, Problem> = new Map()
   ignored: ReadonlySet<string> = new Set()
+  /** Sentences on the topics and the ACLs that do not follow. A cutover repeats them. */
+  omissions: readonly string[] = []
   /** The groups that keep their own offsets. */
   keptGroups: readonly string[] = []
   readonly #deps: StewardDeps
@@ -264,6 +266,7 @@ export class Tracker {
     const behind = isLate && this.latest ? lacking(this.latest, this.reportsOf(link)) : []
     return [
       ...this.schemaWarnings(link),
+      ...this.omissions,
       ...(behind.length > 0
         ? [`Groups and the cut wait for ${listed(behind)}`, ...this.#troubles]
         : []),

@@ -1,0 +1,56 @@
+// The marks by which links recognise this cluster as their source (core/lineage.ts). They form a
+// chain like those of a bucket: a copy of the disks lacks all later ones, and a restore lacks all.
+import { hex } from '../../../base/bytes.ts'
+import { updateProperty } from '../../../broker/tier/membership.ts'
+import { linksIn } from '../../../cluster/decide/history.ts'
+import type { ClusterImage } from '../../../cluster/image.ts'
+import { isRecorded, withSuccessor } from '../../../tier/bucket/history-mark.ts'
+import type { Mark } from '../ports/source.ts'
+import type { LinkDeps } from './context.ts'
+
+const PROPERTY = 'history.links'
+/** A snapshot of running disks passes for the cluster if it is younger than this. */
+const RENEWAL_MS = 60_000
+
+/** A mark, and an image all of whose topics were created before it. */
+interface Marked {
+  readonly mark: Mark
+  readonly image: ClusterImage
+}
+
+/** The marks of one process. */
+export class Marks {
+  readonly #deps: LinkDeps
+  readonly #token: string
+  #last: (Marked & { readonly atMs: number }) | null = null
+
+  constructor(deps: LinkDeps) {
+    this.#deps = deps
+    this.#token = hex(deps.ports.crypto.randomBytes(8))
+  }
+
+  /** Returns the current image with its mark. Throws `retry` without a controller. */
+  async current(): Promise<Marked> {
+    const { log, member, ports } = this.#deps
+    await log.fresh.catchUp()
+    const [image, atMs, last] = [member.image(), ports.clock.monotonicMs(), this.#last]
+    if (last?.image.topicNames() === image.topicNames() && atMs - last.atMs < RENEWAL_MS)
+      return { mark: last.mark, image }
+    const mark = { token: this.#token, sequence: 0 }
+    await updateProperty(member, PROPERTY, (value) => {
+      const marks = withSuccessor(linksIn(value), null, mark.token)
+      mark.sequence = marks.at(-1)?.sequence ?? 0
+      return JSON.stringify(marks)
+    })
+    this.#last = { mark, image, atMs }
+    return { mark, image }
+  }
+
+  /** Whether this cluster has given out the mark. Only a denial needs the controller. */
+  async has(mark: Mark): Promise<boolean> {
+    const { log, member } = this.#deps
+    const isKnown = (): boolean => isRecorded(linksIn(member.image().property(PROPERTY)), mark)
+    if (!isKnown()) await log.fresh.catchUp()
+    return isKnown()
+  }
+}

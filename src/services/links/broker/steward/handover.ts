@@ -1,0 +1,75 @@
+// Stores and exchanges the records of core/handover.ts.
+import { ErrorCode } from '../../../../base/error-codes.ts'
+import { KafkaError } from '../../../../base/errors.ts'
+import { linksOf, type Link } from '../../../../cluster/links/state.ts'
+import { aclKey } from '../../../../security/acl/acl.ts'
+import { inherit, type Handover, type Inheritance } from '../../core/handover.ts'
+import { copiesOf } from '../../core/plan.ts'
+import { hasEnded } from '../../core/status.ts'
+import type { SourceCluster } from '../source/cluster.ts'
+import { noteFollowing } from './acls.ts'
+import type { StewardDeps } from './tracker.ts'
+
+/** Records what is this cluster's own. Call it while the link's topics are frozen. */
+export async function recordOwnership(
+  { member, notebook }: StewardDeps,
+  link: Link,
+): Promise<void> {
+  const image = member.image()
+  const taken = copiesOf(image, link.name).flatMap(({ topic: { id }, role }) =>
+    role.parting ? { id, sourceId: role.sourceId, parting: role.parting } : [],
+  )
+  const ids = new Set(taken.map(({ id }) => id))
+  const ownTopics = [...image.allTopics()].flatMap(({ id }) => (ids.has(id) ? [] : id))
+  const following = new Set(notebook.read('acls', link.name)?.map(aclKey))
+  const acls = link.options.acls ? [...image.security.acls.values()] : []
+  const ownAcls = acls.filter((acl) => !following.has(aclKey(acl)))
+  await notebook.write('ownership', link.name, { linkId: link.id, ownTopics, ownAcls, taken })
+}
+
+/** Describes a link that has ended, or returns null. An older version has recorded only its ACLs. */
+export function handoverOf(
+  { member, notebook }: Pick<StewardDeps, 'member' | 'notebook'>,
+  name: string,
+): Handover | null {
+  const image = member.image()
+  const link = linksOf(image).get(name)
+  if (link === undefined || !hasEnded(link.state)) return null
+  const { ownTopics = [], ownAcls = [], taken = [] } = notebook.of('ownership', link) ?? {}
+  const copied = { seen: notebook.read('acls', name) ?? [], narrowed: [] }
+  return {
+    wasAway: notebook.of('inheritance', link)?.isAway ?? link.isReversed,
+    startMs: link.options.startMs,
+    ownTopics,
+    ownAcls,
+    ...(link.options.acls ? (notebook.read('seen', name) ?? copied) : { seen: [], narrowed: [] }),
+    deleted: taken.filter(({ id }) => image.topicById(id) === undefined),
+  }
+}
+
+/** Asks the new source. Returns null if its link was deleted, or if it runs an older version. */
+export const askHandover = (source: SourceCluster, name: string): Promise<Handover | null> =>
+  source.ask<Handover | null>({ action: 'handover', name }).catch((error: unknown) => {
+    if (error instanceof KafkaError && error.code === ErrorCode.INVALID_REQUEST) return null
+    throw error
+  })
+
+/** Returns the inheritance of a reversed link. The first call stores it. */
+export async function inheritanceOf(
+  deps: StewardDeps,
+  source: SourceCluster,
+  link: Link,
+): Promise<Inheritance | null> {
+  const { member, notebook } = deps
+  const known = notebook.of('inheritance', link)
+  if (known !== null || !link.isReversed) return known
+  const { inheritance, following } = inherit(await askHandover(source, link.name), {
+    linkId: link.id,
+    has: (acl) => member.image().security.acls.has(aclKey(acl)),
+    ownAcls: notebook.read('ownership', link.name)?.ownAcls ?? [],
+    narrowed: notebook.read('seen', link.name)?.narrowed ?? [],
+  })
+  if (following.length > 0) await noteFollowing(deps, link, following)
+  await notebook.write('inheritance', link.name, inheritance)
+  return inheritance
+}

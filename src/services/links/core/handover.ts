@@ -1,0 +1,95 @@
+// A link that ends records whose each topic and ACL is, and its reversal reads that record. A drill
+// has two reversals. The first leads away from home, and the second one back:
+//
+//   east ──▶ west   the first link. West has topics and ACLs of its own
+//   east ◀── west   away: they are left out, and all that had followed now follows west
+//   east ──▶ west   home: the patterns select as at first, and west's own ACLs stay
+import type { Parting } from '../../../cluster/links/state.ts'
+import { aclKey, type Acl } from '../../../security/acl/acl.ts'
+
+/** A mirror that has become writable. */
+export interface Taken {
+  readonly id: string
+  /** Its id in the former source. */
+  readonly sourceId: string
+  readonly parting: Parting
+}
+
+/** The ACLs of the source as a link has last followed them. */
+export interface SeenAcls {
+  /** Those that apply here as they are. */
+  readonly seen: readonly Acl[]
+  /** Those that stand here for a wider one of the source. */
+  readonly narrowed: readonly Acl[]
+}
+
+/** The state of a target when its link ended. */
+export interface Ownership {
+  readonly linkId: number
+  /** The ids of the topics that were not the link's. */
+  readonly ownTopics: readonly string[]
+  readonly ownAcls: readonly Acl[]
+  readonly taken: readonly Taken[]
+}
+
+/** The response to a reversal. */
+export interface Handover extends Omit<Ownership, 'linkId' | 'taken'>, SeenAcls {
+  /** Whether the link that has ended led away from home. */
+  readonly wasAway: boolean
+  readonly startMs: number | null
+  /** The topics that the cluster has taken over, and deleted since. */
+  readonly deleted: readonly Taken[]
+}
+
+/** The part of a handover that lasts as long as the reversed link. ACLs are named by `aclKey`. */
+export interface Inheritance {
+  readonly linkId: number
+  readonly isAway: boolean
+  /** The start time of the first link. It skips nothing here. */
+  readonly startMs: number | null
+  /** The source's own topics by id, and its own ACLs. */
+  readonly ownTopics: readonly string[]
+  readonly ownAcls: readonly string[]
+  /** The ACLs that both clusters had. They are never narrowed. */
+  readonly sharedAcls: readonly string[]
+  /** The ACLs that were revoked here, and that the source has kept ever since. */
+  readonly revoked: readonly string[]
+  /** The source's stand-ins for wider ACLs of this cluster. */
+  readonly narrowed: readonly Acl[]
+}
+
+/** The facts of the former source at a reversal. */
+export interface Heir {
+  readonly linkId: number
+  has(acl: Acl): boolean
+  /** Its own records from the time when it was last a target. */
+  readonly ownAcls: readonly Acl[]
+  readonly narrowed: readonly Acl[]
+}
+
+/** Returns the inheritance of a reversed link, and the ACLs that follow its source from now on. */
+export function inherit(
+  handover: Handover | null,
+  heir: Heir,
+): { readonly inheritance: Inheritance; readonly following: readonly Acl[] } {
+  const { seen = [], narrowed = [], ownAcls = [], ownTopics = [], startMs = null } = handover ?? {}
+  const isAway = handover?.wasAway !== true
+  const { shared = [], revoked = [] } = Object.groupBy(seen, (acl) =>
+    heir.has(acl) ? 'shared' : 'revoked',
+  )
+  const followed = new Set(seen.map(aclKey))
+  const theirs = (isAway ? ownAcls : []).map(aclKey).filter((key) => !followed.has(key))
+  const ours = new Set((isAway ? [] : heir.ownAcls).map(aclKey))
+  const withdrawn = (isAway ? [] : heir.narrowed).filter((acl) => !heir.has(acl))
+  const inheritance = {
+    linkId: heir.linkId,
+    isAway,
+    startMs,
+    ownTopics: isAway ? ownTopics : [],
+    ownAcls: [...theirs, ...narrowed.map(aclKey)],
+    sharedAcls: shared.map(aclKey),
+    revoked: [...revoked, ...withdrawn].map(aclKey),
+    narrowed,
+  }
+  return { inheritance, following: shared.filter((acl) => !ours.has(aclKey(acl))) }
+}
