@@ -6,6 +6,7 @@ import {
 } from '../../cluster/decide/features.ts'
 import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts'
+import { continued, originsOf } from '../../cluster/links/writers.ts'
 import { NO_ROLE } from '../../services/links/core/plan.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
@@ -83,9 +84,15 @@ export async function writeMetadata(
     const name = SUCCESSOR_PROPERTY + old
     records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value })
   }
-  for (const { id } of image.allTopics()) {
-    const originalId = ids.has(id) ? undefined : roleOf(image, id)?.originalId
-    if (originalId) records.push(valueRecord(Owner.role + id, 'role', { ...NO_ROLE, originalId }))
+  for (const { id, name, partitions } of image.allTopics()) {
+    if (ids.has(id) || roleOf(image, id) === undefined) continue
+    const ends = Array.from(
+      { length: partitions.size },
+      (_, at) => found.get(keyOf(id, at))?.archivedEnd ?? 0,
+    )
+    const eras = continued(originsOf(image, name).eras, ends, image.clusterId)
+    const kept = { originalId: roleOf(image, id)?.originalId, writers: { generation: 0, eras } }
+    records.push(valueRecord(Owner.role + id, 'role', { ...NO_ROLE, ...kept }))
   }
   if ([...image.allTopics()].some(({ id }) => isCopy(roleOf(image, id)))) {
     const next = image.state.nextProducerId + MIRRORED_IDS_SKIPPED

@@ -41,6 +41,8 @@ export interface Fetched {
   readonly records: Iterable<BatchRecord>
   /** The offset after these records. */
   readonly next: number
+  /** A time after the response arrived, as of `performance.now()`. */
+  readonly fetchedMs: number
 }
 
 interface FetchResult {
@@ -174,7 +176,13 @@ function readResponse(
     const abortedTransactions =
       options.isolation === 'committed' ? (data.abortedTransactions ?? []) : []
     const records = recordsOf({ bytes, starts, from, end, abortedTransactions }, tools)
-    parts.push({ partition, records, next: Math.min(next, end), bytes })
+    parts.push({
+      partition,
+      records,
+      next: Math.min(next, end),
+      bytes,
+      fetchedMs: performance.now(),
+    })
   }
   if (retriableError !== null && parts.length === 0) throw retriableError
   return parts

@@ -212,7 +212,7 @@ async function print(
   for await (const part of parts) {
     onFetched(part)
     for (const record of part.records) {
-      const decoded = registry?.decode(record, output.topic) ?? record
+      const decoded = registry?.decode(record, output.topic, part) ?? record
       const wait = printer.print(
         decoded instanceof Promise ? await decoded : decoded,
         part.partition,

@@ -16,6 +16,7 @@ import { LINKS_TOPIC, REGISTRY_SETTING } from '../topic-name.ts'
 import { rollbackRecords } from './rollback.ts'
 import { Owner, PRODUCER_ID_FLOOR, linksOf, rewindsOf, roleOf, secretOf } from './state.ts'
 import { valueRecord, type Link, type Role } from './state.ts'
+import { withWriters } from './writers.ts'
 
 /** A change of one topic. If it fails, the other topics still change. */
 export interface TopicChange {
@@ -166,7 +167,8 @@ function topicRecords(
   if (failure !== undefined) return { code: failure.code, message: failure.message }
   const topic = image.topicByName(name)
   if (topic === undefined) return records
-  records.push(valueRecord(Owner.role + topic.id, 'role', role ?? former))
+  const next = role && topic.id === id ? withWriters(image.clusterId, former, role) : role
+  records.push(valueRecord(Owner.role + topic.id, 'role', next ?? former))
   records.push(...rollbackRecords(image, topic, rewinds, (role ?? former)?.parting))
   return records.concat(rewinds.flatMap((rewind) => rewindRecords(image, topic, rewind)))
 }

@@ -13,6 +13,7 @@ import type {
   LinkStatus,
   Problem,
 } from '../../services/links/ports/links.ts'
+import type { Era } from '../../services/schemas/ports/origins.ts'
 import type { Rewind } from '../../log/truncation/rewind.ts'
 import type { ClusterImage, ConfigMap } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
@@ -93,6 +94,8 @@ export interface Role {
   readonly originalId?: string
   /** The ids of the clusters through which a mirror's records have come. */
   readonly origins: readonly string[]
+  /** The clusters that wrote its records. Read them with `erasOf`, which checks `generation`. */
+  readonly writers?: { readonly generation: number; readonly eras: readonly Era[] }
   /** The source's settings, as the link has last copied them. */
   readonly followed: Readonly<Record<string, string>>
   /** The settings that a user has given the topic while it was a mirror. They do not follow. */

@@ -2,7 +2,7 @@
 import { STRATEGY_FAULT, strategyOf } from '../../config/resources/schema-rules.ts'
 import { ROWS, type Setting } from '../../config/setting.ts'
 
-const { boolean, string } = ROWS
+const { boolean, list, string } = ROWS
 
 /** The topic settings. Those that begin with `confluent.` are Confluent Server's. */
 export const SCHEMA_SETTINGS: readonly Setting[] = [
@@ -34,5 +34,11 @@ export const SCHEMA_SETTINGS: readonly Setting[] = [
     'schema.registry.enable',
     'false',
     'Whether the topic _schemas holds the built-in schema registry. Clients can then only read it.',
+  ),
+  list(
+    'schema.registry.synced.clusters',
+    '',
+    'On the topic _schemas: the ids of the clusters whose registries have the same schema ids as ' +
+      'this one, or * for all. Records that a link has copied from them are then decoded.',
   ),
 ]

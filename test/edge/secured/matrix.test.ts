@@ -79,6 +79,7 @@ const REGISTRY = {
     ...['', '/schema', '/referencedby'].map((end) => `GET ${VERSION}${end}`),
     ...['/metadata', '/versions'].map((end) => `GET ${SUBJECT}${end}`),
     ...SETTINGS.map((at) => `GET ${at}/:subject`),
+    'GET /schemas/origins',
     `POST ${SUBJECT}`,
     `POST /compatibility${SUBJECT}/versions`,
     `POST /compatibility${VERSION}`,

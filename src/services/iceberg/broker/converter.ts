@@ -1,6 +1,7 @@
 // Has a worker thread convert reads, and fetches the schemas that it asks for. While the registry
 // is unreachable the conversion fails and is repeated, so an outage causes no dead letters.
 import { historyOf } from '../../../cluster/links/state.ts'
+import { originsOf } from '../../../cluster/links/writers.ts'
 import { SCHEMAS_TOPIC, isRegistryTopic } from '../../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { SchemaKey } from '../../schemas/core/codec/framing.ts'
@@ -60,7 +61,9 @@ export class Converter {
     const run = () => {
       const versions = this.#hasPlainJson ? this.#versions : undefined
       const [ranks, renames] = [ranksOf(this.#versions), this.#versions.filter(hasAliases)]
-      return ports.icebergJobs.run({ ...job, listsRefusals, versions, ranks, renames }, views)
+      const more = { listsRefusals, versions, ranks, renames }
+      const origins = originsOf(member.image(), this.#topic)
+      return ports.icebergJobs.run({ ...job, ...more, origins }, views)
     }
     try {
       if (this.#hasPlainJson) await this.#fetchVersions()

@@ -111,6 +111,7 @@ async function withOrigin(
       new (await import('../../schemas/commands/lookup.ts')).RegistryClient(flags, io)
     const registry: Origin['registry'] = {
       source: async (key, topic) => (await connect()).source(key, topic),
+      origins: async (topic) => (await connect()).origins(topic),
       version: async (...call) => (await connect()).version(...call),
     }
     await withClient(target, io, (client) =>

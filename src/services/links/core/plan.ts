@@ -6,6 +6,7 @@ import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import type { TopicChange } from '../../../cluster/links/decide.ts'
 import { isCopy, linksOf, roleOf } from '../../../cluster/links/state.ts'
 import type { Link, Parting, Role } from '../../../cluster/links/state.ts'
+import { mirroredWriters } from '../../../cluster/links/writers.ts'
 import { SCHEMAS_TOPIC, isDeadJobsTopic, isInternalTopic } from '../../../cluster/topic-name.ts'
 import type { LinkOptions, Problem } from '../ports/links.ts'
 import { following, type Values } from './followed.ts'
@@ -140,6 +141,7 @@ export const mirrorRole = (link: Link, source: SourceTopic, sinceMs: number): Ro
   sourceId: source.id,
   originalId: source.role?.originalId ?? source.id,
   origins: [link.source.clusterId, ...(isCopy(source.role) ? (source.role?.origins ?? []) : [])],
+  writers: mirroredWriters(source.role, link.source.clusterId),
   followed: source.settings ?? {},
   own: [],
   held: [],
@@ -221,9 +223,10 @@ function planTopic(
     if (role.sourceId !== source.id || role.origins[0] !== link.source.clusterId)
       return ['recreated', 'The source has made the topic anew, and the mirror has the former one']
     const { generation, origins } = mirrorRole(link, source, 0)
+    const writers = mirroredWriters(theirs, link.source.clusterId)
     const { changes: configs, role: recorded } = following(topic.configs, role, source)
     const { isStranded: _, ...former } = role
-    const next = { ...former, ...recorded, link: link.name, generation, origins }
+    const next = { ...former, ...recorded, link: link.name, generation, origins, writers }
     if (configs.length > 0 || partitions > topic.partitions.size || !deepEqual(role, next))
       plan.changes.push({ ...asIn(image, name), partitions, configs, role: next })
     return null

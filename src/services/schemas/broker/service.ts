@@ -9,6 +9,7 @@ import { MiB } from '../../../base/units.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
 import { historyOf, isCopy, roleOf } from '../../../cluster/links/state.ts'
+import { originsOf } from '../../../cluster/links/writers.ts'
 import { REGISTRY_SETTING, RESTORES_PROPERTY, SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
 import { isRegistryTopic } from '../../../cluster/topic-name.ts'
 import { COORDINATOR_LIMITS, type StateMachine } from '../../../coordinator/options.ts'
@@ -104,6 +105,11 @@ export class SchemaService {
   ): Promise<Pick<Reply, 'code' | 'text'>> {
     const { member, log } = this.#deps
     const [topic] = given.query['topic'] ?? []
+    if (given.route === 'GET /schemas/origins') {
+      client.check('readSubject', topic ?? '')
+      await log.fresh.catchUp()
+      return { code: 0, text: JSON.stringify(originsOf(member.image(), topic ?? '')) }
+    }
     let request = given
     if (topic !== undefined) {
       await log.fresh.catchUp()

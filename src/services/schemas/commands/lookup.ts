@@ -1,6 +1,7 @@
 // Looks up schemas over the registry's REST API, for the commands that encode or decode records.
 // They do that work themselves, and send and fetch records by Kafka's protocol as always.
 import { OperatingError } from '../../../base/errors.ts'
+import type { Fetched } from '../../../cli/client/fetcher.ts'
 import { withTable } from '../../../cli/client/http.ts'
 import type { ListingFlags } from '../../../cli/commands/common.ts'
 import type { Io } from '../../../cli/io.ts'
@@ -15,10 +16,12 @@ import { JsonEncoder, PARTS, decodeRecord } from '../core/codec/records.ts'
 import { namedSchema, unknownSchema } from '../core/codec/records.ts'
 import { REFERENCES_MAX, SchemaError } from '../core/limits.ts'
 import { contextOf, qualified } from '../ports/contexts.ts'
+import { foreignClusters, type Origins } from '../ports/origins.ts'
 import type { NamedText, SchemaSource, SchemaType } from '../ports/schemas.ts'
 
 /** Binary values without a schema can look like any number of ids. */
 const SCHEMAS_MAX = 10_000
+const ORIGINS_RETRY_MS = 1000
 
 interface SchemaJson {
   readonly subject?: string
@@ -29,12 +32,20 @@ interface SchemaJson {
   readonly references?: readonly { name: string; subject: string; version: number }[]
 }
 
+function unlessAbsent(error: unknown): null {
+  if (error instanceof StratalogError && error.status === 404) return null
+  throw error
+}
+
 /** The registry of one command. It connects for each schema, and only when one is needed. */
 export class RegistryClient {
   readonly #flags: ListingFlags
   readonly #io: Io
   readonly #codecs = new Map<SchemaKey, Codecs | PayloadError>()
   readonly #encoders = new Map<Part, { id: number; encoder: JsonEncoder }>()
+  #origins: Origins | null | undefined
+  /** The origins cover the records that were fetched before this time. */
+  #originsMs = -Infinity
 
   constructor(flags: ListingFlags, io: Io) {
     this.#flags = flags
@@ -66,10 +77,7 @@ export class RegistryClient {
       }
       const json = await get(
         `${path}${path.includes('?') ? '&' : '?'}topic=${encodeURIComponent(topic)}`,
-      ).catch((error: unknown) => {
-        if (error instanceof StratalogError && error.status === 404) return null
-        throw error
-      })
+      ).catch(unlessAbsent)
       if (json !== null) await visit(json)
       return json && { ...json, type: json.schemaType ?? 'AVRO', text: json.schema, references }
     })
@@ -79,6 +87,14 @@ export class RegistryClient {
   async source(key: SchemaKey, topic: string): Promise<SchemaSource | null> {
     if (typeof key === 'number' && key <= 0) return null
     return this.#fetch(`/schemas/${typeof key === 'number' ? 'ids' : 'guids'}/${key}`, topic)
+  }
+
+  /** Returns null if the registry is an older or another one, which knows no origins. */
+  origins(topic: string): Promise<Origins | null> {
+    const path = `/schemas/origins?topic=${encodeURIComponent(topic)}`
+    return withTable('', this.#flags, this.#io, ({ transport }) =>
+      transport.json<Origins>(path, { signal: this.#io.stopped }).catch(unlessAbsent),
+    )
   }
 
   /** Returns a version of the subject `TOPIC-value`, by default the latest, or null. */
@@ -117,18 +133,35 @@ export class RegistryClient {
     }
   }
 
-  /** See `decodeRecord`. It returns a promise only if it must fetch a schema. Pass one topic. */
-  decode(record: BatchRecord, topic: string): BatchRecord | Promise<BatchRecord> {
+  /** See `decodeRecord`. It returns a promise only if it must ask the registry. Pass one topic. */
+  decode(record: BatchRecord, topic: string, from: Fetched): BatchRecord | Promise<BatchRecord> {
+    const foreign = foreignClusters(this.#origins, from.partition, record)
     for (const part of PARTS) {
       const key = namedSchema(record, part)
+      if (typeof key === 'number' && this.#originsMs < from.fetchedMs)
+        return this.#loadOrigins(topic).then(() => this.decode(record, topic, from))
+      // This registry may issue the same id later, so a foreign one must not be cached as unknown.
+      if (typeof key === 'number' && foreign !== '') continue
       if (key === null || this.#codecs.has(key) || this.#codecs.size >= SCHEMAS_MAX) continue
-      return this.#load(key, topic).then(() => this.decode(record, topic))
+      return this.#load(key, topic).then(() => this.decode(record, topic, from))
     }
-    return decodeRecord(record, (key) => {
+    return decodeRecord(record, foreign, (key) => {
       const codecs = this.#codecs.get(key) ?? unknownSchema(key)
       if (codecs instanceof PayloadError) throw codecs
       return codecs
     })
+  }
+
+  /** A topic can change sides while it is read. The last answer bridges an outage of the port. */
+  async #loadOrigins(topic: string): Promise<void> {
+    const startMs = performance.now()
+    try {
+      this.#origins = await this.origins(topic)
+      this.#originsMs = startMs
+    } catch (error) {
+      if (this.#origins === undefined) throw error
+      this.#originsMs = performance.now() + ORIGINS_RETRY_MS
+    }
   }
 
   async #load(key: SchemaKey, topic: string): Promise<void> {

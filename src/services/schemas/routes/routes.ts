@@ -48,6 +48,7 @@ const OPERATIONS: readonly (readonly [string, string, string?])[] = [
   [`POST /compatibility${VERSION}`, 'Test a schema against a version', 'verbose'],
   ['GET /schemas', 'List schemas', `${LIST} subjectPrefix subjectContains latestOnly`],
   ['GET /schemas/types', 'List the schema types'],
+  ['GET /schemas/origins', "List the clusters that wrote a topic's records", 'topic'],
   ['GET /schemas/ids/{id}', 'Read a schema', 'subject topic format'],
   ['GET /schemas/ids/{id}/schema', 'Read the text of a schema', 'subject format'],
   ['GET /schemas/ids/{id}/subjects', 'List the subjects of a schema', `subject ${LIST}`],

@@ -41,11 +41,11 @@ function terminalOf(address: string): Terminal {
 }
 
 /** Starts a cluster for the current test. */
-export async function site(): Promise<Site> {
+export async function site(more: { readonly store?: string } = {}): Promise<Site> {
   const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-site-'))
   const settings = { 'journal.file.bytes': String(2 ** 22), 'disk.reserve.bytes': '0' }
   const start = (kafka = ANY_PORT, http = ANY_PORT): Promise<RunningBroker> =>
-    startBroker({ dataDir, kafka, http, settings, logLevel: 'silent' })
+    startBroker({ dataDir, kafka, http, settings, logLevel: 'silent', ...more })
   let broker = await start()
   onTestFinished(async () => {
     await broker.close()

@@ -11,6 +11,7 @@ import { buildBatch, type NewRecord } from '../../../../record/builder.ts'
 import type { RecordTools } from '../../../../record/section.ts'
 import type { Codecs } from '../../../schemas/core/codec/codec.ts'
 import type { SchemaKey } from '../../../schemas/core/codec/framing.ts'
+import type { Origins } from '../../../schemas/ports/origins.ts'
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import { FIRST_COLUMNS, type Columns } from '../../core/format/columns.ts'
 import { ANY_DAY, type FileFacts } from '../../core/format/manifest.ts'
@@ -74,6 +75,8 @@ class Gatherer implements TopicFiles {
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   readonly #codecs = new Map<SchemaSource, Codecs>()
   #versions: readonly Version[] | undefined
+  /** Fetched with the first schema id, so before any record is decoded with one. */
+  #origins: Origins | null | undefined
   #slices: (Slice & { readonly batch: Uint8Array })[] = []
   #bytes = 0
   #count = 0
@@ -132,6 +135,7 @@ class Gatherer implements TopicFiles {
   async #fetch(key: SchemaKey): Promise<void> {
     const { registry } = this.#sources
     const find = (at?: number) => registry.version(`${this.#name}-value`, at, true)
+    if (typeof key === 'number') this.#origins ??= await registry.origins(this.#name)
     if (key !== VERSIONS) this.#schemas.set(key, await registry.source(key, this.#name))
     this.#versions ??= await lastVersions(find).catch((error: unknown) => {
       // Records with ids can do without a subject that is forbidden, or in several contexts.
@@ -176,6 +180,7 @@ class Gatherer implements TopicFiles {
         slices,
         columns: this.columns,
         schemas: this.#schemas,
+        origins: this.#origins,
         hasSubject: false,
         takesText: this.takesText,
         versions: this.#versions,

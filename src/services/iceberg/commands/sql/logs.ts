@@ -4,11 +4,15 @@ import { ArchiveUpstream } from '../../../../../edge/bucket/archive-upstream.ts'
 import { OperatingError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { OpenTools } from '../../../../cli/commands/tier/archives.ts'
+import { originsOf } from '../../../../cluster/links/writers.ts'
+import { decodeSnapshot } from '../../../../cluster/snapshot.ts'
 import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { batchLength, isControl } from '../../../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
+import { newestSnapshot } from '../../../../tier/bucket/snapshot.ts'
 import type { SchemaKey } from '../../../schemas/core/codec/framing.ts'
 import type { State, Stored } from '../../../schemas/core/registry/state.ts'
+import type { Origins } from '../../../schemas/ports/origins.ts'
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import type { Version } from '../../core/rows/versions.ts'
 
@@ -46,6 +50,7 @@ export interface Logs {
 /** A source of schemas. It returns null for an unknown one. */
 export interface Registry {
   source(key: SchemaKey, topic: string): Promise<SchemaSource | null>
+  origins(topic: string): Promise<Origins | null>
   /** The default is the latest. `deleted` also finds soft-deleted ones. */
   version(subject: string, version?: number, deleted?: boolean): Promise<Version | null>
 }
@@ -97,7 +102,7 @@ export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
 }
 
 /** Looks up schemas in the archived topic of the registry, which it reads at the first call. */
-export function archivedSchemas(logs: Logs, { crypto }: OpenTools): Registry {
+export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Registry {
   const replay = async (): Promise<State> => {
     const state = new (await import('../../../schemas/core/registry/state.ts')).State(crypto)
     const topic = await logs.topic(SCHEMAS_TOPIC)
@@ -116,6 +121,10 @@ export function archivedSchemas(logs: Logs, { crypto }: OpenTools): Registry {
     throw new OperatingError('refused', text)
   }
   return {
+    async origins(topic) {
+      const snapshot = await newestSnapshot(store, crypto, () => undefined)
+      return snapshot && originsOf(decodeSnapshot(snapshot.metadata), topic)
+    },
     async source(key, topic) {
       const state = await (loading ??= replay())
       if (typeof key !== 'number') return only(state, state.byGuid('', key))

@@ -17,7 +17,9 @@ import {
   unframe,
   type SchemaKey,
 } from '../../../schemas/core/codec/framing.ts'
+import { checkOrigin } from '../../../schemas/core/codec/records.ts'
 import type { Shape, Value } from '../../../schemas/core/shape.ts'
+import { foreignClusters, type Origins } from '../../../schemas/ports/origins.ts'
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, HAS_TEXT, type Columns } from '../format/columns.ts'
 import type { BuiltFile } from '../parquet/file.ts'
@@ -80,6 +82,8 @@ export interface ConvertJob {
   readonly columns: Columns
   /** Null stands for a schema that the registry does not have. */
   readonly schemas: ReadonlyMap<SchemaKey, SchemaSource | null>
+  /** Without them, all ids belong to the registry of `schemas`. */
+  readonly origins?: Origins | null | undefined
   /** Whether the registry has a schema for the topic's values. */
   readonly hasSubject: boolean
   /** Whether values without a schema are text, whichever record comes first. */
@@ -222,6 +226,7 @@ class Conversion {
       return this.#convertJson(partition, record, new TextDecoder().decode(value))
     }
     const key = needsSchema ? schemaKeyOf(value, framing) : null
+    if (key !== null) checkOrigin(key, foreignClusters(this.#job.origins, partition, record))
     if (key !== null && !this.#job.schemas.has(key)) this.wanted.add(key)
     if (this.wanted.size > 0) return
     if (value === null) return this.rows.add(partition, record, NOTHING, null)

@@ -6,6 +6,7 @@
 import type { ClusterImage } from '../../../../cluster/image.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { linksOf, roleOf, type Link } from '../../../../cluster/links/state.ts'
+import { savedWriters } from '../../../../cluster/links/writers.ts'
 import { TOPIC_NAME_LENGTH_MAX, collisionKey } from '../../../../cluster/topic-name.ts'
 import { NO_ROLE, asIn, type Linked } from '../../core/plan.ts'
 import type { TopicOutcome } from '../../ports/links.ts'
@@ -90,7 +91,11 @@ export async function saveTails(
       removes: true,
       partitions: 1,
       configs: SETTINGS,
-      role: { ...NO_ROLE, sourceId: markOf(one) },
+      role: {
+        ...NO_ROLE,
+        sourceId: markOf(one),
+        writers: savedWriters(deps.member.image().clusterId, one.role, one.tails),
+      },
     },
   ])
   const stewardEpoch = deps.epoch()

@@ -9,6 +9,7 @@ import { MiB, offset } from '../../../../base/units.ts'
 import { QUEUE_TOPIC } from '../../../../cluster/decide/internal-topics.ts'
 import { automaticReplicas, type NewTopic } from '../../../../cluster/decide/topics.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
+import { originsOf } from '../../../../cluster/links/writers.ts'
 import { isDeadJobsTopic } from '../../../../cluster/topic-name.ts'
 import type { Codec } from '../../../../ports/compression.ts'
 import { RECORD_OVERHEAD_BYTES } from '../../../../record/batch-writer.ts'
@@ -16,6 +17,8 @@ import { buildBatch, type NewRecord } from '../../../../record/builder.ts'
 import * as header from '../../../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
 import type { Partition } from '../../../../replication/partition.ts'
+import { forCopy } from '../../../schemas/core/codec/records.ts'
+import { foreignClusters } from '../../../schemas/ports/origins.ts'
 import type { Mark, Span } from '../../core/spans.ts'
 import type { DeadJob } from '../../ports/queues.ts'
 import { groupSettings, type QueueLeaderDeps } from './context.ts'
@@ -92,13 +95,16 @@ export async function writeDeadLetters(
       ? await readOriginals(deps, source, due[0]?.from ?? 0)
       : noOriginals(Infinity)
   const timestampMs = Math.floor(ports.clock.wallMs())
+  const origins = originsOf(deps.member.image(), leader.topic)
   const letters: NewRecord[] = []
   let room =
     Math.min(settings.topic(topic.configs).messageBytesMax, BATCH_BYTES_MAX) - header.HEADER_BYTES
   let end = 0
   filling: for (const { from, to, mark } of due) {
     for (let at = from; at < Math.min(to, originals.to); at++) {
-      const discard = { at, mark, original: originals.find(at), timestampMs }
+      const found = originals.find(at)
+      const original = found && forCopy(found, foreignClusters(origins, leader.index, found))
+      const discard = { at, mark, original, timestampMs }
       const letter = (keeps ? jobLetter : kafkaLetter)(source, discard)
       room -= sizeOf(letter)
       if (room < 0 && letters.length > 0) break filling

@@ -9,6 +9,7 @@ import { onDemand } from '../../../../broker/assembly/on-demand.ts'
 import type { Service } from '../../../../broker/assembly/services.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { historyOf } from '../../../../cluster/links/state.ts'
+import { originsOf } from '../../../../cluster/links/writers.ts'
 import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { NO_SCHEMA_RULES } from '../../../../config/resources/schema-rules.ts'
 import { lazy } from '../../../../flow/lazy.ts'
@@ -47,7 +48,15 @@ export function payloads(deps: PayloadsDeps): Service & Payloads {
       return topicPrefix(topic && settings.topic(topic.configs).schemaContext)
     }
     const { clock } = ports
-    const service = new PayloadService({ ...deps, clock, run, background, registryId, prefixOf })
+    const service = new PayloadService({
+      ...deps,
+      clock,
+      run,
+      background,
+      registryId,
+      prefixOf,
+      originsOf: (name) => originsOf(member.image(), name),
+    })
     return { service, verdicts: new Verdicts(ports) }
   }
   const { service: load, loaded: opened } = onDemand(supervisor, { name: 'payloads', code, open })
@@ -133,7 +142,7 @@ export function payloads(deps: PayloadsDeps): Service & Payloads {
     },
     async read(from, request, call) {
       const { service } = await load()
-      return service.decode(from.topic, request, await deps.upstream.read(from, request, call))
+      return service.decode(from, request, await deps.upstream.read(from, request, call))
     },
   }
 }

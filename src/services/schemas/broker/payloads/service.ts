@@ -5,11 +5,12 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { SchemaRules, SubjectStrategy } from '../../../../config/resources/schema-rules.ts'
-import type { Batches, ReadRequest } from '../../../../ports/upstream.ts'
+import type { Batches, Place, ReadRequest } from '../../../../ports/upstream.ts'
 import { nextOffset } from '../../../../record/header.ts'
 import type { Refusal } from '../../../../replication/partition.ts'
 import type { Part, SchemaKey } from '../../core/codec/framing.ts'
 import { DEFAULT_PREFIX, contextOf, qualified } from '../../ports/contexts.ts'
+import type { Origins } from '../../ports/origins.ts'
 import type { Encoding } from '../../ports/payloads.ts'
 import type { RegisteredSchema } from '../../ports/schemas.ts'
 import { Known, type KnownDeps } from './known.ts'
@@ -35,6 +36,7 @@ export interface PayloadDeps extends KnownDeps {
   readonly run: RunTasks
   /** Returns the prefix of the context that a topic's settings name, or ''. */
   readonly prefixOf: (topic: string) => string
+  readonly originsOf: (topic: string) => Origins
   /** Whether subjects have ACLs. A reader may then decode only with its topic's schemas. */
   readonly isGuarded: boolean
   readonly background: (work: Promise<void>) => void
@@ -136,7 +138,11 @@ export class PayloadService {
   }
 
   /** Decodes the result of a read, and releases it. The new result may end earlier. */
-  async decode(topic: string, request: ReadRequest, stored: Batches): Promise<Batches> {
+  async decode(
+    { topic, partition }: Place,
+    request: ReadRequest,
+    stored: Batches,
+  ): Promise<Batches> {
     const bytes = concatBytes(stored.parts)
     const { start, end, nextOffset: next } = stored
     stored.release()
@@ -149,6 +155,8 @@ export class PayloadService {
       era: this.#current().era,
       from,
       bytesMax,
+      partition,
+      origins: this.#deps.originsOf(topic),
       decompressedMax: DECOMPRESSED_BYTES_MAX,
       schemas,
     } as const

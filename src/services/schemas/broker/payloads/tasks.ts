@@ -3,6 +3,7 @@
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import type { Refusal } from '../../../../replication/partition.ts'
 import type { Part, SchemaKey } from '../../core/codec/framing.ts'
+import type { Origins } from '../../ports/origins.ts'
 import { faultMessage, type Fault } from '../../ports/payloads.ts'
 import type { RegisteredSchema } from '../../ports/schemas.ts'
 
@@ -29,7 +30,13 @@ export type Task = {
   readonly schemas: ReadonlyMap<SchemaKey, RegisteredSchema | null>
 } & (
   | { readonly kind: 'admit'; readonly plans: Readonly<Record<Part, Plan>> }
-  | { readonly kind: 'decode'; readonly from: number; readonly bytesMax: number }
+  | {
+      readonly kind: 'decode'
+      readonly from: number
+      readonly bytesMax: number
+      readonly partition: number
+      readonly origins: Origins
+    }
 )
 
 /** The first use of a schema's type in a task. */

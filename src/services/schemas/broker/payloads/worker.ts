@@ -17,6 +17,7 @@ import { unframe, type Part, type SchemaKey } from '../../core/codec/framing.ts'
 import { JsonEncoder, PARTS, decodeRecord, framingHeader } from '../../core/codec/records.ts'
 import { namedSchema, unknownSchema } from '../../core/codec/records.ts'
 import { SchemaError } from '../../core/limits.ts'
+import { foreignClusters } from '../../ports/origins.ts'
 import { TASK_SCHEMAS_LENGTH_MAX, lengthOf, recordRefusal } from './tasks.ts'
 import type { Outcome, Task, Use } from './tasks.ts'
 
@@ -238,7 +239,8 @@ export class PayloadWorker {
         for (const record of header.isControl(batch, 0) ? [] : readBatch(batch, 0, source)) {
           if (record.offset < task.from) continue
           if (PARTS.filter((part) => !run.has(namedSchema(record, part))).length > 0) continue
-          const decoded = decodeRecord(record, codecsOf)
+          const foreign = foreignClusters(task.origins, task.partition, record)
+          const decoded = decodeRecord(record, foreign, codecsOf)
           records.push({ ...decoded, offsetDelta: record.offset - baseOffset })
           room -= recordBytes(decoded)
           if (!run.affords(record)) room = 0

@@ -1,5 +1,6 @@
 // Applies codecs to the keys and values of records. Brokers and the command line share these rules.
 import { equalBytes } from '../../../../base/bytes.ts'
+import { SYNCED_SETTING, withOrigin } from '../../ports/origins.ts'
 import { DOUBTS, PayloadError, type Codec, type Codecs } from './codec.ts'
 import { utf8Bytes, utf8Of } from './cursor.ts'
 import { SCHEMA_HEADERS, prefixOf, schemaKeyOf, unframe } from './framing.ts'
@@ -45,6 +46,23 @@ export function namedSchema(record: Payloaded, part: Part): SchemaKey | null {
 export const unknownSchema = (key: SchemaKey): PayloadError =>
   new PayloadError(`names the schema ${key}, which is not registered`)
 
+/** Throws PayloadError for an id of another registry. `foreign` is from `foreignClusters`. */
+export function checkOrigin(key: SchemaKey, foreign: string): void {
+  if (foreign === '' || typeof key !== 'number') return
+  throw new PayloadError(
+    `names the schema ${key} of another cluster's registry: decode it there, or link with ` +
+      `--schemas. If both registries have the same ids, add ${foreign} to ${SYNCED_SETTING} ` +
+      'of the topic _schemas',
+  )
+}
+
+/** Returns a record that keeps its origin in another topic. `foreign` is from `foreignClusters`. */
+export function forCopy<Stored extends Payloaded>(record: Stored, foreign: string): Stored {
+  const isPlain = foreign === '' && record.headers.length === 0
+  if (isPlain || !PARTS.some((part) => typeof namedSchema(record, part) === 'number')) return record
+  return { ...record, headers: withOrigin(record.headers, foreign) }
+}
+
 /** Encodes JSON for one type of one schema. */
 export class JsonEncoder {
   readonly codec: Codec
@@ -73,17 +91,19 @@ export class JsonEncoder {
 /**
  * Returns the record with one line of JSON in place of each part that names a schema. A part that
  * cannot be decoded stays, and a header gives the reason. Another one gives a codec's doubt.
- * `codecsOf` may throw PayloadError.
+ * `foreign` is from `foreignClusters`. `codecsOf` may throw PayloadError.
  */
 export function decodeRecord<Stored extends Payloaded>(
   record: Stored,
+  foreign: string,
   codecsOf: (key: SchemaKey, part: Part) => Codecs,
 ): Stored {
-  let decoded = record
+  let decoded = forCopy(record, foreign)
   for (const part of PARTS) {
     const key = namedSchema(record, part)
     if (key === null) continue
     try {
+      checkOrigin(key, foreign)
       const header = framingHeader(record, part)
       const { codec, payloadView } = unframe(
         codecsOf(key, part),

@@ -1,0 +1,72 @@
+// Commands, routes and processors refuse the schema ids of another cluster, on real brokers.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { services } from '../../../../src/cli/wiring.ts'
+import { processor } from '../../../../src/process/process.ts'
+import { runCli } from '../../../cli/harness.ts'
+import { register, send } from '../../schemas/payloads/support.ts'
+import { PATIENT, site, type Site } from './sites.ts'
+
+vi.setConfig({ testTimeout: 180_000 })
+
+const SYNCED = 'schema.registry.synced.clusters'
+const TIERED = '--config remote.storage.enable=true --config tier.upload.max.lag.ms=1000'
+const SQL = `SELECT quantity, kafka_error LIKE '%${SYNCED}%' FROM sales ORDER BY kafka_offset`
+
+const httpOf =
+  ({ url }: Site) =>
+  (path: string, init?: RequestInit) =>
+    fetch(url + path, init)
+
+async function sell(at: Site, name: string, amount: number): Promise<void> {
+  const fields = [{ name, type: 'long' }]
+  await register(httpOf(at), 'sales-value', { type: 'record', name: 'R', fields })
+  const record = { value: { [name]: amount } }
+  const path = '/v1/topics/sales/records?schema=latest'
+  expect(await send(httpOf(at), path, record)).toMatchObject({ status: 200 })
+}
+
+test("No reader takes the source's ids for those of the target", async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'stratalog-bucket-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const store = pathToFileURL(join(folder, 'bucket')).href
+  const [east, west] = [await site(), await site({ store })]
+  await east.ok('topic create sales --partitions 1')
+  await sell(east, 'cents', 1200)
+  await west.ok(`link create dr --from ${east.address}`)
+  await expect
+    .poll(async () => (await west.run('consume sales --until-end')).out, PATIENT)
+    .not.toBe('')
+
+  // This reader meets the first record in a mirror, and the second after the promotion.
+  const following = west.ok(`consume sales --decode --count 2 --format json --url ${west.url}`)
+  await west.ok('link promote dr --yes')
+  await west.ok(`topic alter sales ${TIERED}`)
+  await sell(west, 'quantity', 3)
+  const page = await httpOf(west)('/v1/topics/sales/partitions/0/records?decode=true&offset=0')
+  const { records } = (await page.json()) as { records: object[] }
+  for (const text of [
+    await following,
+    await west.ok(`consume sales --decode --until-end --format json --url ${west.url}`),
+    records.map((record) => JSON.stringify(record)).join('\n'),
+  ]) {
+    expect(text.trim().split('\n')).toEqual([
+      expect.stringContaining(SYNCED),
+      expect.stringContaining('quantity'),
+    ])
+  }
+
+  const query = async (...flags: string[]) =>
+    (await runCli(['query', SQL, '--format', 'csv', ...flags], { services })).out
+  const rows = /\n,true\n3,\n$/
+  expect(await query('--bootstrap', west.address, '--url', west.url)).toMatch(rows)
+  await expect.poll(() => query('--store', store), PATIENT).toMatch(rows)
+
+  await west.ok('topic create copies --partitions 1')
+  const app = processor({ name: 'copy', url: west.url, stateDir: join(folder, 'state') })
+  app.from('sales', { format: 'registry' }).to('copies')
+  await expect(app.step({ budgetMs: 60_000 })).rejects.toThrow(SYNCED)
+})
