@@ -7,6 +7,7 @@ import type { ClusterImage } from '../../../cluster/image.ts'
 import { isRecorded, withSuccessor } from '../../../tier/bucket/history-mark.ts'
 import type { Mark } from '../ports/source.ts'
 import type { LinkDeps } from './context.ts'
+import { orNull } from './tasks.ts'
 
 const PROPERTY = 'history.links'
 /** A snapshot of running disks passes for the cluster if it is younger than this. */
@@ -34,16 +35,22 @@ export class Marks {
     const { log, member, ports } = this.#deps
     await log.fresh.catchUp()
     const [image, atMs, last] = [member.image(), ports.clock.monotonicMs(), this.#last]
-    if (last?.image.topicNames() === image.topicNames() && atMs - last.atMs < RENEWAL_MS)
-      return { mark: last.mark, image }
-    const mark = { token: this.#token, sequence: 0 }
-    await updateProperty(member, PROPERTY, (value) => {
-      const marks = withSuccessor(linksIn(value), null, mark.token)
-      mark.sequence = marks.at(-1)?.sequence ?? 0
-      return JSON.stringify(marks)
-    })
+    const covers = last?.image.topicNames() === image.topicNames()
+    if (covers && atMs - last.atMs < RENEWAL_MS) return { mark: last.mark, image }
+    // A cluster whose disks are full still serves its links.
+    const mark = covers ? ((await orNull(this.#renew())) ?? last.mark) : await this.#renew()
     this.#last = { mark, image, atMs }
     return { mark, image }
+  }
+
+  async #renew(): Promise<Mark> {
+    let sequence = 0
+    await updateProperty(this.#deps.member, PROPERTY, (value) => {
+      const marks = withSuccessor(linksIn(value), null, this.#token)
+      sequence = marks.at(-1)?.sequence ?? 0
+      return JSON.stringify(marks)
+    })
+    return { token: this.#token, sequence }
   }
 
   /** Whether this cluster has given out the mark. Only a denial needs the controller. */

@@ -20,6 +20,8 @@ export interface AclTarget {
 /** The ACLs that a target must have, and what it records of them. */
 export interface AclPlan extends SeenAcls {
   readonly wanted: readonly Acl[]
+  /** The source's ACLs that apply only to the mirrors. */
+  readonly wide: readonly Acl[]
   /** The part of the inherited revocations that the source still lacks. */
   readonly revoked: readonly Acl[]
 }
@@ -79,5 +81,5 @@ export function planAcls(all: readonly Acl[], target: AclTarget): AclPlan {
   const isRevoked = (acl: Acl): boolean => revoked.has(aclKey(acl))
   const copies = [...seen, ...narrowed]
   const wanted = copies.filter((acl) => !isRevoked(acl))
-  return { seen, narrowed, wanted, revoked: copies.filter(isRevoked) }
+  return { seen, narrowed, wanted, wide, revoked: copies.filter(isRevoked) }
 }

@@ -59,7 +59,7 @@ export async function followAcls(
   )
   const inheritance = notebook.of('inheritance', link)
   const target = { options: link.options, mirrors, ownTopics, inheritance }
-  const { wanted, revoked, seen, narrowed } = planAcls(theirs, target)
+  const { wanted, wide, revoked, seen, narrowed } = planAcls(theirs, target)
   await copy(deps, link, wanted)
   // A reversal takes an ACL that was seen and is missing for revoked, so this comes last.
   if (!deepEqual(notebook.read('seen', link.name), { seen, narrowed }))
@@ -69,6 +69,10 @@ export async function followAcls(
   const present = new Set(theirs.map(aclKey))
   const withdrawn = (inheritance?.narrowed ?? []).filter((acl) => !present.has(aclKey(acl)))
   return [
+    ...about(
+      "These ACLs could reach this cluster's own topics, and apply only to mirrors",
+      namesOf(wide),
+    ),
     ...about('These ACLs were revoked here, and still apply in the source', namesOf(revoked)),
     ...about(
       'These ACLs were revoked in the source, but wider ones apply here',

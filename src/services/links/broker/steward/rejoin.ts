@@ -193,13 +193,9 @@ async function mirroring(
   { topic, role: before, source, sourceId, parting, tails, renewal, settings }: Planned,
 ): Promise<TopicChange> {
   const { name, id, partitions } = topic
-  const theirs = source ?? {
-    name,
-    id: sourceId,
-    partitions: partitions.size,
-    settings: null,
-    role: { ...NO_ROLE, generation: before.generation + 1, originalId: before.originalId ?? id },
-  }
+  // A deleted heir stands for a source that has no more than the shared records.
+  const gone = { name, id: sourceId, partitions: partitions.size, settings: null }
+  const theirs = source ?? { ...gone, role: { ...before, state: 'writable' } as const }
   const change = { name, id, before, partitions: theirs.partitions }
   const role = { ...mirrorRole(link, theirs, parting.atMs), ...settings.role, parting }
   if (renewal === null) {
