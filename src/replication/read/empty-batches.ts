@@ -1,10 +1,10 @@
-// Detects reads that contain only empty batches. Compaction and restore leave such batches as
-// placeholders for a range of offsets. A read consists of parts that may split a batch anywhere,
-// even inside its header.
+// Detects reads that contain only empty batches. Compaction, a restore and a failover leave such
+// batches for a range of offsets. A read consists of parts that may split a batch anywhere, even
+// inside its header.
 //
 // KafkaJS repeats a fetch forever if the response has only empty batches. A read therefore skips to
-// the next records. If there are none, the fetch waits and returns the empty batches at its
-// timeout.
+// the next records. If there are none, the view remembers the range. The next fetch there waits,
+// and returns the empty batches at its timeout.
 import { must } from '../../base/assert.ts'
 import { Field, HEADER_BYTES, LOG_OVERHEAD_BYTES, int32At } from '../../record/header.ts'
 

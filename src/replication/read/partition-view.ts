@@ -36,6 +36,7 @@ import { TrafficMeter } from '../traffic-meter.ts'
 
 /** Readable bytes reported for an archived offset. It satisfies any fetch's `min_bytes`. */
 const ARCHIVED_BYTES = 2 ** 31
+const NO_GAP = { from: 0, to: 0 }
 
 /** Serves the reads of one replica. See Partition for the contracts of its methods. */
 export class PartitionView {
@@ -58,6 +59,8 @@ export class PartitionView {
   #seenHighWatermark = -1
   #seenEpoch = -1
   #wasServing = false
+  /** A read has found only empty batches in `[from, to)`. A new epoch may have cut them. */
+  #gap = NO_GAP
 
   constructor(
     host: ReplicaHost,
@@ -130,6 +133,7 @@ export class PartitionView {
     const isServing = this.isOpen || this.isFollowing
     const isSame = highWatermark === this.#seenHighWatermark && assignment.epoch === this.#seenEpoch
     if (isSame && isServing === this.#wasServing) return
+    if (assignment.epoch !== this.#seenEpoch) this.#gap = NO_GAP
     this.#seenHighWatermark = highWatermark
     this.#seenEpoch = assignment.epoch
     this.#wasServing = isServing
@@ -139,17 +143,34 @@ export class PartitionView {
   }
 
   read(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
+    return this.#readRecords(from, limits, from)
+  }
+
+  /** The offsets `[asked, from)` have no records. */
+  #readRecords(
+    from: Offset,
+    limits: FetchLimits,
+    asked: Offset,
+  ): ReadOutcome | Promise<ReadOutcome> {
     const read = this.#readFrom(from, limits)
-    if (!(read instanceof Promise)) return this.#skipEmptyBatches(read, limits)
-    return read.then((found) => this.#skipEmptyBatches(found, limits))
+    if (!(read instanceof Promise)) return this.#skipEmptyBatches(read, limits, asked)
+    return read.then((found) => this.#skipEmptyBatches(found, limits, asked))
   }
 
   /** Reads past a result that has only empty batches. Some clients get stuck on such a result. */
-  #skipEmptyBatches(read: ReadOutcome, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
+  #skipEmptyBatches(
+    read: ReadOutcome,
+    limits: FetchLimits,
+    asked: Offset,
+  ): ReadOutcome | Promise<ReadOutcome> {
     if (read.bytes === 0 || hasRecords(read.parts)) return read
-    if (read.nextOffset >= this.#visibleEnd(limits.isolation)) return read
+    const { nextOffset: to } = read
+    if (to >= this.#visibleEnd(limits.isolation)) {
+      this.#gap = { from: to === this.#gap.to ? Math.min(asked, this.#gap.from) : asked, to }
+      return read
+    }
     read.release()
-    return this.read(read.nextOffset, limits)
+    return this.#readRecords(to, limits, asked)
   }
 
   /** Exclusive end offset of the records visible at this isolation level. */
@@ -272,10 +293,12 @@ export class PartitionView {
 
   /**
    * Counts the bytes readable from `from`, for `min_bytes`, without reading record data. The count
-   * is approximate below the write cache. It is 0 if no record follows.
+   * is approximate below the write cache. It is 0 in a known gap at the end.
    */
   readableBytes(from: Offset, isolation: Isolation): number {
     if (from < this.log.logStart || from >= this.#highWatermark) return 0
+    const gap = this.#gap
+    if (from < gap.to && from >= gap.from && this.#visibleEnd(isolation) <= gap.to) return 0
     if (from < this.log.localStart && this.tier?.hasRecords(from) !== false) return ARCHIVED_BYTES
     return this.#reader.bytesBetween(from, this.#visibleEnd(isolation))
   }
