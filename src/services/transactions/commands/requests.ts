@@ -13,7 +13,7 @@ import * as producers from '../../../wire/messages/61-describe-producers.ts'
 import * as describe from '../../../wire/messages/65-describe-transactions.ts'
 import * as list from '../../../wire/messages/66-list-transactions.ts'
 import type { Input } from '../../../wire/schema.ts'
-import { blockersOf } from '../core/blockers.ts'
+import { MIRRORED, blockersOf } from '../core/blockers.ts'
 
 const writeTxnMarkers = operation(markers.writeTxnMarkersRequest, markers.writeTxnMarkersResponse)
 const describeProducers = operation(
@@ -40,7 +40,9 @@ export interface Transaction extends describe.TransactionState {
 }
 
 /** A transaction that is open in one partition. */
-export interface OpenTransaction extends TopicPartition, producers.ProducerState {}
+export interface OpenTransaction extends TopicPartition, producers.ProducerState {
+  readonly isMirrored: boolean
+}
 
 /** An open transaction and the coordinator's view of it. */
 export interface Blocker extends OpenTransaction {
@@ -114,11 +116,12 @@ function openTransactions(
       )
       const response = await leader.call(describeProducers, { topics })
       for (const { name: topic, partitions } of response.topics) {
-        for (const { partitionIndex: partition, errorCode, activeProducers } of partitions) {
+        for (const { partitionIndex: partition, errorCode, ...state } of partitions) {
           if (errorCode !== ErrorCode.NONE) client.invalidate(topic)
           check(leaderCode(errorCode), `Cannot describe the producers of ${topic}-${partition}`)
-          for (const producer of activeProducers) {
-            if (producer.currentTxnStartOffset >= 0) open.push({ topic, partition, ...producer })
+          const place = { topic, partition, isMirrored: state.errorMessage === MIRRORED }
+          for (const producer of state.activeProducers) {
+            if (producer.currentTxnStartOffset >= 0) open.push({ ...place, ...producer })
           }
         }
       }

@@ -61,7 +61,7 @@ const blockerRow = ({ owner, isHanging, ...open }: Blocker): Row => ({
   producer: open.producerId,
   epoch: open.producerEpoch,
   id: owner?.transactionalId ?? null,
-  state: isHanging ? 'hanging' : (owner?.transactionState ?? null),
+  state: isHanging ? 'hanging' : open.isMirrored ? 'mirrored' : (owner?.transactionState ?? null),
   openMs: owner === null || isHanging ? null : openMs(owner),
 })
 
@@ -178,6 +178,8 @@ async function abortInPartition(client: Client, flags: AbortFlags): Promise<stri
   const found = blockers.find((one) => one.producerId === producerId)
   const place = `${flags.topic ?? ''}-${flags.partition ?? ''}`
   if (found === undefined) return `producer ${producerId} has no open transaction in ${place}`
+  if (found.isMirrored)
+    throw new CheckFailedError(`${place} is a mirror: end the transaction at its source`)
   if (found.owner !== null && !found.isHanging) return abortLive(client, found.owner)
   if (found.owner === null && flags.force !== true) {
     throw new CheckFailedError(

@@ -3,12 +3,17 @@
 // while they are asked, so the order of the questions matters. The caller asks them.
 import type { TopicPartitions } from './state.ts'
 
+/** The message with which DescribeProducers marks a partition of a mirror. */
+export const MIRRORED = 'The producers of a mirror belong to its source'
+
 /** A transaction that is open in one partition. */
 export interface OpenBranch {
   readonly topic: string
   readonly partition: number
   readonly producerId: number
   readonly currentTxnStartOffset: number
+  /** Set in a mirror. The source ends it, and an equal id here is another producer. */
+  readonly isMirrored?: boolean
 }
 
 /** A coordinator's view of a producer. */
@@ -36,6 +41,7 @@ export async function blockersOf<Open extends OpenBranch, Known extends Owner>(
   const found = await askCoordinators(open)
   const owners = new Map(found.map((one) => [one.producerId, one]))
   const blockers = open.map((one) => {
+    if (one.isMirrored === true) return { ...one, owner: null, isHanging: false }
     const owner = owners.get(one.producerId) ?? null
     const isKnown = owner?.topics.some(
       ({ topic, partitions }) => topic === one.topic && partitions.includes(one.partition),

@@ -55,11 +55,15 @@ export class TransactionAdmin {
     return { items, searched }
   }
 
-  /** Lists the transactions that are open in the partitions that the principal may read. */
+  /**
+   * Lists the transactions that are open in the partitions that the principal may read. Those of a
+   * mirror belong to its source.
+   */
   open(): Open[] {
     const { access, partitions } = this.#actor
     const found: Open[] = []
-    for (const { topic, index: partition, isOpen, log } of partitions.open()) {
+    for (const { topic, index: partition, isOpen, log, rules } of partitions.open()) {
+      if (rules.readOnly?.isCopy === true) continue
       const { producers } = log.state
       const { count, spans } = producers.parts.open
       if (!isOpen || count === 0 || !access.allows(Operation.READ, TOPIC, topic)) continue

@@ -1,9 +1,11 @@
 // DescribeProducers returns the idempotent producer state of any local replica (KIP-664).
+// A mirror adds a message without an error code, because its producers belong to its source.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { perResource } from '../../../../broker/handlers/shared/access-rule.ts'
 import type { Api, ApiDeps } from '../../../../broker/handlers/shared/api.ts'
 import { defineApi } from '../../../../broker/handlers/shared/api.ts'
 import type { Handler } from '../../../../broker/handlers/shared/handler.ts'
+import { isCopy, roleOf } from '../../../../cluster/links/state.ts'
 import { validateTopicName } from '../../../../cluster/topic-name.ts'
 import { Operation, ResourceType } from '../../../../security/acl/acl.ts'
 import type {
@@ -16,6 +18,7 @@ import {
   describeProducersResponse,
 } from '../../../../wire/messages/61-describe-producers.ts'
 import type { Input } from '../../../../wire/schema.ts'
+import { MIRRORED } from '../../core/blockers.ts'
 
 /** Handles DescribeProducers. */
 const describeProducers =
@@ -46,7 +49,8 @@ const describeProducers =
         ...producer,
         currentTxnStartOffset: producer.transactionStart,
       }))
-      return { partitionIndex, activeProducers }
+      const isMirror = isCopy(roleOf(partitions.image(), found.log.identity.topicId))
+      return { partitionIndex, activeProducers, errorMessage: isMirror ? MIRRORED : null }
     }
     const results = topics.map(async ({ name, partitionIndexes }) => ({
       name,
