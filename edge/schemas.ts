@@ -135,6 +135,7 @@ export const TOPIC: Schema = object(
     replicas: unsigned('Replication factor. A single broker omits it.'),
     settings,
     originalId: { type: 'string', description: 'Its first id, if a link has copied it.' },
+    retryId: { type: 'string', description: 'The id that its idempotency keys belong to.' },
     readOnly: { type: 'string', description: 'Why a link keeps clients from writing.' },
     rewinds: {
       type: 'array',

@@ -19,7 +19,8 @@
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
-import { UNCOMMITTED, type Appended, type Place, type Upstream } from '../../src/ports/upstream.ts'
+import { UNCOMMITTED } from '../../src/ports/upstream.ts'
+import type { Appended, Place, TopicInfo, Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import { compareBatch } from '../../src/record/compare.ts'
 import { producerIdFrom } from '../../src/record/named-producers.ts'
@@ -84,8 +85,8 @@ export interface OnceDeps extends SectionSource {
 /** The destination of an idempotent append. */
 export interface OnceTarget {
   readonly to: Place
-  /** Unlike the topic's name, its id is never reused. */
-  readonly topicId: string
+  /** Unlike the topic's name, its ids are never reused. The retry id is the same in a mirror. */
+  readonly topic: Pick<TopicInfo, 'id' | 'retryId'>
   readonly batchBytesMax: number
 }
 
@@ -96,7 +97,8 @@ export async function appendOnce(
   idempotency: Idempotency,
   records: Records,
 ): Promise<Appended[]> {
-  const { to, topicId, batchBytesMax } = target
+  const { to, topic, batchBytesMax } = target
+  const topicId = topic.retryId ?? topic.id
   const deriveId = (...names: string[]): number =>
     producerIdOf(deps.crypto, [idempotency.kind, topicId, idempotency.name, ...names])
   const batch = new BatchWriter(deps.crypto)

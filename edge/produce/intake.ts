@@ -177,7 +177,7 @@ export class Intake {
       },
       read: () => Promise.reject(new OperatingError('retry', 'No broker answers')),
     }
-    const target = { to: { topic: info.name, partition }, topicId: info.id, batchBytesMax }
+    const target = { to: { topic: info.name, partition }, topic: info, batchBytesMax }
     await appendOnce({ ...this.#deps, upstream }, target, idempotency, records)
     return batches
   }

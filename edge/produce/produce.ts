@@ -277,7 +277,7 @@ export class ProduceHandler {
       return batcher.append(to, records, batchBytesMax, topic.isDiskless)
     }
     try {
-      const target = { to, topicId: topic.info.id, batchBytesMax }
+      const target = { to, topic: topic.info, batchBytesMax }
       const deps = { ...this.#deps, decompressedMax: this.#deps.limits.decompressedBytesMax }
       const appended = await appendOnce(deps, target, idempotency, records)
       const ranges = appended.map(({ baseOffset, endOffset, isDuplicate }) => {

@@ -120,9 +120,11 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
 }
 
 function toJson(context: Context, topic: TopicInfo): object {
-  const { id, name, partitions, replicas, placement, originalId, readOnly, rewinds } = topic
+  const { id, name, partitions, replicas, placement, originalId, retryId, readOnly, rewinds } =
+    topic
   const settings = may(context, 'settings', name) ? topic.settings : {}
-  return { id, name, partitions, replicas, settings, placement, originalId, readOnly, rewinds }
+  const linked = { originalId, retryId, readOnly, rewinds }
+  return { id, name, partitions, replicas, settings, placement, ...linked }
 }
 
 /** Returns an existing topic if the caller may see it and compare it with `requested`. */

@@ -185,8 +185,9 @@ const isUnknownTopic = (error: unknown): boolean =>
 
 function topicOf(value: unknown, isWrite: boolean): TopicInfo {
   const json = typeof value === 'object' && value !== null ? value : {}
-  const { id, name, partitions, settings, replicas, placement, originalId, readOnly, rewinds } =
-    json as Readonly<Record<string, unknown>>
+  const fields = json as Readonly<Record<string, unknown>>
+  const { id, name, partitions, settings, replicas, placement } = fields
+  const { originalId, retryId, readOnly, rewinds } = fields
   const isTopic = typeof id === 'string' && typeof name === 'string'
   if (!isTopic || typeof settings !== 'object' || settings === null) throw invalidResponse(isWrite)
   const entries = Object.entries(settings).map(([key, text]) => [key, String(text)] as const)
@@ -199,6 +200,7 @@ function topicOf(value: unknown, isWrite: boolean): TopicInfo {
     // The gateway only passes the placement on to its client.
     ...(Array.isArray(placement) && { placement: placement as Placement[] }),
     ...(typeof originalId === 'string' && { originalId }),
+    ...(typeof retryId === 'string' && { retryId }),
     ...(typeof readOnly === 'string' && { readOnly }),
     ...(Array.isArray(rewinds) && { rewinds: rewinds as NonNullable<TopicInfo['rewinds']> }),
   }

@@ -81,6 +81,8 @@ export interface TopicInfo {
   readonly placement?: readonly Placement[]
   /** The id in the cluster that created the topic, if a link has copied it. */
   readonly originalId?: string | undefined
+  /** Replaces `id` in the identity of idempotent requests, if a link has passed one on. */
+  readonly retryId?: string | undefined
   /** Why a link keeps clients from writing. */
   readonly readOnly?: string | undefined
   /** The records from `end` on are void in an archive that was last written before `epoch`. */

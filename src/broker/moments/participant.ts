@@ -1,7 +1,7 @@
 // Every broker's part in a moment. It holds the commits of its coordinators and reports the
 // partitions that it leads. It also keeps compaction below the cut: a record beyond the cut must
 // not cancel an older one, because a restore would then lose both.
-import { hasUserRecords } from '../../cluster/topic-name.ts'
+import { HTTP_TRANSACTIONS_TOPIC, hasUserRecords } from '../../cluster/topic-name.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Partition } from '../../replication/partition.ts'
@@ -32,7 +32,10 @@ export type Participant = {
   ) => Promise<NonNullable<Awaited<ReturnType<Participants[Name]>>>>
 }
 
-type ParticipantDeps = Pick<MomentDeps, 'member' | 'partitions' | 'stores' | 'transactions'>
+type ParticipantDeps = Pick<MomentDeps, 'member' | 'partitions' | 'stores' | 'transactions'> & {
+  /** Also reports the partitions with the keys of HTTP transactions. */
+  readonly readsReceipts?: boolean
+}
 
 /** Returns this broker's part in the moments of a store or of a link. */
 export function participate(deps: ParticipantDeps): Participant {
@@ -64,11 +67,14 @@ export function serveMoments(deps: MomentDeps): Participants {
   }
 }
 
-async function readPositions({ member, partitions, stores }: ParticipantDeps): Promise<Report[]> {
+async function readPositions(deps: ParticipantDeps): Promise<Report[]> {
+  const { member, partitions, stores, readsReceipts = false } = deps
   const reports: Report[] = []
   const names = stores.map(({ name }) => name)
   for (const topic of [...member.image().allTopics()]) {
-    const entry = hasUserRecords(topic.name) ? partitions.byId(topic.id) : null
+    const isRead =
+      hasUserRecords(topic.name) || (readsReceipts && topic.name === HTTP_TRANSACTIONS_TOPIC)
+    const entry = isRead ? partitions.byId(topic.id) : null
     if (entry === null) continue
     for (const { index, leader: id } of topic.partitions.values()) {
       if (id !== member.peers.selfId) continue

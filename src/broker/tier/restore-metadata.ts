@@ -5,6 +5,7 @@ import {
   TRANSACTION_FEATURE,
 } from '../../cluster/decide/features.ts'
 import { icebergMark } from '../../cluster/iceberg-rules.ts'
+import { inheritedRetryId } from '../../cluster/links/retries.ts'
 import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts'
 import { continued, originsOf } from '../../cluster/links/writers.ts'
 import { NO_ROLE } from '../../services/links/core/plan.ts'
@@ -85,13 +86,18 @@ export async function writeMetadata(
     records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value })
   }
   for (const { id, name, partitions } of image.allTopics()) {
-    if (ids.has(id) || roleOf(image, id) === undefined) continue
+    const role = roleOf(image, id)
+    if (ids.has(id) || role === undefined) continue
     const ends = Array.from(
       { length: partitions.size },
       (_, at) => found.get(keyOf(id, at))?.archivedEnd ?? 0,
     )
     const eras = continued(originsOf(image, name).eras, ends, image.clusterId)
-    const kept = { originalId: roleOf(image, id)?.originalId, writers: { generation: 0, eras } }
+    const kept = {
+      originalId: role.originalId,
+      retryId: inheritedRetryId(role),
+      writers: { generation: 0, eras },
+    }
     records.push(valueRecord(Owner.role + id, 'role', { ...NO_ROLE, ...kept }))
   }
   if ([...image.allTopics()].some(({ id }) => isCopy(roleOf(image, id)))) {

@@ -8,6 +8,7 @@ import { deepEqual } from '../image-delta.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
 import { REGISTRY_SETTING } from '../topic-name.ts'
+import { retryIdOf } from './retries.ts'
 import { Owner, isCopy, rewindsOf, roleOf, valueRecord, writeRefusal } from './state.ts'
 
 /** The settings that every mirror takes from its source. */
@@ -28,7 +29,7 @@ export function checkWritable(image: ClusterImage, topicId: string): void {
 export function linkInfo(
   image: ClusterImage,
   { id, partitions }: TopicImage,
-): Pick<TopicInfo, 'originalId' | 'readOnly' | 'rewinds'> {
+): Pick<TopicInfo, 'originalId' | 'retryId' | 'readOnly' | 'rewinds'> {
   const role = roleOf(image, id)
   if (role === undefined) return {}
   const readOnly = writeRefusal(image, id)
@@ -37,6 +38,7 @@ export function linkInfo(
   )
   return {
     originalId: role.originalId,
+    retryId: retryIdOf(image, role),
     ...(readOnly !== null && { readOnly }),
     ...(rewinds.length > 0 && { rewinds }),
   }

@@ -92,6 +92,9 @@ export interface Role {
   readonly sourceId: string
   /** Its id in the cluster that created it. The records of a stream depend on that id. */
   readonly originalId?: string
+  /** The retry id that it has inherited, and the one that a mirror's source has (retries.ts). */
+  readonly retryId?: string | undefined
+  readonly sourceRetryId?: string | undefined
   /** The ids of the clusters through which a mirror's records have come. */
   readonly origins: readonly string[]
   /** The clusters that wrote its records. Read them with `erasOf`, which checks `generation`. */

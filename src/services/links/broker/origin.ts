@@ -27,6 +27,7 @@ import type { LinkDeps } from './context.ts'
 import type { Endings } from './copy/endings.ts'
 import { leaderOf } from './copy/log.ts'
 import { Marks } from './marks.ts'
+import { receiptEnds } from './receipts.ts'
 import type { TopicList } from './source/survey.ts'
 import { commitAll, orNull, type Task, type Tasks } from './tasks.ts'
 
@@ -50,7 +51,7 @@ export class Origin {
   #next: Promise<Capture> | null = null
 
   constructor(deps: LinkDeps, tasks: Tasks, endings: Endings) {
-    const own = participate({ ...deps, stores: [] })
+    const own = participate({ ...deps, stores: [], readsReceipts: true })
     const define = <Q, R>(name: string, handle: (request: Q) => Promise<R>): Task<Q, R | null> => {
       const task = tasks.define(name, handle)
       return (id, request) => orNull(task(id, request))
@@ -125,6 +126,7 @@ export class Origin {
       topics,
       progress: progressOf({ ...captured, topics: visible }).filter(({ group }) => shows(group)),
       activeGroups: [...active.values()].flatMap((groups) => groups ?? []).filter(shows),
+      receipts: receiptEnds(member.image(), captured),
     }
   }
 

@@ -17,6 +17,7 @@ import { serveEndings } from './copy/endings.ts'
 import { serveGroups } from './groups.ts'
 import { Orders } from './orders.ts'
 import { Origin } from './origin.ts'
+import { serveReceipts, type ReceiptTasks } from './receipts.ts'
 import { Stewards } from './steward/stewards.ts'
 import { Tasks, expected } from './tasks.ts'
 
@@ -26,6 +27,7 @@ export class LinkService implements Service {
   readonly #deps: LinkDeps
   readonly #copiers: Copiers
   readonly #origin: Origin
+  readonly #receipts: ReceiptTasks
   readonly #stewards: Stewards
   readonly #orders: Orders
   #isClosed = false
@@ -38,8 +40,15 @@ export class LinkService implements Service {
     this.#deps = deps
     this.#copiers = new Copiers(deps, tasks)
     this.#origin = new Origin(deps, tasks, endings)
+    this.#receipts = serveReceipts(deps, tasks)
     this.#stewards = new Stewards(
-      { ...deps, endings, writeProgress, exchange: this.#copiers.exchange },
+      {
+        ...deps,
+        endings,
+        writeProgress,
+        receipts: this.#receipts,
+        exchange: this.#copiers.exchange,
+      },
       tasks,
     )
     this.#orders = new Orders({ ...deps, endings, stewards: this.#stewards })
@@ -90,6 +99,7 @@ export class LinkService implements Service {
     if (request.action === 'topics') return this.#origin.topics(request, access)
     if (request.action === 'moment') return this.#origin.moment(request, access)
     if (request.action === 'compaction') return this.#origin.compaction(request, access)
+    if (request.action === 'receipts') return this.#receipts.read(request, access)
     if (request.action === 'list' || request.action === 'status') return this.#orders.run(request)
     demand(actor, Operation.CLUSTER_ACTION)
     const { action, name } = request

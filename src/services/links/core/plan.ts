@@ -4,6 +4,7 @@ import { QUEUE_TOPIC } from '../../../cluster/decide/internal-topics.ts'
 import { deepEqual } from '../../../cluster/image-delta.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import type { TopicChange } from '../../../cluster/links/decide.ts'
+import { inheritedRetryId } from '../../../cluster/links/retries.ts'
 import { isCopy, linksOf, roleOf } from '../../../cluster/links/state.ts'
 import type { Link, Parting, Role } from '../../../cluster/links/state.ts'
 import { mirroredWriters } from '../../../cluster/links/writers.ts'
@@ -140,6 +141,7 @@ export const mirrorRole = (link: Link, source: SourceTopic, sinceMs: number): Ro
   generation: source.role?.generation ?? 0,
   sourceId: source.id,
   originalId: source.role?.originalId ?? source.id,
+  sourceRetryId: inheritedRetryId(source.role) ?? source.id,
   origins: [link.source.clusterId, ...(isCopy(source.role) ? (source.role?.origins ?? []) : [])],
   writers: mirroredWriters(source.role, link.source.clusterId),
   followed: source.settings ?? {},
@@ -222,11 +224,19 @@ function planTopic(
   if (role.state === 'mirror') {
     if (role.sourceId !== source.id || role.origins[0] !== link.source.clusterId)
       return ['recreated', 'The source has made the topic anew, and the mirror has the former one']
-    const { generation, origins } = mirrorRole(link, source, 0)
+    const { generation, origins, sourceRetryId } = mirrorRole(link, source, 0)
     const writers = mirroredWriters(theirs, link.source.clusterId)
     const { changes: configs, role: recorded } = following(topic.configs, role, source)
     const { isStranded: _, ...former } = role
-    const next = { ...former, ...recorded, link: link.name, generation, origins, writers }
+    const next = {
+      ...former,
+      ...recorded,
+      link: link.name,
+      generation,
+      origins,
+      writers,
+      sourceRetryId,
+    }
     if (configs.length > 0 || partitions > topic.partitions.size || !deepEqual(role, next))
       plan.changes.push({ ...asIn(image, name), partitions, configs, role: next })
     return null

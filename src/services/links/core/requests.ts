@@ -173,6 +173,14 @@ const REQUESTS: Readonly<Record<(LinkRequest | SourceRequest)['action'], Check>>
   topics: objectOf({ action: text, version: whole(0) }),
   moment: objectOf({ action: text, reader: text, needed }),
   compaction: objectOf({ action: text, partitions: listOf(led, Infinity) }),
+  receipts: objectOf({
+    action: text,
+    topicId: text,
+    partition: whole(0),
+    stable: whole(0),
+    end: whole(0),
+    to: whole(0),
+  }),
   fence,
   release: fence,
 }

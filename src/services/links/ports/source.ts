@@ -37,6 +37,15 @@ export interface Moment {
   readonly progress: readonly Progress[]
   /** The groups that have members. */
   readonly activeGroups: readonly string[]
+  /** The ends of the receipts of HTTP transactions. Missing if the source does not tell them. */
+  readonly receipts?: { readonly topicId: string; readonly ends: readonly number[] } | undefined
+}
+
+/** Asks for the receipts whose commit lies in `[end, to)`. None of them lies below `stable`. */
+export interface ReceiptsRequest extends Omit<Position, 'start'> {
+  readonly topicId: string
+  readonly partition: number
+  readonly to: number
 }
 
 /** How far the leader of a partition has compacted it (log/compaction/purge-offset.ts). */
@@ -53,6 +62,7 @@ export interface Mark {
 
 /** The requests of a link to a Stratalog source. */
 export type SourceRequest =
+  | ({ readonly action: 'receipts' } & ReceiptsRequest)
   | {
       /** Responds whether the cluster has given out this mark. */
       readonly action: 'history'

@@ -8,6 +8,7 @@
 //   4. Make the topics writable, and raise the producer ids above all mirrored ones.
 import { offset } from '../../../../base/units.ts'
 import { RETRY_OFFSET } from '../../../../cluster/decide/internal-topics.ts'
+import { followsRetries, retryIdOf } from '../../../../cluster/links/retries.ts'
 import type { Link } from '../../../../cluster/links/state.ts'
 import { OffsetGap } from '../../../../tier/bucket/offset-gap.ts'
 import type { Report } from '../../core/cuts.ts'
@@ -130,6 +131,14 @@ export async function planCutover(
     ...about(
       'These mirrors begin at the start time, and lack older records that the source has',
       late.map(({ topic }) => topic.name),
+    ),
+    ...tracker.receipts.warnings(link, cut, latest),
+    ...about(
+      'This cluster is below stratalog.version 5, so a request over HTTP that is repeated here ' +
+        'may be appended again, or pass its fence, in',
+      link.source.kind === 'kafka' || followsRetries(image)
+        ? []
+        : mirrors.map(({ topic }) => topic.name),
     ),
     ...about(
       'These topics lack older records that a group had yet to read',
@@ -307,11 +316,12 @@ export async function release(deps: StewardDeps, tracker: Tracker, link: Link): 
   const atMs = deps.ports.clock.wallMs()
   const topics = frozen.map(({ topic: { name, id }, role: before }) => {
     const parting = before.parting && { ...before.parting, atMs }
+    const own = { ...before, retryId: retryIdOf(deps.member.image(), before) }
     return {
       name,
       id,
       before,
-      role: { ...before, state: 'writable', generation: before.generation + 1, parting } as const,
+      role: { ...own, state: 'writable', generation: before.generation + 1, parting } as const,
     }
   })
   const state = link.state === 'finishing' ? 'promoted' : 'failed-over'

@@ -11,6 +11,7 @@ import type { Acl } from '../../../../security/acl/acl.ts'
 import type { Values } from '../../core/followed.ts'
 import type { Inheritance, Ownership, SeenAcls } from '../../core/handover.ts'
 import type { Moment, Progress } from '../../ports/source.ts'
+import type { Copied } from '../receipts.ts'
 import { later } from '../tasks.ts'
 
 /** A link's cut. Its progress has only the topics that had not stopped. */
@@ -35,6 +36,7 @@ interface Pages extends OwnPages {
   /** The ACLs here that follow the source. */
   readonly acls: readonly Acl[]
   readonly seen: SeenAcls
+  readonly receipts: Copied
   /** The settings of groups, as the link has last copied them. */
   readonly groups: readonly (readonly [group: string, Values])[]
 }

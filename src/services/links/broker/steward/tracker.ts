@@ -16,8 +16,10 @@ import type { LinkDeps } from '../context.ts'
 import type { Copiers } from '../copy/copiers.ts'
 import type { Endings } from '../copy/endings.ts'
 import type { Write, WriteProgress } from '../groups.ts'
+import type { ReceiptTasks } from '../receipts.ts'
 import { orNull } from '../tasks.ts'
 import type { Cut, Notebook } from './notebook.ts'
+import { ReceiptCopier } from './receipt-copier.ts'
 
 /** The parts of the service that stewards use. */
 export interface StewardDeps extends LinkDeps {
@@ -27,6 +29,7 @@ export interface StewardDeps extends LinkDeps {
   readonly exchange: Copiers['exchange']
   readonly endings: Endings
   readonly writeProgress: WriteProgress
+  readonly receipts: ReceiptTasks
 }
 
 /** The intervals at which an unchanged cut, and unchanged offsets, are written again. */
@@ -69,6 +72,7 @@ export class Tracker {
   omissions: readonly string[] = []
   /** The groups that keep their own offsets. */
   keptGroups: readonly string[] = []
+  readonly receipts: ReceiptCopier
   readonly #deps: StewardDeps
   readonly #pending = new PendingMoments()
   #written = new Map<string, Progress>()
@@ -85,6 +89,7 @@ export class Tracker {
     // A link without a source stands in for a deleted one.
     this.cut = cut?.linkId === link.id || link.options.from.length === 0 ? cut : null
     this.held = this.cut
+    this.receipts = new ReceiptCopier(deps, link.name, this.cut)
     this.#heldMs = deps.ports.clock.monotonicMs()
   }
 
@@ -214,6 +219,7 @@ export class Tracker {
     }
     this.cut = this.held = cut
     this.#heldMs = nowMs
+    await this.receipts.store(link, cut, reportsOf)
   }
 
   /** Moves the groups to the cut. A mirror that was made anew has lost their offsets. */
@@ -267,6 +273,7 @@ export class Tracker {
     return [
       ...this.schemaWarnings(link),
       ...this.omissions,
+      ...this.receipts.notes,
       ...(behind.length > 0
         ? [`Groups and the cut wait for ${listed(behind)}`, ...this.#troubles]
         : []),

@@ -301,6 +301,7 @@ export class Watcher {
 
   async #record(): Promise<Moment> {
     const moment = await this.#moment()
+    await this.#tracker.receipts.fetch(this.#source, moment, this.#tracker.reportsOf(this.#link))
     if (!this.#loop.isClosed) this.#tracker.add(moment)
     return moment
   }

@@ -5,11 +5,15 @@
 // no response. Lookups wait until a read_committed read has passed these offsets.
 //
 // A receipt has the transaction's key, and the JSON [digest, [topic, partition, base, end]…].
+// A fifth number is the topic's generation. A reversal cuts records but not their receipts, so one
+// of an earlier generation is void until a link has copied it back from the new source.
 import { Cache } from '../../../../base/collections/cache.ts'
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
+import type { ClusterImage } from '../../../../cluster/image.ts'
+import { mayBeCut } from '../../../../cluster/links/retries.ts'
 import { UNCOMMITTED } from '../../../../ports/upstream.ts'
 import type { NewRecord } from '../../../../record/builder.ts'
 import { batchLength } from '../../../../record/header.ts'
@@ -25,10 +29,18 @@ const WAIT_MS = 2_000
 /** The proof that a transaction has committed. */
 export interface Receipt {
   readonly digest: string
-  readonly ranges: readonly PlacedRange[]
+  readonly ranges: readonly (PlacedRange & { readonly generation?: number })[]
 }
 
-type Stored = [digest: string, ...ranges: [string, number, number, number][]]
+/** A receipt with its key, as a link carries it. */
+export interface KeyedReceipt extends Receipt {
+  readonly key: string
+}
+
+/** The generation of a copied receipt. Its records are shared history, which no reversal cuts. */
+const COPIED = 2 ** 31
+
+type Stored = [digest: string, ...ranges: [string, number, number, number, number?][]]
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -36,8 +48,29 @@ const decoder = new TextDecoder()
 const textOf = ({ digest, ranges }: Receipt): string =>
   JSON.stringify([
     digest,
-    ...ranges.map((one) => [one.topic, one.partition, one.baseOffset, one.endOffset]),
+    ...ranges.map(({ topic, partition, baseOffset, endOffset, generation = 0 }) => {
+      return [topic, partition, baseOffset, endOffset, ...(generation > 0 ? [generation] : [])]
+    }),
   ])
+
+/** Decodes the value of a receipt's record, without its generations. Returns null if it is void. */
+export function receiptOf(image: ClusterImage, text: string): Receipt | null {
+  const [digest, ...stored] = JSON.parse(text) as Stored
+  const ranges: PlacedRange[] = []
+  for (const [topic, partition, baseOffset, endOffset, generation = 0] of stored) {
+    if (mayBeCut(image, { topic, partition, generation })) return null
+    ranges.push({ topic, partition, baseOffset, endOffset })
+  }
+  return { digest, ranges }
+}
+
+const isCopied = (text: string): boolean => (JSON.parse(text) as Stored)[1]?.[4] === COPIED
+
+/** Marks a receipt as copied from another cluster. */
+export const copyOf = (receipt: KeyedReceipt): KeyedReceipt => ({
+  ...receipt,
+  ranges: receipt.ranges.map((range) => ({ ...range, generation: COPIED })),
+})
 
 /** Encodes a receipt for the log. */
 export const recordOf = (key: string, receipt: Receipt, timestampMs: number): NewRecord => {
@@ -46,7 +79,7 @@ export const recordOf = (key: string, receipt: Receipt, timestampMs: number): Ne
 
 /** The receipts of one partition, during one leader epoch. */
 export class Receipts {
-  readonly #deps: Pick<TransactionDeps, 'log' | 'ports'>
+  readonly #deps: Pick<TransactionDeps, 'log' | 'member' | 'ports'>
   readonly #target: Target
   /** Values by key. A lookup does not renew one, so memory holds the newest. */
   readonly #texts = new Cache<string, string>({
@@ -57,28 +90,27 @@ export class Receipts {
   readonly #unread = [{ from: 0, to: Infinity }]
   #reading: Promise<void> | null = null
 
-  constructor(deps: Pick<TransactionDeps, 'log' | 'ports'>, target: Target) {
+  constructor(deps: Pick<TransactionDeps, 'log' | 'member' | 'ports'>, target: Target) {
     this.#deps = deps
     this.#target = target
   }
 
   /** Returns the receipt of a key, or null. Throws while an earlier outcome is still open. */
   async find(key: string): Promise<Receipt | null> {
-    while (this.#unread.length > 0 && this.#texts.peek(key) === undefined) {
+    while (this.#unread.length > 0 && this.#peek(key) === null) {
       await (this.#reading ??= this.#readNext().finally(() => (this.#reading = null)))
     }
+    return this.#peek(key)
+  }
+
+  #peek(key: string): Receipt | null {
     const text = this.#texts.peek(key)
-    if (text === undefined) return null
-    const [digest, ...ranges] = JSON.parse(text) as Stored
-    return {
-      digest,
-      ranges: ranges.map(([topic, partition, baseOffset, endOffset]) => ({
-        topic,
-        partition,
-        baseOffset,
-        endOffset,
-      })),
-    }
+    return text === undefined ? null : receiptOf(this.#deps.member.image(), text)
+  }
+
+  /** Whether memory has exactly this receipt. */
+  has(receipt: KeyedReceipt): boolean {
+    return this.#texts.peek(receipt.key) === textOf(receipt)
   }
 
   /** Notes a committed receipt. */
@@ -92,7 +124,7 @@ export class Receipts {
   }
 
   #remember(key: string, text: string): void {
-    if (this.#texts.peek(key) === undefined) this.#texts.set(key, text)
+    if (this.#peek(key) === null || isCopied(text)) this.#texts.set(key, text)
   }
 
   async #readNext(): Promise<void> {

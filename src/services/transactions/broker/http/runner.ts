@@ -8,6 +8,7 @@
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../../../base/errors.ts'
 import { hasCode, type Target } from '../../../../broker/cluster-log/partition-lookup.ts'
+import { writeGeneration } from '../../../../cluster/links/retries.ts'
 import { HTTP_TRANSACTIONS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { Semaphore } from '../../../../flow/semaphore.ts'
 import type { GroupOffset, Place } from '../../../../ports/upstream.ts'
@@ -23,7 +24,7 @@ import type { TransactionClient } from '../client.ts'
 import type { Session } from '../methods.ts'
 import type { ConditionalOffsets, ConditionalOffsetsDeps } from './conditional-offsets.ts'
 import { Producers, RUNNING_MAX, type Producer } from './producers.ts'
-import { Receipts, recordOf, type Receipt } from './receipts.ts'
+import { Receipts, copyOf, recordOf, type KeyedReceipt, type Receipt } from './receipts.ts'
 
 /** Maximum number of transactions that wait for their turn, and their maximum wait. */
 const QUEUED_MAX = 512
@@ -129,6 +130,17 @@ export class Runner {
     })
   }
 
+  /** Stores the receipts of another cluster. They must fit in one batch. */
+  async adopt(receipts: readonly KeyedReceipt[]): Promise<void> {
+    const { log, ports } = this.#deps
+    const copies = receipts.map(copyOf).filter((copy) => !this.#receipts.has(copy))
+    if (copies.length === 0) return
+    const records = copies.map((copy) => recordOf(copy.key, copy, ports.clock.wallMs()))
+    const { leaderEpoch } = this.term
+    await log.appendHere(this.term, buildBatch(records, {}, ports), { leaderEpoch })
+    for (const copy of copies) this.#receipts.add(copy.key, copy)
+  }
+
   #checkWait(queuedMs: number): void {
     if (this.#deps.ports.clock.monotonicMs() <= queuedMs + QUEUED_MS_MAX) return
     throw new OperatingError('retry', 'Too many transactions are waiting: retry later')
@@ -152,14 +164,16 @@ export class Runner {
         await this.#abort(producer, unavailable)
         return { state: 'conflict', ranges: [], conflicts }
       }
+      const image = this.#deps.member.image()
+      const ranges = await this.#append(attempt, transaction.batches)
       const receipt = {
         digest: transaction.digest,
-        ranges: await this.#append(attempt, transaction.batches),
+        ranges: ranges.map((one) => ({ ...one, generation: writeGeneration(image, one.topic) })),
       }
       receiptAt = await this.#appendReceipt(attempt, transaction.key, receipt)
       this.#producers.release(producer, await client.end(attempt.session, true))
       this.#receipts.add(transaction.key, receipt)
-      return { state: 'committed', ranges: receipt.ranges, conflicts: [] }
+      return { state: 'committed', ranges, conflicts: [] }
     } catch (error) {
       if (receiptAt >= 0) this.#receipts.doubt(receiptAt)
       await this.#abort(producer, unavailable)

@@ -61,6 +61,12 @@ export class HttpTransactions implements Transactor {
     return this.#deps.log.atLeader(target, TRANSACT, transaction, 'idempotent write')
   }
 
+  /** Returns the lookup of the partition that has a key. It creates the topic if necessary. */
+  async locator(): Promise<(keyed: Pick<Transaction, 'key'>) => Target> {
+    const topic = await this.#enable()
+    return (keyed) => targetOf(topic, keyed)
+  }
+
   /** Picks the partition of a runner for a transaction without a key. It prefers this broker's. */
   async anyTarget(): Promise<Target> {
     const { id, partitions } = await this.#enable()
@@ -116,7 +122,7 @@ export class HttpTransactions implements Transactor {
 }
 
 /** Partitions that an operator adds stay unused, because keys must not move. */
-function targetOf({ id, partitions }: TopicImage, { key }: Transaction): Target {
+function targetOf({ id, partitions }: TopicImage, { key }: Pick<Transaction, 'key'>): Target {
   const count = Math.min(partitions.size, HTTP_TRANSACTIONS_PARTITIONS)
   return { topicId: id, partition: (murmur2(new TextEncoder().encode(key)) & 0x7fffffff) % count }
 }
