@@ -13,34 +13,31 @@ const PROPERTY = 'history.links'
 /** A snapshot of running disks passes for the cluster if it is younger than this. */
 const RENEWAL_MS = 60_000
 
-/** A mark, and an image all of whose topics were created before it. */
-interface Marked {
-  readonly mark: Mark
-  readonly image: ClusterImage
-}
-
 /** The marks of one process. */
 export class Marks {
   readonly #deps: LinkDeps
   readonly #token: string
-  #last: (Marked & { readonly atMs: number }) | null = null
+  /** `names` has one identity for each set of topics. */
+  #last: { readonly mark: Mark; readonly names: unknown; readonly atMs: number } | null = null
 
   constructor(deps: LinkDeps) {
     this.#deps = deps
     this.#token = hex(deps.ports.crypto.randomBytes(8))
   }
 
-  /** Returns the current image with its mark. Throws `retry` without a controller. */
-  async current(): Promise<Marked> {
-    const { log, member, ports } = this.#deps
-    await log.fresh.catchUp()
-    const [image, atMs, last] = [member.image(), ports.clock.monotonicMs(), this.#last]
-    const covers = last?.image.topicNames() === image.topicNames()
-    if (covers && atMs - last.atMs < RENEWAL_MS) return { mark: last.mark, image }
+  /** Returns a mark that is later than all topics of `image`. Throws `retry`. */
+  async covering(image: ClusterImage): Promise<Mark> {
+    const [names, atMs, last] = [
+      image.topicNames(),
+      this.#deps.ports.clock.monotonicMs(),
+      this.#last,
+    ]
+    const covers = last?.names === names
+    if (covers && atMs - last.atMs < RENEWAL_MS) return last.mark
     // A cluster whose disks are full still serves its links.
     const mark = covers ? ((await orNull(this.#renew())) ?? last.mark) : await this.#renew()
-    this.#last = { mark, image, atMs }
-    return { mark, image }
+    this.#last = { mark, names, atMs }
+    return mark
   }
 
   async #renew(): Promise<Mark> {

@@ -67,8 +67,13 @@ export class Origin {
     this.#announce = tasks.define('announce', (need: Need) => this.#hear(need))
   }
 
-  async topics({ version }: Request<'topics'>, access: Rights): Promise<TopicList> {
-    const { image, mark } = await this.marks.current()
+  async topics(
+    { action, version }: Request<'topics' | 'follow'>,
+    access: Rights,
+  ): Promise<TopicList> {
+    await this.#deps.log.fresh.catchUp()
+    const image = this.#deps.member.image()
+    const mark = action === 'follow' ? await this.marks.covering(image) : undefined
     if (image.version === version) return { version, mark, topics: null }
     const visible = [...image.allTopics()].filter(
       (topic) => hasUserRecords(topic.name) && may(access, Operation.DESCRIBE, topic),

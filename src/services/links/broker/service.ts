@@ -96,7 +96,7 @@ export class LinkService implements Service {
     const request = checkRequest(body)
     if (request.action === 'history') return this.#origin.marks.has(request.mark)
     if (request.action === 'handover') return this.#stewards.handover(request.name)
-    if (request.action === 'topics') return this.#origin.topics(request, access)
+    if ('version' in request) return this.#origin.topics(request, access)
     if (request.action === 'moment') return this.#origin.moment(request, access)
     if (request.action === 'compaction') return this.#origin.compaction(request, access)
     if (request.action === 'receipts') return this.#receipts.read(request, access)

@@ -153,6 +153,7 @@ const needed: Check = (value, path) => {
 
 const named = (optional: Record<string, Check> = {}): Check =>
   objectOf({ action: text, name }, { dryRun: flag, ...optional })
+const listing = objectOf({ action: text, version: whole(0) })
 const topicIds = listOf(text, Infinity)
 const led = objectOf({ topicId: text, partition: whole(0), epoch: whole(-1) })
 const fence = objectOf({ action: text, name, clusterId: text, revision: whole(0), topicIds })
@@ -170,7 +171,8 @@ const REQUESTS: Readonly<Record<(LinkRequest | SourceRequest)['action'], Check>>
   reverse: named({ options, credentials, here: addresses }),
   handover: named(),
   history: objectOf({ action: text, mark: objectOf({ token: text, sequence: whole(0) }) }),
-  topics: objectOf({ action: text, version: whole(0) }),
+  topics: listing,
+  follow: listing,
   moment: objectOf({ action: text, reader: text, needed }),
   compaction: objectOf({ action: text, partitions: listOf(led, Infinity) }),
   receipts: objectOf({

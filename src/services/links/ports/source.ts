@@ -74,8 +74,8 @@ export type SourceRequest =
       readonly name: string
     }
   | {
-      /** Describes the topics, unless the metadata still has this version. */
-      readonly action: 'topics'
+      /** Describes the topics, unless the metadata has this version. `follow` adds a mark. */
+      readonly action: 'topics' | 'follow'
       readonly version: number
     }
   | {

@@ -47,6 +47,13 @@ export function check(code: number, action: string): void {
     throw new KafkaError(code, `Cannot ${action} at the source: ${errorName(code)}`)
 }
 
+/** Resolves to null if the source is too old to know a request of the Links API. */
+export const unlessUnknown = <T>(asking: Promise<T>): Promise<T | null> =>
+  asking.catch((error: unknown) => {
+    if (error instanceof KafkaError && error.code === ErrorCode.INVALID_REQUEST) return null
+    throw error
+  })
+
 /** Throws unless the broker of a connection has the history of the proof. */
 async function prove(connection: SourceConnection, proof: Proof): Promise<void> {
   const { mark, witnesses } = proof

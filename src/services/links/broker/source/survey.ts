@@ -23,7 +23,7 @@ import { checkWitnesses } from '../../core/lineage.ts'
 import { isSelected, type SourceTopic } from '../../core/plan.ts'
 import { selects } from '../../core/requests.ts'
 import type { Mark, Moment, Position, Progress, TopicPositions } from '../../ports/source.ts'
-import { At, check, type SourceCluster } from './cluster.ts'
+import { At, check, unlessUnknown, type SourceCluster } from './cluster.ts'
 import type { SourceConnection } from './connection.ts'
 
 const DESCRIBE_CONFIGS = [describeConfigsRequest, describeConfigsResponse, 4] as const
@@ -48,7 +48,7 @@ const ABSENT: readonly number[] = [
 /** Stratalog's response to `topics`. The list is null if the version has not changed. */
 export interface TopicList {
   readonly version: number
-  /** An older broker sends none. */
+  /** Only `follow` gets one. */
   readonly mark?: Mark | undefined
   readonly topics: readonly SourceTopic[] | null
 }
@@ -82,7 +82,10 @@ export function surveyOf(
       const connection = await source.any()
       const known = lists.get(connection)
       const version = known?.version ?? 0
-      const list = await source.ask<TopicList>({ action: 'topics', version }, connection)
+      const ask = (action: 'topics' | 'follow') =>
+        source.ask<TopicList>({ action, version }, connection)
+      const isOld = known !== undefined && known.mark === undefined
+      const list = (isOld ? null : await unlessUnknown(ask('follow'))) ?? (await ask('topics'))
       if (list.topics !== null) lists.set(connection, list)
       return proven(source, { mark: list.mark, topics: list.topics ?? known?.topics ?? [] })
     },

@@ -1,12 +1,10 @@
 // Stores and exchanges the records of core/handover.ts.
-import { ErrorCode } from '../../../../base/error-codes.ts'
-import { KafkaError } from '../../../../base/errors.ts'
 import { linksOf, type Link } from '../../../../cluster/links/state.ts'
 import { aclKey } from '../../../../security/acl/acl.ts'
 import { inherit, type Handover, type Inheritance } from '../../core/handover.ts'
 import { copiesOf } from '../../core/plan.ts'
 import { hasEnded } from '../../core/status.ts'
-import type { SourceCluster } from '../source/cluster.ts'
+import { unlessUnknown, type SourceCluster } from '../source/cluster.ts'
 import { noteFollowing } from './acls.ts'
 import type { StewardDeps } from './tracker.ts'
 
@@ -49,10 +47,7 @@ export function handoverOf(
 
 /** Asks the new source. Returns null if its link was deleted, or if it runs an older version. */
 export const askHandover = (source: SourceCluster, name: string): Promise<Handover | null> =>
-  source.ask<Handover | null>({ action: 'handover', name }).catch((error: unknown) => {
-    if (error instanceof KafkaError && error.code === ErrorCode.INVALID_REQUEST) return null
-    throw error
-  })
+  unlessUnknown(source.ask<Handover | null>({ action: 'handover', name }))
 
 /** Returns the inheritance of a reversed link. The first call stores it. */
 export async function inheritanceOf(

@@ -2,6 +2,7 @@
 // core/rejoin.ts decides which records stay, and core/followed.ts which settings.
 import { assert } from '../../../../base/assert.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
+import { inheritedRetryId } from '../../../../cluster/links/retries.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
 import { describeSettings, rejoinedSettings, type Rejoined } from '../../core/followed.ts'
 import { NO_ROLE, asIn, mirrorRole, type Rejoin, type SourceTopic } from '../../core/plan.ts'
@@ -160,7 +161,8 @@ export const freezing = (
     if (current.before?.state === 'frozen' && current.before.link === link) return []
     const { generation, originalId = topic.id, own, implied } = current.before ?? NO_ROLE
     const followed = source?.settings ?? Object.fromEntries(topic.configs)
-    const kept = { generation, originalId, own, implied }
+    const retryId = inheritedRetryId(current.before ?? undefined) ?? topic.id
+    const kept = { generation, originalId, own, implied, retryId, sourceRetryId: retryId }
     const role = {
       ...NO_ROLE,
       ...kept,
