@@ -108,7 +108,7 @@ function takenOver(all: readonly SourceTopic[], link: string, clusterId: string)
   return { ...DEFAULT_OPTIONS, topics, schemas: topics.includes(SCHEMAS_TOPIC) }
 }
 
-/** The topics that the other cluster has taken over and deleted. They must save their own records. */
+/** The topics that the other cluster has taken over and deleted. They have records to save. */
 function deletedRejoins(
   image: ClusterImage,
   { options }: Link,

@@ -9,10 +9,17 @@ import type { ConfigEntry } from '../../../cluster/decision.ts'
 import type { ConfigMap } from '../../../cluster/image.ts'
 import { FIXED } from '../../../cluster/links/rules.ts'
 import type { Role } from '../../../cluster/links/state.ts'
-import type { Settings } from '../../../config/settings.ts'
 
 /** Settings by name. */
 export type Values = Readonly<Record<string, string>>
+
+/** The settings of this cluster. */
+interface Settings {
+  describeTopic(configs: ConfigMap): readonly {
+    readonly setting: { readonly name: string }
+    readonly value: string | null
+  }[]
+}
 
 /** These follow even if the source takes them from its brokers, whose defaults may differ. */
 export const ESSENTIAL: readonly string[] = [
@@ -43,7 +50,7 @@ interface Source {
   readonly role?: Role | undefined
 }
 
-/** A difference from the copied value shows a user's choice too, which older brokers do not record. */
+/** A mirror's own settings. Older brokers record none, but a value that differs shows one too. */
 export const ownOf = (configs: ConfigMap, role: Role): string[] => {
   const differing = [...configs].flatMap(([name, value]) =>
     follows(name) && value !== role.followed[name] ? name : [],
@@ -186,8 +193,8 @@ export function rejoinedSettings(
 }
 
 /**
- * Returns the log start that a mirror takes from its source's, or 0. A mirror takes none if either
- * cluster has its own retention. A former source keeps its older records until the new one deletes any.
+ * Returns the log start that a mirror takes from its source's, or 0. It takes none if either has
+ * its own retention. A former source keeps its older records until the new one deletes any.
  */
 export function followedStart(
   configs: ConfigMap,

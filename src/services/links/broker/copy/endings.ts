@@ -55,7 +55,7 @@ export interface Endings {
   seal(requests: readonly SealRequest[]): Promise<number[]>
   /** Returns the topic of each fenced partition whose end may still move. */
   moving(targets: readonly Target[]): Promise<string[]>
-  /** By partition, how far any replica or its archive is compacted. Infinity if one does not tell. */
+  /** By partition, how far any replica or archive is compacted. Infinity if one is silent. */
   cleaned(topic: TopicImage): Promise<number[]>
 }
 

@@ -25,7 +25,7 @@ export async function recordOwnership(
   await notebook.write('ownership', link.name, { linkId: link.id, ownTopics, ownAcls, taken })
 }
 
-/** Describes a link that has ended, or returns null. An older version has recorded only its ACLs. */
+/** Describes a link that has ended, or returns null. An older version has noted only ACLs. */
 export function handoverOf(
   { member, notebook }: Pick<StewardDeps, 'member' | 'notebook'>,
   name: string,

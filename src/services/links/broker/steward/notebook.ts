@@ -1,6 +1,6 @@
 // The state of the stewards that must outlive a broker: each link's cut, and whose its topics and
-// ACLs are. It changes too often, or is too large, for the metadata log, so it lies in an internal topic of one
-// partition. A record's key is `PAGE/LINK`, and its value is a JSON list of one item.
+// ACLs are. It changes too often, or is too large, for the metadata log, so it lies in an internal
+// topic of one partition. A record's key is `PAGE/LINK`, and its value is a JSON list of one item.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { decodeValues, encodeValues } from '../../../../cluster/member/forward/plain-data.ts'
 import type { Link } from '../../../../cluster/links/state.ts'

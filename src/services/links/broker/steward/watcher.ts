@@ -4,27 +4,25 @@
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { KiB } from '../../../../base/units.ts'
-import { updateProperty } from '../../../../broker/tier/membership.ts'
 import type { Link } from '../../../../cluster/links/state.ts'
 import { sleep } from '../../../../flow/backoff.ts'
 import { moving } from '../../core/cuts.ts'
 import { withKept } from '../../core/followed.ts'
-import type { Inheritance } from '../../core/handover.ts'
-import { ReplacedSourceError, nextWitnesses, proofProperty } from '../../core/lineage.ts'
-import { copiesOf, isReserved, isSelected, withoutOwn, type SourceTopic } from '../../core/plan.ts'
+import { ReplacedSourceError } from '../../core/lineage.ts'
+import { copiesOf, isSelected, type SourceTopic } from '../../core/plan.ts'
 import { linkProblem } from '../../core/problems.ts'
 import { selects } from '../../core/requests.ts'
-import { about, listed } from '../../core/status.ts'
+import { listed } from '../../core/status.ts'
 import type { Problem } from '../../ports/links.ts'
 import type { Moment } from '../../ports/source.ts'
 import { Loop } from '../loop.ts'
 import { planShares } from '../share/plan.ts'
 import { SourceCluster } from '../source/cluster.ts'
-import { surveyOf, type Listing, type Survey } from '../source/survey.ts'
-import { commitAll, expected, later } from '../tasks.ts'
+import { surveyOf, type Survey } from '../source/survey.ts'
+import { commitAll, expected } from '../tasks.ts'
 import { followAcls } from './acls.ts'
 import { GroupSettings } from './group-settings.ts'
-import { inheritanceOf } from './handover.ts'
+import { Lister } from './lister.ts'
 import { rejoin } from './rejoin.ts'
 import { TopicFollower } from './topics.ts'
 import type { StewardDeps, Tracker } from './tracker.ts'
@@ -48,6 +46,7 @@ export class Watcher {
   readonly #tracker: Tracker
   readonly #source: SourceCluster
   readonly #survey: Survey
+  readonly #lister: Lister
   readonly #topics: TopicFollower
   readonly #groupSettings: GroupSettings
   readonly #loop = new Loop()
@@ -55,11 +54,6 @@ export class Watcher {
   #quiet: Moment | null = null
   #moving: readonly string[] = []
   #acls = { atMs: -Infinity, failure: null as Error | null, notes: [] as string[] }
-  #inheritance: Inheritance | null = null
-  /** Sentences on the topics that do not follow. */
-  #leftOut: readonly string[] = []
-  /** Set while the source has handed topics over to a third cluster. */
-  #moved: Problem | null = null
   #heardMs: number
 
   constructor(deps: StewardDeps, link: Link, tracker: Tracker) {
@@ -68,6 +62,7 @@ export class Watcher {
     this.#tracker = tracker
     this.#source = new SourceCluster(deps, link)
     this.#survey = surveyOf(this.#source, link, deps.ports.clock, deps.member.image().clusterId)
+    this.#lister = new Lister(deps, link, this.#source, this.#survey)
     this.#topics = new TopicFollower(deps, link, this.#source)
     this.#groupSettings = new GroupSettings(deps, link, this.#source)
     this.#heardMs = deps.ports.clock.monotonicMs()
@@ -102,7 +97,7 @@ export class Watcher {
       this.#deps.ports.clock.monotonicMs() - this.#heardMs < QUIET_FAILURES * INTERVAL_MS
     // A new topic can fail one moment, and a slow step alone can outlast the brief time.
     const isSingle = failure instanceof KafkaError && this.#loop.failures === 1
-    if (failure === null || ((isBrief || isSingle) && !isRejected)) return this.#moved
+    if (failure === null || ((isBrief || isSingle) && !isRejected)) return this.#lister.moved
     // A KafkaError is a response, so the source is not gone.
     const kind = isRejected ? 'rejected' : failure instanceof KafkaError ? 'unready' : 'unreachable'
     return linkProblem(kind, this.#link.name, failure.message)
@@ -125,7 +120,7 @@ export class Watcher {
    * Throws unless the source responds. Returns the topics that Kafka's producers still write to.
    */
   async checkPromotion(): Promise<string[]> {
-    const { problems } = await this.#topics.plan(await this.#list())
+    const { problems } = await this.#topics.plan(await this.#lister.list())
     this.#tracker.problems = new Map([...this.#tracker.problems, ...problems])
     // The promotion would wait for the ACLs while the source refuses writes.
     if (this.#acls.failure) throw this.#acls.failure
@@ -138,78 +133,12 @@ export class Watcher {
     return this.#movingBetween(before, await this.#moment())
   }
 
-  /** Lists the source's topics, without its own. The proof of that source is then durable. */
-  async #list(): Promise<Listing> {
-    const link = this.#link
-    const listing = await this.#survey.topics()
-    await this.#noteProof(listing)
-    this.#inheritance = await inheritanceOf(this.#deps, this.#source, link)
-    const image = this.#deps.member.image()
-    const { kept, leftOut } = withoutOwn(image, link, listing.topics, this.#inheritance?.ownTopics)
-    const reserved = kept.flatMap(({ name }) => (isReserved(link.options, name) ? name : []))
-    const names = [...leftOut, ...reserved]
-    this.#leftOut = about(
-      "These topics are the source's own, and follow only if the link names them in full",
-      names,
-    )
-    const moved = kept.filter(
-      ({ name, role }) =>
-        role?.state === 'fenced' &&
-        role.fence?.clusterId !== image.clusterId &&
-        isSelected(link.options, name),
-    )
-    const heir = `The source has handed these topics over to the cluster ${moved[0]?.role?.fence?.clusterId}`
-    const [cause] = about(
-      heir,
-      moved.map(({ name }) => name),
-    )
-    this.#moved = cause === undefined ? null : linkProblem('moved', link.name, cause)
-    return { ...listing, topics: kept }
-  }
-
-  async #noteProof({ mark, topics }: Listing): Promise<void> {
-    const { member } = this.#deps
-    const { name, revision, id: linkId } = this.#link
-    const known = this.#source.proof
-    if (known === null) {
-      const ids = new Set(topics.map(({ id }) => id))
-      const stranded = copiesOf(member.image(), name).flatMap(({ topic, role: before }) => {
-        const change = {
-          name: topic.name,
-          id: topic.id,
-          before,
-          role: { ...before, isStranded: true as const },
-        }
-        return before.state === 'mirror' && !ids.has(before.sourceId) ? change : []
-      })
-      if (stranded.length > 0) await commitAll(this.#deps, { name, revision, topics: stranded })
-    }
-    const witnesses = nextWitnesses(known?.witnesses ?? [], topics)
-    const proof = JSON.stringify({ linkId, mark: mark ?? known?.mark, witnesses })
-    if (this.#loop.isClosed) throw later('The link has changed')
-    await updateProperty(member, proofProperty(name), () => proof)
-  }
-
-  /** The ids of the topics to which the start time applies, or null for all. */
-  async #earlier(sources: readonly SourceTopic[]): Promise<readonly string[] | null> {
-    const { notebook, ports } = this.#deps
-    const { name, id: linkId, options } = this.#link
-    const { startMs } = options
-    if (startMs === null || startMs === this.#inheritance?.startMs) return []
-    const known = notebook.of('earlier', this.#link)
-    if (known?.startMs === startMs) return known.ids
-    if (ports.clock.wallMs() < startMs) return null
-    const ids = sources.map(({ id }) => id)
-    await notebook.write('earlier', name, { linkId, startMs, ids })
-    return ids
-  }
-
   async #step(): Promise<void> {
     const link = this.#link
-    const listing = await this.#list()
+    const listing = await this.#lister.list()
     const sources = listing.topics
     if (link.source.kind === 'kafka') await this.#noteRetention(sources)
-    const earlier = await this.#earlier(sources)
+    const earlier = await this.#lister.earlier(sources)
     const plan = await this.#topics.plan(listing)
     const isLevel = plan.creations.length + plan.changes.length + plan.rejoins.length === 0
     planShares(this.#deps, link, { sources, reports: this.#tracker.reports }, plan)
@@ -229,7 +158,7 @@ export class Watcher {
       if (link.options.acls) await this.#followAcls()
       await this.#groupSettings.follow(this.#tracker.keptGroups)
     }
-    this.#tracker.omissions = [...this.#leftOut, ...this.#acls.notes]
+    this.#tracker.omissions = [...this.#lister.notes, ...this.#acls.notes]
     if (link.state === 'promoting')
       await this.#findFinal(
         selected.filter(({ name }) => !plan.problems.has(name)),
@@ -327,12 +256,7 @@ export class Watcher {
     const atMs = ports.clock.wallMs()
     const moment = await this.#survey.moment(Object.fromEntries(needed))
     // A failover must not take a mirror that the source no longer has for one from after the cut.
-    const { kept } = withoutOwn(
-      member.image(),
-      this.#link,
-      moment.topics,
-      this.#inheritance?.ownTopics,
-    )
+    const { kept } = this.#lister.withoutOwn(moment.topics)
     const topics = new Map(kept.map((topic) => [topic.name, topic]))
     for (const { topic, role } of mirrors) {
       if (topics.get(topic.name)?.id !== role.sourceId)
