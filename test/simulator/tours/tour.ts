@@ -82,12 +82,13 @@ export async function simulateTour(seed: number): Promise<Counts> {
     for (let move = 0, moves = pick(prng, [2, 2, 4]); ; move++) {
       await live(tour)
       verify('INV-122', tour.users.problems(tour.source === east))
-      if (move === moves) return count(tour, 'home')
+      if (move === moves) break
       if (prng.chance(0.2) && !(await replaceSource(tour, tour.source === east ? empty : null)))
         return
       await cutOver(tour)
       if (!(await reverse(tour))) return
     }
+    count(tour, 'home')
   })
   return counts
 }

@@ -1,6 +1,6 @@
 // Looks up schemas over the registry's REST API, for the commands that encode or decode records.
 // They do that work themselves, and send and fetch records by Kafka's protocol as always.
-import { OperatingError } from '../../../base/errors.ts'
+import { OperatingError, asError } from '../../../base/errors.ts'
 import type { Fetched } from '../../../cli/client/fetcher.ts'
 import { withTable } from '../../../cli/client/http.ts'
 import type { ListingFlags } from '../../../cli/commands/common.ts'
@@ -13,7 +13,7 @@ import { PayloadError, orRefusal, type Codecs } from '../core/codec/codec.ts'
 import { compileCodecs } from '../core/codec/compile.ts'
 import type { Part, SchemaKey } from '../core/codec/framing.ts'
 import { JsonEncoder, PARTS, decodeRecord } from '../core/codec/records.ts'
-import { namedSchema, unknownSchema } from '../core/codec/records.ts'
+import { checkOrigin, namedSchema, unknownSchema } from '../core/codec/records.ts'
 import { REFERENCES_MAX, SchemaError } from '../core/limits.ts'
 import { contextOf, qualified } from '../ports/contexts.ts'
 import { foreignClusters, type Origins } from '../ports/origins.ts'
@@ -37,8 +37,19 @@ function unlessAbsent(error: unknown): null {
   throw error
 }
 
+function refuseForeign(record: BatchRecord, part: Part, key: SchemaKey, foreign: string): void {
+  try {
+    checkOrigin(key, foreign)
+  } catch (cause) {
+    const text = `The ${part} at offset ${record.offset} ${asError(cause).message}`
+    throw new OperatingError('refused', `${text}. --format json reads past it`, cause)
+  }
+}
+
 /** The registry of one command. It connects for each schema, and only when one is needed. */
 export class RegistryClient {
+  /** Makes `decode` throw at another cluster's id, for output that would not show the reason. */
+  stopsAtForeign = false
   readonly #flags: ListingFlags
   readonly #io: Io
   readonly #codecs = new Map<SchemaKey, Codecs | PayloadError>()
@@ -140,6 +151,7 @@ export class RegistryClient {
       const key = namedSchema(record, part)
       if (typeof key === 'number' && this.#originsMs < from.fetchedMs)
         return this.#loadOrigins(topic).then(() => this.decode(record, topic, from))
+      if (key !== null && this.stopsAtForeign) refuseForeign(record, part, key, foreign)
       // This registry may issue the same id later, so a foreign one must not be cached as unknown.
       if (typeof key === 'number' && foreign !== '') continue
       if (key === null || this.#codecs.has(key) || this.#codecs.size >= SCHEMAS_MAX) continue

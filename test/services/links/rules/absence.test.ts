@@ -176,10 +176,13 @@ test('A start time skips nothing in a topic that is created later', () =>
   }))
 
 test("nextWitnesses() keeps those that remain, and prefers Kafka's own topics", () => {
-  const topics = [...'abcdefghi', '__consumer_offsets'].map((name) => ({ name, id: name }))
+  const topics = 'a b c d e f g h i __consumer_offsets'
+    .split(' ')
+    .map((name) => ({ name, id: name }))
   const known = [{ name: 'a', id: 'former' }, ...topics.slice(8, 9)]
-  expect(nextWitnesses(known, topics).map(({ id }) => id)).toEqual([
-    '__consumer_offsets',
-    ...'iabcdef',
-  ])
+  expect(
+    nextWitnesses(known, topics)
+      .map(({ id }) => id)
+      .join(' '),
+  ).toBe('__consumer_offsets i a b c d e f')
 })

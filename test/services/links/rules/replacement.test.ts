@@ -57,7 +57,7 @@ test('A table whose stray write has cancelled a shared one is saved whole, as pl
     const { cutover } = await reverse(east, west)
     expect(cutover).toEqual(planned)
     expect(await valuesOf(east, 'state')).toEqual(['a', 'b'])
-    expect(await valuesOf(east, 'state.unmirrored-1')).toEqual(['b', 'stray', ...'wxyz'])
+    expect(await valuesOf(east, 'state.unmirrored-1')).toEqual(['b', 'stray', 'w', 'x', 'y', 'z'])
   }))
 
 test('A table is copied anew if the new source has purged a deleted key, and only then', () =>

@@ -59,6 +59,10 @@ test("No reader takes the source's ids for those of the target", async () => {
     ])
   }
 
+  const plain = await west.run(`consume sales --decode --until-end --url ${west.url}`)
+  expect(plain).toMatchObject({ code: 1, out: '' })
+  expect(plain.err).toContain(SYNCED)
+
   const query = async (...flags: string[]) =>
     (await runCli(['query', SQL, '--format', 'csv', ...flags], { services })).out
   const rows = /\n,true\n3,\n$/
