@@ -38,6 +38,12 @@ interface Node {
   readonly adjust: ((properties: Properties) => Properties) | undefined
 }
 
+/** A running broker. */
+export interface KafkaTarget extends Target {
+  /** Starts it on an empty directory with its ids and ports. It must be stopped. */
+  formatAnew(): Promise<KafkaTarget>
+}
+
 /** Returns a Kafka UUID that cannot be mistaken for a flag. */
 const newId = (): string => randomBytes(16).toString('base64url').replaceAll('-', 'A')
 
@@ -77,7 +83,7 @@ export class KafkaHome {
   }
 
   /** Starts a single broker. */
-  async start(parent: string, tls?: Node['tls'], adjust?: Node['adjust']): Promise<Target> {
+  async start(parent: string, tls?: Node['tls'], adjust?: Node['adjust']): Promise<KafkaTarget> {
     return must((await this.startCluster(parent, 1, tls, adjust))[0], 'broker')
   }
 
@@ -87,7 +93,7 @@ export class KafkaHome {
     count: number,
     tls?: Node['tls'],
     adjust?: Node['adjust'],
-  ): Promise<Target[]> {
+  ): Promise<KafkaTarget[]> {
     const ports = await freePorts(2 * count)
     const nodes = ports.slice(0, count).map((port, at) => {
       const controller = `127.0.0.1:${String(ports[count + at])}`
@@ -102,7 +108,7 @@ export class KafkaHome {
     clusterId: string,
     node: Node,
     nodes: readonly Node[],
-  ): Promise<Target> {
+  ): Promise<KafkaTarget> {
     const { port } = node
     const directory = makeDirectory(parent)
     const properties = join(directory, 'server.properties')
@@ -131,6 +137,7 @@ export class KafkaHome {
         return makeTopic(port, topic, isDurable ? { 'flush.messages': '1' } : {})
       },
       dropTopic: (name) => dropTopic(port, name),
+      formatAnew: () => this.#startNode(parent, clusterId, node, nodes),
       stop: running.stop,
       remove: async () => {
         await running.stop()
