@@ -18,7 +18,7 @@ export const TOUR_MUTANTS: Readonly<Record<string, Mutant>> = {
     'const RENEWAL_MS = 60_000',
     'const RENEWAL_MS = 1e9',
   ),
-  'link-deletes-stranded': bug('broker/steward/topics', ' || role.isStranded === true', ''),
+  'link-deletes-stranded': bug('broker/steward/topics', ' || mayBeLastCopy(role)', ''),
   'reversal-saves-only-tail': bug(
     'broker/steward/rejoin',
     'const [from = 0, offset = 0] = isWhole',

@@ -14,6 +14,7 @@ import type {
   Problem,
 } from '../../services/links/ports/links.ts'
 import type { Era } from '../../services/schemas/ports/origins.ts'
+import type { Proof } from '../../services/links/ports/source.ts'
 import type { Rewind } from '../../log/truncation/rewind.ts'
 import type { ClusterImage, ConfigMap } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
@@ -33,6 +34,10 @@ export interface Link {
   /** Whether the link may turn the topics that the source took over into mirrors. */
   readonly isReversed: boolean
   readonly cutover: Cutover | null
+  /** The source as the link's author has met it. The steward stores later proofs. */
+  readonly proof?: Proof | undefined
+  /** How often the user has accepted another source. Each time voids the earlier proofs. */
+  readonly acceptances?: number | undefined
 }
 
 /** The point at which a mirror has left its source. */
@@ -107,7 +112,7 @@ export interface Role {
   readonly held?: readonly string[] | undefined
   /** The settings that no user has given the topic, but that come from a cluster's defaults. */
   readonly implied?: readonly string[] | undefined
-  /** Set if the source already lacked the topic when the link began to follow its history. */
+  /** Set until the source is known to continue this log. It may be the last copy until then. */
   readonly isStranded?: true | undefined
   /** When the mirror last had no value whose deletion it could miss, in Unix milliseconds. */
   readonly sinceMs: number

@@ -106,7 +106,7 @@ export async function reverse(former: SimCluster, source: SimCluster): Promise<L
 export async function treatAs(target: SimCluster, kind: 'kafka' | 'stratalog'): Promise<void> {
   const { member } = brokerOf(target)
   const own = must(linksOf(member.image()).get('dr'), 'The link exists')
-  const link = { ...own, id: 0, source: { ...own.source, kind } }
+  const link = { ...own, id: 0, proof: undefined, source: { ...own.source, kind } }
   await member.controller.alterLink({ name: 'dr', revision: null, link })
 }
 

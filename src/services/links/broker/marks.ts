@@ -49,12 +49,11 @@ export class Marks {
     })
     return { token: this.#token, sequence }
   }
+}
 
-  /** Whether this cluster has given out the mark. Only a denial needs the controller. */
-  async has(mark: Mark): Promise<boolean> {
-    const { log, member } = this.#deps
-    const isKnown = (): boolean => isRecorded(linksIn(member.image().property(PROPERTY)), mark)
-    if (!isKnown()) await log.fresh.catchUp()
-    return isKnown()
-  }
+/** Whether this cluster has given out the mark. Only a denial needs the controller. */
+export async function hasMark({ log, member }: LinkDeps, mark: Mark): Promise<boolean> {
+  const isKnown = (): boolean => isRecorded(linksIn(member.image().property(PROPERTY)), mark)
+  if (!isKnown()) await log.fresh.catchUp()
+  return isKnown()
 }

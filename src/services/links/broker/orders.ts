@@ -9,7 +9,7 @@ import type { LinkChange } from '../../../cluster/links/decide.ts'
 import { isCopy, linksOf, roleOf, type Link } from '../../../cluster/links/state.ts'
 import { SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
 import type { Handover } from '../core/handover.ts'
-import { proofProperty } from '../core/lineage.ts'
+import { nextWitnesses, proofProperty, stranding } from '../core/lineage.ts'
 import { asIn, copiesOf, isSelected, linkedTopics, withoutOwn } from '../core/plan.ts'
 import type { Linked, Plan, Rejoin, SourceTopic } from '../core/plan.ts'
 import { linkProblem } from '../core/problems.ts'
@@ -205,8 +205,18 @@ export class Orders {
         return store({ link: { ...link, state: 'paused' } })
       case 'resume':
         allow('active', 'paused', 'promoting')
-        if (request.acceptSource === true && !dryRun) await this.#forgetSource(name)
-        return store({ link: { ...link, state: 'active' }, topics: this.#resumed(request) })
+        if (request.acceptSource !== true)
+          return store({ link: { ...link, state: 'active' }, topics: this.#resumed(request) })
+        // The mirrors are stranded before any connection reaches the other source.
+        return store({
+          link: {
+            ...link,
+            state: 'active',
+            proof: undefined,
+            acceptances: (link.acceptances ?? 0) + 1,
+          },
+          topics: stranding(this.#image, name, link.source.clusterId),
+        })
       case 'delete': {
         allow('active', 'paused', 'promoted', 'failed-over', 'handed-over', 'deleted')
         const fenced = link.state === 'handed-over' ? fencedBy(this.#image, name) : []
@@ -219,7 +229,8 @@ export class Orders {
           secret: null,
           topics: [...topics, ...unsharing(this.#image, link)],
         })
-        return dryRun ? null : this.#forgetSource(name).then(() => null)
+        if (!dryRun) await updateProperty(this.#deps.member, proofProperty(name), () => null)
+        return null
       }
       case 'promote': {
         allow('active', 'paused', 'promoting', 'finishing', 'promoted')
@@ -242,18 +253,17 @@ export class Orders {
     }
   }
 
-  #forgetSource(name: string): Promise<void> {
-    return updateProperty(this.#deps.member, proofProperty(name), () => null)
-  }
-
   /** Lets the stopped topics try again. */
   #resumed({ name, acceptLoss }: LinkRequest): NonNullable<LinkChange['topics']> {
     return copiesOf(this.#image, name).flatMap(({ topic, role: { problem, ...role } }) => {
       const skips = acceptLoss === true && problem?.kind === 'behind'
       const skipsUntilMs = skips ? this.#deps.ports.clock.wallMs() + SKIP_MS : 0
       // The evidence of the other problems may have expired, so only a new copy ends them.
-      const mayRetry = skips || problem?.kind === 'diverged'
-      return mayRetry ? { ...asIn(this.#image, topic.name), role: { ...role, skipsUntilMs } } : []
+      const mayRetry = skips || problem?.kind === 'diverged' || problem?.kind === 'vanished'
+      const stranded = !skips && { isStranded: true as const }
+      return mayRetry
+        ? { ...asIn(this.#image, topic.name), role: { ...role, ...stranded, skipsUntilMs } }
+        : []
     })
   }
 
@@ -304,7 +314,9 @@ export class Orders {
         cutover,
       }
     }
-    const topics = freezing(this.#deps, name, plan.rejoins)
+    const frozen = freezing(this.#deps, name, plan.rejoins)
+    // The mirrors of a deleted link may come from another history of this source.
+    const topics = [...frozen, ...stranding(this.#image, name, link.source.clusterId)]
     await commitAll(this.#deps, {
       name,
       revision: former?.revision ?? 0,
@@ -350,6 +362,8 @@ export class Orders {
         }
       }
       const listing = await survey()
+      const proof = { mark: listing.mark, witnesses: nextWitnesses([], listing.topics) }
+      if (request !== undefined) link = { ...link, proof }
       const own = handover?.wasAway === false ? handover.ownTopics : []
       const { kept: topics } = withoutOwn(this.#image, link, listing.topics, own)
       const plan = await new TopicFollower(this.#deps, link, source).plan({ ...listing, topics })

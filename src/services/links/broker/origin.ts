@@ -40,7 +40,7 @@ const READERS_MAX = 100
 
 /** The source's side on one broker. */
 export class Origin {
-  readonly marks: Marks
+  readonly #marks: Marks
   readonly #deps: LinkDeps
   readonly #endings: Endings
   readonly #brokers: Participants
@@ -56,7 +56,7 @@ export class Origin {
       const task = tasks.define(name, handle)
       return (id, request) => orNull(task(id, request))
     }
-    this.marks = new Marks(deps)
+    this.#marks = new Marks(deps)
     this.#deps = deps
     this.#endings = endings
     this.#brokers = {
@@ -73,7 +73,7 @@ export class Origin {
   ): Promise<TopicList> {
     await this.#deps.log.fresh.catchUp()
     const image = this.#deps.member.image()
-    const mark = action === 'follow' ? await this.marks.covering(image) : undefined
+    const mark = action === 'follow' ? await this.#marks.covering(image) : undefined
     if (image.version === version) return { version, mark, topics: null }
     const visible = [...image.allTopics()].filter(
       (topic) => hasUserRecords(topic.name) && may(access, Operation.DESCRIBE, topic),

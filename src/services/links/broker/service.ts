@@ -15,6 +15,7 @@ import type { LinkDeps } from './context.ts'
 import { Copiers } from './copy/copiers.ts'
 import { serveEndings } from './copy/endings.ts'
 import { serveGroups } from './groups.ts'
+import { hasMark } from './marks.ts'
 import { Orders } from './orders.ts'
 import { Origin } from './origin.ts'
 import { serveReceipts, type ReceiptTasks } from './receipts.ts'
@@ -94,7 +95,7 @@ export class LinkService implements Service {
     )
     if (!mayRead) demand(actor, Operation.DESCRIBE)
     const request = checkRequest(body)
-    if (request.action === 'history') return this.#origin.marks.has(request.mark)
+    if (request.action === 'history') return hasMark(this.#deps, request.mark)
     if (request.action === 'handover') return this.#stewards.handover(request.name)
     if ('version' in request) return this.#origin.topics(request, access)
     if (request.action === 'moment') return this.#origin.moment(request, access)

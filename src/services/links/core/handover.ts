@@ -6,6 +6,7 @@
 //   east ──▶ west   home: the patterns select as at first, and west's own ACLs stay
 import type { Parting } from '../../../cluster/links/state.ts'
 import { aclKey, type Acl } from '../../../security/acl/acl.ts'
+import type { Mark } from '../ports/source.ts'
 
 /** A mirror that has become writable. */
 export interface Taken {
@@ -36,6 +37,8 @@ export interface Ownership {
 export interface Handover extends Omit<Ownership, 'linkId' | 'taken'>, SeenAcls {
   /** Whether the link that has ended led away from home. */
   readonly wasAway: boolean
+  /** The last mark of the source that it has followed, if that gave any. */
+  readonly mark?: Mark | undefined
   readonly startMs: number | null
   /** The topics that the cluster has taken over, and deleted since. */
   readonly deleted: readonly Taken[]
@@ -45,12 +48,14 @@ export interface Handover extends Omit<Ownership, 'linkId' | 'taken'>, SeenAcls 
 export interface Inheritance {
   readonly linkId: number
   readonly isAway: boolean
+  /** Whether this is the history that the other cluster had followed. Absent if unknown. */
+  readonly isFollowed?: boolean | undefined
   /** The start time of the first link. It skips nothing here. */
   readonly startMs: number | null
   /** The source's own topics by id, and its own ACLs. */
   readonly ownTopics: readonly string[]
   readonly ownAcls: readonly string[]
-  /** The ACLs that both clusters had. They are never narrowed. */
+  /** The ACLs that both clusters had. They are not narrowed away from home. */
   readonly sharedAcls: readonly string[]
   /** The ACLs that were revoked here, and that the source has kept ever since. */
   readonly revoked: readonly string[]
@@ -61,33 +66,46 @@ export interface Inheritance {
 /** The facts of the former source at a reversal. */
 export interface Heir {
   readonly linkId: number
-  has(acl: Acl): boolean
+  readonly isFollowed: boolean | undefined
+  /** Its ACLs that the link selects. */
+  readonly acls: readonly Acl[]
   /** Its own records from the time when it was last a target. */
   readonly ownAcls: readonly Acl[]
   readonly narrowed: readonly Acl[]
 }
 
-/** Returns the inheritance of a reversed link, and the ACLs that follow its source from now on. */
+/**
+ * Returns the inheritance of a reversed link, and the ACLs that follow its source from now on. A
+ * cluster that was emptied or set back has granted and revoked nothing, so all its ACLs follow.
+ */
 export function inherit(
   handover: Handover | null,
   heir: Heir,
 ): { readonly inheritance: Inheritance; readonly following: readonly Acl[] } {
-  const { seen = [], narrowed = [], ownAcls = [], ownTopics = [], startMs = null } = handover ?? {}
+  const { seen = [], ownAcls = [], ownTopics = [], startMs = null } = handover ?? {}
+  const { linkId, isFollowed } = heir
   const isAway = handover?.wasAway !== true
-  const { shared = [], revoked = [] } = Object.groupBy(seen, (acl) =>
-    heir.has(acl) ? 'shared' : 'revoked',
-  )
+  const present = new Set(heir.acls.map(aclKey))
+  const has = (acl: Acl): boolean => present.has(aclKey(acl))
+  const {
+    narrowed = [],
+    shared = [],
+    revoked = [],
+  } = isFollowed === false
+    ? { shared: heir.acls }
+    : { ...handover, ...Object.groupBy(seen, (acl) => (has(acl) ? 'shared' : 'revoked')) }
   const followed = new Set(seen.map(aclKey))
   const theirs = (isAway ? ownAcls : []).map(aclKey).filter((key) => !followed.has(key))
   const ours = new Set((isAway ? [] : heir.ownAcls).map(aclKey))
-  const withdrawn = (isAway ? [] : heir.narrowed).filter((acl) => !heir.has(acl))
+  const withdrawn = (isAway ? [] : heir.narrowed).filter((acl) => !has(acl))
   const inheritance = {
-    linkId: heir.linkId,
+    linkId,
     isAway,
+    isFollowed,
     startMs,
     ownTopics: isAway ? ownTopics : [],
     ownAcls: [...theirs, ...narrowed.map(aclKey)],
-    sharedAcls: shared.map(aclKey),
+    sharedAcls: isAway ? shared.map(aclKey) : [],
     revoked: [...revoked, ...withdrawn].map(aclKey),
     narrowed,
   }

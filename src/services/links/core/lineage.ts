@@ -7,23 +7,16 @@
 // Stratalog gives a mark, which it has recorded after it created the listed topics. A later list
 // with that mark lacks a topic only if it was deleted. Kafka has no marks, so some of its topics
 // are witnesses by their ids. They show an emptied cluster, but prove no single deletion.
+//
+// A new proof says nothing about the mirrors that exist. Each is stranded until its log is found in
+// that source. Until then it takes no deletion, no setting and no cut from there.
 import { OperatingError } from '../../../base/errors.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
-import type { Link } from '../../../cluster/links/state.ts'
-import type { Mark } from '../ports/source.ts'
-
-/** A topic of the source. */
-export interface Witness {
-  readonly name: string
-  readonly id: string
-}
-
-/** The evidence of the source that a link has followed. */
-export interface Proof {
-  readonly linkId: number
-  readonly mark?: Mark | undefined
-  readonly witnesses: readonly Witness[]
-}
+import type { TopicChange } from '../../../cluster/links/decide.ts'
+import type { Link, Role } from '../../../cluster/links/state.ts'
+import { erasOf } from '../../../cluster/links/writers.ts'
+import type { Proof, Witness } from '../ports/source.ts'
+import { copiesOf } from './plan.ts'
 
 const WITNESSES_MAX = 8
 
@@ -37,11 +30,38 @@ export class ReplacedSourceError extends OperatingError {
 /** The property with a link's proof. No bucket keeps the properties of histories. */
 export const proofProperty = (link: string): string => `history.link.${link}`
 
-/** Returns the stored proof of a link, or null before its first contact. */
-export function proofOf(image: ClusterImage, { name, id }: Link): Proof | null {
-  const proof = JSON.parse(image.property(proofProperty(name)) ?? 'null') as Proof | null
-  return proof?.linkId === id ? proof : null
+/** The value of that property. */
+export type StoredProof = Proof & Pick<Link, 'acceptances'> & { readonly linkId: number }
+
+/** Returns the latest proof of a link, or null if it will take any source. */
+export function proofOf(image: ClusterImage, link: Link): Proof | null {
+  const text = image.property(proofProperty(link.name)) ?? 'null'
+  const stored = JSON.parse(text) as StoredProof | null
+  const isCurrent = stored?.linkId === link.id && stored.acceptances === link.acceptances
+  return isCurrent ? stored : (link.proof ?? null)
 }
+
+/**
+ * Renames a cluster among the writers of a topic that has `role` in the cluster `hostId`. Another
+ * history of that cluster has another registry, whose ids must not decode these records.
+ */
+export function withFormerWriter(role: Role, hostId: string, clusterId: string): Role {
+  const eras = erasOf(role, hostId).map((era) => {
+    const clusterIds = era.clusterIds.map((id) => (id === clusterId ? `${id}.former` : id))
+    return { ...era, clusterIds }
+  })
+  return { ...role, writers: { generation: role.generation, eras } }
+}
+
+/** Strands the copies of a link. `replacedId` names a source that may have another history now. */
+export const stranding = (image: ClusterImage, link: string, replacedId = ''): TopicChange[] =>
+  copiesOf(image, link).map(({ topic: { name, id }, role: before }) => {
+    const role = {
+      ...withFormerWriter(before, image.clusterId, replacedId),
+      isStranded: true,
+    } as const
+    return { name, id, before, role }
+  })
 
 const isAmong = (topics: readonly Witness[], { name, id }: Witness): boolean =>
   topics.some((topic) => topic.id === id && topic.name === name)

@@ -113,6 +113,10 @@ export const NO_ROLE: Role = {
 export const isSaved = (role: Role | undefined): boolean =>
   role?.link === '' && role.sourceId !== ''
 
+/** Whether a mirror may have records that its source has lost (lineage.ts). */
+export const mayBeLastCopy = ({ isStranded, problem }: Role): boolean =>
+  isStranded === true || problem?.kind === 'diverged' || problem?.kind === 'vanished'
+
 /** A frozen topic whose heir is gone still has records to save. */
 export const orphanedRejoin = ({ topic, role: { state, sourceId, parting } }: Linked): Rejoin[] =>
   state === 'frozen' && parting ? [{ topic, source: null, sourceId, parting }] : []
@@ -151,8 +155,16 @@ export const mirrorRole = (link: Link, source: SourceTopic, sinceMs: number): Ro
   sinceMs,
 })
 
-/** Plans the topics of a link. The settings of `sources` must be valid in this cluster. */
-export function planTopics(image: ClusterImage, link: Link, sources: readonly SourceTopic[]): Plan {
+/**
+ * Plans the topics of a link. The settings of `sources` must be valid in this cluster. `isProven`
+ * tells whether the source is known to continue a mirror.
+ */
+export function planTopics(
+  image: ClusterImage,
+  link: Link,
+  sources: readonly SourceTopic[],
+  isProven: (topic: TopicImage) => boolean,
+): Plan {
   const plan: Plan = {
     creations: [],
     changes: [],
@@ -168,7 +180,7 @@ export function planTopics(image: ClusterImage, link: Link, sources: readonly So
   for (const name of dropped) plan.changes.push({ ...asIn(image, name), removes: true })
   for (const source of selected) {
     if (dropped.includes(source.name)) continue
-    const obstacle = planTopic(image, link, source, plan)
+    const obstacle = planTopic(image, link, source, { plan, isProven })
     if (obstacle !== null) stop(source.name, obstacle)
   }
   const names = new Set(selected.map(({ name }) => name))
@@ -193,7 +205,7 @@ function droppedJobs(image: ClusterImage, link: Link, selected: readonly SourceT
   const ids = new Set(selected.flatMap(({ id, settings }) => (settings === null ? [] : id)))
   return copiesOf(image, link.name).flatMap(({ topic: { name }, role }) => {
     if (!isDeadJobsTopic(name) || role.state !== 'mirror' || ids.has(role.sourceId)) return []
-    if (role.isStranded) return []
+    if (mayBeLastCopy(role)) return []
     const queue = asIn(image, role.followed[QUEUE_TOPIC] ?? '').before
     const isFollowed = queue?.problem === undefined && isSelected(link.options, name, role.followed)
     return isFollowed && ids.has(queue?.sourceId ?? '') ? name : []
@@ -207,7 +219,7 @@ function planTopic(
   image: ClusterImage,
   link: Link,
   source: SourceTopic,
-  plan: Plan,
+  { plan, isProven }: { readonly plan: Plan; readonly isProven: (topic: TopicImage) => boolean },
 ): Obstacle | null {
   const { name, settings, partitions, role: theirs } = source
   if (isCopy(theirs) && theirs?.origins.includes(image.clusterId) === true)
@@ -224,6 +236,12 @@ function planTopic(
   if (role.state === 'mirror') {
     if (role.sourceId !== source.id || role.origins[0] !== link.source.clusterId)
       return ['recreated', 'The source has made the topic anew, and the mirror has the former one']
+    if (role.link !== link.name)
+      plan.changes.push({
+        ...asIn(image, name),
+        role: { ...role, link: link.name, isStranded: true },
+      })
+    if (role.link !== link.name || (mayBeLastCopy(role) && !isProven(topic))) return null
     const { generation, origins, sourceRetryId } = mirrorRole(link, source, 0)
     const writers = mirroredWriters(theirs, link.source.clusterId)
     const { changes: configs, role: recorded } = following(topic.configs, role, source)
@@ -231,7 +249,6 @@ function planTopic(
     const next = {
       ...former,
       ...recorded,
-      link: link.name,
       generation,
       origins,
       writers,

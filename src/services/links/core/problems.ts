@@ -25,7 +25,8 @@ const REMEDIES = {
     `to go on without them, or ${copyAgain(of)}`,
   deleted: ({ topic }: Subject) => `keep the mirror, or run 'stratalog topic delete ${topic}' here`,
   vanished: ({ topic }: Subject) =>
-    `fail over if the source has lost its topics, or run 'stratalog topic delete ${topic}' here`,
+    `fail over if the source has lost its topics, or run 'stratalog topic delete ${topic}' here; ` +
+    `to keep the mirror, add !${topic} to the link's topics`,
   missing: (of: Subject) => `create it at the source, or ${exclude(of)}`,
   excluded: ({ topic }: Subject) =>
     `select it again, or run 'stratalog topic delete ${topic}' here`,
@@ -68,6 +69,8 @@ const LINK_REMEDIES = {
   replaced: (link: string) =>
     `to go on from the mirrors, run 'stratalog link failover ${link}'; to follow this source, ` +
     `run 'stratalog link resume ${link} --accept-source'`,
+  acls: () =>
+    "give both clusters an authorizer, and the link's user Describe on the source cluster",
   moved: () =>
     'if that cluster reverses its link, this one goes on; otherwise link this cluster to it',
   unattended: () => "run 'stratalog cluster status' here",

@@ -60,6 +60,18 @@ export interface Mark {
   readonly sequence: number
 }
 
+/** A topic by which a link knows its source. */
+export interface Witness {
+  readonly name: string
+  readonly id: string
+}
+
+/** The evidence of the source that a link has followed. */
+export interface Proof {
+  readonly mark?: Mark | undefined
+  readonly witnesses: readonly Witness[]
+}
+
 /** The requests of a link to a Stratalog source. */
 export type SourceRequest =
   | ({ readonly action: 'receipts' } & ReceiptsRequest)

@@ -6,6 +6,7 @@ import { encodeBatch } from '../../../simulator/records.ts'
 import { SMALL, commit, configure, offsetOf, produce, remove, settingOf } from '../actions.ts'
 import { accept, act, brokerOf, caughtUp, committed, end, link, regions } from '../regions.ts'
 import { sever, stopped, treatAs, until } from '../regions.ts'
+import { backUp } from './support.ts'
 
 const KINDS = ['stratalog', 'kafka'] as const
 const NAMES = ['invoices', 'ledger', 'orders']
@@ -23,17 +24,6 @@ async function mirror(east: SimCluster, west: SimCluster, kind: (typeof KINDS)[n
   await link(west, east, { deletions: true })
   await treatAs(west, kind)
   await caughtUp(west)
-}
-
-/** Copies the disk of a single broker, and returns the function that starts it from that copy. */
-function backUp(cluster: SimCluster): () => Promise<void> {
-  const machine = cluster.machine(1)
-  const copy = machine.disk.copy()
-  return () => {
-    machine.wipe()
-    machine.disk = copy
-    return machine.start()
-  }
 }
 
 test.for(KINDS)('An emptied source of %s changes nothing, also once it is accepted', (kind) =>

@@ -1,37 +1,16 @@
 // Each topic, setting and ACL either follows the link or is a cluster's own, through a whole drill.
 import { expect, test } from 'vitest'
 import { linksOf } from '../../../../src/cluster/links/state.ts'
-import {
-  Operation,
-  PatternType,
-  Permission,
-  ResourceType,
-} from '../../../../src/security/acl/acl.ts'
-import type { Acl } from '../../../../src/security/acl/acl.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { SMALL, configure, produce, remove, settingOf, trim } from '../actions.ts'
 import { act, brokerOf, caughtUp, committed, end, link, regions, reverse } from '../regions.ts'
 import { addressesOf, topicIn } from '../regions.ts'
+import { GUARDED, aclsOf, goHome, grant, imageOf, revoke } from './support.ts'
 
 const MOVES = ['failover', 'promote'] as const
-const GUARDED = {
-  brokers: 1,
-  settings: { 'authorizer.class.name': 'StandardAuthorizer', 'super.users': 'User:ANONYMOUS' },
-}
 
-const imageOf = (cluster: SimCluster) => brokerOf(cluster).member.image()
 const settingsOf = (cluster: SimCluster, topic: string) =>
   Object.fromEntries(imageOf(cluster).topicByName(topic)?.configs ?? [['is', 'missing']])
-
-/** From a west that has taken over, through the east, back to the first direction. */
-async function goHome(east: SimCluster, west: SimCluster, away = async (): Promise<void> => {}) {
-  const { cutover } = await reverse(east, west)
-  await away()
-  await end(east, 'promote')
-  await reverse(west, east)
-  await west.sleep(6000)
-  return cutover?.warnings ?? []
-}
 
 test.for(MOVES)('A drill with a %s leaves settings, topics and the link as they were', (move) =>
   regions(SMALL, async (east, west) => {
@@ -130,30 +109,6 @@ test.for(MOVES)('A topic that is deleted after a %s stays deleted', (move) =>
     expect([east, west].filter((one) => imageOf(one).topicByName('erased'))).toEqual([])
   }),
 )
-
-/** Parses `alice:orders`. A final `-` makes the name a prefix. */
-function aclOf(text: string): Acl {
-  const [user, resourceName = ''] = text.split(':')
-  const patternType = PatternType[resourceName.endsWith('-') ? 'PREFIXED' : 'LITERAL']
-  const rule = { host: '*', operation: Operation.READ, permission: Permission.ALLOW }
-  return {
-    ...rule,
-    resourceType: ResourceType.TOPIC,
-    resourceName,
-    patternType,
-    principal: `User:${user}`,
-  }
-}
-
-const grant = (cluster: SimCluster, ...acls: string[]): Promise<unknown> =>
-  brokerOf(cluster).member.controller.createAcls(acls.map(aclOf))
-const revoke = (cluster: SimCluster, acl: string): Promise<unknown> =>
-  brokerOf(cluster).member.controller.deleteAcls([aclOf(acl)])
-const aclsOf = (cluster: SimCluster): string[] =>
-  Array.from(
-    imageOf(cluster).security.acls.values(),
-    (acl) => `${acl.principal.substring(5)}:${acl.resourceName}`,
-  ).sort()
 
 test('Revocations in either cluster survive the way home, and own ACLs stay where they are', () =>
   regions(GUARDED, async (east, west) => {

@@ -19,11 +19,11 @@ import {
   type MetadataResponse,
 } from '../../../../wire/messages/03-metadata.ts'
 import type { Input } from '../../../../wire/schema.ts'
-import { ReplacedSourceError, checkWitnesses, proofOf, type Proof } from '../../core/lineage.ts'
+import { ReplacedSourceError, checkWitnesses, proofOf } from '../../core/lineage.ts'
 import { addressOf } from '../../core/requests.ts'
 import { isLive } from '../../core/status.ts'
 import type { LinkCredentials, LinkRequest } from '../../ports/links.ts'
-import type { SourceRequest } from '../../ports/source.ts'
+import type { Proof, SourceRequest } from '../../ports/source.ts'
 import type { LinkDeps } from '../context.ts'
 import { SourceConnection, type Dialer, type Operation } from './connection.ts'
 

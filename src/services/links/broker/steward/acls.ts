@@ -15,6 +15,7 @@ import { planAcls } from '../../core/acls.ts'
 import { copiesOf, isSaved } from '../../core/plan.ts'
 import { sharedBy } from '../../core/sharing.ts'
 import { about } from '../../core/status.ts'
+import type { Moment } from '../../ports/source.ts'
 import { check, type SourceCluster } from '../source/cluster.ts'
 import type { StewardDeps } from './tracker.ts'
 
@@ -46,6 +47,7 @@ export async function followAcls(
   deps: StewardDeps,
   source: SourceCluster,
   link: Link,
+  cut: Moment | null,
 ): Promise<string[]> {
   const { member, notebook } = deps
   const theirs = await readAcls(source)
@@ -58,7 +60,8 @@ export async function followAcls(
     linked.has(name) || isInternalTopic(name) || isSaved(roleOf(image, id)) ? [] : name,
   )
   const inheritance = notebook.of('inheritance', link)
-  const target = { options: link.options, mirrors, ownTopics, inheritance }
+  const groups = [...new Set(cut?.progress.map(({ group }) => group))]
+  const target = { options: link.options, mirrors, groups, ownTopics, inheritance }
   const { wanted, wide, revoked, seen, narrowed } = planAcls(theirs, target)
   await copy(deps, link, wanted)
   // A reversal takes an ACL that was seen and is missing for revoked, so this comes last.
@@ -69,10 +72,7 @@ export async function followAcls(
   const present = new Set(theirs.map(aclKey))
   const withdrawn = (inheritance?.narrowed ?? []).filter((acl) => !present.has(aclKey(acl)))
   return [
-    ...about(
-      "These ACLs could reach this cluster's own topics, and apply only to mirrors",
-      namesOf(wide),
-    ),
+    ...about("These wide ACLs apply here only to the link's topics and groups", namesOf(wide)),
     ...about('These ACLs were revoked here, and still apply in the source', namesOf(revoked)),
     ...about(
       'These ACLs were revoked in the source, but wider ones apply here',

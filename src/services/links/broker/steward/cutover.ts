@@ -256,10 +256,14 @@ export async function freeze(deps: StewardDeps, tracker: Tracker, link: Link): P
       const known = [before.parting?.nexts, before.starts].map((all) => all?.[index] ?? 0)
       return new OffsetGap(offset(Math.max(end, sourceEnd, ...known))).end
     }
+    // A former source that is still frozen keeps its own records, which the other cluster lacks.
+    const earlier = before.state === 'frozen' ? before.parting : undefined
     const parting = {
-      ends,
+      ends: ends.map((end, at) => (earlier ? Math.min(end, earlier.ends[at] ?? 0) : end)),
       starts,
-      stables: reports.map(({ stable }, at) => from.get(at) ?? stable),
+      stables: reports.map(({ stable }, at) =>
+        earlier ? (earlier.stables[at] ?? 0) : (from.get(at) ?? stable),
+      ),
       nexts: isWhole ? ends : reports.map(gapEndOf),
       producerIdFloor: before.parting?.producerIdFloor ?? 0,
       producerIds: 0,
@@ -267,7 +271,9 @@ export async function freeze(deps: StewardDeps, tracker: Tracker, link: Link): P
     }
     const rewinds = tails.map(({ partition, end }) => [partition, end] as const)
     const own = ownOf(topic.configs, before)
-    const role = { ...before, state: 'frozen', problem: undefined, parting, own } as const
+    const generation = before.generation + Number(earlier !== undefined)
+    const kept = { ...before, problem: undefined, isStranded: undefined }
+    const role = { ...kept, state: 'frozen', generation, parting, own } as const
     // The offsets of the gap would count as jobs that were sent back.
     const isAhead = Number(topic.configs.get(RETRY_OFFSET)) > (ends[0] ?? 0)
     const configs = isAhead ? [{ name: RETRY_OFFSET, value: String(ends[0]) }] : []
@@ -310,7 +316,7 @@ export async function release(deps: StewardDeps, tracker: Tracker, link: Link): 
     .concat(await deps.endings.seal(seals))
     .reduce((max, id) => Math.max(max, id), 0)
   const strays = await strayProgress(deps, tracker, link)
-  await tracker.write(link, finalProgress(tracker, frozen, strays), true)
+  await tracker.write(link, finalProgress(tracker, link, frozen, strays), true)
   await recordOwnership(deps, link)
   await dropDefaults(deps, link, frozen)
   const atMs = deps.ports.clock.wallMs()
@@ -342,6 +348,7 @@ export async function release(deps: StewardDeps, tracker: Tracker, link: Link): 
  */
 function finalProgress(
   { cut, latest, problems }: Tracker,
+  { cutover }: Link,
   frozen: readonly Linked[],
   strays: readonly Progress[],
 ): Write[] {
@@ -350,6 +357,7 @@ function finalProgress(
     const ids = new Map(moment?.topics.map(({ name, id }) => [name, id]))
     return ({ topic }) => ids.get(topic) === byName.get(topic)?.role.sourceId
   }
+  const ends = new Map(cutover?.topics.map((topic) => [topic.name, topic.ends]))
   const all = new Map<string, Write>()
   const restart = (one: Progress, isFallback: boolean): void => {
     const start = byName.get(one.topic)?.role.parting?.starts?.[one.partition]
@@ -361,8 +369,8 @@ function finalProgress(
   for (const one of strays) restart(one, false)
   for (const one of cut?.progress.filter(isOf(cut)) ?? []) all.set(keyOf(one), one)
   return [...all.values()].flatMap((one) => {
-    const { ends = [], nexts = [] } = byName.get(one.topic)?.role.parting ?? {}
-    const [end, next] = [ends[one.partition], nexts[one.partition]]
+    const { nexts = [] } = byName.get(one.topic)?.role.parting ?? {}
+    const [end, next] = [ends.get(one.topic)?.[one.partition], nexts[one.partition]]
     if (end === undefined || next === undefined) return []
     return one.offset < end ? one : { ...one, offset: next }
   })

@@ -1,9 +1,12 @@
 // Stores and exchanges the records of core/handover.ts.
 import { linksOf, type Link } from '../../../../cluster/links/state.ts'
 import { aclKey } from '../../../../security/acl/acl.ts'
+import { isSelected } from '../../core/acls.ts'
 import { inherit, type Handover, type Inheritance } from '../../core/handover.ts'
+import { proofOf } from '../../core/lineage.ts'
 import { copiesOf } from '../../core/plan.ts'
 import { hasEnded } from '../../core/status.ts'
+import { hasMark } from '../marks.ts'
 import { unlessUnknown, type SourceCluster } from '../source/cluster.ts'
 import { noteFollowing } from './acls.ts'
 import type { StewardDeps } from './tracker.ts'
@@ -34,13 +37,18 @@ export function handoverOf(
   const link = linksOf(image).get(name)
   if (link === undefined || !hasEnded(link.state)) return null
   const { ownTopics = [], ownAcls = [], taken = [] } = notebook.of('ownership', link) ?? {}
-  const copied = { seen: notebook.read('acls', name) ?? [], narrowed: [] }
+  const { seen = [], narrowed = [] } = (link.options.acls && notebook.read('seen', name)) || {}
+  // A steward may have ended between a copy and its note.
+  const noted = new Set([...seen, ...narrowed].map(aclKey))
+  const copied = (link.options.acls && notebook.read('acls', name)) || []
   return {
     wasAway: notebook.of('inheritance', link)?.isAway ?? link.isReversed,
+    mark: proofOf(image, link)?.mark,
     startMs: link.options.startMs,
     ownTopics,
     ownAcls,
-    ...(link.options.acls ? (notebook.read('seen', name) ?? copied) : { seen: [], narrowed: [] }),
+    seen: [...seen, ...copied.filter((acl) => !noted.has(aclKey(acl)))],
+    narrowed,
     deleted: taken.filter(({ id }) => image.topicById(id) === undefined),
   }
 }
@@ -58,9 +66,13 @@ export async function inheritanceOf(
   const { member, notebook } = deps
   const known = notebook.of('inheritance', link)
   if (known !== null || !link.isReversed) return known
-  const { inheritance, following } = inherit(await askHandover(source, link.name), {
+  const handover = await askHandover(source, link.name)
+  const isFollowed = handover?.mark && (await hasMark(deps, handover.mark))
+  const acls = link.options.acls ? [...member.image().security.acls.values()] : []
+  const { inheritance, following } = inherit(handover, {
     linkId: link.id,
-    has: (acl) => member.image().security.acls.has(aclKey(acl)),
+    isFollowed,
+    acls: acls.filter((acl) => isSelected(link.options, acl)),
     ownAcls: notebook.read('ownership', link.name)?.ownAcls ?? [],
     narrowed: notebook.read('seen', link.name)?.narrowed ?? [],
   })

@@ -3,8 +3,9 @@
 import { updateProperty } from '../../../../broker/tier/membership.ts'
 import { linksOf, type Link } from '../../../../cluster/links/state.ts'
 import type { Inheritance } from '../../core/handover.ts'
-import { nextWitnesses, proofProperty } from '../../core/lineage.ts'
-import { copiesOf, isReserved, isSelected, withoutOwn, type SourceTopic } from '../../core/plan.ts'
+import { nextWitnesses, proofProperty, stranding, withFormerWriter } from '../../core/lineage.ts'
+import type { StoredProof } from '../../core/lineage.ts'
+import { asIn, isReserved, isSelected, withoutOwn, type SourceTopic } from '../../core/plan.ts'
 import { linkProblem } from '../../core/problems.ts'
 import { about } from '../../core/status.ts'
 import type { Problem } from '../../ports/links.ts'
@@ -57,7 +58,17 @@ export class Lister {
     const names = moved.map(({ name }) => name)
     const [cause] = about(`The source has handed these topics to the cluster ${heir}`, names)
     this.moved = cause === undefined ? null : linkProblem('moved', link, cause)
-    return { ...listing, topics: kept }
+    return { ...listing, topics: kept.map((topic) => this.#withWriters(topic)) }
+  }
+
+  /** An emptied or restored cluster has its old id, but is not the writer of the old records. */
+  #withWriters(topic: SourceTopic): SourceTopic {
+    const image = this.#deps.member.image()
+    const { id, before } = asIn(image, topic.name)
+    const isHeir = id === topic.role?.sourceId || before?.parting !== undefined
+    if (topic.role === undefined || (this.#inheritance?.isFollowed ?? isHeir)) return topic
+    const role = withFormerWriter(topic.role, this.#link.source.clusterId, image.clusterId)
+    return { ...topic, role }
   }
 
   /** Separates the source's own topics, as of the last list. */
@@ -79,24 +90,16 @@ export class Lister {
     return ids
   }
 
-  /** A new proof says nothing about the topics that the source already lacks. */
   async #noteProof({ mark, topics: sources }: Listing): Promise<void> {
     const { member } = this.#deps
-    const { name, revision, id: linkId } = this.#link
+    const { name, revision, id: linkId, acceptances } = this.#link
     const known = this.#source.proof
-    if (known === null) {
-      const ids = new Set(sources.map(({ id }) => id))
-      const topics = copiesOf(member.image(), name).flatMap(({ topic, role: before }) => {
-        const role = { ...before, isStranded: true } as const
-        const isStranded = before.state === 'mirror' && !ids.has(before.sourceId)
-        return isStranded ? { name: topic.name, id: topic.id, before, role } : []
-      })
-      if (topics.length > 0) await commitAll(this.#deps, { name, revision, topics })
-    }
+    const topics = known === null ? stranding(member.image(), name) : []
+    if (topics.length > 0) await commitAll(this.#deps, { name, revision, topics })
     const witnesses = nextWitnesses(known?.witnesses ?? [], sources)
-    const proof = JSON.stringify({ linkId, mark: mark ?? known?.mark, witnesses })
+    const proof: StoredProof = { linkId, acceptances, mark: mark ?? known?.mark, witnesses }
     if (linksOf(member.image()).get(name)?.revision !== revision)
       throw later('The link has changed')
-    await updateProperty(member, proofProperty(name), () => proof)
+    await updateProperty(member, proofProperty(name), () => JSON.stringify(proof))
   }
 }

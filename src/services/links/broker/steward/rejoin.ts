@@ -200,6 +200,7 @@ async function mirroring(
   const theirs = source ?? { ...gone, role: { ...before, state: 'writable' } as const }
   const change = { name, id, before, partitions: theirs.partitions }
   const role = { ...mirrorRole(link, theirs, parting.atMs), ...settings.role, parting }
+  if (source === null && before.isStranded) Object.assign(role, { isStranded: true })
   if (renewal === null) {
     const rewinds = tails.map(({ partition, end }) => [partition, end] as const)
     return { ...change, configs: settings.changes, role, rewinds }

@@ -1,14 +1,15 @@
 // Creates, changes and deletes the mirrors of a link, as core/plan.ts decides.
 import { ErrorCode } from '../../../../base/error-codes.ts'
+import type { TopicImage } from '../../../../cluster/image.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import type { Link } from '../../../../cluster/links/state.ts'
 import { isDeadJobsTopic } from '../../../../cluster/topic-name.ts'
 import { validates } from '../../../schemas/ports/payloads.ts'
 import { accepted, type Values } from '../../core/followed.ts'
 import { copiesOf, isSelected, mirrorRole } from '../../core/plan.ts'
-import { orphanedRejoin, planTopics, type Plan } from '../../core/plan.ts'
+import { mayBeLastCopy, orphanedRejoin, planTopics, type Plan } from '../../core/plan.ts'
 import { problemOf, type ProblemKind } from '../../core/problems.ts'
-import { listed } from '../../core/status.ts'
+import { listed, type Reports } from '../../core/status.ts'
 import type { LinkDeps } from '../context.ts'
 import { At, type SourceCluster } from '../source/cluster.ts'
 import type { Listing } from '../source/survey.ts'
@@ -43,7 +44,7 @@ export class TopicFollower {
   }
 
   /** Plans the source's topics, and finds out why some are missing. It changes nothing. */
-  async plan({ topics: sources, mark }: Listing): Promise<Plan> {
+  async plan({ topics: sources, mark }: Listing, reports?: Reports): Promise<Plan> {
     const { member, settings } = this.#deps
     const notes: string[] = []
     const validated: string[] = []
@@ -65,7 +66,9 @@ export class TopicFollower {
         `The link copies no schemas, which the readers and writers of ${listed(validated)} need`,
       )
     this.notes = notes.splice(0, NOTES_MAX)
-    const plan = planTopics(member.image(), this.#link, valid)
+    const isProven = ({ id, partitions }: TopicImage): boolean =>
+      [...partitions.keys()].every((at) => reports?.get(id)?.[at]?.isProven === true)
+    const plan = planTopics(member.image(), this.#link, valid, isProven)
     await this.#judgeAbsences(plan, mark !== undefined)
     return plan
   }
@@ -114,11 +117,18 @@ export class TopicFollower {
     for (const { topic, role } of gone) {
       const { name, id } = topic
       if (this.#link.isReversed) plan.rejoins.push(...orphanedRejoin({ topic, role }))
-      // The mirror of an earlier source may be the last copy.
-      const isStranded = role.origins[0] !== source.clusterId || role.isStranded === true
+      if (role.problem?.kind === 'vanished') continue
+      const isStranded = role.origins[0] !== source.clusterId || mayBeLastCopy(role)
       if (role.state === 'mirror' && isMost && (isStranded || (!isMarked && gone.length > 1))) {
         const cause = 'The source lacks the topic, and nothing shows that a user has deleted it'
         this.#stop(plan, name, 'vanished', cause)
+        // The verdict is stored, because new topics would change the majority.
+        plan.changes.push({
+          name,
+          id,
+          before: role,
+          role: { ...role, problem: plan.problems.get(name) },
+        })
         continue
       }
       this.#stop(plan, name, 'deleted', 'The source has deleted the topic')

@@ -9,7 +9,7 @@ import { sleep } from '../../../../flow/backoff.ts'
 import { moving } from '../../core/cuts.ts'
 import { withKept } from '../../core/followed.ts'
 import { ReplacedSourceError } from '../../core/lineage.ts'
-import { copiesOf, isSelected, type SourceTopic } from '../../core/plan.ts'
+import { copiesOf, isSelected, mayBeLastCopy, type SourceTopic } from '../../core/plan.ts'
 import { linkProblem } from '../../core/problems.ts'
 import { selects } from '../../core/requests.ts'
 import { listed } from '../../core/status.ts'
@@ -53,7 +53,12 @@ export class Watcher {
   /** The first moment with the ends that the source still has. */
   #quiet: Moment | null = null
   #moving: readonly string[] = []
-  #acls = { atMs: -Infinity, failure: null as Error | null, notes: [] as string[] }
+  #acls = {
+    atMs: -Infinity,
+    failure: null as Error | null,
+    isRepeated: false,
+    notes: [] as string[],
+  }
   #heardMs: number
 
   constructor(deps: StewardDeps, link: Link, tracker: Tracker) {
@@ -88,6 +93,9 @@ export class Watcher {
 
   get problem(): Problem | null {
     const { failure } = this.#loop
+    // Revocations do not follow either, so this is more than a note.
+    const { failure: cause, isRepeated } = this.#acls
+    const acls = cause && isRepeated ? linkProblem('acls', this.#link.name, cause.message) : null
     if (failure instanceof ReplacedSourceError)
       return linkProblem('replaced', this.#link.name, failure.message)
     const isRejected =
@@ -97,7 +105,8 @@ export class Watcher {
       this.#deps.ports.clock.monotonicMs() - this.#heardMs < QUIET_FAILURES * INTERVAL_MS
     // A new topic can fail one moment, and a slow step alone can outlast the brief time.
     const isSingle = failure instanceof KafkaError && this.#loop.failures === 1
-    if (failure === null || ((isBrief || isSingle) && !isRejected)) return this.#lister.moved
+    if (failure === null || ((isBrief || isSingle) && !isRejected))
+      return this.#lister.moved ?? acls
     // A KafkaError is a response, so the source is not gone.
     const kind = isRejected ? 'rejected' : failure instanceof KafkaError ? 'unready' : 'unreachable'
     return linkProblem(kind, this.#link.name, failure.message)
@@ -139,7 +148,7 @@ export class Watcher {
     const sources = listing.topics
     if (link.source.kind === 'kafka') await this.#noteRetention(sources)
     const earlier = await this.#lister.earlier(sources)
-    const plan = await this.#topics.plan(listing)
+    const plan = await this.#topics.plan(listing, this.#tracker.reports)
     const isLevel = plan.creations.length + plan.changes.length + plan.rejoins.length === 0
     planShares(this.#deps, link, { sources, reports: this.#tracker.reports }, plan)
     if (link.state !== 'paused') await this.#topics.apply(plan, earlier)
@@ -255,11 +264,11 @@ export class Watcher {
       )
     const atMs = ports.clock.wallMs()
     const moment = await this.#survey.moment(Object.fromEntries(needed))
-    // A failover must not take a mirror that the source no longer has for one from after the cut.
+    // A failover must not cut a mirror by the positions of a source that lacks its records.
     const { kept } = this.#lister.withoutOwn(moment.topics)
     const topics = new Map(kept.map((topic) => [topic.name, topic]))
     for (const { topic, role } of mirrors) {
-      if (topics.get(topic.name)?.id !== role.sourceId)
+      if (topics.get(topic.name)?.id !== role.sourceId || mayBeLastCopy(role))
         topics.set(topic.name, { name: topic.name, id: role.sourceId, positions: null })
     }
     const progress = moment.progress.filter(({ group }) => selects(options.groups, group))
@@ -270,9 +279,10 @@ export class Watcher {
     const atMs = this.#deps.ports.clock.monotonicMs()
     // A promotion must not end before the last revocation has followed.
     if (atMs - this.#acls.atMs < ACLS_MS && this.#link.state !== 'promoting') return
-    this.#acls = await followAcls(this.#deps, this.#source, this.#link).then(
-      (notes) => ({ atMs, failure: null, notes }),
-      (error: unknown) => ({ atMs, failure: expected(error), notes: [] }),
+    const isRepeated = this.#acls.failure !== null
+    this.#acls = await followAcls(this.#deps, this.#source, this.#link, this.#tracker.cut).then(
+      (notes) => ({ atMs, failure: null, isRepeated: false, notes }),
+      (error: unknown) => ({ atMs, failure: expected(error), isRepeated, notes: [] }),
     )
   }
 }
