@@ -189,6 +189,7 @@ async function cutOver(tour: Tour): Promise<void> {
   if (move === 'failover') await users.write(source, 'apart')
   await users.change(source, 'apart')
   await users.write(target)
+  if (source.prng.chance(0.3)) await users.erase(target)
   await users.change(target, 'source')
   await source.sleep(pick(source.prng, [0, 3000]))
   tour.source = target

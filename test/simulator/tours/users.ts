@@ -25,6 +25,7 @@ export const TOPICS = {
     'cleanup.policy': 'compact,delete',
     'segment.ms': '500',
     'delete.retention.ms': '500',
+    'min.cleanable.dirty.ratio': '0',
   },
 }
 const NAMES = Object.keys(TOPICS)
@@ -90,6 +91,16 @@ export class Users {
       if (side === 'apart') this.strays.add(record.value)
       await client.produce(topicIn(cluster, topic), encodeBatch([record], clock.wallMs()))
       await cluster.sleep(prng.below(700))
+    }
+  }
+
+  /** Deletes the keys of `windows`, and writes on until compaction has purged the tombstones. */
+  async erase(cluster: SimCluster): Promise<void> {
+    for (let at = 0; at < 10; at++) {
+      const record = { key: at < 4 ? `k${at}` : 'filler', value: '', isTombstone: true }
+      const batch = encodeBatch([record], cluster.clock.wallMs())
+      await cluster.client.produce(topicIn(cluster, 'windows'), batch)
+      await cluster.sleep(1000)
     }
   }
 
