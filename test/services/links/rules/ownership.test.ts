@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { linksOf } from '../../../../src/cluster/links/state.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { SMALL, configure, produce, remove, settingOf, trim } from '../actions.ts'
-import { act, brokerOf, caughtUp, committed, end, link, regions, reverse } from '../regions.ts'
+import { act, caughtUp, committed, end, link, regions, reverse } from '../regions.ts'
 import { addressesOf, topicIn } from '../regions.ts'
 import { GUARDED, aclsOf, goHome, grant, imageOf, revoke } from './support.ts'
 
