@@ -47,13 +47,11 @@ export async function findPrimary(
     )
   }
   if (primary !== undefined) return primary.replica
-  let fullest: Candidate | null = null
-  for (const candidate of candidates) {
-    const isFuller =
-      fullest === null || archiveEnd(candidate.manifest) > archiveEnd(fullest.manifest)
-    if (isFuller) fullest = candidate
-  }
-  if (fullest === null) return first
+  // A leader refuses a head that is older than its own, even if that has the same records.
+  const [fullest] = candidates.toSorted(
+    ({ manifest: a }, { manifest: b }) => archiveEnd(b) - archiveEnd(a) || b.sequence - a.sequence,
+  )
+  if (fullest === undefined) return first
   if ((await fullest.replica.store.head(COPIED_ALL_KEY)) !== null) return fullest.replica
   await fullest.replica.archive.change((copy) => (copy.isCopy ? { ...copy, isCopy: false } : null))
   return fullest.replica

@@ -52,6 +52,23 @@ test.each([1, 3])('%i brokers go on in a copy, with packs that have no order yet
   }),
 )
 
+test('A broker goes on in the copy of a primary whose former store has as much', () =>
+  withMoves(1, ['main', 'cold'], async (site) => {
+    await site.checkCollection()
+    await site.configure({ 'tier.stores': 'cold,main' })
+    await site.cluster.until(() => site.cluster.logged('moved an archive').length === 5)
+    await site.configure({ 'tier.stores': null })
+    await site.cluster.sleep(10_000)
+    await stop(site)
+    const copies = { main: site.newBucket(), cold: site.newBucket() }
+    for (const [name, to] of Object.entries(copies))
+      await site.copy(must(site.stores[name], 'A store'), to)
+    site.stores = copies
+    await site.start()
+    await site.write()
+    await site.checkCollection()
+  }))
+
 test.each([1, 2])(
   'A broker with %i stores refuses an outdated copy until it is complete',
   (count) =>
