@@ -89,11 +89,13 @@ const schemaSpec = ({ references, ...rest }: Fields): object => ({
 })
 
 /** Leaves out what links copy. In another cluster, a topic of that name would stop the link. */
-export function withoutMirrors(states: readonly State[]): State[] {
+export function withoutMirrors(states: readonly State[], acls: readonly string[]): State[] {
   const mirrors = new Set(states.flatMap((one) => one.mirrors ?? []))
-  return states.filter(({ type, name }) =>
-    type === 'schema' ? !mirrors.has(SCHEMAS_TOPIC) : type !== 'topic' || !mirrors.has(name),
-  )
+  const copied = new Set(acls)
+  return states.filter(({ type, name }) => {
+    if (type === 'acl') return !copied.has(name)
+    return type === 'schema' ? !mirrors.has(SCHEMAS_TOPIC) : type !== 'topic' || !mirrors.has(name)
+  })
 }
 
 /** Returns the lines that tell what the export of an item lacks. */

@@ -9,6 +9,7 @@ import { withClient, type ListingFlags } from '../commands/common.ts'
 import { CheckFailedError, confirm, type Io } from '../io.ts'
 import { resolveTarget } from '../profile.ts'
 import { oneOf } from '../values.ts'
+import { readCopies } from './drivers/links.ts'
 import { caveatsOf, documentsOf, withoutMirrors } from './export.ts'
 import { fileSources, PIPE, readFiles, type FileSet } from './files.ts'
 import { TYPES, type Change, type Cluster, type Edit, type State } from './model.ts'
@@ -173,7 +174,8 @@ export function exportFiles(
       if (type === 'schema' && only === undefined && !hasRegistry) continue
       states = states.concat(await DRIVERS[type].read(cluster, null))
     }
-    const own = withoutMirrors(states)
+    const hasLinks = states.some(({ type }) => type === 'link')
+    const own = withoutMirrors(states, hasLinks ? (await readCopies(cluster.client)).acls : [])
     await printLines(io.err, own.flatMap(caveatsOf))
     const items = documentsOf(own)
     const list = { apiVersion: 'v1', kind: 'List', items }

@@ -49,6 +49,8 @@ export interface Parting {
   readonly nexts: readonly number[]
   /** By partition: its log start. The source may have older records. */
   readonly starts?: readonly number[]
+  /** Set if the source was not known to have the offsets before `ends`. */
+  readonly isUnproven?: true
   /** The first producer id of its own. */
   readonly producerIdFloor?: number
   /** Both clusters may have issued the producer ids below this one before the time `atMs`. */

@@ -1,5 +1,5 @@
-// Each drill from Stratalog goes away and comes home, with a kill during its reversal. Both clusters
-// must then match their files. The drills from Kafka each end that source in another way.
+// Each drill from Stratalog goes away and comes home, with a kill during its reversal. Both
+// clusters must then match their files. The drills from Kafka each end that source in another way.
 import { execFileSync } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
@@ -8,7 +8,7 @@ import { Prng } from '../../../src/base/prng.ts'
 import { KafkaHome, type KafkaTarget } from '../../bench/kafka/kafka.ts'
 import { runCli } from '../../cli/harness.ts'
 import { freePort } from '../../interop/ports.ts'
-import { PATIENT, Region } from './region.ts'
+import { PATIENT, openRegion, type Region } from './region.ts'
 
 const LONG = { timeout: 600_000 }
 const SEEDS = Array.from({ length: Number(process.env['DRILLS']) }, (_, at) => at + 1)
@@ -19,7 +19,7 @@ const put = (region: Region, topic: string, line: string): Promise<string> =>
 
 test.for(SEEDS)('Drill %i comes home as it has left', LONG, async (seed) => {
   const prng = new Prng(seed)
-  const [east, west] = await Promise.all([Region.open(), Region.open()])
+  const [east, west] = await Promise.all([openRegion(), openRegion()])
   await east.ok('topic create orders --partitions 1 --config retention.ms=3600000')
   await east.ok('topic create accounts --partitions 1 --config cleanup.policy=compact')
   await east.ok('acl grant User:billing --topic orders --operation read')
@@ -128,7 +128,7 @@ test.for(Object.entries(ENDINGS).slice(0, Number(process.env['KAFKA_DRILLS'])))(
   LONG,
   async ([, ending]) => {
     const home = must(await KafkaHome.open(), 'Java and Maven are installed')
-    const west = await Region.open()
+    const west = await openRegion()
     const subject = ['-subj', '/CN=kafka', '-addext', 'subjectAltName=IP:127.0.0.1']
     const files = ['-keyout', west.path('key.pem'), '-out', west.path('ca.pem')]
     execFileSync(

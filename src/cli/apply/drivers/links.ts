@@ -1,10 +1,12 @@
 // Reads and writes the definitions of links. A pause, a promotion and a failover are decisions of
 // the moment, so files never undo them: a link that no longer copies counts as matching.
+import { ErrorCode } from '../../../base/error-codes.ts'
 import { decodeValues, encodeValues } from '../../../cluster/member/forward/plain-data.ts'
 import { DEFAULT_OPTIONS, selects } from '../../../services/links/core/requests.ts'
-import type { LinkStatus } from '../../../services/links/ports/links.ts'
+import type { Copies, LinkStatus } from '../../../services/links/ports/links.ts'
 import { linksRequest, linksResponse } from '../../../wire/links.ts'
 import { operation } from '../../client/apis.ts'
+import type { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import {
   isCreation,
@@ -39,6 +41,18 @@ const mirrorsOf = ({ topics, options }: LinkStatus): string[] =>
     .filter(({ state, partitions }) => /mirror|frozen|stopped/.test(state) && partitions > 0)
     .map(({ name }) => name)
     .filter((name) => !selects(options.sharedTables, name))
+
+/** Asks what follows the links. Older brokers name nothing, and nor do those that refuse. */
+export async function readCopies(client: Client): Promise<Copies> {
+  const none = { acls: [], settings: [] }
+  if (!(await client.node(client.brokers[0]?.nodeId ?? -1)).serves(LINKS)) return none
+  const body = encodeValues([{ action: 'copies', name: '' }])
+  const { errorCode, errorMessage, body: result } = await client.callAny(LINKS, { body })
+  const { INVALID_REQUEST, CLUSTER_AUTHORIZATION_FAILED } = ErrorCode
+  if (errorCode === INVALID_REQUEST || errorCode === CLUSTER_AUTHORIZATION_FAILED) return none
+  check(errorCode, 'Cannot ask the links what they have copied', errorMessage)
+  return decodeValues(result)[0] as Copies
+}
 
 function requestOf({ name, item, state, edits }: Change): object {
   if (item === undefined) return { action: 'delete', name }

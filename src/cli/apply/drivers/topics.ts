@@ -17,6 +17,7 @@ import { check, isRetriableCode } from '../../client/retry.ts'
 import { brokerSettings, type TopicSetting } from '../../client/topics.ts'
 import { isCreation, type Change, type Driver, type Run, type State } from '../model.ts'
 import { inOrder, refuseLoss, send, type Outcome } from './batches.ts'
+import { readCopies } from './links.ts'
 import { alterOverrides, readOverrides, settingEdits } from './settings.ts'
 
 const TIMEOUT_MS = 30_000
@@ -154,6 +155,11 @@ export const topics: Driver = {
     const found = all.filter(({ errorCode }) => errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const names = found.map(({ name }) => name ?? '')
     const overrides = await readOverrides(client, 'topic', names)
+    const undeclared = (topic: string): string[] =>
+      Object.keys(overrides.get(topic) ?? {}).filter((one) => !wanted?.get(topic)?.fields[one])
+    // A mirror's other settings are its link's, so their absence from the files is no drift.
+    const hasMore = wanted !== null && names.some((name) => undeclared(name).length > 0)
+    const followed = new Map(hasMore ? (await readCopies(client)).settings : [])
     // During a move, Kafka's metadata lists the old replicas too. The image has only the target.
     const isInDoubt = found.some(({ name, partitions }) => {
       const count = wanted?.get(name ?? '')?.fields['replicas']
@@ -168,7 +174,9 @@ export const topics: Driver = {
         .map((one) => (targets?.get(one.partitionIndex)?.replicas ?? one.replicaNodes).length)
         .reduce((a, b) => Math.min(a, b), Infinity)
       const layout = { partitions: String(partitions.length), replicas: String(replicas) }
-      const fields = { ...layout, ...overrides.get(name) }
+      const copied = undeclared(name).filter((one) => followed.get(name)?.includes(one))
+      const own = Object.entries(overrides.get(name) ?? {}).filter(([one]) => !copied.includes(one))
+      const fields = { ...layout, ...Object.fromEntries(own) }
       return { type: 'topic', name, id: partitions.length > 0 ? id : undefined, fields }
     })
   },

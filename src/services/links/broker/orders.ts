@@ -8,7 +8,7 @@ import type { ClusterImage } from '../../../cluster/image.ts'
 import type { LinkChange } from '../../../cluster/links/decide.ts'
 import { isCopy, linksOf, roleOf, type Link } from '../../../cluster/links/state.ts'
 import { SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
-import type { Handover } from '../core/handover.ts'
+import { asInherited, type Handover } from '../core/handover.ts'
 import { nextWitnesses, proofProperty, stranding } from '../core/lineage.ts'
 import { asIn, copiesOf, isSelected, linkedTopics, withoutOwn } from '../core/plan.ts'
 import type { Linked, Plan, Rejoin, SourceTopic } from '../core/plan.ts'
@@ -24,6 +24,7 @@ import type {
   LinkStatus,
 } from '../ports/links.ts'
 import type { LinkDeps } from './context.ts'
+import { hasMark } from './marks.ts'
 import type { Endings } from './copy/endings.ts'
 import { SourceCluster, credentialsOf } from './source/cluster.ts'
 import { surveyOf } from './source/survey.ts'
@@ -113,12 +114,14 @@ function deletedRejoins(
   image: ClusterImage,
   { options }: Link,
   handover: Handover | null,
+  isFollowed: boolean | undefined,
 ): Rejoin[] {
   return (handover?.deleted ?? []).flatMap(({ id, sourceId, parting }) => {
     const topic = image.topicById(sourceId)
     if (topic === undefined || isCopy(roleOf(image, sourceId))) return []
     const isWanted = isSelected(options, topic.name, Object.fromEntries(topic.configs))
-    return isWanted ? { topic, source: null, sourceId: id, parting } : []
+    const doubt = isFollowed === false && { isUnproven: true as const }
+    return isWanted ? { topic, source: null, sourceId: id, parting: { ...parting, ...doubt } } : []
   })
 }
 
@@ -293,7 +296,8 @@ export class Orders {
     const given = { ...blank(name, 'active'), options, isReversed, createdMs }
     const { link, plan, cutover } = await this.#probe(given, credentials, request)
     if (link.options.acls) request.demandAcls?.()
-    if (isReversed && plan.rejoins.length + plan.creations.length === 0)
+    const adopted = copiesOf(this.#image, name)
+    if (isReversed && plan.rejoins.length + plan.creations.length + adopted.length === 0)
       throw refused(`Cannot reverse ${name}: the other cluster has taken over no topic of this one`)
     if (request.dryRun === true) {
       const status = statusOf(this.#image, link, { ...NO_SIGHT, problems: plan.problems }, 0)
@@ -365,9 +369,12 @@ export class Orders {
       const proof = { mark: listing.mark, witnesses: nextWitnesses([], listing.topics) }
       if (request !== undefined) link = { ...link, proof }
       const own = handover?.wasAway === false ? handover.ownTopics : []
-      const { kept: topics } = withoutOwn(this.#image, link, listing.topics, own)
+      const { kept } = withoutOwn(this.#image, link, listing.topics, own)
+      const isFollowed = handover?.mark && (await hasMark(this.#deps, handover.mark))
+      const isAway = handover?.wasAway !== true
+      const topics = kept.map((topic) => asInherited(topic, { isAway, isFollowed }))
       const plan = await new TopicFollower(this.#deps, link, source).plan({ ...listing, topics })
-      plan.rejoins.push(...deletedRejoins(this.#image, link, handover))
+      plan.rejoins.push(...deletedRejoins(this.#image, link, handover, isFollowed))
       if (request?.action !== 'reverse' || request.dryRun !== true)
         return { link, plan, cutover: null }
       const { cutover } = await planRejoins(this.#deps, source, plan.rejoins)

@@ -97,6 +97,7 @@ export class LinkService implements Service {
     const request = checkRequest(body)
     if (request.action === 'history') return hasMark(this.#deps, request.mark)
     if (request.action === 'handover') return this.#stewards.handover(request.name)
+    if (request.action === 'copies') return this.#stewards.copies()
     if ('version' in request) return this.#origin.topics(request, access)
     if (request.action === 'moment') return this.#origin.moment(request, access)
     if (request.action === 'compaction') return this.#origin.compaction(request, access)

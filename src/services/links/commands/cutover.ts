@@ -64,7 +64,8 @@ async function complete(io: Io, client: Client, request: CutoverRequest): Promis
   for (let attempt = 1; !course.isDone(status); attempt++) {
     if (!course.underWay.includes(status.state))
       throw new OperatingError('refused', `Cannot ${action} ${name}: it is now ${status.state}`)
-    const remarks = new Set(remarksOf(status))
+    // The remedy of a stopped mirror is wrong once it takes writes. The result warns of it.
+    const remarks = new Set(remarksOf(action === 'failover' ? { ...status, topics: [] } : status))
     for (const remark of remarks) if (!shown.has(remark)) await io.err.write(`${remark}\n`)
     shown = remarks
     await pause(backoffMs(attempt, { firstMs: 50, waitMsMax: course.pollMsMax }), io.stopped)

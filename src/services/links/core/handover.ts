@@ -7,6 +7,8 @@
 import type { Parting } from '../../../cluster/links/state.ts'
 import { aclKey, type Acl } from '../../../security/acl/acl.ts'
 import type { Mark } from '../ports/source.ts'
+import type { Values } from './followed.ts'
+import type { SourceTopic } from './plan.ts'
 
 /** A mirror that has become writable. */
 export interface Taken {
@@ -24,12 +26,17 @@ export interface SeenAcls {
   readonly narrowed: readonly Acl[]
 }
 
+/** Settings of groups. */
+export type GroupValues = readonly (readonly [group: string, Values])[]
+
 /** The state of a target when its link ended. */
 export interface Ownership {
   readonly linkId: number
   /** The ids of the topics that were not the link's. */
   readonly ownTopics: readonly string[]
   readonly ownAcls: readonly Acl[]
+  /** The settings of groups that the link had not copied. */
+  readonly ownGroups?: GroupValues | undefined
   readonly taken: readonly Taken[]
 }
 
@@ -55,12 +62,30 @@ export interface Inheritance {
   /** The source's own topics by id, and its own ACLs. */
   readonly ownTopics: readonly string[]
   readonly ownAcls: readonly string[]
+  /** Its own settings of groups. One follows once a user has changed it there. */
+  readonly ownGroups?: GroupValues | undefined
   /** The ACLs that both clusters had. They are not narrowed away from home. */
   readonly sharedAcls: readonly string[]
   /** The ACLs that were revoked here, and that the source has kept ever since. */
   readonly revoked: readonly string[]
   /** The source's stand-ins for wider ACLs of this cluster. */
   readonly narrowed: readonly Acl[]
+}
+
+/** A source's topic as a reversed link must take it. */
+export function asInherited(
+  topic: SourceTopic,
+  { isAway, isFollowed }: Pick<Inheritance, 'isAway' | 'isFollowed'>,
+): SourceTopic {
+  if (topic.role === undefined) return topic
+  const { parting, own } = topic.role
+  const role = {
+    ...topic.role,
+    // At home all settings of the source follow, as they did at first.
+    own: isAway ? own : [],
+    ...(parting && isFollowed === false && { parting: { ...parting, isUnproven: true as const } }),
+  }
+  return { ...topic, role }
 }
 
 /** The facts of the former source at a reversal. */
@@ -104,6 +129,7 @@ export function inherit(
     isFollowed,
     startMs,
     ownTopics: isAway ? ownTopics : [],
+    ownGroups: isAway ? handover?.ownGroups : [],
     ownAcls: [...theirs, ...narrowed.map(aclKey)],
     sharedAcls: isAway ? shared.map(aclKey) : [],
     revoked: [...revoked, ...withdrawn].map(aclKey),

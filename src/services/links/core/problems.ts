@@ -23,7 +23,8 @@ const REMEDIES = {
   behind: (of: Subject) =>
     `run 'stratalog link resume ${of.link} --accept-loss' ` +
     `to go on without them, or ${copyAgain(of)}`,
-  deleted: ({ topic }: Subject) => `keep the mirror, or run 'stratalog topic delete ${topic}' here`,
+  deleted: (of: Subject) =>
+    `to keep the mirror, ${exclude(of)}; otherwise run 'stratalog topic delete ${of.topic}' here`,
   vanished: ({ topic }: Subject) =>
     `fail over if the source has lost its topics, or run 'stratalog topic delete ${topic}' here; ` +
     `to keep the mirror, add !${topic} to the link's topics`,

@@ -31,6 +31,7 @@ export interface Rejoining {
 /** Returns why the topic must be copied anew, or null. */
 export function renewalCause(topic: Rejoining): string | null {
   const { parting, partitions } = topic
+  if (parting.isUnproven) return 'the clusters may have other records at the same offsets'
   if (topic.hasMorePartitions) return 'it has more partitions than the new source'
   const hasCancelled = ({ tailEnd, cleanedTo }: RejoinedPartition, at: number): boolean =>
     (tailEnd !== null && cleanedTo > Math.min(tailEnd, parting.stables[at] ?? 0)) ||

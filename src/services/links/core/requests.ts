@@ -170,6 +170,7 @@ const REQUESTS: Readonly<Record<(LinkRequest | SourceRequest)['action'], Check>>
   failover: named(),
   reverse: named({ options, credentials, here: addresses }),
   handover: named(),
+  copies: isObject,
   history: objectOf({ action: text, mark: objectOf({ token: text, sequence: whole(0) }) }),
   topics: listing,
   follow: listing,

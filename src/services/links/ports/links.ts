@@ -147,3 +147,10 @@ export interface LinkRequest {
    */
   readonly here?: readonly string[]
 }
+
+/** The ACLs and settings of a cluster that follow its links, and that no user has declared. */
+export interface Copies {
+  /** Each as its `aclKey`. */
+  readonly acls: readonly string[]
+  readonly settings: readonly (readonly [topic: string, names: readonly string[]])[]
+}

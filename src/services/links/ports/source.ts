@@ -86,6 +86,11 @@ export type SourceRequest =
       readonly name: string
     }
   | {
+      /** Responds with the Copies of all links that have not ended. */
+      readonly action: 'copies'
+      readonly name: ''
+    }
+  | {
       /** Describes the topics, unless the metadata has this version. `follow` adds a mark. */
       readonly action: 'topics' | 'follow'
       readonly version: number

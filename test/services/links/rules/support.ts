@@ -48,8 +48,8 @@ export const revoke = (cluster: SimCluster, acl: string): Promise<unknown> =>
 export const aclsOf = (cluster: SimCluster): string[] =>
   Array.from(
     imageOf(cluster).security.acls.values(),
-    (acl) =>
-      `${acl.permission === Permission.DENY ? '!' : ''}${acl.principal.substring(5)}:${acl.resourceName}`,
+    ({ permission, principal, resourceName }) =>
+      `${permission === Permission.DENY ? '!' : ''}${principal.substring(5)}:${resourceName}`,
   ).sort()
 
 /** Kafka's rule: some ACL allows it, and none denies it. */

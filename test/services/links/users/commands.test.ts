@@ -103,3 +103,23 @@ test("A group's lag leaves out the gap of a failover", async () => {
   const response = await fetch(`${west.url}/v1/admin/groups/billing`)
   expect(await response.json()).toMatchObject({ lag: 2 })
 })
+
+test('A failover gives no advice that would delete a topic which takes writes', async () => {
+  const [east, west] = await linked()
+  await east.ok('topic delete orders')
+  await east.ok('topic create orders --partitions 1')
+  await expect.poll(async () => (await west.run('link status dr')).out, PATIENT).toContain('anew')
+  const { out, err } = await west.run('link failover dr --yes')
+  expect(out + err).toMatch(/warning: These topics have stopped.*orders/)
+  expect(out + err).not.toContain('topic delete')
+})
+
+test("A former source's export shows no drift while it is the mirror", async () => {
+  const [east, west] = await linked()
+  const input = [await east.ok('export')]
+  await west.ok('link failover dr --yes')
+  await west.ok('link reverse dr --yes')
+  await east.ok('apply - --check', { input })
+  await east.ok('topic alter orders --config segment.ms=60000')
+  expect((await east.run('apply - --check', { input })).out).toContain('segment.ms')
+})

@@ -74,3 +74,17 @@ test("No reader takes the source's ids for those of the target", async () => {
   app.from('sales', { format: 'registry' }).to('copies')
   await expect(app.step({ budgetMs: 60_000 })).rejects.toThrow(SYNCED)
 })
+
+test('A reversal warns of the schemas that leave the former source', async () => {
+  const [east, west] = [await site(), await site()]
+  await east.ok('topic create sales --partitions 1')
+  await sell(east, 'cents', 1200)
+  await west.ok(`link create dr --from ${east.address} --schemas`)
+  await expect
+    .poll(async () => (await west.run('consume _schemas --until-end')).out, PATIENT)
+    .toContain('cents')
+  await west.ok('link failover dr --yes')
+  await register(httpOf(east), 'stock-value', { type: 'long' })
+  const { out, err } = await west.run('link reverse dr --dry-run')
+  expect(out + err).toMatch(/Schemas .* import them from _schemas.unmirrored/)
+})

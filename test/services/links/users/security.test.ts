@@ -133,6 +133,7 @@ test("ACLs follow for a user with Alter, and the target's own stay", async () =>
   for (const change of [`${from} ${LOGIN}`, '--topics *'])
     expect(await west.fails(`link alter dr ${change} ${as('linker')}`)).toContain('Alter')
   await eventually('acl list').toContain('User:app')
+  expect(new Set((await west.ok('export')).match(/\b(app|both)\b/g))).toEqual(new Set(['both']))
   await east.ok(
     'acl delete --allow-principal both --allow-principal app --operation Read --topic orders',
   )

@@ -3,6 +3,7 @@
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import { deepEqual } from '../../../../cluster/image-delta.ts'
+import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
 import { isInternalTopic } from '../../../../cluster/topic-name.ts'
 import { aclKey, type Acl } from '../../../../security/acl/acl.ts'
@@ -11,7 +12,7 @@ import {
   describeAclsRequest,
   describeAclsResponse,
 } from '../../../../wire/messages/29-describe-acls.ts'
-import { planAcls } from '../../core/acls.ts'
+import { isSelected, planAcls } from '../../core/acls.ts'
 import { copiesOf, isSaved } from '../../core/plan.ts'
 import { sharedBy } from '../../core/sharing.ts'
 import { about } from '../../core/status.ts'
@@ -109,6 +110,22 @@ async function copy(deps: StewardDeps, link: Link, acls: readonly Acl[]): Promis
     link.name,
     all.filter((acl) => wanted.has(aclKey(acl))),
   )
+}
+
+/** Takes over the ACLs of the deleted links whose mirrors `changes` adopt. Call it before them. */
+export async function adoptAcls(
+  deps: StewardDeps,
+  link: Link,
+  changes: readonly TopicChange[],
+): Promise<void> {
+  const formers = new Set(
+    changes.flatMap(({ before }) => (before?.state === 'mirror' ? before.link : [])),
+  )
+  formers.delete(link.name)
+  const acls = [...formers]
+    .flatMap((name) => deps.notebook.read('acls', name) ?? [])
+    .filter((acl) => isSelected(link.options, acl))
+  if (acls.length > 0) await noteFollowing(deps, link, acls)
 }
 
 /** Records that these ACLs follow the source too, and returns all that do. */

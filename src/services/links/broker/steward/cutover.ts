@@ -13,7 +13,7 @@ import type { Link } from '../../../../cluster/links/state.ts'
 import { OffsetGap } from '../../../../tier/bucket/offset-gap.ts'
 import type { Report } from '../../core/cuts.ts'
 import { defaultChanges, followedStart, ownOf } from '../../core/followed.ts'
-import { copiesOf, type Linked } from '../../core/plan.ts'
+import { copiesOf, mayBeLastCopy, type Linked } from '../../core/plan.ts'
 import { isHarmless } from '../../core/problems.ts'
 import { selects } from '../../core/requests.ts'
 import { sharedBy } from '../../core/sharing.ts'
@@ -267,6 +267,7 @@ export async function freeze(deps: StewardDeps, tracker: Tracker, link: Link): P
       nexts: isWhole ? ends : reports.map(gapEndOf),
       producerIdFloor: before.parting?.producerIdFloor ?? 0,
       producerIds: 0,
+      ...((earlier?.isUnproven ?? mayBeLastCopy(before)) && { isUnproven: true as const }),
       atMs: 0,
     }
     const rewinds = tails.map(({ partition, end }) => [partition, end] as const)

@@ -49,11 +49,19 @@ export class GroupSettings {
     const stored = notebook.read('groups', this.#link.name) ?? []
     const followed = new Map(stored)
     const faults: string[] = []
-    for (const [group, next] of await this.#read([...followed.keys()])) {
-      if (next === null) faults.push(`${group} (the link's user needs DescribeConfigs on it)`)
-      if (next === null || inUse.includes(group)) continue
+    const { isAway = false, ownGroups } = notebook.of('inheritance', this.#link) ?? {}
+    const theirOwn = new Map(ownGroups)
+    for (const [group, theirs] of await this.#read([...followed.keys()])) {
+      if (theirs === null) faults.push(`${group} (the link's user needs DescribeConfigs on it)`)
+      if (theirs === null || inUse.includes(group)) continue
       const own = scopedConfigs(member.image(), 'group', group)
-      const before = followed.get(group) ?? (this.#link.isReversed ? Object.fromEntries(own) : {})
+      const before = followed.get(group) ?? (isAway ? Object.fromEntries(own) : {})
+      const isHeld = (name: string): boolean =>
+        name in theirs && theirs[name] === theirOwn.get(group)?.[name]
+      const next = Object.fromEntries([
+        ...Object.entries(theirs).filter(([name]) => !isHeld(name)),
+        ...Object.entries(before).filter(([name]) => isHeld(name)),
+      ])
       const steps = settingChanges(own, before, next).map((step) => {
         return { ...step, operation: ConfigOperation[step.value === null ? 'DELETE' : 'SET'] }
       })

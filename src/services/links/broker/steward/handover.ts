@@ -1,11 +1,14 @@
 // Stores and exchanges the records of core/handover.ts.
 import { linksOf, type Link } from '../../../../cluster/links/state.ts'
+import { scopedConfigs, scopedNames } from '../../../../cluster/scopes.ts'
 import { aclKey } from '../../../../security/acl/acl.ts'
 import { isSelected } from '../../core/acls.ts'
+import { ownOf } from '../../core/followed.ts'
 import { inherit, type Handover, type Inheritance } from '../../core/handover.ts'
 import { proofOf } from '../../core/lineage.ts'
 import { copiesOf } from '../../core/plan.ts'
 import { hasEnded } from '../../core/status.ts'
+import type { Copies } from '../../ports/links.ts'
 import { hasMark } from '../marks.ts'
 import { unlessUnknown, type SourceCluster } from '../source/cluster.ts'
 import { noteFollowing } from './acls.ts'
@@ -25,7 +28,14 @@ export async function recordOwnership(
   const following = new Set(notebook.read('acls', link.name)?.map(aclKey))
   const acls = link.options.acls ? [...image.security.acls.values()] : []
   const ownAcls = acls.filter((acl) => !following.has(aclKey(acl)))
-  await notebook.write('ownership', link.name, { linkId: link.id, ownTopics, ownAcls, taken })
+  const copied = new Map(notebook.read('groups', link.name))
+  const ownGroups = scopedNames(image, 'group').map((group) => {
+    const all = [...scopedConfigs(image, 'group', group)]
+    const own = all.filter(([name, value]) => value !== copied.get(group)?.[name])
+    return [group, Object.fromEntries(own)] as const
+  })
+  const ownership = { linkId: link.id, ownTopics, ownAcls, ownGroups, taken }
+  await notebook.write('ownership', link.name, ownership)
 }
 
 /** Describes a link that has ended, or returns null. An older version has noted only ACLs. */
@@ -36,7 +46,12 @@ export function handoverOf(
   const image = member.image()
   const link = linksOf(image).get(name)
   if (link === undefined || !hasEnded(link.state)) return null
-  const { ownTopics = [], ownAcls = [], taken = [] } = notebook.of('ownership', link) ?? {}
+  const {
+    ownTopics = [],
+    ownAcls = [],
+    ownGroups,
+    taken = [],
+  } = notebook.of('ownership', link) ?? {}
   const { seen = [], narrowed = [] } = (link.options.acls && notebook.read('seen', name)) || {}
   // A steward may have ended between a copy and its note.
   const noted = new Set([...seen, ...narrowed].map(aclKey))
@@ -47,10 +62,27 @@ export function handoverOf(
     startMs: link.options.startMs,
     ownTopics,
     ownAcls,
+    ownGroups,
     seen: [...seen, ...copied.filter((acl) => !noted.has(aclKey(acl)))],
     narrowed,
     deleted: taken.filter(({ id }) => image.topicById(id) === undefined),
   }
+}
+
+/** Lists the ACLs and the settings that follow the links that have not ended. */
+export function copiesIn({ member, notebook }: Pick<StewardDeps, 'member' | 'notebook'>): Copies {
+  const image = member.image()
+  const links = [...linksOf(image).values()].filter(({ state }) => !hasEnded(state))
+  const acls = links.flatMap(
+    ({ name, options }) => (options.acls && notebook.read('acls', name)) || [],
+  )
+  const settings = links
+    .flatMap(({ name }) => copiesOf(image, name))
+    .map(({ topic, role }) => {
+      const own = ownOf(topic.configs, role)
+      return [topic.name, Object.keys(role.followed).filter((name) => !own.includes(name))] as const
+    })
+  return { acls: acls.map(aclKey), settings }
 }
 
 /** Asks the new source. Returns null if its link was deleted, or if it runs an older version. */

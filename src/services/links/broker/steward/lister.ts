@@ -2,7 +2,7 @@
 // of that source (core/lineage.ts), and the inheritance of a reversal (core/handover.ts).
 import { updateProperty } from '../../../../broker/tier/membership.ts'
 import { linksOf, type Link } from '../../../../cluster/links/state.ts'
-import type { Inheritance } from '../../core/handover.ts'
+import { asInherited, type Inheritance } from '../../core/handover.ts'
 import { nextWitnesses, proofProperty, stranding, withFormerWriter } from '../../core/lineage.ts'
 import type { StoredProof } from '../../core/lineage.ts'
 import { asIn, isReserved, isSelected, withoutOwn, type SourceTopic } from '../../core/plan.ts'
@@ -58,7 +58,11 @@ export class Lister {
     const names = moved.map(({ name }) => name)
     const [cause] = about(`The source has handed these topics to the cluster ${heir}`, names)
     this.moved = cause === undefined ? null : linkProblem('moved', link, cause)
-    return { ...listing, topics: kept.map((topic) => this.#withWriters(topic)) }
+    return { ...listing, topics: kept.map((topic) => this.#withWriters(this.#inherited(topic))) }
+  }
+
+  #inherited(topic: SourceTopic): SourceTopic {
+    return this.#inheritance ? asInherited(topic, this.#inheritance) : topic
   }
 
   /** An emptied or restored cluster has its old id, but is not the writer of the old records. */

@@ -8,8 +8,7 @@ import type { KeyValue } from '../../../../coordinator/batches.ts'
 import type { StateMachine } from '../../../../coordinator/options.ts'
 import type { Writer } from '../../../../coordinator/writer.ts'
 import type { Acl } from '../../../../security/acl/acl.ts'
-import type { Values } from '../../core/followed.ts'
-import type { Inheritance, Ownership, SeenAcls } from '../../core/handover.ts'
+import type { GroupValues, Inheritance, Ownership, SeenAcls } from '../../core/handover.ts'
 import type { Moment, Progress } from '../../ports/source.ts'
 import type { Copied } from '../receipts.ts'
 import { later } from '../tasks.ts'
@@ -38,7 +37,7 @@ interface Pages extends OwnPages {
   readonly seen: SeenAcls
   readonly receipts: Copied
   /** The settings of groups, as the link has last copied them. */
-  readonly groups: readonly (readonly [group: string, Values])[]
+  readonly groups: GroupValues
 }
 
 const recordOf = (key: string, value: Uint8Array | null): KeyValue => ({

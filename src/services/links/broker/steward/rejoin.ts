@@ -4,6 +4,7 @@ import { assert } from '../../../../base/assert.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { inheritedRetryId } from '../../../../cluster/links/retries.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
+import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { describeSettings, rejoinedSettings, type Rejoined } from '../../core/followed.ts'
 import { NO_ROLE, asIn, mirrorRole, type Rejoin, type SourceTopic } from '../../core/plan.ts'
 import { renewalCause } from '../../core/rejoin.ts'
@@ -135,6 +136,12 @@ export async function planRejoins(
     ...planned.flatMap(({ topic, renewal }) =>
       renewal === null ? [] : `${topic.name} is saved whole and copied anew, because ${renewal}`,
     ),
+    ...planned.flatMap(({ topic, outcome }) =>
+      topic.name === SCHEMAS_TOPIC && outcome.savedTo !== null
+        ? 'Schemas that only this cluster has leave its registry. Their records cannot be ' +
+          `decoded until you import them from ${outcome.savedTo} under their ids`
+        : [],
+    ),
     ...about(
       'The new source has deleted these topics',
       where((one) => one.source === null),
@@ -200,7 +207,8 @@ async function mirroring(
   const theirs = source ?? { ...gone, role: { ...before, state: 'writable' } as const }
   const change = { name, id, before, partitions: theirs.partitions }
   const role = { ...mirrorRole(link, theirs, parting.atMs), ...settings.role, parting }
-  if (source === null && before.isStranded) Object.assign(role, { isStranded: true })
+  if (source === null && (before.isStranded ?? parting.isUnproven))
+    Object.assign(role, { isStranded: true })
   if (renewal === null) {
     const rewinds = tails.map(({ partition, end }) => [partition, end] as const)
     return { ...change, configs: settings.changes, role, rewinds }

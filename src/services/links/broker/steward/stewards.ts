@@ -9,11 +9,11 @@ import { sleep } from '../../../../flow/backoff.ts'
 import type { Handover } from '../../core/handover.ts'
 import { copiesOf } from '../../core/plan.ts'
 import { NO_SIGHT, hasEnded, statusOf } from '../../core/status.ts'
-import type { LinkStatus } from '../../ports/links.ts'
+import type { Copies, LinkStatus } from '../../ports/links.ts'
 import { Loop } from '../loop.ts'
 import { registerGauges } from '../metrics.ts'
 import { later, type Task, type Tasks } from '../tasks.ts'
-import { handoverOf } from './handover.ts'
+import { copiesIn, handoverOf } from './handover.ts'
 import { Notebook } from './notebook.ts'
 import { Steward } from './steward.ts'
 import type { StewardDeps } from './tracker.ts'
@@ -41,6 +41,7 @@ export class Stewards {
   readonly #stewards = new Map<string, Steward>()
   readonly #ask: Task<Question, LinkStatus>
   readonly #handover: Task<string, Handover | null>
+  readonly #copies: Task<null, Copies>
   readonly #creating = new Loop()
   #notebook: Notebook | null = null
 
@@ -56,10 +57,12 @@ export class Stewards {
       create: (writer) => new Notebook(writer, onChange),
     })
     this.#ask = tasks.define('ask', (question: Question) => this.#answer(question), ANSWER_MS)
-    this.#handover = tasks.define('handover', (name: string) => {
+    const open = (): Pick<StewardDeps, 'member' | 'notebook'> => {
       if (this.#notebook === null) throw later('No broker tends the links at the moment')
-      return handoverOf({ ...deps, notebook: this.#notebook }, name)
-    })
+      return { member: deps.member, notebook: this.#notebook }
+    }
+    this.#handover = tasks.define('handover', (name: string) => handoverOf(open(), name))
+    this.#copies = tasks.define('copies', (_: null) => copiesIn(open()))
   }
 
   start(): void {
@@ -101,6 +104,14 @@ export class Stewards {
     return linksOf(this.#deps.member.image()).has(name)
       ? this.#atSteward(this.#handover, name)
       : null
+  }
+
+  /** Lists what the links have put into this cluster. Throws like `ask`. */
+  async copies(): Promise<Copies> {
+    await this.#deps.log.fresh.catchUp()
+    return linksOf(this.#deps.member.image()).size > 0
+      ? this.#atSteward(this.#copies, null)
+      : { acls: [], settings: [] }
   }
 
   async #atSteward<Q, R>(task: Task<Q, R>, question: Q): Promise<R> {

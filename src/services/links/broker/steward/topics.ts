@@ -131,11 +131,13 @@ export class TopicFollower {
         })
         continue
       }
-      this.#stop(plan, name, 'deleted', 'The source has deleted the topic')
+      const follows =
+        options.deletions && !isStranded && role.state === 'mirror' && !isDeadJobsTopic(name)
+      const cause = `The source ${isStranded ? 'lacks' : 'has deleted'} the topic`
+      this.#stop(plan, name, 'deleted', follows ? `${cause}, and the mirror goes soon` : cause)
       const sinceMs = before.get(id) ?? nowMs
       this.#goneMs.set(id, sinceMs)
-      if (!options.deletions || isStranded || role.state !== 'mirror' || isDeadJobsTopic(name))
-        continue
+      if (!follows) continue
       this.isDeleting = true
       if (nowMs - sinceMs >= GONE_MS[isMarked ? 'marked' : 'unmarked'])
         plan.changes.push({ name, id, before: role, removes: true })

@@ -20,7 +20,7 @@ import { planShares } from '../share/plan.ts'
 import { SourceCluster } from '../source/cluster.ts'
 import { surveyOf, type Survey } from '../source/survey.ts'
 import { commitAll, expected } from '../tasks.ts'
-import { followAcls } from './acls.ts'
+import { adoptAcls, followAcls } from './acls.ts'
 import { GroupSettings } from './group-settings.ts'
 import { Lister } from './lister.ts'
 import { rejoin } from './rejoin.ts'
@@ -151,7 +151,10 @@ export class Watcher {
     const plan = await this.#topics.plan(listing, this.#tracker.reports)
     const isLevel = plan.creations.length + plan.changes.length + plan.rejoins.length === 0
     planShares(this.#deps, link, { sources, reports: this.#tracker.reports }, plan)
-    if (link.state !== 'paused') await this.#topics.apply(plan, earlier)
+    if (link.state !== 'paused') {
+      if (link.options.acls) await adoptAcls(this.#deps, link, plan.changes)
+      await this.#topics.apply(plan, earlier)
+    }
     if (this.#loop.isClosed) return
     const { selected = [], ignored = [] } = Object.groupBy(sources, ({ name, settings }) =>
       isSelected(link.options, name, settings) ? 'selected' : 'ignored',
