@@ -8,7 +8,7 @@ import type { ClusterImage } from '../../../cluster/image.ts'
 import type { LinkChange } from '../../../cluster/links/decide.ts'
 import { isCopy, linksOf, roleOf, type Link } from '../../../cluster/links/state.ts'
 import { SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
-import { asInherited, type Handover } from '../core/handover.ts'
+import { UNINFORMED, asInherited, type Handover } from '../core/handover.ts'
 import { nextWitnesses, proofProperty, stranding } from '../core/lineage.ts'
 import { asIn, copiesOf, isSelected, linkedTopics, withoutOwn } from '../core/plan.ts'
 import type { Linked, Plan, Rejoin, SourceTopic } from '../core/plan.ts'
@@ -380,6 +380,7 @@ export class Orders {
       const { cutover } = await planRejoins(this.#deps, source, plan.rejoins)
       const added = plan.creations.map((topic) => topic.name)
       const warnings = [
+        ...(handover === null ? [UNINFORMED] : []),
         ...cutover.warnings,
         ...about('These topics are new here, and a promotion moves their writes too', added),
       ]

@@ -57,6 +57,8 @@ export interface Inheritance {
   readonly isAway: boolean
   /** Whether this is the history that the other cluster had followed. Absent if unknown. */
   readonly isFollowed?: boolean | undefined
+  /** Set if the other cluster had no record of the link that has ended. */
+  readonly isUninformed?: boolean
   /** The start time of the first link. It skips nothing here. */
   readonly startMs: number | null
   /** The source's own topics by id, and its own ACLs. */
@@ -71,6 +73,11 @@ export interface Inheritance {
   /** The source's stand-ins for wider ACLs of this cluster. */
   readonly narrowed: readonly Acl[]
 }
+
+/** The warning of a reversal without a Handover. */
+export const UNINFORMED =
+  'The new source has deleted its link, or runs an older version. Topics that it has deleted and ' +
+  'ACLs that it has revoked since it took over stay here, and would return on the way home'
 
 /** A source's topic as a reversed link must take it. */
 export function asInherited(
@@ -127,6 +134,7 @@ export function inherit(
     linkId,
     isAway,
     isFollowed,
+    isUninformed: handover === null,
     startMs,
     ownTopics: isAway ? ownTopics : [],
     ownGroups: isAway ? handover?.ownGroups : [],

@@ -5,7 +5,7 @@ import { scopedConfigs } from '../../../../src/cluster/scopes.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { SMALL, configure, produce, settingOf } from '../actions.ts'
 import { accept, act, addressesOf, brokerOf, caughtUp, committed, end, link } from '../regions.ts'
-import { regions, reverse, stopped } from '../regions.ts'
+import { regions, request, reverse, stopped } from '../regions.ts'
 import { GUARDED, aclsOf, backUp, goHome, grant, imageOf, revoke } from './support.ts'
 
 const LIMIT = 'share.delivery.count.limit'
@@ -98,4 +98,15 @@ test('A link of another name adopts the copied ACLs with the mirrors', () =>
     await revoke(east, 'late:pay')
     await west.sleep(6000)
     expect(aclsOf(west)).toEqual(['app:pay', 'own:pay'])
+  }))
+
+test('A reversal warns if the link that has ended is deleted', () =>
+  regions(SMALL, async (east, west) => {
+    await east.client.createTopic('orders')
+    await link(west, east)
+    await end(west, 'failover')
+    await request(west, { action: 'delete', name: 'dr' })
+    const plan = await act(east, 'reverse', { options: { from: addressesOf(west) }, dryRun: true })
+    for (const { cutover } of [plan, await reverse(east, west)])
+      expect(cutover?.warnings).toEqual([expect.stringContaining('has deleted its link')])
   }))

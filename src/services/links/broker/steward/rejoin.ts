@@ -6,6 +6,7 @@ import { inheritedRetryId } from '../../../../cluster/links/retries.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
 import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { describeSettings, rejoinedSettings, type Rejoined } from '../../core/followed.ts'
+import { UNINFORMED } from '../../core/handover.ts'
 import { NO_ROLE, asIn, mirrorRole, type Rejoin, type SourceTopic } from '../../core/plan.ts'
 import { renewalCause } from '../../core/rejoin.ts'
 import { about } from '../../core/status.ts'
@@ -235,7 +236,8 @@ export async function rejoin(
   const saved = await saveTails(deps, link, planned)
   const topics: TopicChange[] = []
   for (const one of planned) topics.push(await mirroring(deps, source, link, one))
-  const { topics: earlier = [], warnings = [] } = link.cutover ?? {}
+  const first = deps.notebook.of('inheritance', link)?.isUninformed === true ? [UNINFORMED] : []
+  const { topics: earlier = [], warnings = first } = link.cutover ?? {}
   const result = {
     ...cutover,
     topics: [...earlier, ...cutover.topics],
