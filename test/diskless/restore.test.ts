@@ -218,7 +218,7 @@ test.each([
   [ORDER_PREFIX, 4, /offsets 4 to 4.* count as aborted: producer \d+ from 3$/, ['a', 'b', 'd']],
 ])('later transactions stay if %s lacks object %i', (prefix, at, text, values) =>
   // The producer's timestamps are from 1970.
-  withSite({ ...ALONE, configs: { ...ALONE.configs, 'retention.ms': '-1' } }, async (site) => {
+  withSite({ ...ALONE, configs: { 'retention.ms': '-1' } }, async (site) => {
     const { cluster, topic } = site
     const world = new World(cluster, topic)
     const producer = await world.producer(2)
