@@ -20,6 +20,8 @@ test('a skip costs only the lost batches that it names, and an outage is no loss
     await app.send(topic, 'lost')
     await transact(app, [topic], 'aborted', false)
     await Promise.all(['damaged', 'b'].map((value) => client.produceTo(1, topic, [value])))
+    // A running leader would archive the records from its memory.
+    await Promise.all(cluster.running.map((machine) => machine.stop()))
     cluster.bucket.lose(must(keys[1], 'A second pack'))
     cluster.bucket.flip(must(keys[3], 'A fourth pack'), 12)
     await restart(site)

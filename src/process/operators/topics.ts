@@ -55,9 +55,9 @@ const parsed = (item: Item, schema: Schema<unknown>): Item =>
 
 /** The broker leaves a value of another cluster's registry raw, and it could pass for JSON. */
 function checkOrigin({ headers }: Item): void {
-  if (!headers.some(([name]) => name === 'stratalog-schema-origin')) return
-  for (const [name, text] of headers.toReversed())
-    if (name === 'stratalog-decode-error' && text?.startsWith('The value')) throw new Error(text)
+  for (const [name, text] of headers)
+    if (name === 'stratalog-decode-error' && /^The value.*another/.test(`${text}`))
+      throw new Error(`${text}`)
 }
 
 /** Returns the step that reads a topic. The deletions of a table are not checked. */

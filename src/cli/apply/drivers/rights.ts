@@ -8,6 +8,7 @@ import { check } from '../../client/retry.ts'
 import * as apis from '../../client/security-apis.ts'
 import type { Change, Driver, Fields, Run } from '../model.ts'
 import { inOrder, send } from './batches.ts'
+import { readCopies } from './links.ts'
 import { settingEdits } from './settings.ts'
 
 const EVERY_ACL = wireFilter({
@@ -38,13 +39,16 @@ async function needAuthorizer(run: Run, changes: readonly Change[]): Promise<voi
 /** Single ACLs. */
 export const acls: Driver = {
   label: (name) => aclText(aclOf(name)),
-  async read({ client }) {
+  async read({ client }, wanted) {
     const response = await client.callAny(apis.describeAcls, EVERY_ACL)
     if (response.errorCode === ErrorCode.SECURITY_DISABLED) return []
     check(response.errorCode, 'Cannot list ACLs', response.errorMessage)
+    // A link would bring back its copies, so their absence from the files is no drift.
+    const copied = new Set(wanted ? (await readCopies(client)).acls : [])
     return response.resources.flatMap(({ acls: entries, ...resource }) =>
-      entries.map((entry) => {
+      entries.flatMap((entry) => {
         const name = aclKey({ ...resource, ...entry, permission: entry.permissionType })
+        if (copied.has(name) && wanted?.has(name) !== true) return []
         return { type: 'acl', name, fields: {}, list: entry.principal }
       }),
     )

@@ -8,7 +8,7 @@ import type { ClusterImage } from '../../../cluster/image.ts'
 import type { LinkChange } from '../../../cluster/links/decide.ts'
 import { isCopy, linksOf, roleOf, type Link } from '../../../cluster/links/state.ts'
 import { SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
-import { UNINFORMED, asInherited, type Handover } from '../core/handover.ts'
+import { UNINFORMED, asInherited, partingFor, type Handover } from '../core/handover.ts'
 import { nextWitnesses, proofProperty, stranding } from '../core/lineage.ts'
 import { asIn, copiesOf, isSelected, linkedTopics, withoutOwn } from '../core/plan.ts'
 import type { Linked, Plan, Rejoin, SourceTopic } from '../core/plan.ts'
@@ -120,8 +120,8 @@ function deletedRejoins(
     const topic = image.topicById(sourceId)
     if (topic === undefined || isCopy(roleOf(image, sourceId))) return []
     const isWanted = isSelected(options, topic.name, Object.fromEntries(topic.configs))
-    const doubt = isFollowed === false && { isUnproven: true as const }
-    return isWanted ? { topic, source: null, sourceId: id, parting: { ...parting, ...doubt } } : []
+    if (!isWanted) return []
+    return { topic, source: null, sourceId: id, parting: partingFor(parting, isFollowed) }
   })
 }
 
@@ -371,13 +371,12 @@ export class Orders {
       const own = handover?.wasAway === false ? handover.ownTopics : []
       const { kept } = withoutOwn(this.#image, link, listing.topics, own)
       const isFollowed = handover?.mark && (await hasMark(this.#deps, handover.mark))
-      const isAway = handover?.wasAway !== true
-      const topics = kept.map((topic) => asInherited(topic, { isAway, isFollowed }))
+      const topics = kept.map((topic) => asInherited(topic, isFollowed))
       const plan = await new TopicFollower(this.#deps, link, source).plan({ ...listing, topics })
       plan.rejoins.push(...deletedRejoins(this.#image, link, handover, isFollowed))
       if (request?.action !== 'reverse' || request.dryRun !== true)
         return { link, plan, cutover: null }
-      const { cutover } = await planRejoins(this.#deps, source, plan.rejoins)
+      const { cutover } = await planRejoins(this.#deps, source, plan.rejoins, handover?.wasAway)
       const added = plan.creations.map((topic) => topic.name)
       const warnings = [
         ...(handover === null ? [UNINFORMED] : []),

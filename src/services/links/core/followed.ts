@@ -155,6 +155,8 @@ export interface Rejoined extends Following {
   readonly all: ConfigEntry[]
   /** Those that differ in the new source, and become this cluster's own. */
   readonly kept: readonly string[]
+  /** The limits of retention that stay below the new source's own. */
+  readonly shorter: readonly string[]
 }
 
 /**
@@ -189,7 +191,10 @@ export function rejoinedSettings(
   const changed = new Map<string, string | null>(configs)
   for (const { name, value } of next.changes) changed.set(name, value)
   const all = [...changed].flatMap(([name, value]) => (value === null ? [] : { name, value }))
-  return { ...next, all, kept }
+  const shorter = RETENTION.filter(
+    (name) => held.includes(name) && sizeOf(ours[name]) < sizeOf(theirs[name]),
+  )
+  return { ...next, all, kept, shorter }
 }
 
 /**

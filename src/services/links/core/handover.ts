@@ -79,20 +79,15 @@ export const UNINFORMED =
   'The new source has deleted its link, or runs an older version. Topics that it has deleted and ' +
   'ACLs that it has revoked since it took over stay here, and would return on the way home'
 
+/** A cluster that the other has not followed may have other records at the shared offsets. */
+export const partingFor = (parting: Parting, isFollowed: boolean | undefined): Parting =>
+  isFollowed === false ? { ...parting, isUnproven: true } : parting
+
 /** A source's topic as a reversed link must take it. */
-export function asInherited(
-  topic: SourceTopic,
-  { isAway, isFollowed }: Pick<Inheritance, 'isAway' | 'isFollowed'>,
-): SourceTopic {
-  if (topic.role === undefined) return topic
-  const { parting, own } = topic.role
-  const role = {
-    ...topic.role,
-    // At home all settings of the source follow, as they did at first.
-    own: isAway ? own : [],
-    ...(parting && isFollowed === false && { parting: { ...parting, isUnproven: true as const } }),
-  }
-  return { ...topic, role }
+export function asInherited(topic: SourceTopic, isFollowed: boolean | undefined): SourceTopic {
+  const { role } = topic
+  if (role?.parting === undefined) return topic
+  return { ...topic, role: { ...role, parting: partingFor(role.parting, isFollowed) } }
 }
 
 /** The facts of the former source at a reversal. */

@@ -73,15 +73,16 @@ test("A drill leaves each cluster's own settings of groups, and brings changes h
     ])
   }))
 
-test('At home, the mirror follows the retention that its source has kept', () =>
+test('The last reversal warns of a mirror that keeps less than its source', () =>
   regions(SMALL, async (east, west) => {
     await east.client.createTopic('orders', { configs: { 'retention.ms': '604800000' } })
     await link(west, east)
     await end(west, 'failover')
     await configure(west, 'orders', 'retention.ms', '3600000')
     await goHome(east, west)
-    for (const cluster of [east, west])
-      expect(settingOf(cluster, 'orders', 'retention.ms')).toBe('604800000')
+    expect(settingOf(east, 'orders', 'retention.ms')).toBe('604800000')
+    const { cutover } = await act(west, 'status')
+    expect(cutover?.warnings).toEqual([expect.stringMatching(/keep less.*retention.ms of orders/)])
   }))
 
 test('A link of another name adopts the copied ACLs with the mirrors', () =>

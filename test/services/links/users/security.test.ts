@@ -128,12 +128,15 @@ test("ACLs follow for a user with Alter, and the target's own stay", async () =>
   for (const user of ['app', 'both']) await allow(east, user, 'Read', '--topic orders')
   await allow(east, 'outsider', 'Alter', '--cluster --topic private')
   await allow(west, 'both', 'Read', '--topic orders')
+  await allow(east, 'both', 'Write', '--topic orders')
   expect(await west.fails(`link alter dr --acls ${as('linker')}`)).toContain('Alter')
   await west.ok('link alter dr --acls')
   for (const change of [`${from} ${LOGIN}`, '--topics *'])
     expect(await west.fails(`link alter dr ${change} ${as('linker')}`)).toContain('Alter')
   await eventually('acl list').toContain('User:app')
-  expect(new Set((await west.ok('export')).match(/\b(app|both)\b/g))).toEqual(new Set(['both']))
+  const input = [await west.ok('export')]
+  expect(new Set(input[0]?.match(/\b(app|both)\b/g))).toEqual(new Set(['both']))
+  await west.ok('apply - --check', { input })
   await east.ok(
     'acl delete --allow-principal both --allow-principal app --operation Read --topic orders',
   )

@@ -58,11 +58,8 @@ export class Lister {
     const names = moved.map(({ name }) => name)
     const [cause] = about(`The source has handed these topics to the cluster ${heir}`, names)
     this.moved = cause === undefined ? null : linkProblem('moved', link, cause)
-    return { ...listing, topics: kept.map((topic) => this.#withWriters(this.#inherited(topic))) }
-  }
-
-  #inherited(topic: SourceTopic): SourceTopic {
-    return this.#inheritance ? asInherited(topic, this.#inheritance) : topic
+    const topics = kept.map((topic) => asInherited(topic, this.#inheritance?.isFollowed))
+    return { ...listing, topics: topics.map((topic) => this.#withWriters(topic)) }
   }
 
   /** An emptied or restored cluster has its old id, but is not the writer of the old records. */

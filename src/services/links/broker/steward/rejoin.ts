@@ -118,6 +118,7 @@ export async function planRejoins(
   deps: Deps,
   source: SourceCluster,
   rejoins: readonly Rejoin[],
+  isHome: boolean | undefined,
 ): Promise<{ readonly cutover: Cutover; readonly planned: readonly Planned[] }> {
   const { endings, tiering } = deps
   const all = await endings.tails(rejoins.flatMap((one) => tailRequests(one, false)))
@@ -151,6 +152,12 @@ export async function planRejoins(
       'These settings differ in the new source, and stay as they are here',
       planned.flatMap(({ topic, settings }) =>
         settings.kept.map((name) => `${name} of ${topic.name}`),
+      ),
+    ),
+    ...about(
+      'These mirrors keep less than their source. To protect all of it, raise here',
+      (isHome ? planned : []).flatMap(({ topic, settings }) =>
+        settings.shorter.map((name) => `${name} of ${topic.name}`),
       ),
     ),
   ]
@@ -231,12 +238,13 @@ export async function rejoin(
 ): Promise<void> {
   const { name, revision } = link
   await commitAll(deps, { name, revision, topics: freezing(deps, name, rejoins) })
-  const { cutover, planned } = await planRejoins(deps, source, rejoins)
+  const { isAway = true, isUninformed } = deps.notebook.of('inheritance', link) ?? {}
+  const { cutover, planned } = await planRejoins(deps, source, rejoins, !isAway)
   if (planned.some(({ role }) => role.state !== 'frozen')) return
   const saved = await saveTails(deps, link, planned)
   const topics: TopicChange[] = []
   for (const one of planned) topics.push(await mirroring(deps, source, link, one))
-  const first = deps.notebook.of('inheritance', link)?.isUninformed === true ? [UNINFORMED] : []
+  const first = isUninformed === true ? [UNINFORMED] : []
   const { topics: earlier = [], warnings = first } = link.cutover ?? {}
   const result = {
     ...cutover,
