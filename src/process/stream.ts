@@ -92,7 +92,7 @@ export class Stream<V, W = undefined> {
       const values = call(item)
       // A string would be split into its characters.
       if (typeof values !== 'object' || !(Symbol.iterator in Object(values)))
-        throw new TypeError('The function must return an array of values, or [] for none')
+        throw new TypeError('The function must return an array of values')
       // A generator that throws must emit nothing.
       for (const result of [...values].map((value) => mapped(item, value))) emit(result)
     })
@@ -301,7 +301,7 @@ function callerOf<R, Out>(method: string, call: (record: R) => Out): (item: Item
 function mapped(item: Item, value: unknown): Item {
   const copy = value as Partial<Item> | null | undefined
   if (copy?.headers === item.headers && 'stored' in copy)
-    throw new TypeError('The function must return the new value, not a record: use record.value')
+    throw new TypeError('The function must return a value, not a record: use record.value')
   return item.withValue(value)
 }
 

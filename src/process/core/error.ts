@@ -58,7 +58,7 @@ export function integer(
 export function timeOf(time: number | Date): number {
   const ms = time instanceof Date ? time.getTime() : time
   if (typeof ms === 'number' && ms >= 0 && ms <= TIME_MS_MAX) return Math.floor(ms)
-  throw new TypeError(`A time must be a Date or Unix ms since 1970, not ${String(time)}`)
+  throw new TypeError(`A time must be a Date or Unix ms, not ${String(time)}`)
 }
 
 /** Returns `name`, or throws a TypeError unless it could name a topic. */
@@ -88,12 +88,14 @@ export function checkFunctions(step: string, ...values: unknown[]): void {
 export function checkSynchronous(step: string, ...values: unknown[]): void {
   checkFunctions(step, ...values)
   if (values.some((value) => (value as object).constructor.name.startsWith('Async')))
-    throw new TypeError(`${step} needs a function without 'async': only forEach may have it`)
+    throw new TypeError(
+      `${step} needs a function without 'async': only forEach may be asynchronous`,
+    )
 }
 
 /** Returns the result of a user's function. Throws a TypeError for a promise. */
 export function settled<T>(result: T): T {
   if (!(result instanceof Promise)) return result
   result.catch(() => undefined)
-  throw new TypeError('The function returned a promise, but only forEach may be asynchronous')
+  throw new TypeError('The function returned a promise: only forEach may be asynchronous')
 }

@@ -170,5 +170,5 @@ export function keyOf(key: Key): string | null {
   if (typeof key === 'string' || key === null) return key
   if (key instanceof Uint8Array) return decodeText(key)
   if (['number', 'bigint', 'boolean'].includes(typeof key)) return String(key)
-  throw new TypeError(`A key must be a string, a number or bytes, but it is ${typeof key}`)
+  throw new TypeError(`A key must be a string, a number or bytes, not ${typeof key}`)
 }

@@ -53,13 +53,6 @@ function checkFormat(label: string, { format, schema }: WriteOptions): void {
 const parsed = (item: Item, schema: Schema<unknown>): Item =>
   item.withValue(settled(schema.parse(item.value)))
 
-/** The broker leaves a value of another cluster's registry raw, and it could pass for JSON. */
-function checkOrigin({ headers }: Item): void {
-  for (const [name, text] of headers)
-    if (name === 'stratalog-decode-error' && /^The value.*another/.test(`${text}`))
-      throw new Error(`${text}`)
-}
-
 /** Returns the step that reads a topic. The deletions of a table are not checked. */
 export function sourceOf(topic: string, options: ReadOptions<unknown>, isTable: boolean): Source {
   const label = `${isTable ? 'table' : 'from'}(${named('An input', topic)})`
@@ -69,7 +62,10 @@ export function sourceOf(topic: string, options: ReadOptions<unknown>, isTable: 
   checkChoice(`The gaps of ${label}`, gaps, ['stop', 'skip'])
   if (time !== undefined) checkSynchronous(`The time of ${label}`, time)
   const prepare = (stored: Item): Item => {
-    if (format === 'registry') checkOrigin(stored)
+    // The broker leaves a value of another cluster's registry raw, and it could pass for JSON.
+    const [name, text] = stored.headers.at(-1) ?? []
+    if (format === 'registry' && name === 'stratalog-decode-error' && text?.startsWith('The value'))
+      throw new Error(text)
     const isDeletion = isTable && stored.isNull
     const item = schema && !isDeletion ? parsed(stored, schema) : stored
     try {

@@ -124,7 +124,7 @@ export class Changelog {
     await this.#claim()
     throw new ProcessorError(
       `The state in '${this.#topic.name}' does not fit its offsets: it has ${this.#commits} of ` +
-        `${commits} commits. It was deleted, or not restored with the other topics: ${START_OVER}`,
+        `${commits} commits. It was deleted or not restored: ${START_OVER}`,
     )
   }
 

@@ -85,8 +85,8 @@ export class Member {
     if (roster && JSON.stringify(roster.program?.value) === JSON.stringify(this.#program))
       return this.#withGrace(roster)
     throw new ProcessorError(
-      `The processor '${name}' was reset, deleted or given another program while this worker ` +
-        'was away: start the current program again.',
+      `The processor '${name}' was reset, deleted or given another program: ` +
+        'start the current program again.',
     )
   }
 
