@@ -154,13 +154,14 @@ async function replaceSource(tour: Tour, empty: (() => Promise<void>) | null): P
   const sinceMs = target.nowMs
   if (prng.chance(0.5)) await source.client.createTopic(how === 'emptied' ? 'orders' : 'other')
   await target.sleep(40_000)
+  const replacedMs = target.nowMs - sinceMs
   const { problem, lagRecords, cutAgeSeconds } = await act(target, 'status')
   verify('INV-120', [
     ...(deepEqual(before, await describe(target))
       ? []
       : [`a source that is ${how} has changed the target`]),
     ...(problem?.kind === 'replaced' && lagRecords === null ? [] : [`${how} looks healthy`]),
-    ...(1000 * (cutAgeSeconds ?? 0) >= target.nowMs - sinceMs ? [] : ['the cut has moved']),
+    ...(1000 * (cutAgeSeconds ?? 0) >= replacedMs ? [] : ['the cut has moved']),
   ])
   count(tour, how)
   // The other history has taken the bucket of a restored cluster.
