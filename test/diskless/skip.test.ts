@@ -7,6 +7,7 @@ import { Api } from '../broker/authorization/secured.ts'
 import { transact } from '../services/links/actions.ts'
 import { committed } from '../services/links/regions.ts'
 import { World } from '../services/transactions/producer.ts'
+import { simulate } from '../simulator/simulation.ts'
 import { clientNear, packsOf, restart, withSite } from './support.ts'
 
 test('a skip costs only the lost batches that it names, and an outage is no loss', () =>
@@ -49,3 +50,12 @@ test('a skip costs only the lost batches that it names, and an outage is no loss
       expect(await world.committed()).toEqual(['a', 'b'])
     }
   }))
+
+// The seed pauses a leader in its upload, until a successor has archived the same records.
+test(
+  'a deposed leader does not report a collected pack as lost',
+  { timeout: 120_000 },
+  async () => {
+    expect((await simulate(864055419, 'diskless-topics')).violation).toBeNull()
+  },
+)

@@ -154,7 +154,12 @@ export class Uploader {
       uploaded.push(entry)
     }
     if (uploaded.length > 0) await this.#commit(uploaded)
-    for (const failure of failures) throw failure
+    for (const failure of failures) {
+      // A successor may have archived these records, and their packs are then gone.
+      if (failure instanceof OperatingError && failure.kind === 'absent')
+        await this.#archive.confirm()
+      throw failure
+    }
     return {
       segments: uploaded.length,
       bytes: uploaded.reduce((sum, { dataLength }) => sum + dataLength, 0),
