@@ -72,7 +72,7 @@ export function checkWitnesses({ witnesses }: Proof, topics: readonly Witness[])
     throw new ReplacedSourceError('it shows none of the topics by which the link knows it')
 }
 
-/** Replaces the witnesses that are gone. Nobody deletes Kafka's own topics, so they come first. */
+/** Replaces the witnesses that are gone. Kafka's own topics last longest, so they come first. */
 export function nextWitnesses(known: readonly Witness[], topics: readonly Witness[]): Witness[] {
   const kept = known.filter((one) => isAmong(topics, one))
   const added = topics.filter((one) => !isAmong(kept, one))
