@@ -74,7 +74,7 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
       const registry =
         flags.decode &&
         new (await import('../../services/schemas/commands/lookup.ts')).RegistryClient(flags, io)
-      if (registry) registry.stopsAtForeign = flags.format !== 'json'
+      if (registry) registry.hidesHeaders = flags.format !== 'json'
       const positions = new Map<number, number>()
       const target = await resolveTarget(flags)
       const notice = new StallMonitor(io, {

@@ -12,7 +12,7 @@ import type { Version } from '../../iceberg/core/rows/versions.ts'
 import { PayloadError, orRefusal, type Codecs } from '../core/codec/codec.ts'
 import { compileCodecs } from '../core/codec/compile.ts'
 import type { Part, SchemaKey } from '../core/codec/framing.ts'
-import { JsonEncoder, PARTS, decodeRecord } from '../core/codec/records.ts'
+import { JsonEncoder, PARTS, decodeErrorOf, decodeRecord } from '../core/codec/records.ts'
 import { checkOrigin, namedSchema, unknownSchema } from '../core/codec/records.ts'
 import { REFERENCES_MAX, SchemaError } from '../core/limits.ts'
 import { contextOf, qualified } from '../ports/contexts.ts'
@@ -22,6 +22,8 @@ import type { NamedText, SchemaSource, SchemaType } from '../ports/schemas.ts'
 /** Binary values without a schema can look like any number of ids. */
 const SCHEMAS_MAX = 10_000
 const ORIGINS_RETRY_MS = 1000
+
+const WARNINGS_MAX = 20
 
 interface SchemaJson {
   readonly subject?: string
@@ -48,8 +50,9 @@ function refuseForeign(record: BatchRecord, part: Part, key: SchemaKey, foreign:
 
 /** The registry of one command. It connects for each schema, and only when one is needed. */
 export class RegistryClient {
-  /** Makes `decode` throw at another cluster's id, for output that would not show the reason. */
-  stopsAtForeign = false
+  /** Set for output without headers. `decode` then refuses foreign ids, and warns of errors. */
+  hidesHeaders = false
+  readonly #warned = new Set<string>()
   readonly #flags: ListingFlags
   readonly #io: Io
   readonly #codecs = new Map<SchemaKey, Codecs | PayloadError>()
@@ -151,17 +154,25 @@ export class RegistryClient {
       const key = namedSchema(record, part)
       if (typeof key === 'number' && this.#originsMs < from.fetchedMs)
         return this.#loadOrigins(topic).then(() => this.decode(record, topic, from))
-      if (key !== null && this.stopsAtForeign) refuseForeign(record, part, key, foreign)
+      if (key !== null && this.hidesHeaders) refuseForeign(record, part, key, foreign)
       // This registry may issue the same id later, so a foreign one must not be cached as unknown.
       if (typeof key === 'number' && foreign !== '') continue
       if (key === null || this.#codecs.has(key) || this.#codecs.size >= SCHEMAS_MAX) continue
       return this.#load(key, topic).then(() => this.decode(record, topic, from))
     }
-    return decodeRecord(record, foreign, (key) => {
+    const decoded = decodeRecord(record, foreign, (key) => {
       const codecs = this.#codecs.get(key) ?? unknownSchema(key)
       if (codecs instanceof PayloadError) throw codecs
       return codecs
     })
+    const error = this.hidesHeaders ? decodeErrorOf(decoded) : null
+    if (error === null || this.#warned.has(error) || this.#warned.size >= WARNINGS_MAX)
+      return decoded
+    this.#warned.add(error)
+    const place = `partition ${from.partition}, offset ${record.offset}`
+    return this.#io.err
+      .write(`warning: ${place} is printed undecoded. ${error}\n`)
+      .then(() => decoded)
   }
 
   /** A topic can change sides while it is read. The last answer bridges an outage of the port. */

@@ -88,6 +88,13 @@ test('the command line encodes, the broker validates, and the command line decod
   expect(await csv('SELECT sold.id FROM orders')).toEqual(['9007199254740993'])
 })
 
+test('consume --decode warns once of records that it prints undecoded', async () => {
+  await create('orphans', {})
+  await cli(['produce', 'orphans', '--partition', '0'], '\0\0\0\x7f\x7fa\n'.repeat(2))
+  const { err } = await cli(['consume', 'orphans', '--decode', '--until-end'])
+  expect(err.match(/warning.*/g)).toEqual([expect.stringMatching(/offset 0.*not registered/)])
+})
+
 test('the fields of JSON values are columns, and every record is a row', async () => {
   await create('web.clicks', TIERED)
   await post('web.clicks', [

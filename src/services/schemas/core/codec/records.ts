@@ -56,6 +56,12 @@ export function checkOrigin(key: SchemaKey, foreign: string): void {
   )
 }
 
+/** The reason why `decodeRecord` has left a part as it is, or null. */
+export function decodeErrorOf({ headers }: Payloaded): string | null {
+  const value = headers.findLast(({ key }) => equalBytes(key, ERROR_HEADER))?.value
+  return value ? utf8Of(value) : null
+}
+
 /** Returns a record that keeps its origin in another topic. `foreign` is from `foreignClusters`. */
 export function forCopy<Stored extends Payloaded>(record: Stored, foreign: string): Stored {
   const isPlain = foreign === '' && record.headers.length === 0
