@@ -8,7 +8,7 @@ import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decisi
 import { OK, errorOutcome, findDuplicates, imageWith } from '../decision.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import { holdersOf, NO_CONFIGS, PROPERTY_OWNER } from '../image.ts'
-import { ownershipRecords, settingsRefusal } from '../links/rules.ts'
+import { groupOwnershipRecords, ownershipRecords, settingsRefusal } from '../links/rules.ts'
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
 import { scopedId, scopedNames, type Scope } from '../scopes.ts'
@@ -61,6 +61,8 @@ export interface ConfigChange {
   readonly steps?: readonly ConfigStep[]
   /** Conditions on a topic. An older controller ignores them. */
   readonly expected?: TopicCondition
+  /** Set if a link copies the settings of a group. */
+  readonly isCopied?: boolean
 }
 
 /** The outcome for one resource. */
@@ -337,6 +339,9 @@ export const alterConfigs = (
       ...changed,
       ...(target.owner === 'topic'
         ? ownershipRecords(current, target.ownerId, { touched, next })
+        : []),
+      ...(target.scope === 'group' && change.isCopied !== true
+        ? groupOwnershipRecords(current, name, { touched, next })
         : []),
       ...epochsFor(current, policy, target, next),
       ...(target.owner === 'topic' ? deadJobsTopicsOf(image, name) : []).flatMap(

@@ -8,8 +8,9 @@ import { deepEqual } from '../image-delta.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
 import { REGISTRY_SETTING } from '../topic-name.ts'
-import { retryIdOf } from './retries.ts'
-import { Owner, isCopy, rewindsOf, roleOf, valueRecord, writeRefusal } from './state.ts'
+import { followsRetries, retryIdOf } from './retries.ts'
+import { Owner, isCopy, linksOf, ownGroupSettings, rewindsOf, roleOf } from './state.ts'
+import { valueRecord, writeRefusal } from './state.ts'
 
 /** The settings that every mirror takes from its source. */
 export const FIXED: readonly string[] = [
@@ -18,6 +19,8 @@ export const FIXED: readonly string[] = [
   'queue.retry.offset',
   REGISTRY_SETTING,
 ]
+
+const FOLLOWING: readonly string[] = ['active', 'paused', 'promoting']
 
 /** Throws POLICY_VIOLATION if a link keeps clients from writing to a topic. */
 export function checkWritable(image: ClusterImage, topicId: string): void {
@@ -78,4 +81,21 @@ export function ownershipRecords(
   const implied = isCopy(role) ? (role.implied ?? []) : others(role.implied)
   if (deepEqual([own, implied], [role.own ?? [], role.implied ?? []])) return []
   return [valueRecord(Owner.role + topicId, 'role', { ...role, own, implied })]
+}
+
+/** The same for a group. Below level 5, an older link's changes would look like those of a user. */
+export function groupOwnershipRecords(
+  image: ClusterImage,
+  group: string,
+  { touched, next }: { readonly touched: readonly string[]; readonly next: ConfigMap },
+): MetadataRecord[] {
+  const links = [...linksOf(image).values()]
+  const isTarget =
+    followsRetries(image) &&
+    links.some(({ state, options }) => FOLLOWING.includes(state) && options.groups.length > 0)
+  return touched.flatMap((name) => {
+    const isOwn = isTarget && next.has(name)
+    const isSame = isOwn === ownGroupSettings(image, group).has(name)
+    return isSame ? [] : valueRecord(Owner.group + group, name, isOwn || null)
+  })
 }

@@ -73,6 +73,8 @@ export interface Share {
   readonly state: 'offered' | 'merging' | 'ended'
   /** The table's id in the other cluster. */
   readonly sourceId: string
+  /** The further clusters whose rows may come through that one. */
+  readonly peers?: readonly string[]
   /** Since when this cluster keeps tombstones for the other, and the other's such time, or 0. */
   readonly offeredMs: number
   readonly acceptedMs: number
@@ -136,8 +138,13 @@ export interface Role {
   readonly fence?: { readonly clusterId: string; readonly revision: number }
 }
 
-/** The owner of all links, and the prefixes of the owners of a topic's role and rewinds. */
-export const Owner = { links: 'links/all', role: 'links/role/', rewinds: 'links/rewinds/' } as const
+/** The owner of all links, and the prefixes of the owners for a topic or a group. */
+export const Owner = {
+  links: 'links/all',
+  role: 'links/role/',
+  rewinds: 'links/rewinds/',
+  group: 'links/group/',
+} as const
 
 /** The property below whose value brokers issue no more producer ids. */
 export const PRODUCER_ID_FLOOR = 'producer-id-floor'
@@ -165,6 +172,10 @@ export const linksOf = (image: ClusterImage): ReadonlyMap<string, Link> =>
 export const roleOf = (image: ClusterImage, topicId: string): Role | undefined =>
   valuesOf<Role>(image, Owner.role + topicId).get('role')
 
+/** The settings of a group that a user has chosen in a link's target. No link changes them. */
+export const ownGroupSettings = (image: ClusterImage, group: string): ConfigMap =>
+  image.brokerConfigs(Owner.group + group)
+
 /** The rewinds of a partition, oldest first. */
 export const rewindsOf = (image: ClusterImage, topicId: string, index: number): readonly Rewind[] =>
   valuesOf<Rewind[]>(image, Owner.rewinds + topicId).get(String(index)) ?? []
@@ -178,6 +189,10 @@ export const unsettledFrom = (image: ClusterImage, topicId: string, index: numbe
   Object.values(roleOf(image, topicId)?.shares ?? {})
     .filter(({ state }) => state !== 'ended')
     .reduce((least, { settled }) => Math.min(least, settled[index] ?? 0), Infinity)
+
+/** The other clusters that may have written rows of a table, also if its shares have ended. */
+export const sharersOf = (role: Role | undefined): string[] =>
+  Object.entries(role?.shares ?? {}).flatMap(([id, { peers = [] }]) => [id, ...peers])
 
 /** Takes the gap of a topic's last failover out of a lag that counts from `offset` on. */
 export function withoutGap(

@@ -7,7 +7,7 @@ import { SYNCED_SETTING, endsAfter } from '../../services/schemas/ports/origins.
 import type { Era, Origins } from '../../services/schemas/ports/origins.ts'
 import type { ClusterImage } from '../image.ts'
 import { SCHEMAS_TOPIC } from '../topic-name.ts'
-import { isCopy, roleOf, type Role } from './state.ts'
+import { isCopy, roleOf, sharersOf, type Role } from './state.ts'
 
 type Writers = NonNullable<Role['writers']>
 
@@ -27,9 +27,16 @@ export const continued = (
 /** The eras of a topic that has `role` in the cluster `clusterId`. */
 export function erasOf(role: Role | null | undefined, clusterId: string): readonly Era[] {
   if (!role) return [{ clusterIds: [clusterId] }]
-  return role.writers?.generation === role.generation
-    ? role.writers.eras
-    : unrecordedEras(role, clusterId)
+  const eras =
+    role.writers?.generation === role.generation
+      ? role.writers.eras
+      : unrecordedEras(role, clusterId)
+  if (role.shares === undefined) return eras
+  // The rows of a shared table keep no origin, so any of its clusters may have written each.
+  return eras.map((era) => ({
+    ...era,
+    clusterIds: [...new Set([...era.clusterIds, ...sharersOf(role)])],
+  }))
 }
 
 /**

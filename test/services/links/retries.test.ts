@@ -7,6 +7,7 @@ import { OperatingError } from '../../../src/base/errors.ts'
 import { restoreCluster } from '../../../src/broker/tier/restore.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
+import { Operation } from '../../../src/security/acl/acl.ts'
 import { asIn } from '../../../src/services/links/core/plan.ts'
 import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
@@ -16,7 +17,8 @@ import { TOOLS } from '../../simulator/records.ts'
 import { SimTable } from '../tables/broker/support.ts'
 import { COMPACTED, SMALL } from './actions.ts'
 import { act, addressesOf, brokerOf, caughtUp, committed, end, link } from './regions.ts'
-import { regions, sever } from './regions.ts'
+import { regions, sever, until } from './regions.ts'
+import { GUARDED, aclOf } from './rules/support.ts'
 
 type Headers = Record<string, string>
 type Way = 'broker' | 'standalone' | 'bucket'
@@ -104,6 +106,7 @@ async function makeOld(cluster: SimCluster): Promise<void> {
   await log.fresh.catchUp()
 }
 
+const OPEN = { 'super.users': '', 'allow.everyone.if.no.acl.found': 'true' }
 const DUPLICATE = /^200 .*"duplicate":true/
 const NEW = /^200 (?!.*"duplicate":true)/
 const MOVES = (['promote', 'failover'] as const).flatMap((action) =>
@@ -241,6 +244,24 @@ test('The key of a transaction follows only with its topic, even if that comes l
     await end(west, 'promote')
     expect(await transact(west, 'later', 'later')).toMatch(DUPLICATE)
     expect(await transact(west, 'own', 'own')).toMatch(NEW)
+  }))
+
+test('The keys from a time in which the link could not read their topic follow later', () =>
+  regions({ ...GUARDED, settings: { ...GUARDED.settings, ...OPEN } }, async (east, west) => {
+    await east.client.createTopic('orders')
+    await link(west, east)
+    const { controller } = brokerOf(east).member
+    const rights = [
+      aclOf('!ANONYMOUS:orders'),
+      { ...aclOf('ANONYMOUS:orders'), operation: Operation.ALL },
+    ]
+    await controller.createAcls(rights)
+    expect(await transact(east, 'hidden')).toMatch(NEW)
+    await west.sleep(5000)
+    await controller.deleteAcls(rights)
+    await until(west, ({ topics }) => topics.every(({ problem }) => problem === null))
+    await end(west, 'promote')
+    expect(await transact(west, 'hidden')).toMatch(DUPLICATE)
   }))
 
 test('A failover tells of keys that the target could not store, and does not wait for them', () =>

@@ -4,39 +4,55 @@ import { hex } from '../../../base/bytes.ts'
 import { updateProperty } from '../../../broker/tier/membership.ts'
 import { linksIn } from '../../../cluster/decide/history.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
+import { scopedConfigs, scopedNames } from '../../../cluster/scopes.ts'
 import { isRecorded, withSuccessor } from '../../../tier/bucket/history-mark.ts'
 import type { Mark } from '../ports/source.ts'
 import type { LinkDeps } from './context.ts'
 import { orNull } from './tasks.ts'
 
 const PROPERTY = 'history.links'
-/** A snapshot of running disks passes for the cluster if it is younger than this. */
+/** A younger snapshot of running disks lacks only records, and the mirrors' probes find that. */
 const RENEWAL_MS = 60_000
+
+const followables = new WeakMap<ClusterImage, readonly unknown[]>()
+
+/** The parts of the metadata that a link follows. Each keeps its identity until it changes. */
+function followableIn(image: ClusterImage): readonly unknown[] {
+  const parts = followables.get(image) ?? [
+    image.topicNames(),
+    image.security.acls,
+    ...[...image.allTopics()].flatMap(({ configs, partitions }) => [configs, partitions.size]),
+    ...scopedNames(image, 'group').map((group) => scopedConfigs(image, 'group', group)),
+  ]
+  followables.set(image, parts)
+  return parts
+}
 
 /** The marks of one process. */
 export class Marks {
   readonly #deps: LinkDeps
   readonly #token: string
-  /** `names` has one identity for each set of topics. */
-  #last: { readonly mark: Mark; readonly names: unknown; readonly atMs: number } | null = null
+  #last: { readonly mark: Mark; readonly parts: readonly unknown[]; readonly atMs: number } | null =
+    null
 
   constructor(deps: LinkDeps) {
     this.#deps = deps
     this.#token = hex(deps.ports.crypto.randomBytes(8))
   }
 
-  /** Returns a mark that is later than all topics of `image`. Throws `retry`. */
+  /** Returns a mark that is later than all topics, settings and ACLs of `image`. Throws `retry`. */
   async covering(image: ClusterImage): Promise<Mark> {
-    const [names, atMs, last] = [
-      image.topicNames(),
+    const [parts, atMs, last] = [
+      followableIn(image),
       this.#deps.ports.clock.monotonicMs(),
       this.#last,
     ]
-    const covers = last?.names === names
+    const covers =
+      last?.parts.length === parts.length && parts.every((part, at) => part === last.parts[at])
     if (covers && atMs - last.atMs < RENEWAL_MS) return last.mark
     // A cluster whose disks are full still serves its links.
     const mark = covers ? ((await orNull(this.#renew())) ?? last.mark) : await this.#renew()
-    this.#last = { mark, names, atMs }
+    this.#last = { mark, parts, atMs }
     return mark
   }
 

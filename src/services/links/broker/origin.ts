@@ -27,7 +27,7 @@ import type { LinkDeps } from './context.ts'
 import type { Endings } from './copy/endings.ts'
 import { leaderOf } from './copy/log.ts'
 import { Marks } from './marks.ts'
-import { receiptEnds } from './receipts.ts'
+import { receiptEnds, rightsOf } from './receipts.ts'
 import type { TopicList } from './source/survey.ts'
 import { commitAll, orNull, type Task, type Tasks } from './tasks.ts'
 
@@ -132,6 +132,7 @@ export class Origin {
       progress: progressOf({ ...captured, topics: visible }).filter(({ group }) => shows(group)),
       activeGroups: [...active.values()].flatMap((groups) => groups ?? []).filter(shows),
       receipts: receiptEnds(member.image(), captured),
+      rights: rightsOf(this.#deps, access),
     }
   }
 

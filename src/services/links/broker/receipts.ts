@@ -3,6 +3,7 @@
 //
 // A moment has the ends of that topic. The source holds its commits meanwhile, so a receipt's
 // commit marker lies below these ends if and only if the moment has its transaction.
+import { hex } from '../../../base/bytes.ts'
 import { KiB, MiB } from '../../../base/units.ts'
 import type { Target } from '../../../broker/cluster-log/partition-lookup.ts'
 import type { Capture } from '../../../broker/moments/capture.ts'
@@ -33,6 +34,8 @@ export type Cursor = Pick<ReceiptsRequest, 'stable' | 'end'>
 export interface Page extends Cursor {
   readonly receipts: readonly KeyedReceipt[]
   readonly bytes: number
+  /** The link's `Moment.rights`, if they hide a part of the receipts. */
+  readonly withheld?: string
 }
 
 /** How far a link has copied its source's receipts. */
@@ -43,6 +46,8 @@ export interface Copied {
   readonly cursors: readonly Cursor[]
   /** The source's topics whose receipts were left out, because the link did not copy them. */
   readonly skipped: readonly string[]
+  /** All values of `Page.withheld`. */
+  readonly withheld?: readonly string[]
 }
 
 /** Both sides. Each works for the whole cluster. */
@@ -64,6 +69,18 @@ export function receiptEnds(image: ClusterImage, { reports }: Capture): Moment['
   return followsRetries(image) && !ends.includes(-1) ? { topicId: topic.id, ends } : undefined
 }
 
+const mayRead = (access: Rights, topic: string): boolean =>
+  access.allows(Operation.READ, ResourceType.TOPIC, topic)
+
+/** Returns `Moment.rights`. */
+export function rightsOf({ member, ports }: LinkDeps, access: Rights): string {
+  const readable = member
+    .image()
+    .topicNames()
+    .filter((topic) => mayRead(access, topic))
+  return hex(ports.crypto.sha256(new TextEncoder().encode(readable.join())))
+}
+
 /** Serves the tasks on this broker. */
 export function serveReceipts(deps: LinkDeps, tasks: Tasks): ReceiptTasks {
   const readPages = tasks.define('read receipts', (requests: ReceiptsRequest[]) =>
@@ -80,13 +97,13 @@ export function serveReceipts(deps: LinkDeps, tasks: Tasks): ReceiptTasks {
       if (deps.member.image().topicById(request.topicId)?.name !== HTTP_TRANSACTIONS_TOPIC)
         throw refused('topicId must be the id of the topic with the receipts')
       const [page] = (await tasks.atLeaders([request], readPages)) as [Page]
+      const isShown = ({ topic }: { readonly topic: string }): boolean => mayRead(access, topic)
+      if (page.receipts.every(({ ranges }) => ranges.every(isShown))) return page
       const receipts = page.receipts.flatMap((receipt) => {
-        const ranges = receipt.ranges.filter(({ topic }) =>
-          access.allows(Operation.READ, ResourceType.TOPIC, topic),
-        )
+        const ranges = receipt.ranges.filter(isShown)
         return ranges.length === 0 && receipt.ranges.length > 0 ? [] : { ...receipt, ranges }
       })
-      return { ...page, receipts }
+      return { ...page, receipts, withheld: rightsOf(deps, access) }
     },
     async adopt(receipts) {
       if (receipts.length === 0) return

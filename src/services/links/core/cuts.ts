@@ -28,6 +28,8 @@ export interface Report extends Position {
   readonly problem: Problem | null
   /** Changes whenever the source may have compacted ahead of the mirror. 0 if it never compacts. */
   readonly streak?: number
+  /** When it last found that compaction hides what the source did in its absence, or 0. */
+  readonly unseenMs?: number
   /** Set for a shared table, whose position counts in the source's offsets. */
   readonly shared?: { readonly sourceId: string; readonly ownEnd: number }
 }
@@ -41,6 +43,7 @@ export const HOLD_MS = 600_000
 const PENDING_MAX = 32
 /** The time in which Kafka is expected to write all markers of a transaction. */
 const MARKERS_MS = 5000
+const UNSEEN_MS = 7 * 86_400_000
 
 /** A mirror that has crossed a gap since may lack records that the source has lost. */
 const reaches = (offset: number, { end }: Position): boolean =>
@@ -96,6 +99,17 @@ export class PendingMoments {
     if (cut !== undefined) this.#moments.splice(0, this.#moments.indexOf(cut) + 1)
     return cut ?? null
   }
+}
+
+/** By the id of a mirror: its latest `Report.unseenMs`. */
+export type Unseen = Readonly<Record<string, number>>
+
+/** Adds the reports, and drops the times that are older than a week. */
+export function withUnseen(known: Unseen, reports: readonly Report[], nowMs: number): Unseen {
+  const all = new Map(Object.entries(known))
+  for (const { topicId, unseenMs = 0 } of reports)
+    if (unseenMs > (all.get(topicId) ?? 0)) all.set(topicId, unseenMs)
+  return Object.fromEntries([...all].filter(([, atMs]) => nowMs - atMs < UNSEEN_MS))
 }
 
 /** The topics whose end differs between two moments, or that have an open transaction. */

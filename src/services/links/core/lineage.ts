@@ -4,7 +4,7 @@
 //
 //   A source without the proof changes nothing here: no record, topic, group, ACL or cut.
 //
-// Stratalog gives a mark, which it has recorded after it created the listed topics. A later list
+// Stratalog gives a mark, which it has recorded after its topics, settings and ACLs. A later list
 // with that mark lacks a topic only if it was deleted. Kafka has no marks, so some of its topics
 // are witnesses by their ids. They show an emptied cluster, but prove no single deletion.
 //

@@ -8,7 +8,7 @@
 import { deepEqual } from '../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { TopicChange } from '../../../cluster/links/decide.ts'
-import { isCopy, linksOf, type Link, type Share } from '../../../cluster/links/state.ts'
+import { isCopy, linksOf, sharersOf, type Link, type Share } from '../../../cluster/links/state.ts'
 import type { TableSpec } from '../../tables/ports/tables.ts'
 import type { Report } from './cuts.ts'
 import {
@@ -133,7 +133,15 @@ export function planShare(pair: Pair): readonly [Share | undefined, Obstacle | n
     ]
   const offeredMs = known.state === 'ended' ? nowMs : known.offeredMs
   const acceptedMs = isOffered ? offer.offeredMs : known.acceptedMs
-  const share = { ...known, link: link.name, offeredMs, acceptedMs, keptMs: own.deleteRetentionMs }
+  const peers = [...new Set([...(stored?.peers ?? []), ...sharersOf(source.role)])].sort()
+  const share = {
+    ...known,
+    link: link.name,
+    offeredMs,
+    acceptedMs,
+    peers,
+    keptMs: own.deleteRetentionMs,
+  }
   if (isOffered && offer.acceptedMs === offeredMs)
     return [advanced({ ...share, state: 'merging' }, offer, pair), null]
   return [

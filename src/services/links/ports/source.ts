@@ -39,6 +39,8 @@ export interface Moment {
   readonly activeGroups: readonly string[]
   /** The ends of the receipts of HTTP transactions. Missing if the source does not tell them. */
   readonly receipts?: { readonly topicId: string; readonly ends: readonly number[] } | undefined
+  /** Stands for the set of topics that the link may read. */
+  readonly rights?: string
 }
 
 /** Asks for the receipts whose commit lies in `[end, to)`. None of them lies below `stable`. */

@@ -1,13 +1,15 @@
 // A record is decoded with the schema that its writer used, or not at all.
 import { expect, test } from 'vitest'
+import { buildBatch } from '../../../../src/record/builder.ts'
 import { isControl } from '../../../../src/record/header.ts'
 import { readBatch } from '../../../../src/record/reader.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { TOOLS } from '../../../simulator/records.ts'
 import { batchOf, framed } from '../../schemas/payloads/support.ts'
 import { apiOf, avro } from '../../schemas/registry/support.ts'
-import { SMALL, produce } from '../actions.ts'
-import { accept, brokerOf, caughtUp, end, link, regions, reverse } from '../regions.ts'
+import { SMALL, configure, produce } from '../actions.ts'
+import { accept, brokerOf, caughtUp, end, link, regions, request, reverse } from '../regions.ts'
+import { create, merged, offer } from '../shared/stage.ts'
 import { backUp } from './support.ts'
 
 const text = (bytes: Uint8Array | null): string => new TextDecoder().decode(bytes ?? undefined)
@@ -68,4 +70,25 @@ test("The records of an accepted source are not decoded with the former source's
     await write(east, 'prices', 'cents')
     await caughtUp(west)
     expect(await decoded(west, 'prices')).not.toContain('{"quantity":1}')
+  }))
+
+test("A shared table does not decode another cluster's rows, also from a third one", () =>
+  regions(SMALL, async (east, west) => {
+    const north = await west.region('north')
+    await create(east, 'last-write-wins', { partitions: 1 })
+    const value = framed(await register(east, 'cents'), 2)
+    const row = { key: Uint8Array.of(107), value, timestampMs: Math.floor(east.clock.wallMs()) }
+    await produce(east, 'table', buildBatch([row], {}, TOOLS))
+    for (const cluster of [west, north]) await register(cluster, 'quantity')
+    await Promise.all([offer(west, east), offer(east, west)])
+    await merged(west)
+    await Promise.all([offer(north, west, 'far'), offer(west, north, 'far')])
+    await merged(north)
+    await request(west, { action: 'delete', name: 'dr' })
+    const vouch = (ids: string): Promise<unknown> =>
+      configure(north, '_schemas', 'schema.registry.synced.clusters', ids)
+    await vouch(brokerOf(west).member.image().clusterId)
+    expect([await decoded(west, 'table'), await decoded(north, 'table')]).toEqual([[], []])
+    await vouch('*')
+    expect(await decoded(north, 'table')).toEqual(['{"quantity":1}'])
   }))

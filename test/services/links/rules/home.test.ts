@@ -73,6 +73,25 @@ test("A drill leaves each cluster's own settings of groups, and brings changes h
     ])
   }))
 
+test.for([true, false])("A group's own value stays although the source has had it: %s", (isLater) =>
+  regions(SMALL, async (east, west) => {
+    const follow = (value: string): Promise<void> =>
+      limit(east, 'senders', value).then(() => west.sleep(6000))
+    await east.client.createTopic('mails')
+    if (!isLater) await limit(west, 'senders', '3')
+    await link(west, east)
+    await follow('9')
+    await follow('3')
+    if (isLater) await limit(west, 'senders', '3')
+    await follow('5')
+    await end(west, 'failover')
+    await goHome(east, west, () => east.sleep(6000))
+    expect(
+      [east, west].map((one) => scopedConfigs(imageOf(one), 'group', 'senders').get(LIMIT)),
+    ).toEqual(['5', '3'])
+  }),
+)
+
 test('The last reversal warns of a mirror that keeps less than its source', () =>
   regions(SMALL, async (east, west) => {
     await east.client.createTopic('orders', { configs: { 'retention.ms': '604800000' } })

@@ -132,7 +132,17 @@ export class Copiers {
     const { sourceEnd = -1, problem = null, isProven = false, streak = 0 } = mirror ?? {}
     const { hasMarkers } = leader.log.state.producers
     const facts = { isSettled: end === logEnd, isProven, hasMarkers, sourceEnd, freshMs, problem }
-    return { topicId, index, epoch, start, stable, end, streak, ...facts }
+    return {
+      topicId,
+      index,
+      epoch,
+      start,
+      stable,
+      end,
+      streak,
+      unseenMs: mirror?.unseenMs ?? 0,
+      ...facts,
+    }
   }
 
   #trim(leader: Partition, start: number): void {

@@ -4,6 +4,7 @@ import { MiB, offset } from '../../../../base/units.ts'
 import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
 import { holdersOf, type PartitionImage, type TopicImage } from '../../../../cluster/image.ts'
 import { roleOf } from '../../../../cluster/links/state.ts'
+import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { sleep } from '../../../../flow/backoff.ts'
 import { forEachConcurrent } from '../../../../flow/for-each.ts'
 import { DECOMPRESSED_MAX } from '../../../../log/compaction/filter.ts'
@@ -13,6 +14,7 @@ import { NAMED_PRODUCER_ID_MIN } from '../../../../record/named-producers.ts'
 import { readBatch } from '../../../../record/reader.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import { cleanedToOf } from '../../../../tier/compacted/rules.ts'
+import { decodeRecord } from '../../../schemas/core/registry/records.ts'
 import { Tail, batchesOf, type Boundary } from '../../core/batches.ts'
 import type { LinkDeps } from '../context.ts'
 import { later, orNull, type Tasks } from '../tasks.ts'
@@ -38,6 +40,8 @@ export interface TailRequest extends Target, Boundary {
 export interface FoundTail extends TailRequest {
   readonly end: number
   readonly records: number
+  /** Of a registry's topic: the subjects with a schema among those records. */
+  readonly subjects?: readonly string[]
 }
 
 /** Prepares a frozen partition for producers. They go on at offset `next`, if that is later. */
@@ -132,16 +136,25 @@ async function findTail(
   if (request.isExact) tail.end = Math.min(tail.end, request.offset)
   if (tail.end === Infinity) return []
   let records = 0
+  const subjects = new Set<string>()
   for await (const batches of reads()) {
     const lost = batches.flatMap((batch) => {
       const loss = tail.lossOf(batch)
       return loss === null ? [] : { batch, loss }
     })
     for (const { batch } of lost) records += header.recordCount(batch, 0)
+    for (const { batch } of leader.topic === SCHEMAS_TOPIC ? lost : [])
+      for (const subject of subjectsIn(deps, batch)) subjects.add(subject)
     if (request.saveTo !== undefined) await save(deps, leader, lost, request.saveTo)
   }
-  return [{ ...request, end: tail.end, records }]
+  return [{ ...request, end: tail.end, records, subjects: [...subjects] }]
 }
+
+const subjectsIn = ({ ports }: LinkDeps, batch: Uint8Array): string[] =>
+  [...readBatch(batch, 0, { ...ports, decompressedMax: DECOMPRESSED_MAX })].flatMap((record) => {
+    const { key } = (record.key && decodeRecord({ ...record, key: record.key })) ?? {}
+    return key?.keytype === 'SCHEMA' ? key.subject : []
+  })
 
 const utf8 = new TextEncoder()
 

@@ -55,6 +55,7 @@ export class Mirror {
   retryMs = 0
   /** See `Report`. */
   streak = 0
+  unseenMs = 0
   readonly #deps: LinkDeps
   /** The header of the last batch while it is probed, and undefined until `prepare`. */
   #probe: Uint8Array | null | undefined
@@ -62,6 +63,9 @@ export class Mirror {
   #sourceStart: number
   #completeFrom = 0
   #isInterrupted = true
+  /** The source's end after an interruption or a silence. */
+  #awayTo = 0
+  #heardMs = Infinity
   #shortSinceMs = Infinity
   /** When this leader last found the log empty. */
   #firstMs = 0
@@ -132,6 +136,8 @@ export class Mirror {
 
   /** Notes that a response of the source has arrived, with or without this partition. */
   heard(nowMs: number): void {
+    if (this.#wasSilent(nowMs)) this.#awayTo = Infinity
+    this.#heardMs = nowMs
     if (!this.isProven || this.freshMs === null) return
     const isLevel = this.#end === this.sourceEnd
     if (!isLevel && this.#goal !== null && this.#end < this.#goal.end) return
@@ -183,6 +189,9 @@ export class Mirror {
     if (this.isEmpty && (purgedTo ?? 0) > this.cleanedTo) throw later('The source is compacting')
     if (this.leader.rules.compacted && (this.#isInterrupted || purgedTo !== undefined))
       this.streak = this.#deps.ports.crypto.random()
+    if (this.#isInterrupted || this.#wasSilent(this.#deps.ports.clock.wallMs()))
+      this.#awayTo = this.isEmpty ? 0 : highWatermark
+    this.#awayTo = Math.min(this.#awayTo, highWatermark)
     this.#isInterrupted = false
     this.problem = null
     this.sourceEnd = highWatermark
@@ -204,6 +213,7 @@ export class Mirror {
       this.stop(...obstacle)
       return false
     }
+    if (this.#hidesHistory(batch, purgedTo)) this.#noteUnseen()
     this.#probe = null
     const [base, next] = [header.baseOffset(batch, 0), header.nextOffset(batch, 0)]
     if (next <= this.#end) return true
@@ -213,6 +223,31 @@ export class Mirror {
     else return false
     assert(this.#end === next, 'A copied batch keeps its offsets')
     return true
+  }
+
+  /**
+   * Whether compaction during an interruption has removed evidence: the probed batch, or records
+   * that Kafka may have purged under settings that the link has not seen.
+   */
+  #hidesHistory(batch: Uint8Array, purgedTo?: number): boolean {
+    if (!this.leader.rules.compacted) return false
+    const isGone = header.recordCount(batch, 0) === 0 || header.baseOffset(batch, 0) >= this.#end
+    if (this.#probe && isGone) return true
+    const isNew = header.nextOffset(batch, 0) > this.#end && this.#end < this.#awayTo
+    return isNew && purgedTo === undefined && hasHoles(batch, this.position)
+  }
+
+  #wasSilent(nowMs: number): boolean {
+    return nowMs - this.#heardMs > SHORT_MS && !this.isEmpty
+  }
+
+  #noteUnseen(): void {
+    const { clock, telemetry } = this.#deps.ports
+    const { topic, index: partition } = this.leader
+    const place = { topic, partition, offset: this.#end }
+    telemetry.log('warn', 'the source of a mirror has compacted while the link was away', place)
+    this.unseenMs = clock.wallMs()
+    this.#awayTo = 0
   }
 
   #obstacleTo(batch: Uint8Array, purgedTo?: number): readonly [ProblemKind, string] | null {

@@ -9,7 +9,9 @@ import { linksOf, roleOf, type Link } from '../../../../cluster/links/state.ts'
 import { savedWriters } from '../../../../cluster/links/writers.ts'
 import { TOPIC_NAME_LENGTH_MAX, collisionKey } from '../../../../cluster/topic-name.ts'
 import { NO_ROLE, asIn, type Linked } from '../../core/plan.ts'
+import { about } from '../../core/status.ts'
 import type { TopicOutcome } from '../../ports/links.ts'
+import type { LinkDeps } from '../context.ts'
 import type { FoundTail } from '../copy/endings.ts'
 import { commitAll, later } from '../tasks.ts'
 import type { StewardDeps } from './tracker.ts'
@@ -70,6 +72,15 @@ function freeName(image: ClusterImage, linked: Linked, word: string): string {
     if (isOurs || !image.state.lookalikes.has(collisionKey(name) ?? name)) return name
   }
 }
+
+/** A sentence on the archived topics that lose records. Gateways let caches keep such ranges. */
+export const cacheWarnings = ({ settings }: LinkDeps, cuttings: readonly Cutting[]): string[] =>
+  about(
+    'If an HTTP cache stands before the gateways, purge it. It may hold removed records of',
+    cuttings.flatMap(({ topic, outcome }) =>
+      outcome.savedRecords > 0 && settings.topic(topic.configs).isArchiving ? topic.name : [],
+    ),
+  )
 
 /**
  * Resolves once the records are durable, to conditions for the change that cuts them. If that

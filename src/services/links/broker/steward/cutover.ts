@@ -10,6 +10,7 @@ import { offset } from '../../../../base/units.ts'
 import { RETRY_OFFSET } from '../../../../cluster/decide/internal-topics.ts'
 import { followsRetries, retryIdOf } from '../../../../cluster/links/retries.ts'
 import type { Link } from '../../../../cluster/links/state.ts'
+import { SCHEMAS_TOPIC, isDeadJobsTopic } from '../../../../cluster/topic-name.ts'
 import { OffsetGap } from '../../../../tier/bucket/offset-gap.ts'
 import type { Report } from '../../core/cuts.ts'
 import { defaultChanges, followedStart, ownOf } from '../../core/followed.ts'
@@ -24,7 +25,7 @@ import type { TailRequest } from '../copy/endings.ts'
 import type { Write } from '../groups.ts'
 import { progressOf } from '../origin.ts'
 import { commit, commitAll, later } from '../tasks.ts'
-import { cuttingOf, saveTails, type Cutting } from './asides.ts'
+import { cacheWarnings, cuttingOf, saveTails, type Cutting } from './asides.ts'
 import { recordOwnership } from './handover.ts'
 import { keyOf, type StewardDeps, type Tracker } from './tracker.ts'
 
@@ -121,6 +122,7 @@ export async function planCutover(
       shorter.map(({ topic }) => topic.name),
     ),
     ...commonWarnings(tracker, status),
+    ...cacheWarnings(deps, cuttings),
     ...about(
       'The source lacks offsets that these groups had here before the reversal, ' +
         'so they return to the first record',
@@ -128,6 +130,7 @@ export async function planCutover(
     ),
     ...tracker.schemaWarnings(link),
     ...tracker.omissions,
+    ...tracker.doubts,
     ...about(
       'These mirrors begin at the start time, and lack older records that the source has',
       late.map(({ topic }) => topic.name),
@@ -145,10 +148,11 @@ export async function planCutover(
       lackingUnread(tracker, cuttings),
     ),
     ...about(
-      'These tables stay writable in both clusters, and merge again once a new link shares them',
+      'These tables stay writable in both clusters, and merge again once a new link shares them. ' +
+        'A request that the source has already answered is a new write here',
       sharedBy(image, link).map(({ topic }) => topic.name),
     ),
-    ...(link.state === 'failing-over' ? failoverWarnings(tracker, cuttings) : []),
+    ...(link.state === 'failing-over' ? failoverWarnings(tracker, link, cuttings) : []),
   ]
   const { lagRecords, lagSeconds } = status
   const topics = cuttings.map(({ outcome }) => outcome)
@@ -196,12 +200,20 @@ function lackingUnread(tracker: Tracker, cuttings: CutoverPlan['cuttings']): str
   })
 }
 
-function failoverWarnings(tracker: Tracker, cuttings: CutoverPlan['cuttings']): string[] {
+function failoverWarnings(
+  tracker: Tracker,
+  { options }: Link,
+  cuttings: CutoverPlan['cuttings'],
+): string[] {
   const atCut = tracker.atCut()
   const where = (holds: (cutting: (typeof cuttings)[number]) => boolean): string[] =>
     cuttings.filter(holds).map(({ topic }) => topic.name)
   const transactional = where(({ reports }) =>
     reports.some(({ hasMarkers, stable, end }) => hasMarkers || stable < end),
+  )
+  const leftOut = [...tracker.ignored].filter(
+    (name) =>
+      name !== SCHEMAS_TOPIC && !isDeadJobsTopic(name) && !selects(options.sharedTables, name),
   )
   if (tracker.cut === null)
     return [
@@ -216,6 +228,10 @@ function failoverWarnings(tracker: Tracker, cuttings: CutoverPlan['cuttings']): 
     ...about(
       'The source is itself a mirror, so its transactions of the last seconds may be torn in',
       where(({ topic, role }) => role.origins.length > 1 && transactional.includes(topic.name)),
+    ),
+    ...about(
+      'Transactions are not whole if they have also written to topics that the link leaves out',
+      transactional.length === 0 ? [] : leftOut,
     ),
     ...about(
       'These topics lack records from before the cut',

@@ -2,8 +2,9 @@
 // value that a user has set here stays. A group that is in use here gets no change.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { ConfigOperation, ResourceType } from '../../../../cluster/decide/configs.ts'
+import type { ConfigEntry, Outcome } from '../../../../cluster/decision.ts'
 import { deepEqual } from '../../../../cluster/image-delta.ts'
-import type { Link } from '../../../../cluster/links/state.ts'
+import { ownGroupSettings, type Link } from '../../../../cluster/links/state.ts'
 import { scopedConfigs } from '../../../../cluster/scopes.ts'
 import { ConfigSource } from '../../../../config/settings.ts'
 import * as describe from '../../../../wire/messages/32-describe-configs.ts'
@@ -62,12 +63,14 @@ export class GroupSettings {
         ...Object.entries(theirs).filter(([name]) => !isHeld(name)),
         ...Object.entries(before).filter(([name]) => isHeld(name)),
       ])
-      const steps = settingChanges(own, before, next).map((step) => {
-        return { ...step, operation: ConfigOperation[step.value === null ? 'DELETE' : 'SET'] }
-      })
-      const change = { resourceType, resourceName: group, steps }
-      const [outcome] =
-        steps.length === 0 ? [] : await member.controller.alterConfigs([change], false)
+      const chosen = ownGroupSettings(member.image(), group)
+      // A value from before the link is recorded as a user's, or the source could catch up with it.
+      const differing = [...(followed.has(group) || this.#link.isReversed ? [] : own)].flatMap(
+        ([name, value]) => (value === theirs[name] ? [] : { name, value }),
+      )
+      await this.#alter(group, differing, false)
+      const changes = settingChanges(own, before, next).filter(({ name }) => !chosen.has(name))
+      const outcome = await this.#alter(group, changes, true)
       if (outcome && outcome.code !== ErrorCode.NONE) faults.push(`${group} (${outcome.message})`)
       else if (Object.keys(next).length === 0) followed.delete(group)
       else followed.set(group, next)
@@ -76,6 +79,19 @@ export class GroupSettings {
     await notebook.write('groups', this.#link.name, [...followed])
     await log.fresh.catchUp()
     return faults
+  }
+
+  async #alter(
+    resourceName: string,
+    entries: readonly ConfigEntry[],
+    isCopied: boolean,
+  ): Promise<Outcome | undefined> {
+    if (entries.length === 0) return undefined
+    const steps = entries.map((step) => {
+      return { ...step, operation: ConfigOperation[step.value === null ? 'DELETE' : 'SET'] }
+    })
+    const change = { resourceType, resourceName, steps, isCopied }
+    return (await this.#deps.member.controller.alterConfigs([change], false))[0]
   }
 
   /** Reads the groups with settings, and the `known` ones. Kafka lists them from 4.1 on. */

@@ -1,5 +1,5 @@
 // Stores and exchanges the records of core/handover.ts.
-import { linksOf, type Link } from '../../../../cluster/links/state.ts'
+import { linksOf, ownGroupSettings, type Link } from '../../../../cluster/links/state.ts'
 import { scopedConfigs, scopedNames } from '../../../../cluster/scopes.ts'
 import { aclKey } from '../../../../security/acl/acl.ts'
 import { isSelected } from '../../core/acls.ts'
@@ -31,7 +31,10 @@ export async function recordOwnership(
   const copied = new Map(notebook.read('groups', link.name))
   const ownGroups = scopedNames(image, 'group').map((group) => {
     const all = [...scopedConfigs(image, 'group', group)]
-    const own = all.filter(([name, value]) => value !== copied.get(group)?.[name])
+    const own = all.filter(
+      ([name, value]) =>
+        ownGroupSettings(image, group).has(name) || value !== copied.get(group)?.[name],
+    )
     return [group, Object.fromEntries(own)] as const
   })
   const ownership = { linkId: link.id, ownTopics, ownAcls, ownGroups, taken }

@@ -8,6 +8,7 @@ import type { KeyValue } from '../../../../coordinator/batches.ts'
 import type { StateMachine } from '../../../../coordinator/options.ts'
 import type { Writer } from '../../../../coordinator/writer.ts'
 import type { Acl } from '../../../../security/acl/acl.ts'
+import type { Unseen } from '../../core/cuts.ts'
 import type { GroupValues, Inheritance, Ownership, SeenAcls } from '../../core/handover.ts'
 import type { Moment, Progress } from '../../ports/source.ts'
 import type { Copied } from '../receipts.ts'
@@ -20,6 +21,7 @@ export interface Cut extends Moment {
   readonly holdsCommits: boolean
   /** One copied offset of each group that the source has since deleted or hidden, latest first. */
   readonly gone?: readonly Progress[]
+  readonly unseen?: Unseen
 }
 
 /** The pages that count only for the link that has written them. */

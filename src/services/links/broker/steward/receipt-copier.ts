@@ -54,6 +54,7 @@ export class ReceiptCopier {
   readonly #deps: Deps
   #stored: Place
   #skipped: readonly string[]
+  readonly #withheld: Set<string>
   /** Oldest first. Each begins where the one before it ends. */
   #waiting: Step[] = []
   #waitingBytes = 0
@@ -66,6 +67,7 @@ export class ReceiptCopier {
     this.#deps = deps
     this.#stored = copied ?? NOWHERE
     this.#skipped = copied?.skipped ?? []
+    this.#withheld = new Set(copied?.withheld)
   }
 
   get #fetched(): Place {
@@ -77,7 +79,13 @@ export class ReceiptCopier {
     if (moment.receipts === undefined) return
     const { topicId, ends } = moment.receipts
     const followed = this.#skipped.length > 0 ? followedIn(moment, reportsOf) : null
-    if (!isWithin(this.#fetched, moment) || this.#skipped.some((name) => followed?.get(name))) {
+    const mayShowMore = [...this.#withheld].some((rights) => rights !== moment.rights)
+    if (
+      mayShowMore ||
+      !isWithin(this.#fetched, moment) ||
+      this.#skipped.some((name) => followed?.get(name))
+    ) {
+      this.#withheld.clear()
       this.#stored = { topicId, cursors: [] }
       this.#skipped = []
       this.#waiting = []
@@ -95,6 +103,7 @@ export class ReceiptCopier {
         const page = await source.ask<Page>(request)
         if (page.end <= end) throw later('The source returns no further receipts')
         pages.push(page)
+        if (page.withheld !== undefined) this.#withheld.add(page.withheld)
         stable = page.stable
         end = page.end
       }
@@ -150,7 +159,13 @@ export class ReceiptCopier {
       this.#deps.receipts.adopt(receipts.filter(isFollowed)),
     )
     const { topicId, cursors } = last
-    const copied = { linkId: cut.linkId, topicId, cursors, skipped: [...skipped] }
+    const copied = {
+      linkId: cut.linkId,
+      topicId,
+      cursors,
+      skipped: [...skipped],
+      withheld: [...this.#withheld],
+    }
     // The watcher has begun anew.
     if (this.#waiting !== waiting) return
     this.#stored = copied

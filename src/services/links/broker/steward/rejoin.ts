@@ -16,7 +16,7 @@ import type { LinkDeps } from '../context.ts'
 import type { Endings, FoundTail, TailRequest } from '../copy/endings.ts'
 import { At, type SourceCluster } from '../source/cluster.ts'
 import { commitAll, later, orNull } from '../tasks.ts'
-import { cuttingOf, saveTails, type Cutting } from './asides.ts'
+import { cacheWarnings, cuttingOf, saveTails, type Cutting } from './asides.ts'
 import type { StewardDeps } from './tracker.ts'
 
 type Deps = LinkDeps & { readonly endings: Endings }
@@ -129,6 +129,7 @@ export async function planRejoins(
   const waiting = tiering && (await orNull(tiering.waitingTopics()))
   const where = (holds: (one: Planned) => boolean): string[] =>
     planned.filter(holds).map(({ topic }) => topic.name)
+  const registry = planned.find(({ topic }) => topic.name === SCHEMAS_TOPIC)
   const warnings = [
     ...where(({ topic }) => waiting?.has(topic.id) === true).map(
       (name) =>
@@ -138,12 +139,12 @@ export async function planRejoins(
     ...planned.flatMap(({ topic, renewal }) =>
       renewal === null ? [] : `${topic.name} is saved whole and copied anew, because ${renewal}`,
     ),
-    ...planned.flatMap(({ topic, outcome }) =>
-      topic.name === SCHEMAS_TOPIC && outcome.savedTo !== null
-        ? 'Schemas that only this cluster has leave its registry. Their records cannot be ' +
-          `decoded until you import them from ${outcome.savedTo} under their ids`
-        : [],
+    ...about(
+      'Schemas that only this cluster has leave its registry. Their records cannot be decoded ' +
+        `until you import them from ${registry?.outcome.savedTo} under their ids. The subjects`,
+      all.flatMap(({ subjects = [] }) => subjects),
     ),
+    ...cacheWarnings(deps, planned),
     ...about(
       'The new source has deleted these topics',
       where((one) => one.source === null),

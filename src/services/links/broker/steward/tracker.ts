@@ -7,9 +7,10 @@
 import { deepEqual } from '../../../../cluster/image-delta.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
 import { SCHEMAS_TOPIC, isDeadJobsTopic } from '../../../../cluster/topic-name.ts'
-import { HOLD_MS, PendingMoments, lacking, type Report, type ReportsOf } from '../../core/cuts.ts'
+import { HOLD_MS, PendingMoments, lacking, withUnseen } from '../../core/cuts.ts'
+import type { Report, ReportsOf } from '../../core/cuts.ts'
 import { asIn, copiesOf, isSelected, type Linked } from '../../core/plan.ts'
-import { listed, problemIn, type Reports } from '../../core/status.ts'
+import { about, listed, problemIn, type Reports } from '../../core/status.ts'
 import type { Problem } from '../../ports/links.ts'
 import type { Moment, Position, Progress } from '../../ports/source.ts'
 import type { LinkDeps } from '../context.ts'
@@ -205,10 +206,12 @@ export class Tracker {
       const end = held.get(one.topic)?.[one.partition]?.end
       return end === undefined ? [] : { ...one, offset: Math.min(one.offset, end) }
     })
+    const reports = [...this.reports.values()].flat().filter((one) => one !== undefined)
     const cut = {
       ...moment,
       progress,
       gone: goneSince(this.cut, moment),
+      unseen: withUnseen(this.cut?.unseen ?? {}, reports, this.#deps.ports.clock.wallMs()),
       linkId: link.id,
       holdsCommits,
     }
@@ -266,6 +269,16 @@ export class Tracker {
     ]
   }
 
+  /** A sentence on the mirrors that the link cannot vouch for. */
+  get doubts(): string[] {
+    const image = this.#deps.member.image()
+    return about(
+      'The source has compacted these topics while the link was away. If it was started from a ' +
+        'backup or had a shorter delete.retention.ms meanwhile, their mirrors may differ from it',
+      Object.keys(this.cut?.unseen ?? {}).flatMap((id) => image.topicById(id)?.name ?? []),
+    )
+  }
+
   /** Sentences on all that waits or is left out. */
   notes(link: Link): string[] {
     const isLate = this.#deps.ports.clock.wallMs() - (this.cut?.atMs ?? link.createdMs) > LATE_MS
@@ -273,6 +286,7 @@ export class Tracker {
     return [
       ...this.schemaWarnings(link),
       ...this.omissions,
+      ...this.doubts,
       ...this.receipts.notes,
       ...(behind.length > 0
         ? [`Groups and the cut wait for ${listed(behind)}`, ...this.#troubles]

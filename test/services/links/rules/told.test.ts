@@ -1,0 +1,117 @@
+// A link that cannot know, or cannot keep, something tells its user when that happens.
+import { expect, test } from 'vitest'
+import type { SimCluster } from '../../../simulator/cluster.ts'
+import { apiOf, avro } from '../../schemas/registry/support.ts'
+import { COMPACTED, SMALL, configure, produce, producerOf, settingOf } from '../actions.ts'
+import { remove, transact } from '../actions.ts'
+import { act, brokerOf, caughtUp, end, link, regions, reverse, sever } from '../regions.ts'
+import { topicIn, treatAs, until } from '../regions.ts'
+import { GUARDED, aclsOf, backUp, grant, revoke } from './support.ts'
+
+const UNSEEN = /while the link was away.*: state$/
+
+/** Writes one key so often that its earlier records are compacted. */
+async function overwrite(cluster: SimCluster): Promise<void> {
+  for (let left = 6; left > 0; left--)
+    await cluster.sleep(500).then(() => produce(cluster, 'state', ['key']))
+}
+
+test.for(['setting', 'right'])(
+  'A snapshot from just before the change of a %s is noticed',
+  (kind) =>
+    regions(GUARDED, async (east, west) => {
+      await east.client.createTopic('orders')
+      await grant(east, 'alice:orders')
+      await link(west, east, { acls: true })
+      const setBack = backUp(east)
+      if (kind === 'right') await revoke(east, 'alice:orders')
+      else await configure(east, 'orders', 'retention.ms', '-1')
+      await west.sleep(6000)
+      const state = (): unknown => [aclsOf(west), settingOf(west, 'orders', 'retention.ms')]
+      const before = state()
+      await setBack()
+      await until(west, ({ problem }) => problem?.kind === 'replaced')
+      await west.sleep(6000)
+      expect(state()).toEqual(before)
+    }),
+)
+
+test('Two clusters that link to each other write no metadata while nothing changes', () =>
+  regions(SMALL, async (east, west) => {
+    await link(west, east)
+    await link(east, west)
+    await west.sleep(5000)
+    const { version } = brokerOf(east).member.image()
+    await west.sleep(20_000)
+    expect(brokerOf(east).member.image().version).toBe(version)
+  }))
+
+test.for(['stratalog', 'kafka'] as const)(
+  'A link tells that compaction in %s may hide a backup, also after a restart',
+  (kind) =>
+    regions(SMALL, async (east, west) => {
+      await east.client.createTopic('state', { configs: COMPACTED })
+      await link(west, east)
+      await treatAs(west, kind)
+      await caughtUp(west)
+      const setBack = backUp(east)
+      await produce(east, 'state', ['lost'])
+      expect((await caughtUp(west)).notes).toEqual([])
+      sever(east, west)
+      await setBack()
+      await overwrite(east)
+      east.heal()
+      await caughtUp(west)
+      await west.machine(1).stop()
+      await west.machine(1).start()
+      expect((await caughtUp(west)).notes).toEqual([expect.stringMatching(UNSEEN)])
+      expect((await end(west, 'failover')).cutover?.warnings).toContainEqual(
+        expect.stringMatching(UNSEEN),
+      )
+    }),
+)
+
+test('A link tells of holes that Kafka has made under settings that it could not see', () =>
+  regions(SMALL, async (east, west) => {
+    await east.client.createTopic('state', { configs: COMPACTED })
+    await produce(east, 'state', ['stays'])
+    // A link of Stratalog would hold the compaction.
+    await link(west, east, { topics: ['!*'] })
+    await treatAs(west, 'kafka')
+    await act(west, 'alter', { options: { topics: ['*'] } })
+    await caughtUp(west)
+    sever(east, west)
+    await overwrite(east)
+    await east.sleep(30_000)
+    east.heal()
+    await until(west, ({ notes }) => UNSEEN.test(notes.join()))
+    await remove(west, 'state')
+    await until(west, ({ notes }) => notes.length === 0)
+  }))
+
+test('A failover tells that transactions lack their records in topics that are left out', () =>
+  regions(SMALL, async (east, west) => {
+    for (const name of ['orders', 'ledger']) await east.client.createTopic(name)
+    const topics = ['orders', 'ledger'].map((name) => topicIn(east, name))
+    await transact(await producerOf(east), topics, 'both')
+    await link(west, east, { topics: ['orders'] })
+    expect((await end(west, 'failover')).cutover?.warnings).toEqual([
+      expect.stringMatching(/^Transactions.*leaves out: ledger$/),
+    ])
+  }))
+
+test('A reversal names the subjects that leave the registry', () =>
+  regions(SMALL, async (east, west) => {
+    const register = (name: string): Promise<unknown> =>
+      apiOf(brokerOf(east).schemas)(
+        `POST /subjects/${name}-value/versions`,
+        avro([{ name, type: 'long' }]),
+      )
+    await register('shared')
+    await link(west, east, { schemas: true })
+    await end(west, 'failover')
+    await register('stray')
+    expect((await reverse(east, west)).cutover?.warnings).toEqual([
+      expect.stringMatching(/_schemas.unmirrored-1.*: stray-value$/),
+    ])
+  }))
