@@ -5,13 +5,14 @@ import { badRequest } from '../../../../edge/problems.ts'
 import { FormatError } from '../../../base/errors.ts'
 import { buildBatch } from '../../../record/builder.ts'
 import * as header from '../../../record/header.ts'
+import { murmur2 } from '../../../record/partitioner.ts'
 import { readBatch, type BatchRecord } from '../../../record/reader.ts'
-import type { SchemaChoice } from '../../schemas/ports/payloads.ts'
+import type { Encoding } from '../../schemas/ports/payloads.ts'
 import type { PlacedBatch } from '../ports/transactor.ts'
 
-/** A batch of a request, with the schema for the JSON of its values. */
+/** A batch of a request, with the schemas for the JSON of its keys and values. */
 export interface SentBatch extends PlacedBatch {
-  readonly choice: SchemaChoice | null
+  readonly encoding: Encoding
 }
 
 /** Returns views of the batches in `bytes`. Throws a 400 problem unless there are `count`. */
@@ -39,11 +40,16 @@ export function splitBatches(bytes: Uint8Array, count: number): Uint8Array[] {
   throw badRequest("The body must end with one whole batch for each entry of 'batches'.")
 }
 
-/** Returns the batch with its values encoded, if it or its topic asks for that. */
-export async function encodedBatch(deps: GatewayDeps, sent: SentBatch): Promise<Uint8Array> {
+/** Encodes a batch if it or its topic asks for that. An encoded key chooses its own partition. */
+export async function encodedBatches(
+  deps: GatewayDeps,
+  sent: SentBatch,
+  partitions: number,
+): Promise<PlacedBatch[]> {
   const { payloads, compression } = deps
-  const { topic, batch, choice } = sent
-  if (choice === null && payloads?.validates(topic) !== true) return batch
+  const { topic, partition, batch, encoding } = sent
+  if ((encoding.key ?? encoding.value) === null && payloads?.validates(topic) !== true)
+    return [{ topic, partition, batch }]
   if (payloads === undefined) throw badRequest('This broker cannot encode values.')
   let records: BatchRecord[]
   try {
@@ -53,11 +59,19 @@ export async function encodedBatch(deps: GatewayDeps, sent: SentBatch): Promise<
   }
   if (records.some(({ timestampMs }) => timestampMs < 0))
     throw badRequest('A timestamp must not be negative.')
-  // The sender has chosen the partition from the key, so that must not change.
-  const values = records.map(({ value, headers }) => ({ key: null, value, headers }))
-  const encoded = await payloads.encode(topic, values, { key: null, value: choice })
+  // Otherwise the sender has chosen the partition from the key, so that must not change.
+  const keyOf = (key: Uint8Array | null): Uint8Array | null => encoding.key && key
+  const parts = records.map(({ key, value, headers }) => ({ key: keyOf(key), value, headers }))
+  const encoded = await payloads.encode(topic, parts, encoding)
   const all = records.map(({ timestampMs, key, headers }, at) => {
-    return { timestampMs, key, headers, value: encoded[at]?.value ?? null }
+    return { timestampMs, key: encoded[at]?.key ?? key, headers, value: encoded[at]?.value ?? null }
   })
-  return buildBatch(all, {}, deps)
+  const placed = Map.groupBy(all, ({ key }) =>
+    key === null || encoding.key === null ? partition : (murmur2(key) & 0x7fffffff) % partitions,
+  )
+  return Array.from(placed, ([at, own]) => ({
+    topic,
+    partition: at,
+    batch: buildBatch(own, {}, deps),
+  }))
 }

@@ -21,7 +21,7 @@ import { MiB } from '../../../base/units.ts'
 import { BatchWriter } from '../../../record/batch-writer.ts'
 import { murmur2 } from '../../../record/partitioner.ts'
 import { NO_OFFSET, type PlacedBatch, type TransactionResult } from '../ports/transactor.ts'
-import { encodedBatch } from './batches.ts'
+import { encodedBatches } from './batches.ts'
 import { PARTITIONS_MAX, parseTransaction, tooWide, type TransactionRequest } from './request.ts'
 
 /** The route's path. */
@@ -155,16 +155,16 @@ async function sentBatchesOf(
 ): Promise<PlacedBatch[]> {
   const call = callOf(context, deps.clock)
   const batches: PlacedBatch[] = []
-  for (const sent of request.batches) {
+  for (const [index, sent] of request.batches.entries()) {
     const { topic: name, partition } = sent
     try {
       const topic = await topics.find(name, false, call)
-      await topics.requirePartition(partition, topic, call)
-      const batch = await encodedBatch(deps, sent)
-      if (batch.length > topic.batchBytesMax) throw tooLarge(topic)
-      batches.push({ topic: name, partition, batch })
+      const { info } = await topics.requirePartition(partition, topic, call)
+      const placed = await encodedBatches(deps, sent, info.partitions)
+      if (placed.some(({ batch }) => batch.length > topic.batchBytesMax)) throw tooLarge(topic)
+      batches.push(...placed)
     } catch (error) {
-      throw extended(error, () => ({ topic: name, batch: batches.length }))
+      throw extended(error, () => ({ topic: name, batch: index }))
     }
   }
   return batches

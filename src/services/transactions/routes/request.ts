@@ -87,20 +87,26 @@ export function parseTransaction(
 }
 
 function readPlace(reader: JsonReader): Omit<SentBatch, 'batch'> {
-  const members = "A batch needs 'topic' and 'partition', and may have 'schema' and 'message'"
+  const members =
+    "A batch needs 'topic' and 'partition', and may have 'schema', 'message' and 'keySchema'"
   const place = { topic: '', partition: -1 }
-  let schema: number | 'latest' | null = null
+  const schemas: Partial<Record<'schema' | 'keySchema', number | 'latest'>> = {}
   let message: string | null = null
   reader.object((member, at) => {
     if (member === 'topic') place.topic = reader.string()
     else if (member === 'partition') place.partition = readInteger(reader, PARTITION_MAX)
     else if (member === 'message') message = reader.string()
-    else if (member !== 'schema') throw reader.problem(members, at)
-    else if (reader.kind() !== 'string') schema = readInteger(reader, 2 ** 31 - 1)
-    else if (reader.string() === 'latest') schema = 'latest'
-    else throw reader.problem("'schema' must be latest or a schema id", at)
+    else if (member !== 'schema' && member !== 'keySchema') throw reader.problem(members, at)
+    else if (reader.kind() !== 'string') schemas[member] = readInteger(reader, 2 ** 31 - 1)
+    else if (reader.string() === 'latest') schemas[member] = 'latest'
+    else throw reader.problem(`'${member}' must be latest or a schema id`, at)
   })
   if (place.partition < 0) throw reader.problem(members)
+  const { schema = null, keySchema = null } = schemas
   const isPlain = schema === null && message === null
-  return { ...place, choice: isPlain ? null : { schema: schema ?? 'latest', message } }
+  const key = keySchema === null ? null : { schema: keySchema, message: null }
+  return {
+    ...place,
+    encoding: { key, value: isPlain ? null : { schema: schema ?? 'latest', message } },
+  }
 }
