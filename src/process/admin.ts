@@ -1,14 +1,15 @@
-// Lists, describes, resets and deletes processors, for the command line and the console. Brokers
+// Lists, describes, repairs and deletes processors, for the command line and the console. Brokers
 // know nothing of processors, so all of it is done with their tables, topics and groups.
 import type { Topic } from '../client/client.ts'
 import { StratalogError } from '../client/error.ts'
 import type { GroupOffset } from '../client/transact.ts'
 import { pathOf } from '../client/transport.ts'
 import { ProcessorError, named } from './core/error.ts'
-import { totalOf, type Counts } from './core/task.ts'
+import { totalOf, type Counts, type StepStatus } from './core/progress.ts'
 import { Gateway, orMissing, refusalOf, type GatewayOptions } from './runtime/gateway.ts'
 import { SUFFIX, shuffleTopicOf, stateTopicOf } from './runtime/layout.ts'
 import { change, released } from './runtime/member.ts'
+import { stepStatusOf } from './runtime/report.ts'
 import { holderOf, readRoster } from './runtime/roster.ts'
 import type { ProgramInfo, Roster, StepInfo, TaskInfo } from './runtime/roster.ts'
 
@@ -36,6 +37,8 @@ export interface ProcessorStatus {
   readonly lag: number | null
   readonly counts: Counts
   readonly steps: readonly StepInfo[]
+  /** The steps that depend on time, by label. */
+  readonly times: Readonly<Record<string, StepStatus>>
   readonly inputs: readonly InputStatus[]
   readonly tasks: readonly TaskStatus[]
 }
@@ -83,6 +86,20 @@ export class Processors {
 
   async describe(name: string): Promise<ProcessorStatus> {
     return this.#statusOf(name, await this.#find(name))
+  }
+
+  /** Makes each task that has failed or hangs at a record pass it. Returns these records. */
+  async skip(name: string): Promise<string[]> {
+    for (;;) {
+      const { tasks } = await this.#find(name)
+      const changes = [...tasks.values()].flatMap(({ key, revision: ifRevision, value }) => {
+        const skip = value.error?.record
+        return skip === undefined ? [] : { key, ifRevision, value: { ...value, skip } }
+      })
+      if (changes.length === 0)
+        throw new ProcessorError(`No task of '${name}' has failed or hangs at a record.`)
+      if (await change(this.#gateway, name, changes)) return changes.map(({ value }) => value.skip)
+    }
   }
 
   /** Deletes the state. Streams are read again from `to`, and tables from their start. */
@@ -168,7 +185,18 @@ export class Processors {
     const workers = [...roster.workers.keys()]
     const counts = totalOf(tasks.flatMap((task) => task.counts ?? []))
     const state = program.isResetting ? 'resetting' : stateOf(tasks, workers.length)
-    return { name, state, version, workers, lag: lagOf(inputs), counts, steps, inputs, tasks }
+    return {
+      name,
+      state,
+      version,
+      workers,
+      lag: lagOf(inputs),
+      counts,
+      steps,
+      times: stepStatusOf(tasks),
+      inputs,
+      tasks,
+    }
   }
 
   async #partitionsOf(

@@ -3,14 +3,17 @@
 import { bytesOfData, type Data, type NewRecord } from '../client/records.ts'
 import { integer, timeOf } from './core/error.ts'
 import { targetsOf, type Program, type Written } from './core/graph.ts'
+import { planOf } from './core/plan.ts'
+import { noProgress, type Counts, type Progress } from './core/progress.ts'
 import { Item, type StreamRecord, type Window } from './core/record.ts'
 import type { Message } from './core/shuffle.ts'
 import { State, type Entry, type Range, type Store } from './core/state.ts'
-import { Task, noProgress, type Counts, type Progress, type Stored } from './core/task.ts'
-import { decodeText, encodeText } from './core/values.ts'
+import { Task, type Stored } from './core/task.ts'
+import { decodeText, encodeText, parseJson } from './core/values.ts'
 import type { Format } from './operators/topics.ts'
 import { Processor } from './processor.ts'
 import { checkTableKey } from './runtime/outbox.ts'
+import { warningsAtStart } from './runtime/succession.ts'
 
 /** A record of an output. */
 export type Result<V> = StreamRecord<V, Window | undefined>
@@ -57,7 +60,7 @@ function valueOf(text: string | null, format: Format | undefined): unknown {
   if (text === null || format === 'text') return text
   if (format === 'bytes') return encodeText(text)
   try {
-    return JSON.parse(text)
+    return parseJson(text)
   } catch {
     return text // An unchanged input or a dead letter need not be JSON.
   }
@@ -79,12 +82,15 @@ export class TestDriver {
   /** See `testDriver`. */
   constructor(app: Processor, now: number | Date) {
     this.#nowMs = timeOf(now)
-    this.#program = { ...Processor.programOf(app), idleMs: 0 }
+    this.#program = { ...planOf(Processor.programOf(app)), idleMs: 0 }
+    for (const text of warningsAtStart(Processor.programOf(app))) Processor.warn(app, text)
     this.#task = new Task(this.#program, {
       index: 0,
       state: this.#state,
       progress: this.#progress,
-      partitionsOf: () => 1,
+      inherited: [],
+      skips: new Map(),
+      topicOf: (id) => ({ id, partitions: 1 }),
       now: () => this.#nowMs,
       bytes: () => 0,
       mustPause: () => this.#task.isFull,
@@ -138,7 +144,8 @@ export class TestDriver {
 
   /** Moves the event time of all inputs, as a record with this timestamp would. */
   advanceEventTime(to: number | Date): void {
-    for (const { clocks } of this.#task.inputs) for (const clock of clocks) clock.adopt(timeOf(to))
+    for (const { allClocks } of this.#task.inputs)
+      for (const clock of allClocks) clock.adopt(timeOf(to))
     this.#settle()
   }
 
@@ -160,9 +167,12 @@ export class TestDriver {
     return values
   }
 
-  /** Waits for the promises that `forEach` has returned. */
+  /** Waits for the promises of `forEach` and `mapAsync`, and processes their results. */
   async effects(): Promise<void> {
-    await Promise.all(this.#effects.splice(0))
+    while (this.#effects.length > 0) {
+      await Promise.all(this.#effects.splice(0))
+      this.#settle()
+    }
   }
 
   #output(topic: string): { readonly records: Item[]; returned: number } {
@@ -186,6 +196,10 @@ export class TestDriver {
     if (this.#task.inputs.some(({ source }) => source.topic === topic)) this.#unread.push(item)
   }
 
+  #endOf(topic: string): number {
+    return this.#topics.get(topic)?.records.length ?? 0
+  }
+
   #settle(): void {
     const task = this.#task
     for (let isDone = false; !isDone;) {
@@ -194,10 +208,15 @@ export class TestDriver {
       if (message !== undefined && task.receive(message)) this.#messages.shift()
       for (const input of task.inputs)
         if (input.source.topic === item?.topic) task.read(input, storedOf(item))
-      if (this.#unread.length === 0)
-        for (const { clocks } of task.inputs)
-          for (const clock of clocks) clock.adopt(clock.offer(this.#nowMs))
+      for (const { source, position, allClocks } of this.#unread.length === 0 ? task.inputs : []) {
+        position.time = this.#endOf(source.topic)
+        for (const clock of allClocks) clock.adopt(clock.offer(this.#nowMs))
+      }
       isDone = task.advance() && !task.isLooping && this.#unread.length === 0
+      for (const probe of [...task.gates.values()].flatMap((gate) => gate.ask() ?? [])) {
+        probe.ends = new Map(probe.topics.map((topic) => [topic, [this.#endOf(topic)]]))
+        isDone = false
+      }
       if (message === undefined || task.isFull) task.flush()
       this.#store.apply(this.#state.seal())
       this.#state.confirm()

@@ -5,10 +5,10 @@
 //   await app.run()
 //
 // stream.ts builds a graph of the steps in operators/. core/ runs it without I/O, and runtime/
-// connects that to a cluster. Read core/task.ts, core/time.ts and runtime/changelog.ts first.
+// connects that to a cluster. Read core/task.ts, core/clocks.ts and runtime/changelog.ts first.
 export { ProcessorError } from './core/error.ts'
 export type { Key, StreamRecord, Window } from './core/record.ts'
-export type { Counts } from './core/task.ts'
+export type { Counts } from './core/progress.ts'
 export { testDriver, type Result, type TestDriver } from './driver.ts'
 export type { Handlers, KeyContext, Timer } from './operators/custom.ts'
 export type { JoinType } from './operators/stream-join.ts'
@@ -16,4 +16,12 @@ export type { Format, ReadOptions, Schema, WriteOptions } from './operators/topi
 export type { Lateness, WindowOptions } from './operators/windows.ts'
 export { processor, type Processor, type ProcessorOptions } from './processor.ts'
 export type { StepResult } from './runtime/step.ts'
-export type { Aggregator, JoinOptions, Joined, Stream, Windowed } from './stream.ts'
+export type {
+  Aggregator,
+  Concurrency,
+  JoinOptions,
+  Joined,
+  RowJoinOptions,
+  Stream,
+  Windowed,
+} from './stream.ts'

@@ -4,7 +4,8 @@ import { stepsOf, type Program, type Step } from './core/graph.ts'
 import { sourceOf, type Format, type ReadOptions } from './operators/topics.ts'
 import { Gateway, type GatewayOptions } from './runtime/gateway.ts'
 import { TASKS_MAX } from './runtime/layout.ts'
-import type { Settings } from './runtime/member.ts'
+import type { Member, Settings } from './runtime/member.ts'
+import { metricsOf } from './runtime/report.ts'
 import { Stepper, type StepResult } from './runtime/step.ts'
 import { Worker } from './runtime/worker.ts'
 import { Stream } from './stream.ts'
@@ -19,6 +20,8 @@ export interface ProcessorOptions extends Partial<GatewayOptions> {
   readonly tasks?: number
   /** The names of stateful steps that the program no longer has. */
   readonly retired?: readonly string[]
+  /** The versions whose unfinished records this program may finish, if they have not drained. */
+  readonly continues?: readonly string[]
   /** A topic for the records that throw. Without one they stop the task. */
   readonly deadLetters?: string
   /** A partition that is read to its end holds the time back for this long. */
@@ -35,7 +38,7 @@ export interface ProcessorOptions extends Partial<GatewayOptions> {
   readonly cacheBytes?: number
   /** The directory for local state. Null reads it from the brokers, as `step` does. */
   readonly stateDir?: string | null
-  /** Gets the failures that are retried. The default prints them. */
+  /** Gets the failures that are retried, and news of dropped or waiting records. */
   readonly onWarning?: (message: string) => void
 }
 
@@ -48,7 +51,8 @@ const NUMBERS = {
   leaseMs: [10_000, 1000],
   cacheBytes: [32 << 20, 0],
 } as const
-const OTHERS = 'url token login fetch name version tasks retired deadLetters stateDir onWarning'
+const OTHERS =
+  'url token login fetch name version tasks retired continues deadLetters stateDir onWarning'
 const NAME_LENGTH_MAX = 200
 const BUDGET_MS = 10_000
 const BUDGET_MS_MAX = 86_400_000
@@ -63,6 +67,7 @@ export class Processor {
   readonly #steps: Step[] = []
   readonly #settings: Settings
   readonly #gateway: Gateway | null
+  #member: Member | undefined
   #running: { readonly worker: Worker; readonly end: Promise<void> } | null = null
 
   /** See `processor`. */
@@ -82,6 +87,7 @@ export class Processor {
       name,
       version,
       retired,
+      continues: options.continues ?? [],
       stateDir,
       tasks: tasks === undefined ? tasks : integer('tasks', tasks, 1, TASKS_MAX),
       commitMs: number('commitMs'),
@@ -96,6 +102,11 @@ export class Processor {
         delayMsMax: number('delayMsMax'),
       },
     }
+  }
+
+  /** Passes a sentence to the user. */
+  static warn(app: Processor, text: string): void {
+    app.#settings.onWarning(text)
   }
 
   /** Returns the finished program, for a runtime. No step can be added afterwards. */
@@ -138,6 +149,7 @@ export class Processor {
     if (this.#running !== null) throw new TypeError('The processor runs already')
     const worker = new Worker(this.#settings, this.#connect())
     if (signal?.aborted) return
+    this.#member = worker.member
     const stop = (): void => worker.stop()
     signal?.addEventListener('abort', stop)
     const unlisten = signal === undefined ? stopOnSignals(stop) : undefined
@@ -160,7 +172,14 @@ export class Processor {
   async step(options: { readonly budgetMs?: number } = {}): Promise<StepResult> {
     checkOptions('step', options, ['budgetMs'])
     const budgetMs = integer('budgetMs', options.budgetMs ?? BUDGET_MS, 1, BUDGET_MS_MAX)
-    return new Stepper(this.#settings, this.#connect(), budgetMs).run()
+    const stepper = new Stepper(this.#settings, this.#connect(), budgetMs)
+    this.#member = stepper.member
+    return stepper.run()
+  }
+
+  /** Returns the counts and the times of the whole processor, in Prometheus' text format. */
+  metrics(): string {
+    return metricsOf(this.#settings.name, this.#member?.tasks ?? [])
   }
 
   #connect(): Gateway {

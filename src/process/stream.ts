@@ -9,11 +9,20 @@ import {
   named,
   settled,
 } from './core/error.ts'
-import { upstreamOf, type Stateful, type Stateless, type Step } from './core/graph.ts'
+import { Limit } from './core/effects.ts'
+import {
+  upstreamOf,
+  type Asynchronous,
+  type Stateful,
+  type Stateless,
+  type Step,
+} from './core/graph.ts'
 import { keyOf, type Item, type Key, type StreamRecord, type Window } from './core/record.ts'
-import { pack, unpack } from './core/values.ts'
+import { pack } from './core/values.ts'
 import { runningTotal, type Fold } from './operators/aggregate.ts'
 import { customStep, type Handlers } from './operators/custom.ts'
+import { foreignKeyJoin, keyJoin } from './operators/row-join.ts'
+import { regrouping } from './operators/rows.ts'
 import { streamJoin, type JoinType } from './operators/stream-join.ts'
 import { tableJoin } from './operators/table-join.ts'
 import { sinkOf, type WriteOptions } from './operators/topics.ts'
@@ -27,6 +36,8 @@ export interface Aggregator<R, T> {
   initial(): T
   /** Returns the new total. It may change and return the old one. */
   add(total: T, record: R): T
+  /** Undoes `add`. Only the total of a regrouped table needs it. */
+  subtract?(total: T, record: R): T
   /** Combines two sessions. Only session windows need it. */
   merge?(earlier: T, later: T): T
 }
@@ -48,6 +59,18 @@ export interface Joined<L, R, Type extends JoinType> {
 export type JoinOptions<Type extends JoinType> = Lateness & { readonly type?: Type } & (
     { readonly withinMs: number } | { readonly beforeMs: number; readonly afterMs: number }
   )
+
+/** How a table joins another. Without `foreignKey`, equal keys join. */
+export interface RowJoinOptions<R, Type extends JoinType> {
+  readonly type?: Type
+  /** Returns the key of a row's partner, or null. */
+  readonly foreignKey?: (row: R) => Key | undefined
+}
+
+/** The most calls at a time in one worker. The default is 64 for each task. */
+export interface Concurrency {
+  readonly concurrency?: number
+}
 
 /** Adds a step to a program, unless that has started. */
 export function addStep<S extends Step>(steps: Step[], step: S): S {
@@ -83,6 +106,30 @@ export class Stream<V, W = undefined> {
     return this.#stateless('filter', (item, emit) => {
       if (call(item)) emit(item)
     })
+  }
+
+  /** Keeps the rows of a table that pass a test. One that stops passing is deleted with a null. */
+  where(test: (row: StreamRecord<NonNullable<V>, W>) => unknown): Stream<V | null, W> {
+    const call = callerOf('where', test)
+    return this.#stateless('where', (item, emit) =>
+      emit(item.value !== null && call(item) ? item : item.withValue(null)),
+    )
+  }
+
+  /** Treats each update of a table or total as an event, which no later one withdraws. */
+  toStream(): Stream<V, W> {
+    return this.#stateless('toStream', (item, emit) => emit(item))
+  }
+
+  /** Like `map`, for lookups. A key's calls run in order, and the results keep theirs. */
+  mapAsync<Out>(
+    change: (record: StreamRecord<V, W>) => Out | PromiseLike<Out>,
+    options: Concurrency = {},
+  ): Stream<Out, W> {
+    checkFunctions('mapAsync', change)
+    const call = async (item: Item): Promise<Item> =>
+      mapped(item, await change(item as StreamRecord as StreamRecord<V, W>))
+    return this.#asynchronous('mapAsync', call, options)
   }
 
   /** Replaces each record by one for each returned value. */
@@ -132,14 +179,15 @@ export class Stream<V, W = undefined> {
     return this.#stateless('merge', (item, emit) => emit(item), inputs)
   }
 
-  /** Runs a side effect at least once for each record. The commit waits for a returned promise. */
-  forEach(effect: (record: StreamRecord<V, W>) => unknown): void {
+  /** Runs a side effect at least once for each record, in the order of its key. */
+  forEach(effect: (record: StreamRecord<V, W>) => unknown, options: Concurrency = {}): void {
     checkFunctions('forEach', effect)
-    this.#stateless('forEach', (item) => {
+    const call = (item: Item): Promise<unknown> | undefined => {
       const result = effect(item as StreamRecord as StreamRecord<V, W>) as
         Partial<PromiseLike<unknown>> | undefined
-      return result?.then && Promise.resolve(result)
-    })
+      return typeof result?.then === 'function' ? Promise.resolve(result) : undefined
+    }
+    this.#asynchronous('forEach', call, options)
   }
 
   /** Emits the number of a key's records after each one. */
@@ -148,8 +196,12 @@ export class Stream<V, W = undefined> {
   }
 
   /** Emits a key's total after each record. The first value is the first total. */
-  reduce(name: string, combine: (total: V, value: V) => V): Stream<V> {
-    return this.#fold('reduce', name, reducer(combine))
+  reduce(
+    name: string,
+    combine: (total: V, value: V) => V,
+    subtract?: (total: V, value: V) => V,
+  ): Stream<V> {
+    return this.#fold('reduce', name, reducer(combine, subtract))
   }
 
   /** Like `reduce`, with a total of another type. */
@@ -193,7 +245,12 @@ export class Stream<V, W = undefined> {
       label,
       inputs: [this.#step, this.#stepOf(label, other)],
       shape: `${type} join from ${beforeMs} ms before to ${afterMs} ms after`,
-      timing: timingOf(label, options, type === 'inner' ? 0 : Math.max(beforeMs, afterMs)),
+      timing: timingOf(
+        label,
+        options,
+        type !== 'inner',
+        type === 'inner' ? 0 : Math.max(beforeMs, afterMs),
+      ),
       open: (context) => streamJoin(context, { type, beforeMs, afterMs }),
     })
   }
@@ -208,14 +265,49 @@ export class Stream<V, W = undefined> {
     checkOptions(label, options, ['type', 'graceMs', 'late'])
     checkChoice(`The type of ${label}`, options.type, ['inner', 'left'])
     const { graceMs = TABLE_GRACE_MS } = options
+    const rows = this.#stepOf(label, table)
+    const hasTime = (step: Step): boolean =>
+      step.kind === 'source' ? !step.isTable : step.kind === 'stateful' && step.timing !== undefined
+    const waitsForTime = [...upstreamOf([rows])].some(hasTime)
     return this.#stateful({
       name,
       label,
-      inputs: [this.#step, this.#stepOf(label, table)],
+      inputs: [this.#step, rows],
+      tables: [rows],
+      rowSides: [1],
       shape: 'join with a table',
       // The grace only keeps old values, and delays no result.
-      timing: { ...timingOf(label, { ...options, graceMs }), holdMs: 0, joinsTable: true },
+      timing: {
+        ...timingOf(label, { ...options, graceMs }, waitsForTime),
+        holdMs: 0,
+        joinsTable: true,
+      },
       open: (context) => tableJoin(context, options.type === 'left'),
+    })
+  }
+
+  /** Joins two tables into one that follows both. A row that leaves it is deleted with a null. */
+  joinRows<R, Type extends JoinType = 'inner'>(
+    name: string,
+    other: Stream<R>,
+    options: RowJoinOptions<StreamRecord<NonNullable<V>, W>, Type> = {},
+  ): Stream<Joined<NonNullable<V>, NonNullable<R>, Type> | null> {
+    const label = labelOf('joinRows', name)
+    const { type = 'inner', foreignKey } = options
+    checkOptions(label, options, ['type', 'foreignKey'])
+    checkChoice(`The type of ${label}`, type, ['inner', 'left', ...(foreignKey ? [] : ['outer'])])
+    const select = foreignKey && callerOf(`foreignKey of ${label}`, foreignKey)
+    const inputs = [this.#step, this.#stepOf(label, other)]
+    return this.#stateful({
+      name,
+      label,
+      inputs,
+      isTable: true,
+      tables: inputs,
+      rowSides: [0, 1],
+      shape: `${type} join of rows by ${select ? 'a foreign' : 'their'} key`,
+      ...(select && { parts: foreignKeyJoin(type, (item) => select(item) ?? null) }),
+      open: (context) => keyJoin(context, type),
     })
   }
 
@@ -229,7 +321,7 @@ export class Stream<V, W = undefined> {
       label,
       inputs: [this.#step],
       shape: 'process',
-      timing: handlers.onTimer && timingOf(label, {}),
+      timing: handlers.onTimer && timingOf(label, {}, true),
       open: (context) => customStep(context, handlers),
     })
   }
@@ -254,10 +346,25 @@ export class Stream<V, W = undefined> {
     apply: Stateless['apply'],
     others: Step[] = [],
   ): Stream<Out, OutW> {
+    return new Stream(this.#steps, { ...this.#follower(method, others), apply })
+  }
+
+  #asynchronous<Out>(
+    method: string,
+    call: Asynchronous['call'],
+    options: Concurrency,
+  ): Stream<Out, W> {
+    const { concurrency: size } = options
+    checkOptions(method, options, ['concurrency'])
+    const limit = new Limit(size === undefined ? Infinity : integer('concurrency', size, 1))
+    const emits = method !== 'forEach'
+    return new Stream(this.#steps, { ...this.#follower(method, []), limit, emits, call })
+  }
+
+  #follower(method: string, others: Step[]): Omit<Stateless, 'apply'> {
     const earlier = this.#steps.filter(({ label }) => label.split('#')[0] === method).length
     const label = earlier === 0 ? method : `${method}#${earlier + 1}`
-    const inputs = [this.#step, ...others]
-    return new Stream(this.#steps, { kind: 'stateless', label, inputs, apply })
+    return { kind: 'stateless', method, label, inputs: [this.#step, ...others] }
   }
 
   #stateful<Out, OutW>(step: Omit<Stateful, 'kind'>): Stream<Out, OutW> {
@@ -277,13 +384,14 @@ export class Stream<V, W = undefined> {
   ): Stream<Out, OutW> {
     const label = labelOf(method, name)
     const parts = window && windowed(label, window, fold)
+    const step = { label, inputs: [this.#step], timing: parts?.timing }
     return this.#stateful({
+      ...step,
+      ...regrouping(step, fold),
       name,
-      label,
-      inputs: [this.#step],
+      isTable: window?.emit !== 'final',
       shape: parts ? `${method} in ${parts.shape}` : method,
       ignoresValues: fold === COUNT && window?.late === undefined,
-      timing: parts?.timing,
       open: parts?.open ?? ((context) => runningTotal(context, fold)),
     })
   }
@@ -306,15 +414,16 @@ function mapped(item: Item, value: unknown): Item {
 }
 
 const COUNT: Fold = {
-  first: () => 1,
+  initial: () => '0',
+  subtract: (total) => Number(total) - 1,
   add: (total: number) => total + 1,
   merge: (a: number, b: number) => a + b,
 }
 
-function reducer<V>(combine: (total: V, value: V) => V): Fold {
-  checkSynchronous('reduce', combine)
+function reducer<V>(combine: (total: V, value: V) => V, subtract?: typeof combine): Fold {
+  checkSynchronous('reduce', combine, subtract ?? combine)
   return {
-    first: ({ value }) => value,
+    subtract: subtract && ((total, { value }) => subtract(total as V, value as V)),
     add: (total, { value }) => combine(total as V, value as V),
     merge: (a, b) => combine(a as V, b as V),
   }
@@ -324,7 +433,8 @@ function aggregator<R, T>(by: Aggregator<R, T>): Fold {
   checkSynchronous("Each of 'initial' and 'add' of aggregate", by.initial, by.add)
   return {
     // The copy protects an initial value that all keys share.
-    first: (item) => by.add(unpack(pack(settled(by.initial()))), item as R),
+    initial: () => pack(settled(by.initial())),
+    subtract: by.subtract && ((total, item) => by.subtract?.(total as T, item as R)),
     add: (total, item) => by.add(total as T, item as R),
     merge: (a, b) => by.merge?.(a as T, b as T),
   }

@@ -3,9 +3,7 @@ import { describe, expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { decodeText, encodeText, jsonOf, pack, unpack } from '../../src/process/core/values.ts'
 import { processor, testDriver } from '../../src/process/process.ts'
-import type { ProcessorOptions, Stream, Window } from '../../src/process/process.ts'
-import { Processor } from '../../src/process/processor.ts'
-import { successorOf, type ProgramInfo } from '../../src/process/runtime/roster.ts'
+import type { Processor, ProcessorOptions, Stream, Window } from '../../src/process/process.ts'
 
 const YEAR_MS = 365 * 86_400_000
 
@@ -360,20 +358,6 @@ test('a record inside a result keeps its value', () => {
       .to('out'),
   )
   expect(at(7)[0]).toContain('"value":7')
-})
-
-test('a new join is refused if the last program has read its table', () => {
-  const follow = (stored: ProgramInfo | undefined, step: string, table: string): ProgramInfo => {
-    const app = processor({ name: 'test' })
-    app.from('in').joinTable(step, app.table(table))
-    const identity = { name: 'test', version: '', tasks: undefined, retired: ['old'] }
-    return successorOf(stored, Processor.programOf(app), identity, 1)
-  }
-  const first = follow(undefined, 'old', 't')
-  expect(() => follow(first, 'new', 't')).toThrow(/joinTable\(new\).*lack the rows of 't'/)
-  expect(follow(first, 'old', 't')).toEqual(first)
-  expect(() => follow(first, 'new', 'other')).not.toThrow()
-  expect(() => follow({ ...first, tasks: 0, shapes: [] }, 'new', 't')).not.toThrow()
 })
 
 describe('failures', () => {

@@ -2,19 +2,21 @@
 // on whole arrays. The inputs are out of order within the grace, so every result has one answer.
 import type { Prng } from '../../src/base/prng.ts'
 import type { Processor, Stream, WindowOptions } from '../../src/process/process.ts'
+import { KEYS, randomChanges, randomTables, type Change } from './rows.ts'
 
 export interface Event {
   readonly key: string
   readonly value: number
   readonly timestamp: number
 }
-type Change = Omit<Event, 'value'> & { readonly value: number | null }
 
 export interface Case {
   /** The records of each partition of each topic. */
   readonly inputs: Map<string, Change[][]>
   /** The sorted `key value` lines of each output. */
   readonly expected: Map<string, string[]>
+  /** The rows with which each further output ends. */
+  readonly tables: Map<string, Map<string, number>>
 }
 
 interface Both {
@@ -23,7 +25,6 @@ interface Both {
 }
 
 const graceMs = 12
-const KEYS = ['a', 'a b', 'é%0020', '', '😀', 'a\0']
 const EVENTS_MAX = 400
 const mix = (a: number | null, b: number | null): number => ((a ?? 7) * 31 + (b ?? 11)) % 1009
 const sumOf = (events: readonly Event[]): number => events.reduce((sum, e) => sum + e.value, 0)
@@ -114,7 +115,7 @@ function timerStep({ stream, events }: Both, name: string): Both {
 }
 
 /** Adds a random program to `app`. Its topics start with `prefix`. */
-export function randomCase(app: Processor, prng: Prng, prefix = ''): Case {
+export function randomCase(app: Processor, prng: Prng, prefix = '', hasTables = true): Case {
   const pick = <T>(all: readonly T[]): T => all[prng.below(all.length)] as T
   const inputs: Case['inputs'] = new Map()
   const all = ['x', 'y'].map((name): Both => {
@@ -132,20 +133,19 @@ export function randomCase(app: Processor, prng: Prng, prefix = ''): Case {
     inputs.set(prefix + name, partitions)
     return { stream: app.from<number>(prefix + name), events: partitions.flat() }
   })
-  let time = 0
-  const changes = Array.from({ length: 60 }, (): Change => {
-    const value = prng.chance(0.2) ? null : prng.below(100)
-    return { key: pick(KEYS), value, timestamp: (time += prng.below(8)) }
-  })
-  inputs.set(
-    `${prefix}t`,
-    [0, 1].map((at) => changes.filter(({ key }) => key.length % 2 === at)),
-  )
+  for (const name of ['t', 'u']) inputs.set(prefix + name, randomChanges(prng))
+  const changes = inputs.get(`${prefix}t`)?.flat() ?? []
   const table = app.table<number>(`${prefix}t`)
 
   const tableStep = ({ stream, events }: Both, name: string): Both => {
     const type = pick(['inner', 'left'] as const)
-    const joined = stream.joinTable(name, table, { type, graceMs })
+    // The offsets must also pass through a stateful step.
+    const rows = prng.chance(0.7)
+      ? table
+      : table.process<never, number | null>(`${name}.rows`, {
+          onRecord: ({ value }, key) => key.emit(value),
+        })
+    const joined = stream.joinTable(name, rows, { type, graceMs })
     return {
       stream: joined.map(({ value }) => mix(value.left, value.right)),
       events: events.flatMap((event) => {
@@ -196,5 +196,12 @@ export function randomCase(app: Processor, prng: Prng, prefix = ''): Case {
     [`${prefix}out`, lines.sort()],
     [`${prefix}counts`, counts.sort()],
   ])
-  return { inputs, expected }
+  const topics = new Map(
+    [`${prefix}t`, `${prefix}u`].map((topic) => [topic, inputs.get(topic) ?? []]),
+  )
+  return {
+    inputs,
+    expected,
+    tables: hasTables ? randomTables(app, prng, topics, prefix) : new Map(),
+  }
 }

@@ -94,12 +94,13 @@ describe('workers', () => {
     expect(await stage.lines(1)).toEqual(['a 1'])
   })
 
-  test('refuse another program under their name, and go on', async () => {
+  test('go on while another program waits under their name', async () => {
     const stage = new Stage(broker)
     await stage.words('a')
     stage.start(stage.counter())
     await stage.lines(1)
-    await expect(stage.counter({ version: '2' }).run()).rejects.toThrow(/Another program runs/)
+    stage.start(stage.counter({ version: '2' }))
+    await eventually(() => expect(stage.warnings[0]).toMatch(/Another program runs/))
     await expect(windows(stage).run()).rejects.toThrow(/another name/)
     await expect(stage.admin.reset(stage.name)).rejects.toThrow(/running workers/)
     await stage.words('a')
@@ -404,7 +405,7 @@ describe('a record that throws', () => {
 
   test.each([
     [1, 2e6, /to\(.*max.message.bytes/],
-    [20, 6e5, /to\(.*Emit less/],
+    [20, 6e5, /from\(.*8 MiB.*last in to\(/],
     [8, 6e5, null],
   ])('for %i results of %i bytes: %s', async (count, bytes, text) => {
     const stage = new Stage(broker)

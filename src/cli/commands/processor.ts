@@ -1,4 +1,4 @@
-// `processor list | describe | reset | delete` manage the programs of `stratalog/process`.
+// `processor list | describe | skip | reset | delete` manage the programs of `stratalog/process`.
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../base/errors.ts'
 import { Processors, type ProcessorStatus } from '../../process/admin.ts'
@@ -12,9 +12,9 @@ import type { ListingFlags } from './common.ts'
 /** The `processor` command with its subcommands. */
 export function processorCommand(io: Io): Command {
   const command = new Command('processor').description(
-    'inspect, reset and delete stream processors',
+    'inspect, repair, reset and delete stream processors',
   )
-  for (const create of [listCommand, describeCommand, resetCommand, deleteCommand])
+  for (const create of [listCommand, describeCommand, skipCommand, resetCommand, deleteCommand])
     command.addCommand(create(io))
   return command
 }
@@ -47,7 +47,7 @@ function listCommand(io: Io): Command {
 
 function describeCommand(io: Io): Command {
   return withUrl(new Command('describe'))
-    .description("print a processor's steps, inputs, tasks and errors")
+    .description("print a processor's steps, times, inputs, tasks and errors")
     .argument('<name>')
     .action(async (name: string, flags: ListingFlags) => {
       const status = await withProcessors(flags, io, (processors) => processors.describe(name))
@@ -57,12 +57,17 @@ function describeCommand(io: Io): Command {
 }
 
 async function printProcessor(io: Io, status: ProcessorStatus): Promise<void> {
-  const { name, state, version, workers, lag, counts, steps, inputs, tasks } = status
+  const { name, state, version, workers, lag, counts, steps, times, inputs, tasks } = status
   const fields = { name, state, ...(version && { version }), workers: workers.length, lag }
   await printFields(io, { ...fields, ...counts }, false)
   const tables = [
     steps.map(({ label, inputs: before, detail = null }) => {
       return { step: label, after: before.map((at) => steps[at]?.label ?? ''), state: detail }
+    }),
+    Object.entries(times).map(([step, { time, heldBy, stillMs, late, unmatched }]) => {
+      const dateOf = (ms: number): string => new Date(ms).toISOString()
+      const waitsSince = stillMs === 0 ? null : dateOf(stillMs)
+      return { step, time: time < 0 ? null : dateOf(time), heldBy, waitsSince, late, unmatched }
     }),
     inputs.map((input) => ({ ...input })),
     tasks.map(({ task, phase, worker, queued, ...rest }) => {
@@ -74,6 +79,16 @@ async function printProcessor(io: Io, status: ProcessorStatus): Promise<void> {
     await io.out.write('\n')
     await printRows(io, rows, { json: false, empty: '' })
   }
+}
+
+function skipCommand(io: Io): Command {
+  return withUrl(new Command('skip'))
+    .description('move the records at which tasks fail or hang to NAME.processor.skipped')
+    .argument('<name>')
+    .action(async (name: string, flags: ListingFlags) => {
+      const records = await withProcessors(flags, io, (processors) => processors.skip(name))
+      await printStatus(io, flags.json === true, `its next worker skips ${records.join(', ')}`)
+    })
 }
 
 function resetCommand(io: Io): Command {

@@ -6,6 +6,10 @@ export interface Place {
   readonly topic?: string | undefined
   readonly partition?: number | undefined
   readonly offset?: number | undefined
+  /** Identifies the record to `stratalog processor skip`. */
+  readonly record?: string | undefined
+  /** Set if only skipping the record can undo its effects. */
+  readonly isOversized?: boolean | undefined
 }
 
 /** A failure that a retry cannot cure. Its message names the remedy. */
@@ -15,13 +19,12 @@ export class ProcessorError extends Error implements Place {
   declare readonly topic: string | undefined
   declare readonly partition: number | undefined
   declare readonly offset: number | undefined
+  declare readonly record: string | undefined
+  declare readonly isOversized: boolean | undefined
 
   constructor(message: string, place: Place = {}, cause?: unknown) {
     super(message, cause === undefined ? {} : { cause })
-    this.step = place.step
-    this.topic = place.topic
-    this.partition = place.partition
-    this.offset = place.offset
+    Object.assign(this, place)
   }
 }
 
@@ -89,7 +92,7 @@ export function checkSynchronous(step: string, ...values: unknown[]): void {
   checkFunctions(step, ...values)
   if (values.some((value) => (value as object).constructor.name.startsWith('Async')))
     throw new TypeError(
-      `${step} needs a function without 'async': only forEach may be asynchronous`,
+      `${step} needs a function without 'async': only forEach and mapAsync may be asynchronous`,
     )
 }
 
@@ -97,5 +100,7 @@ export function checkSynchronous(step: string, ...values: unknown[]): void {
 export function settled<T>(result: T): T {
   if (!(result instanceof Promise)) return result
   result.catch(() => undefined)
-  throw new TypeError('The function returned a promise: only forEach may be asynchronous')
+  throw new TypeError(
+    'The function returned a promise: only forEach and mapAsync may be asynchronous',
+  )
 }

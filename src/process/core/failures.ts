@@ -1,27 +1,126 @@
-// Handles a record that a step cannot process, or that has come too late.
-import { ProcessorError, messageOf, reasonOf } from './error.ts'
-import type { Written } from './graph.ts'
+// Handles a record that a step cannot process, or that has come too late. A record that an operator
+// has skipped leaves the program before the step sees it, so it may also hang or be too large.
+import { ProcessorError, messageOf, reasonOf, type Place } from './error.ts'
+import type { Program, Step, Target, Written } from './graph.ts'
+import type { Progress } from './progress.ts'
 import { headersOf, type Item, type Origin } from './record.ts'
 
 const KEY_LENGTH_SHOWN = 100
+const REMEDY =
+  "Correct the program, set 'deadLetters' to a topic for such records, " +
+  "or run 'stratalog processor skip NAME'."
+const OVERSIZED = 'The record causes more than 8 MiB of results and state'
+
+type Subject = Pick<Written, 'key' | 'timestamp' | 'origin'>
+
+/** The host's side of dead letters. */
+export interface Letters {
+  readonly progress: Progress
+  /** The topic for each record to skip, by `Place.record`. */
+  readonly skips: ReadonlyMap<string, Target>
+  now(): number
+  /** Throws if the topic cannot take the record. */
+  write(target: Target, record: Written): void
+}
+
+const subjectOf = (item: Item): Subject => ({
+  key: item.key,
+  timestamp: item.timestamp,
+  origin: item,
+})
+
+/** Returns where a record is. One that time has caused is known by its key and timestamp. */
+export function placeOf(
+  step: string,
+  { key, timestamp, origin }: Subject,
+): Place & { record: string } {
+  const { topic, partition, offset } = origin
+  const name = JSON.stringify(key?.substring(0, KEY_LENGTH_SHOWN))
+  return offset < 0
+    ? { step, record: `${step} at the key ${name} and time ${timestamp}` }
+    : {
+        step,
+        topic,
+        partition,
+        offset,
+        record: `${step} at offset ${offset} of ${topic}-${partition}`,
+      }
+}
 
 /** Returns the error that stops a task. */
 export function failureOf(
   step: string,
-  { key, origin }: Pick<Written, 'key' | 'origin'>,
+  subject: Subject,
   cause: unknown,
-  remedy = "Correct the program, or set 'deadLetters' to a topic for such records.",
+  isOversized?: true,
 ): ProcessorError {
-  const { topic, partition, offset } = origin
-  const place =
-    offset < 0
-      ? `the key ${JSON.stringify(key?.substring(0, KEY_LENGTH_SHOWN))}`
-      : `offset ${offset} of ${topic}-${partition}`
+  const place = placeOf(step, subject)
+  const text = `Step ${step} failed${place.record.substring(step.length)}: ${reasonOf(cause)}.`
   return new ProcessorError(
-    `Step ${step} failed at ${place}: ${reasonOf(cause)}. ${remedy}`,
-    offset < 0 ? { step } : { step, topic, partition, offset },
+    `${text} ${REMEDY}`,
+    { ...place, ...(isOversized && { isOversized }) },
     cause,
   )
+}
+
+/** The failures of one task. */
+export class Failures {
+  /** Whether a record was skipped. */
+  hasSkipped = false
+  readonly #deadLetters: Target | undefined
+  readonly #host: Letters
+  #step: Step | undefined
+  #item: Item | undefined
+  #skipped = ''
+
+  constructor({ deadLetters }: Program, host: Letters) {
+    this.#deadLetters = deadLetters
+    this.#host = host
+  }
+
+  /** The arguments of the last `begin`. */
+  get cause(): [Step | undefined, Item | undefined] {
+    return [this.#step, this.#item]
+  }
+
+  /** Notes the record whose effects all come before the next commit. */
+  begin(step: Step | undefined, item: Item | undefined): void {
+    this.#step = step
+    this.#item = item
+  }
+
+  /** Writes a skipped record's letter, and returns true. With `once`, only the first gets one. */
+  skips({ label }: Step, item: Item, once = false): boolean {
+    if (this.#host.skips.size === 0) return false
+    const { record } = placeOf(label, subjectOf(item))
+    const target = this.#host.skips.get(record)
+    if (target === undefined) return false
+    const cause = target === this.#deadLetters ? OVERSIZED : 'An operator has skipped the record'
+    if (!once || record !== this.#skipped) this.#write(target, label, item, cause)
+    this.#skipped = record
+    return (this.hasSkipped = true)
+  }
+
+  /** Stops the task or writes a dead letter. A ProcessorError has been judged already. */
+  fail(step: Step, item: Item, cause: unknown): void {
+    if (cause instanceof ProcessorError) throw cause
+    if (this.skips(step, item)) return
+    if (this.#deadLetters === undefined) throw failureOf(step.label, subjectOf(item), cause)
+    this.#write(this.#deadLetters, step.label, item, cause)
+  }
+
+  /** A part of the record's effects has happened, so only a new task can skip it. */
+  oversized({ label }: Step): ProcessorError {
+    const cause = new RangeError(`${OVERSIZED}, last in ${label}`)
+    return failureOf((this.#step as Step).label, subjectOf(this.#item as Item), cause, true)
+  }
+
+  #write(target: Target, step: string, item: Item, cause: unknown): void {
+    // Retention must count from now, however old the event is.
+    const record = { ...copyOf(item), timestamp: this.#host.now() }
+    writeDeadLetter((letter) => this.#host.write(target, letter), step, record, cause)
+    this.#host.progress.counts.deadLetters++
+  }
 }
 
 /** Returns a record as it has reached a step. A value that cannot be written is left out. */

@@ -1,5 +1,7 @@
 // A program is a list of steps, each after its inputs. Every task runs all steps. A stateful step
 // gets the records whose keys belong to the task, from all tasks.
+import type { Limit } from './effects.ts'
+import type { Holding, StepStatus } from './progress.ts'
 import type { Item, Origin } from './record.ts'
 import type { State } from './state.ts'
 import type { Expiry, Timeline } from './timeline.ts'
@@ -11,6 +13,8 @@ interface Common {
   /** Names the step in errors and graphs, as in `count(totals)`. */
   readonly label: string
   readonly inputs: readonly Step[]
+  /** Whether it emits the changes of a table. A sink writes one. */
+  readonly isTable?: boolean
 }
 
 /** Reads a topic. */
@@ -20,14 +24,27 @@ export interface Source extends Common {
   readonly format: 'json' | 'text' | 'bytes' | 'registry'
   readonly isTable: boolean
   readonly skipsGaps: boolean
+  /** In a plan: its place among the sources of its topic, and the owner of its position. */
+  readonly ordinal?: number
+  readonly reader?: string
   /** Checks the value and sets the event time. */
-  prepare(item: Item): Item
+  prepare(item: Item, keepsQuotes: boolean): Item
 }
 
-/** Handles each record by itself. The commit waits for a promise that it returns. */
+/** Handles each record by itself. */
 export interface Stateless extends Common {
   readonly kind: 'stateless'
-  apply(item: Item, emit: Emit): unknown
+  readonly method: string
+  readonly apply: (item: Item, emit: Emit) => void
+}
+
+/** Calls a function that may return a promise, for which the commit waits. */
+export interface Asynchronous extends Omit<Stateless, 'apply'> {
+  readonly apply?: undefined
+  readonly limit: Limit
+  /** Whether the promise gives a record for the next steps. */
+  readonly emits: boolean
+  call(item: Item): Promise<unknown> | undefined
 }
 
 /** A topic that a program writes. */
@@ -58,14 +75,17 @@ export interface Context {
   /** The start of the step's keys in the state. */
   readonly prefix: string
   readonly emit: Emit
+  readonly status: StepStatus
+  /** Set for a join that waits for the offsets of a table. */
+  readonly holding: Holding | undefined
   /** Counts and routes a record that has come too late. */
   readonly late: Emit
   /** Creates a timeline. Due entries of an earlier one fire first. */
   timeline(name: string, expiry: Expiry): Timeline
   /** The event time of all inputs, less the grace. It never goes back. */
   time(): number
-  /** The time up to which the second input is complete. */
-  tableTime(): number
+  /** The time up to which the second input is complete, if streams feed it. */
+  tableTime(): number | undefined
   /** The highest plausible event time that any input has had, or takes from the wall clock. */
   newest(): number
   now(): number
@@ -86,6 +106,10 @@ export interface Timing {
   readonly graceMs: number
   /** How far the timestamp of a result can lie behind the time of the inputs. */
   readonly holdMs: number
+  /** Whether time alone can cause results. */
+  readonly emitsLater?: boolean
+  /** Whether its time must never pass that of the step before it. */
+  readonly trails?: boolean
   readonly joinsTable?: boolean
   readonly late?: Target | undefined
 }
@@ -98,11 +122,24 @@ export interface Stateful extends Common {
   readonly shape: string
   readonly ignoresValues?: boolean
   readonly timing?: Timing | undefined
+  /** The steps whose rows it needs from the first on, and the inputs that bring them. */
+  readonly tables?: readonly Step[]
+  readonly rowSides?: readonly number[]
+  /** Set for a total that withdraws old values. */
+  readonly regroups?: true
+  /** A sentence for the start of the program. */
+  readonly warning?: string
+  /** Adds the steps that take its place in a plan, and returns the last. */
+  readonly parts?: (
+    step: Stateful,
+    add: (part: Stateful) => Stateful,
+    plannedOf: (step: Step) => Step,
+  ) => Stateful
   open(context: Context): Operator
 }
 
 /** A step of a program. */
-export type Step = Source | Stateless | Sink | Stateful
+export type Step = Source | Stateless | Asynchronous | Sink | Stateful
 
 /** A program with the settings that affect its results. */
 export interface Program {
@@ -111,6 +148,8 @@ export interface Program {
   readonly idleMs: number
   readonly aheadMsMax: number
   readonly delayMsMax: number
+  /** Set if the state has a registry's string keys in quotes, as commit 72061b47 read them. */
+  readonly keepsQuotes?: boolean
 }
 
 /** Returns the steps of one kind. */
@@ -134,6 +173,13 @@ export function upstreamOf(steps: readonly Step[], stops?: (step: Step) => boole
   for (const step of found) if (!stops?.(step)) for (const input of step.inputs) found.add(input)
   return found
 }
+
+const isFeeder = (step: Step): step is Source | Stateful =>
+  step.kind === 'source' || step.kind === 'stateful'
+
+/** Returns the nearest sources and stateful steps, from `steps` on upstream. */
+export const feedersOf = (steps: readonly Step[]): (Source | Stateful)[] =>
+  [...upstreamOf(steps, isFeeder)].filter(isFeeder)
 
 /** Returns the steps that feed the table of a join. Other steps have none. */
 export const tableSideOf = ({ timing, inputs }: Stateful): Set<Step> =>

@@ -1,7 +1,7 @@
 // The record that flows through a program. It keeps an input's text and parses it at the first use
 // of `value`, so a step that needs no value costs no parsing, and a filter changes no byte.
 import { messageOf } from './error.ts'
-import { decodeText, encodeText, jsonOf, pack, unpack } from './values.ts'
+import { decodeText, encodeText, jsonOf, pack, parseJson, unpack } from './values.ts'
 
 /** A window in Unix ms. Sliding and session windows include their end, and the others do not. */
 export interface Window {
@@ -52,6 +52,8 @@ export class Item implements StreamRecord {
   offset: number
   /** The text of an input whose value no step has replaced. */
   stored: string | undefined
+  /** On the way to a regrouped total: the row, and whether that changes no more. */
+  declare row: readonly [id: string, isSealed: boolean] | undefined
   #value: unknown
 
   constructor(key: string | null, value: unknown, timestamp: number, origin: Origin) {
@@ -81,7 +83,7 @@ export class Item implements StreamRecord {
 
   json<T>(): T {
     try {
-      return (this.#value === null ? null : JSON.parse(this.text())) as T
+      return (this.#value === null ? null : parseJson(this.text())) as T
     } catch (cause) {
       const text = `The value is not JSON (${messageOf(cause)}): read text with format: 'text'`
       throw new SyntaxError(text, { cause })
@@ -120,11 +122,11 @@ export class Item implements StreamRecord {
 
   /** Returns value, headers and window as text. Its first letter tells the form. */
   payload(): string {
-    const { stored, headers, window } = this
+    const { stored, headers, window, row } = this
     const form = stored === this.#value ? 't' : 'j'
     const value = stored === undefined ? `v${pack(this.#value)}` : form + stored
-    if (headers.length === 0 && window === undefined) return value
-    return `x${JSON.stringify({ headers, window })}\n${value}`
+    if (headers.length === 0 && window === undefined && row === undefined) return value
+    return `x${JSON.stringify({ headers, window, row })}\n${value}`
   }
 
   /** The inverse of `payload`. An empty one changes nothing. */

@@ -25,7 +25,9 @@ export interface Store {
 /** The largest value of the state, and the largest record between tasks. */
 export const VALUE_BYTES_MAX = 1_000_000
 /** The largest key of a stateful step. */
-export const KEY_BYTES_MAX = 512
+const KEY_BYTES_MAX = 512
+/** Two escaped keys, with the name of their step, must fit the key of a table. */
+const PAIR_LENGTH_MAX = 3900
 /** The estimated memory of a cached entry, and the size of a changelog record, besides the text. */
 const CELL_BYTES = 120
 const RECORD_BYTES = 24
@@ -53,6 +55,14 @@ export const unescapeKey = (id: string): string =>
   id.includes('%')
     ? id.replace(/%(.{4})/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)))
     : id
+
+/** Returns a key, or throws unless a stateful step can take it, and store it beside an id. */
+export function checkKey(key: string | null, id?: string): string {
+  if (key === null) throw new TypeError('The record has no key: use groupBy, or filter it out')
+  if (exceeds(key, KEY_BYTES_MAX) || (id && id.length + escapeKey(key).length > PAIR_LENGTH_MAX))
+    throw new RangeError(`The key exceeds ${KEY_BYTES_MAX} bytes: group by a hash of it`)
+  return key
+}
 
 /** Returns `text`, or throws a RangeError if it is too large to store. */
 export function storable(text: string): string {

@@ -1,68 +1,25 @@
-// Runs a program for one share of the partitions and keys, without I/O. Task `n` reads the input
-// partitions that equal `n` modulo the number of tasks, and owns the keys that hash to `n`.
+// Runs a planned program for one share of the partitions and keys, without I/O. Task `n` reads the
+// input partitions that equal `n` modulo the number of tasks, and owns the keys that hash to `n`.
 //
 //   input ──▶ stateless steps ──▶ the key's task ──▶ stateful step ──▶ … ──▶ output
 //
 // A record for the task itself is handled at once. If its step must first fire more timers than
 // one commit holds, or fetch state, it travels as a message like any other. The host may therefore
-// commit between any two calls: state, progress and outputs then describe one moment.
+// commit between any two calls once no effect is pending: state, progress and outputs then describe
+// one moment.
+import { Clocks, type Input, type StepClocks, type Topology } from './clocks.ts'
+import { Effects } from './effects.ts'
 import { ProcessorError, START_OVER } from './error.ts'
-import { annotated, copyOf, failureOf, writeDeadLetter } from './failures.ts'
-import { stepsOf, tableSideOf, upstreamOf } from './graph.ts'
-import type { Emit, Operator, Program, Source, Stateful, Step, Target, Written } from './graph.ts'
+import { Failures, annotated, copyOf, type Letters } from './failures.ts'
+import type { Gate } from './gate.ts'
+import type { Asynchronous, Emit, Operator, Program, Source, Stateful } from './graph.ts'
+import type { Step, Target, Written } from './graph.ts'
+import type { Progress, StepStatus } from './progress.ts'
 import { Item, NO_ORIGIN, type Headers, type Origin } from './record.ts'
 import { Draft, deliveryAt, partitionOf, sizeOf, type Message, type Port } from './shuffle.ts'
-import { KEY_BYTES_MAX, escapeKey, storable, unescapeKey, type State } from './state.ts'
-import { NO_TIME, PartitionClock, StepClock, highest } from './time.ts'
-import type { Newest, PartitionTime, StepTime } from './time.ts'
+import { checkKey, escapeKey, storable, unescapeKey, type State } from './state.ts'
+import { NO_TIME, type StepClock } from './time.ts'
 import { Timeline } from './timeline.ts'
-import { exceeds } from './values.ts'
-
-/** Numbers of records since the first start. */
-export interface Counts {
-  read: number
-  written: number
-  late: number
-  /** Their timestamps were too far ahead to move the time. */
-  ahead: number
-  deadLetters: number
-}
-
-/** A task stores this in each commit, besides its state. */
-export interface Progress {
-  readonly counts: Counts
-  readonly partitions: Record<string, PartitionTime>
-  readonly newest: Record<string, Newest>
-  readonly clocks: Record<string, StepTime>
-  readonly outputs: Record<string, { time: number }>
-  /** The number of messages to and from each task. */
-  readonly sent: number[]
-  readonly received: number[]
-  /** The records of the next message that are done. */
-  delivered: number
-  sequence: number
-}
-
-/** Returns the progress of a task that has never run. */
-export const noProgress = (tasks: number): Progress => ({
-  counts: { read: 0, written: 0, late: 0, ahead: 0, deadLetters: 0 },
-  partitions: {},
-  newest: {},
-  clocks: {},
-  outputs: {},
-  sent: Array<number>(tasks).fill(0),
-  received: Array<number>(tasks).fill(0),
-  delivered: 0,
-  sequence: 0,
-})
-
-/** Adds up the counts of tasks. */
-export function totalOf(all: readonly Counts[]): Counts {
-  const total = noProgress(0).counts
-  for (const name of Object.keys(total) as (keyof Counts)[])
-    for (const counts of all) total[name] += counts[name]
-  return total
-}
 
 /** An input record. It is valid only during the call that takes it. */
 export interface Stored extends Origin {
@@ -73,43 +30,24 @@ export interface Stored extends Origin {
   headers(): Headers
 }
 
-/** The surroundings of a task. */
-export interface Host {
-  readonly index: number
+/** The surroundings of a task. It changes `progress` in place. */
+export interface Host extends Topology, Letters {
   readonly state: State
-  /** The task changes it in place. */
-  readonly progress: Progress
-  partitionsOf(topic: string): number
-  now(): number
   /** About the size of what the host has taken since the last commit. */
   bytes(): number
   /** Whether the task should return, because it is full or has had its turn. */
   mustPause(): boolean
-  /** Throws if the topic cannot take the record. */
-  write(target: Target, record: Written): void
   send(task: number, message: Message): void
   /** Delays the next commit until a side effect has ended. */
   waitFor(effect: Promise<unknown>): void
 }
 
-/** An input partition of a task. */
-export interface Input {
-  readonly source: Source
-  readonly partition: number
-  /** One for each step that reads the topic. */
-  readonly clocks: PartitionClock[]
-  readonly readers: ((record: Stored) => void)[]
-}
-
 /** A stateful step in one task. */
-interface Running {
+interface Running extends StepClocks {
   readonly step: Stateful
   readonly operator: Operator
   readonly timelines: readonly Timeline[]
-  /** None if no step from here on depends on time. The second one is that of a joined table. */
-  readonly clocks: readonly StepClock[]
-  /** The time of its results. It waits for all due entries. */
-  readonly output: { time: number }
+  readonly status: StepStatus
 }
 
 /** A commit is due at the first size. The effects of one record can take it up to the second. */
@@ -117,34 +55,40 @@ const COMMIT_BYTES = 1 << 20
 const COMMIT_BYTES_MAX = 9 << 20
 const WRITE_AHEAD_MS_MAX = 30 * 60_000
 
-const isFeeder = ({ kind }: Step): boolean => kind === 'source' || kind === 'stateful'
-
 /** One task of a program. */
 export class Task {
-  readonly inputs: Input[] = []
+  readonly inputs: readonly Input[]
+  readonly gates: Map<Stateful, Gate> = new Map()
+  readonly effects: Effects[] = []
+  readonly failures: Failures
   /** The number of records and due entries that this object has handled. */
   handled = 0
+  /** Stops the timers of the wall clock, so that the task can come to rest. */
+  isDraining = false
   readonly #program: Program
   readonly #host: Host
   readonly #progress: Progress
+  readonly #clocks: Clocks
   readonly #running = new Map<string, Running>()
-  readonly #clocks = new Map<string, StepClock>()
-  readonly #feeders = new Map<Step, { readonly time: number }[]>()
-  readonly #wallTimelines: Timeline[] = []
+  readonly #readers = new Map<Input, ((record: Stored) => void)[]>()
+  readonly #wallTimelines = new Set<Timeline>()
   readonly #drafts: Draft[]
-  /** For each step that depends on time, itself and all steps before it. */
-  readonly #timed: Set<Step>[]
   #draftBytes = 0
-  #hasNewest = false
+  #hasNewest: boolean
+  /** The step whose due entry is firing. */
+  #firing: Step | null = null
+  /** The records in asynchronous maps. No time passes them. */
+  #lookups = 0
 
   constructor(program: Program, host: Host) {
     this.#program = program
     this.#host = host
     this.#progress = host.progress
     this.#drafts = host.progress.sent.map(() => new Draft())
-    this.#timed = stepsOf(program, 'stateful')
-      .filter(({ timing }) => timing !== undefined)
-      .map((step) => upstreamOf([step]))
+    this.#clocks = new Clocks(program, host)
+    this.#hasNewest = host.inherited.length > 0
+    this.inputs = this.#clocks.inputs
+    this.failures = new Failures(program, host)
     const followers = new Map<Step, Emit[]>()
     for (const step of program.steps) {
       const next: Emit[] = []
@@ -173,22 +117,43 @@ export class Task {
     return sent[index] !== received[index] || this.#drafts[index]?.fields.length !== 0
   }
 
+  /** Whether a result depends on which partitions the inputs have. */
+  get hasClocks(): boolean {
+    return this.#clocks.byName.size > 0
+  }
+
   /** No timer of the wall clock is due before this time. */
   get timerAtMs(): number {
-    return Math.min(...this.#wallTimelines.map(({ earliest }) => earliest))
+    if (this.isDraining) return Infinity
+    return Math.min(...[...this.#wallTimelines].map(({ earliest }) => earliest))
+  }
+
+  /** When an event time that follows the wall clock makes the next result due. */
+  get dueAtMs(): number {
+    const times = [...this.#running.values()].map((running) => {
+      const followsMs = (running.all[0]?.saved.reached ?? 0) + this.#program.delayMsMax
+      return Math.max(followsMs, this.#host.now()) + this.#untilDue(running)
+    })
+    return Math.min(...times)
   }
 
   /** Whether `flush` has times to report. */
   get hasNews(): boolean {
     const hasMoved = (clock: StepClock): boolean => clock.mark() !== clock.saved.announced
-    return this.#hasNewest || [...this.#clocks.values()].some(hasMoved)
+    return this.#hasNewest || [...this.#clocks.byName.values()].some(hasMoved)
+  }
+
+  /** The steps that depend on time, by label, as of the last `flush`. */
+  get steps(): Record<string, StepStatus> {
+    const timed = [...this.#running.values()].filter(({ step }) => step.timing)
+    return Object.fromEntries(timed.map(({ step, status }) => [step.label, { ...status }]))
   }
 
   /** Processes an input record. */
   read(input: Input, record: Stored): void {
     this.handled++
     this.#progress.counts.read++
-    for (const reader of input.readers) reader(record)
+    for (const reader of this.#readers.get(input) ?? []) reader(record)
   }
 
   /** Processes the next message. After false, call it again with the same message. */
@@ -206,13 +171,17 @@ export class Task {
       if (this.#host.mustPause()) return false
       const { port, item, mark } = deliveryAt(message, progress.delivered)
       const running = this.#running.get(port.name)
-      if (running === undefined) continue // The step is retired.
-      running.clocks[0]?.report(from, mark)
+      if (running === undefined)
+        throw new ProcessorError(
+          `Records are under way to the former step '${port.name}': ${START_OVER}`,
+        )
+      if (running.step.timing) running.all[0]?.report(from, mark)
       if (!this.#fire(running) || !this.#hasState(message)) return false
       this.handled++
+      this.failures.begin(running.step, item)
       this.#accept(running, item, port.side)
     }
-    for (const [name, mark] of message.marks) this.#clocks.get(name)?.report(from, mark)
+    for (const [name, mark] of message.marks) this.#clocks.byName.get(name)?.report(from, mark)
     progress.delivered = 0
     progress.received[from]++
     return true
@@ -220,11 +189,13 @@ export class Task {
 
   /** Closes windows and fires timers. Returns false if it had to pause, or lacks state. */
   advance(): boolean {
-    for (const { clocks } of this.inputs)
-      for (const clock of clocks) if (clock.confirm()) this.#hasNewest = true
+    for (const input of this.inputs)
+      for (const clock of input.allClocks) if (clock.confirm()) this.#hasNewest = true
     for (const running of this.#running.values()) {
+      running.pace?.note(this.#host.now())
       if (!this.isLooping)
-        for (const clock of running.clocks) clock.report(this.#host.index, clock.mark())
+        for (const clock of running.all) clock.report(this.#host.index, clock.mark())
+      running.gate?.advance()
       if (!this.#fire(running)) return false
     }
     return true
@@ -233,58 +204,58 @@ export class Task {
   /** Sends the collected records, and tells all tasks of new times. Call it before a commit. */
   flush(): void {
     const { hasNews, isLooping } = this
-    const marks = [...this.#clocks].map(([name, clock]) => [name, clock.mark()] as const)
-    for (const clock of this.#clocks.values()) clock.saved.announced = clock.mark()
+    const marks = [...this.#clocks.byName].flatMap(([name, clock]) => {
+      const mark = clock.mark()
+      const isNew = mark !== NO_TIME || mark !== clock.saved.announced
+      clock.saved.announced = mark
+      return isNew ? [[name, mark] as const] : []
+    })
     for (const [task, draft] of this.#drafts.entries()) {
       const needsNews = hasNews && (task !== this.#host.index || isLooping)
       if (needsNews || draft.fields.length > 0) this.#send(task, marks)
     }
     this.#hasNewest = false
+    for (const running of this.#running.values()) if (running.step.timing) this.#describe(running)
   }
 
-  #newestOf(source: Source): Newest {
-    return (this.#progress.newest[this.#nameOf(source)] ??= { time: NO_TIME, first: NO_TIME })
+  /** The event time that must pass until a step emits by itself. */
+  #untilDue({ step, timelines }: Running): number {
+    const waiting = timelines.filter((one) => one.expiry.emits && step.timing?.emitsLater)
+    return Math.min(
+      ...waiting.map(({ earliest, expiry }) => Math.max(0, earliest - expiry.until())),
+    )
   }
 
-  #nameOf(source: Source): string {
-    const same = stepsOf(this.#program, 'source').filter(({ topic }) => topic === source.topic)
-    return `${source.topic} ${same.indexOf(source)}`
-  }
-
-  /** A table's timestamps say nothing about the progress of streams, so they count only alone. */
-  #newestAmong(steps: Iterable<Step>): Newest[] {
-    const sources = stepsOf({ steps: [...steps] }, 'source')
-    const streams = sources.filter(({ isTable }) => !isTable)
-    return (streams.length > 0 ? streams : sources).map((source) => this.#newestOf(source))
+  #describe(running: Running): void {
+    const { status, origins, gate, all } = running
+    const time = all[0]?.saved.reached ?? NO_TIME
+    const [lowest] = origins.toSorted((a, b) => a.saved.time - b.saved.time)
+    const awaited = gate?.backlog ? gate.topics.join(', ') : undefined
+    const waits = awaited !== undefined || this.#untilDue(running) < Infinity
+    const hasMoved = awaited === undefined ? time !== status.time : gate?.takeMoved()
+    status.stillMs = waits ? (!hasMoved && status.stillMs) || this.#host.now() : 0
+    status.time = time
+    status.heldBy = awaited ? `the table ${awaited}` : (lowest?.name ?? '')
+    status.heldAt = awaited ? NO_TIME - 1 : (lowest?.saved.time ?? NO_TIME)
   }
 
   #openSource(source: Source, emit: Emit): void {
     const host = this.#host
-    const { topic } = source
-    const own = this.#newestOf(source)
-    const peers = this.#timed.flatMap((all) => (all.has(source) ? this.#newestAmong(all) : []))
-    const trusts = stepsOf(this.#program, 'stateful').some((step) => tableSideOf(step).has(source))
-    const times: PartitionTime[] = []
-    this.#feeders.set(source, times)
-    for (let at = host.index; at < host.partitionsOf(topic); at += this.#drafts.length) {
-      const fresh = { time: NO_TIME, first: NO_TIME, activeMs: host.now(), hasJumped: false }
-      const saved = (this.#progress.partitions[`${this.#nameOf(source)} ${at}`] ??= fresh)
-      const clock = new PartitionClock(this.#program, source, saved, own, peers, trusts)
-      let input = this.inputs.find((one) => one.source.topic === topic && one.partition === at)
-      if (input === undefined)
-        this.inputs.push((input = { source, partition: at, clocks: [], readers: [] }))
-      times.push(saved)
-      input.clocks.push(clock)
-      input.readers.push((record) => {
+    for (const input of this.#clocks.inputsOf(source)) {
+      const clocks = input.clocks.get(source) ?? []
+      const read = (record: Stored): void => {
         const item = this.#itemOf(source, record)
         if (item === null) return
         // A deletion's timestamp may be on another scale than the times of the table's values.
         const time = source.isTable && item.isNull ? 0 : item.timestamp
-        const isPlausible = clock.admit(time, host.now(), this.#progress.counts)
-        this.#hasNewest ||= peers.length > 0
+        let ahead = 0
+        for (const clock of clocks) ahead = Math.max(ahead, clock.admit(time, host.now()))
+        this.#progress.counts.ahead += ahead
+        this.#hasNewest ||= clocks.length > 0
         emit(item)
-        if (isPlausible) clock.pass(time)
-      })
+        for (const clock of clocks) clock.pass()
+      }
+      this.#readers.set(input, [...(this.#readers.get(input) ?? []), read])
     }
   }
 
@@ -296,69 +267,92 @@ export class Task {
     if (text !== null) item.setStored(text, source.format !== 'text')
     const headers = record.headers()
     if (headers.length > 0) item.headers = Object.freeze(headers)
+    this.failures.begin(source, item)
+    if (this.failures.skips(source, item)) return null
     try {
-      return source.prepare(item)
+      return source.prepare(item, this.#program.keepsQuotes === true)
     } catch (cause) {
-      this.#fail(source, item, cause)
+      this.failures.fail(source, item, cause)
       return null
     }
   }
 
-  #openClock(name: string, inputs: readonly Step[], graceMs: number): StepClock {
-    const tasks = this.#drafts.length
-    const before = [...upstreamOf(inputs, isFeeder)].filter(isFeeder)
-    const widths = before.map((step) =>
-      step.kind === 'source' ? Math.min(tasks, this.#host.partitionsOf(step.topic)) : tasks,
-    )
-    const saved = (this.#progress.clocks[name] ??= {
-      reached: NO_TIME,
-      time: NO_TIME,
-      marks: [],
-      announced: NO_TIME,
-    })
-    const feeders = before.flatMap((step) => this.#feeders.get(step) ?? [])
-    const clock = new StepClock(saved, feeders, { senders: Math.max(...widths), graceMs })
-    this.#clocks.set(name, clock)
-    return clock
-  }
-
   #openStateful(step: Stateful, emit: Emit): void {
-    const { name, inputs, timing } = step
+    const { name, label, timing } = step
     const { state } = this.#host
-    const clocks: StepClock[] = []
-    if (this.#timed.some((all) => all.has(step)))
-      clocks.push(this.#openClock(`${name} all`, inputs, timing?.graceMs ?? 0))
-    if (timing?.joinsTable) clocks.push(this.#openClock(`${name} table`, inputs.toSpliced(0, 1), 0))
-    const newest = this.#newestAmong(upstreamOf([step]))
+    const clocks = this.#clocks.of(step)
+    const { gate, pace, tableClock } = clocks
+    const [clock] = clocks.all
+    const times = { time: NO_TIME, heldBy: '', heldAt: NO_TIME, stillMs: 0 }
+    const fresh = { ...times, late: 0, matched: 0, unmatched: 0 }
+    const status = timing ? (this.#progress.steps[label] ??= fresh) : fresh
     const timelines: Timeline[] = []
     const now = (): number => this.#host.now()
     const operator = step.open({
       state,
       prefix: `${name} = `,
-      emit,
+      holding: gate?.saved,
+      status,
       now,
+      emit: (item) => {
+        if (this.#firing === step) {
+          this.failures.begin(step, item)
+          if (this.failures.skips(step, item, true)) return
+        }
+        emit(item)
+      },
       late: (item) => {
-        if (timing?.late) this.#write(timing.late, annotated(copyOf(item), step.label, 'late'))
+        if (timing?.late) this.#write(timing.late, annotated(copyOf(item), label, 'late'))
         this.#progress.counts.late++
+        status.late++
       },
       timeline: (part, expiry) => {
         const timeline = new Timeline(state, `${name} ${part} `, expiry)
         timelines.push(timeline)
-        if (expiry.until === now) this.#wallTimelines.push(timeline)
+        if (expiry.until === now) this.#wallTimelines.add(timeline)
         return timeline
       },
-      time: () => clocks[0]?.saved.time ?? NO_TIME,
-      tableTime: () => Math.max(...clocks.map(({ saved }) => saved.reached)),
-      newest: () => Math.max(highest(newest, true), now() - this.#program.delayMsMax),
+      time: () => (clock && (gate?.timesOf(clock) ?? clock.saved).time) ?? NO_TIME,
+      tableTime: () => tableClock && Math.max(tableClock.saved.reached, clock?.saved.reached ?? 0),
+      newest: () => Math.max(pace?.highest(true) ?? NO_TIME, now() - this.#program.delayMsMax),
       sequence: () => this.#progress.sequence++,
     })
-    const output = (this.#progress.outputs[`${name} all`] ??= { time: NO_TIME })
-    this.#feeders.set(step, [output])
-    this.#running.set(name, { step, operator, timelines, clocks, output })
+    if (gate) this.gates.set(step, gate)
+    this.#running.set(name, { ...clocks, step, operator, timelines, status })
+  }
+
+  #openEffects(step: Asynchronous, emit: Emit): Emit {
+    const { failures } = this
+    const count = (change: number): void => {
+      if (!step.emits) return
+      this.#lookups += change
+      for (const clock of this.#clocks.byName.values()) clock.freeze(this.#lookups > 0)
+    }
+    const effects = new Effects(step, {
+      now: () => this.#host.now(),
+      finish(item, outcome) {
+        failures.begin(step, item)
+        try {
+          const result = outcome()
+          if (step.emits) emit(result as Item)
+        } catch (cause) {
+          failures.fail(step, item, cause)
+        }
+        count(-1)
+      },
+    })
+    this.effects.push(effects)
+    return (item) => {
+      const end = effects.take(item)
+      if (end === undefined) return
+      count(1)
+      this.#host.waitFor(end)
+    }
   }
 
   /** Returns the function that takes the records of a step's input. */
   #entrance(step: Exclude<Step, Source>, side: number, emit: Emit): Emit {
+    const { failures } = this
     let take: Emit
     if (step.kind === 'stateful') {
       const running = this.#running.get(step.name) as Running
@@ -369,31 +363,24 @@ export class Task {
         this.#write(step, step.encode(item))
         this.#progress.counts.written++
       }
-    } else {
-      take = (item) => {
-        const effect = step.apply(item, emit)
-        if (effect instanceof Promise)
-          this.#host.waitFor(effect.catch((cause: unknown) => this.#fail(step, item, cause)))
-      }
-    }
+    } else take = step.apply ? (item) => step.apply(item, emit) : this.#openEffects(step, emit)
     return (item) => {
+      if (failures.skips(step, item)) return
       try {
         take(item)
-        this.#checkSize(step, item)
+        this.#checkSize(step)
       } catch (cause) {
-        this.#fail(step, item, cause)
+        failures.fail(step, item, cause)
       }
     }
   }
 
   #route(running: Running, port: Port, item: Item): void {
-    const { key, timestamp } = item
-    if (key === null) throw new TypeError('The record has no key: use groupBy, or filter it out')
-    if (exceeds(key, KEY_BYTES_MAX))
-      throw new RangeError(`The key exceeds ${KEY_BYTES_MAX} bytes: group by a hash of it`)
+    const { timestamp } = item
+    const key = checkKey(item.key)
     const payload = running.step.ignoresValues ? '' : storable(item.payload())
     const task = partitionOf(key, this.#drafts.length)
-    const clock = running.clocks[0]
+    const clock = running.step.timing && running.all[0]
     const mark = clock?.mark() ?? timestamp
     const host = this.#host
     if (task === host.index && host.state.store !== null && !this.isLooping && !this.isFull) {
@@ -437,33 +424,39 @@ export class Task {
   }
 
   #accept({ step, operator }: Running, item: Item, side: number): void {
+    if (this.failures.skips(step, item)) return
     try {
       operator.accept(item, escapeKey(item.key as string), side)
-      this.#checkSize(step, item)
+      this.#checkSize(step)
     } catch (cause) {
-      this.#fail(step, item, cause)
+      this.failures.fail(step, item, cause)
     }
   }
 
   /** Fires a step's due entries. Returns whether none is left. */
-  #fire({ step, timelines, clocks, output }: Running, isUrgent = false): boolean {
+  #fire({ step, timelines, outputs, gate }: Running, isUrgent = false): boolean {
     for (const timeline of timelines) {
+      if (this.isDraining && this.#wallTimelines.has(timeline)) continue
       while (timeline.earliest <= timeline.expiry.until()) {
         if (isUrgent ? this.isFull : this.#host.mustPause()) return false
         const due = timeline.take()
         if (due === 'missing') return false
         if (due === null) break
         this.handled++
+        const [outer, cause] = [this.#firing, this.failures.cause]
+        this.#firing = step
         try {
           timeline.expiry.fire?.(due)
-        } catch (cause) {
+        } catch (error) {
           const key = unescapeKey(due.id.split(' ')[0] ?? '')
-          this.#fail(step, new Item(key, null, due.time, NO_ORIGIN), cause)
+          this.failures.fail(step, new Item(key, null, due.time, NO_ORIGIN), error)
         }
+        this.#firing = outer
+        this.failures.begin(...cause)
       }
     }
-    const time = clocks[0]?.saved.reached ?? NO_TIME
-    output.time = Math.max(output.time, time - (step.timing?.holdMs ?? 0))
+    for (const { clock, holdMs, saved } of outputs)
+      saved.time = Math.max(saved.time, (gate?.timesOf(clock) ?? clock.saved).reached - holdMs)
     return true
   }
 
@@ -471,11 +464,8 @@ export class Task {
     return this.#host.bytes() + this.#host.state.changedBytes + this.#draftBytes
   }
 
-  /** A dead letter cannot help, because a part of the record's effects has happened. */
-  #checkSize({ label }: Step, item: Item): void {
-    if (this.#bytes() <= COMMIT_BYTES_MAX) return
-    const cause = new RangeError('One record causes more than 8 MiB of results and state')
-    throw failureOf(label, { key: item.key, origin: item }, cause, 'Emit less, or filter it out.')
+  #checkSize(step: Step): void {
+    if (this.#bytes() > COMMIT_BYTES_MAX) throw this.failures.oversized(step)
   }
 
   /** Brokers refuse a timestamp that is far ahead, so such a record gets the present one. */
@@ -483,17 +473,6 @@ export class Task {
     const timestamp = this.#host.now()
     const isAhead = record.timestamp > timestamp + WRITE_AHEAD_MS_MAX
     this.#host.write(target, isAhead ? { ...record, timestamp } : record)
-  }
-
-  /** Stops the task or writes a dead letter. A ProcessorError has been judged already. */
-  #fail({ label }: Step, item: Item, cause: unknown): void {
-    if (cause instanceof ProcessorError) throw cause
-    const { deadLetters } = this.#program
-    if (deadLetters === undefined) throw failureOf(label, { key: item.key, origin: item }, cause)
-    // Retention must count from now, however old the event is.
-    const record = { ...copyOf(item), timestamp: this.#host.now() }
-    writeDeadLetter((letter) => this.#host.write(deadLetters, letter), label, record, cause)
-    this.#progress.counts.deadLetters++
   }
 
   #torn({ from, sequence }: Message): ProcessorError {

@@ -21,6 +21,8 @@ export interface Due {
 export interface Expiry {
   /** Entries up to this time are due. */
   until(): number
+  /** Set if results wait for these entries' event time. */
+  readonly emits?: boolean
   /** Performs all reads of `fire`. */
   read?(due: Due): unknown
   /** Handles an entry, which has been deleted. */

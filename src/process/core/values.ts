@@ -91,6 +91,24 @@ function untag(json: unknown): unknown {
   return type === 'map' ? new Map(items) : Object.fromEntries(items)
 }
 
+const LONG_INTEGER = /(?:^|[^.\d])\d{16}/
+
+/** Parses an input. An integer that a number cannot hold becomes a bigint. */
+export const parseJson = (text: string): unknown =>
+  JSON.parse(text, LONG_INTEGER.test(text) ? exactly : undefined)
+
+const exactly = (_: string, value: unknown, { source = '' }: { source?: string } = {}): unknown =>
+  !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value
+
+/** Throws if a packed state has gained a number that would spoil all later results. */
+export function checkNumbers(text: string, before: string): string {
+  const pattern = /\["(?:number|date)","-?(NaN|Infinity)"/g
+  for (const [found, name] of text[0] === '~' ? text.matchAll(pattern) : [])
+    if (name === 'NaN' || !before.includes(found))
+      throw new RangeError(`The state would hold ${name}: check the record's value`)
+  return text
+}
+
 /** Returns JSON, or `~` and tagged JSON. Throws a TypeError for a value that would change. */
 export function pack(value: unknown): string {
   if (Number.isFinite(value)) return String(value)

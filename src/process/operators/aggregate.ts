@@ -5,12 +5,14 @@ import type { Context, Operator } from '../core/graph.ts'
 import { Item, NO_ORIGIN, type Origin, type Window } from '../core/record.ts'
 import { storable, unescapeKey } from '../core/state.ts'
 import type { Timeline } from '../core/timeline.ts'
-import { pack, unpack } from '../core/values.ts'
+import { checkNumbers, pack, unpack } from '../core/values.ts'
 
 /** How records become a total. */
 export interface Fold {
-  first(item: Item): unknown
   add(total: unknown, item: Item): unknown
+  subtract?: ((total: unknown, item: Item) => unknown) | undefined
+  /** The packed start of each total, if it has one. Otherwise the first value is the start. */
+  initial?(): string
   /** Combines the totals of two sessions, the earlier one first. */
   merge(a: unknown, b: unknown): unknown
 }
@@ -21,15 +23,18 @@ export interface Folding {
   readonly isFinal: boolean
 }
 
-/** Returns a total as it is stored. Throws if it cannot be. */
-export function packTotal(total: unknown): string {
+/** Returns a total as it is stored, which was `before`. Throws if it cannot be. */
+export function packTotal(total: unknown, before: string): string {
   if (total === undefined) throw new TypeError('The function must return the new total')
-  return storable(pack(settled(total)))
+  return storable(checkNumbers(pack(settled(total)), before))
 }
 
 /** Returns the stored total after one more record. */
-export const folded = (fold: Fold, total: string | null, item: Item): string =>
-  packTotal(total === null ? fold.first(item) : fold.add(unpack(total), item))
+export function folded(fold: Fold, total: string | null, item: Item): string {
+  const before = total ?? fold.initial?.()
+  if (before === undefined) return packTotal(item.value, '')
+  return packTotal(fold.add(unpack(before), item), before)
+}
 
 /** Returns the result of a window. */
 export function resultOf(
@@ -67,6 +72,7 @@ export function hoppingWindows(
   const windowAt = (end: number): Window => ({ start: end - sizeMs, end })
   const windows: Timeline = context.timeline('w', {
     until: context.time,
+    emits: isFinal,
     fire({ time, id, value }) {
       if (isFinal) emit(resultOf(id, value, windowAt(time), time - 1))
     },

@@ -5,7 +5,7 @@ import type { Context, Operator } from '../core/graph.ts'
 import { Item, NO_ORIGIN, keyOf, type Key, type StreamRecord } from '../core/record.ts'
 import { escapeKey, storable, unescapeKey } from '../core/state.ts'
 import type { Timeline } from '../core/timeline.ts'
-import { pack, unpack } from '../core/values.ts'
+import { checkNumbers, pack, unpack } from '../core/values.ts'
 
 const TIMER_NAME_LENGTH_MAX = 200
 
@@ -47,8 +47,10 @@ export function customStep(
   const load = (id: string): Saved => unpack(state.get(prefix + id) ?? '[[]]')
   const save = (id: string, timers: readonly Timer[], value: unknown): void => {
     const saved = value === undefined ? [timers] : [timers, value]
+    const before = state.get(prefix + id)
+    // A first state may begin at Infinity, as a minimum does.
     const text = value === undefined && timers.length === 0 ? null : storable(pack(saved))
-    if (text !== state.get(prefix + id)) state.set(prefix + id, text)
+    if (text !== before) state.set(prefix + id, text && checkNumbers(text, before ?? text))
   }
 
   const call = (
@@ -62,7 +64,9 @@ export function customStep(
     const results: Item[] = []
     const checkOpen = (): void => {
       if (Object.isFrozen(keyContext))
-        throw new TypeError('onRecord or onTimer has returned: only forEach may be asynchronous')
+        throw new TypeError(
+          'onRecord or onTimer has returned: only forEach and mapAsync may be asynchronous',
+        )
     }
     const keyContext: KeyContext<unknown, unknown> = {
       key: cause.key as string,
@@ -104,6 +108,7 @@ export function customStep(
   const timelineOf = (clock: Timer['clock'], until: () => number): Timeline =>
     context.timeline(clock, {
       until,
+      emits: clock === 'event',
       read: ({ id }) => load(id.split(' ')[0] ?? ''),
       fire({ time, id: timerId }) {
         const [id = '', escaped = ''] = timerId.split(' ')

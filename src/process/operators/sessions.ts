@@ -51,6 +51,7 @@ export function sessionWindows(
   }
   const totals = context.timeline('w', {
     until: () => context.time() - gapMs - 1,
+    emits: isFinal,
     read: ({ time, id }) => [listAt(id), spansIn(id, periodOf(time))],
     fire({ time: end, id, value }) {
       const [start] = spansIn(id, periodOf(end)).find((span) => span[1] === end) as Span
@@ -80,7 +81,9 @@ export function sessionWindows(
         return
       }
       const merged =
-        first && second && packTotal(fold.merge(unpack(first.total), unpack(second.total)))
+        first &&
+        second &&
+        packTotal(fold.merge(unpack(first.total), unpack(second.total)), first.total + second.total)
       const total = folded(fold, merged ?? first?.total ?? null, item)
       for (const { total: _, ...old } of touched) {
         totals.delete(old.end, id)

@@ -20,6 +20,7 @@ export function slidingWindows(
   const windowAt = (end: number): Window => ({ start: end - sizeMs, end })
   const windows = context.timeline('w', {
     until: () => context.time() - 1,
+    emits: isFinal,
     fire({ time, id, value }) {
       if (isFinal) emit(resultOf(id, value, windowAt(time), time))
     },

@@ -25,6 +25,7 @@ export function streamJoin(context: Context, { type, beforeMs, afterMs }: JoinWi
     const unmatched = isOuter
       ? context.timeline(`${name}-alone`, {
           until: () => context.time() - reachMs - 1,
+          emits: true,
           fire({ id, value }) {
             const item = thaw(unescapeKey(id.substring(0, id.indexOf(' '))), value)
             emit(new Item(item.key, pair(item.value, null), item.timestamp, item))

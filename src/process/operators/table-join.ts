@@ -1,9 +1,12 @@
 // Joins each record of a stream with the value that a table had at the record's time. The record
-// waits until the table has been read up to that time or to its end, and replaced values are kept
-// for the grace. The result is therefore the same whichever input is read first.
+// waits until a table has been read to its end (core/gate.ts), and until a stream in its place has
+// reached that time. Replaced values are kept for the grace. The result is therefore the same
+// whichever input is read first.
 import type { Context, Operator } from '../core/graph.ts'
 import { freeze, frozenTime, thaw, type Item } from '../core/record.ts'
 import { storable, unescapeKey } from '../core/state.ts'
+import { NO_TIME } from '../core/time.ts'
+import type { Timeline } from '../core/timeline.ts'
 import { pack, unpack } from '../core/values.ts'
 
 /** A key's versions are numbered from 0, and their times never fall. */
@@ -16,7 +19,7 @@ const SEQUENCE_DIGITS = 11
 
 /** Returns the operator. Side 0 is the stream. */
 export function tableJoin(context: Context, isLeft: boolean): Operator {
-  const { state, prefix } = context
+  const { state, prefix, holding, status } = context
   const versionAt = (id: string): Version | null => unpack(state.get(prefix + id) ?? 'null')
   const forgottenUntil = (): number => Number(state.get(prefix + FORGOTTEN))
   const lastTwo = (id: string): [latest: Version | null, previous: Version | null] => {
@@ -42,14 +45,37 @@ export function tableJoin(context: Context, isLeft: boolean): Operator {
   const join = (item: Item, id: string): void => {
     const right = valueAt(id, item.timestamp)
     if (right === EXPIRED) context.late(item)
-    else if (right !== null || isLeft) context.emit(item.withValue({ left: item.value, right }))
+    else if (right === null && !isLeft) status.unmatched++
+    else {
+      status.matched++
+      context.emit(item.withValue({ left: item.value, right }))
+    }
   }
   const keyIdOf = (id: string): string => id.substring(0, id.indexOf(' '))
-  const waiting = context.timeline('waiting', {
-    until: context.tableTime,
-    read: ({ id, value }) => valueAt(keyIdOf(id), frozenTime(value)),
-    fire: ({ id, value }) => join(thaw(unescapeKey(keyIdOf(id)), value), keyIdOf(id)),
-  })
+  const queue = (name: string, until: () => number, next: typeof join, emits: boolean): Timeline =>
+    context.timeline(name, {
+      until,
+      emits,
+      read: ({ id, value }) => valueAt(keyIdOf(id), frozenTime(value)),
+      fire: ({ id, value }) => next(thaw(unescapeKey(keyIdOf(id)), value), keyIdOf(id)),
+    })
+  const frozenOf = (item: Item): string => storable(freeze(item.withValue(item.value)))
+  const lookUp = (item: Item, id: string): void => {
+    const tableTime = context.tableTime() ?? Infinity
+    // The table's time would never reach a timestamp that is far ahead.
+    const time =
+      item.timestamp <= tableTime ? 0 : Math.max(0, Math.min(item.timestamp, context.newest()))
+    if (time <= tableTime) join(item, id)
+    else {
+      const sequence = context.sequence().toString(36).padStart(SEQUENCE_DIGITS, '0')
+      waiting.add(time, `${id} ${sequence}`, frozenOf(item))
+    }
+  }
+  // Commit 72061b47 has left records in `waiting`, so a new gate first waits for its table.
+  const formerUntil = (): number => ((holding?.released ?? 0) < 0 ? NO_TIME : Number.MAX_VALUE)
+  const waiting = queue('waiting', () => context.tableTime() ?? formerUntil(), join, true)
+  const held = holding && queue('held', () => holding.released, lookUp, false)
+  if (holding?.held === -1) holding.held = context.sequence()
   const replaced = context.timeline('replaced', {
     until: context.time,
     fire: ({ id }) => void state.set(prefix + id, null),
@@ -82,18 +108,13 @@ export function tableJoin(context: Context, isLeft: boolean): Operator {
     state.set(prefix + id, text)
     if (value === null) deleted.set(time, deleted.key(time, id), '0')
   }
-  const lookUp = (item: Item, id: string): void => {
-    // The table's time would never reach a timestamp that is far ahead.
-    const time = Math.max(0, Math.min(item.timestamp, context.newest()))
-    if (time <= context.tableTime()) join(item, id)
-    else {
-      const frozen = storable(freeze(item.withValue(item.value)))
-      const sequence = context.sequence().toString(36).padStart(SEQUENCE_DIGITS, '0')
-      waiting.add(time, `${id} ${sequence}`, frozen)
-    }
+  const take = (item: Item, id: string): void => {
+    if (holding === undefined) return lookUp(item, id)
+    const frozen = frozenOf(item)
+    held?.add((holding.held = context.sequence()), `${id} `, frozen)
   }
   return {
     read: (item, id, side) => (side === 0 ? valueAt(id, item.timestamp) : lastTwo(id)),
-    accept: (item, id, side) => (side === 0 ? lookUp(item, id) : update(item, id)),
+    accept: (item, id, side) => (side === 0 ? take(item, id) : update(item, id)),
   }
 }

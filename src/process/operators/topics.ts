@@ -53,6 +53,15 @@ function checkFormat(label: string, { format, schema }: WriteOptions): void {
 const parsed = (item: Item, schema: Schema<unknown>): Item =>
   item.withValue(settled(schema.parse(item.value)))
 
+/** A decoded key is JSON. A string must equal the same string from a field or from a plain key. */
+function unquoted(key: string | null): string | null {
+  try {
+    return key?.[0] === '"' ? (JSON.parse(key) as string) : key
+  } catch {
+    return key
+  }
+}
+
 /** Returns the step that reads a topic. The deletions of a table are not checked. */
 export function sourceOf(topic: string, options: ReadOptions<unknown>, isTable: boolean): Source {
   const label = `${isTable ? 'table' : 'from'}(${named('An input', topic)})`
@@ -61,7 +70,8 @@ export function sourceOf(topic: string, options: ReadOptions<unknown>, isTable: 
   checkFormat(label, options)
   checkChoice(`The gaps of ${label}`, gaps, ['stop', 'skip'])
   if (time !== undefined) checkSynchronous(`The time of ${label}`, time)
-  const prepare = (stored: Item): Item => {
+  const prepare = (stored: Item, keepsQuotes: boolean): Item => {
+    if (format === 'registry' && !keepsQuotes) stored.key = unquoted(stored.key)
     // The broker leaves a value of another cluster's registry raw, and it could pass for JSON.
     const [name, text] = stored.headers.at(-1) ?? []
     if (format === 'registry' && name === 'stratalog-decode-error' && text?.startsWith('The value'))

@@ -34,7 +34,13 @@ const SIZES = {
 }
 
 /** Checks the options about late records. */
-export const timingOf = (label: string, { graceMs = 0, late }: Lateness, holdMs = 0): Timing => ({
+export const timingOf = (
+  label: string,
+  { graceMs = 0, late }: Lateness,
+  emitsLater: boolean,
+  holdMs = 0,
+): Timing => ({
+  emitsLater,
   graceMs: integer(`graceMs of ${label}`, graceMs),
   holdMs: graceMs + holdMs,
   late: late === undefined ? late : { label, topic: named(`The late topic of ${label}`, late) },
@@ -54,11 +60,11 @@ export function windowed(
     const gapMs = integer(`gapMs of ${label}`, options.gapMs, 1)
     return {
       shape: `sessions with a gap of ${gapMs} ms`,
-      timing: timingOf(label, options, gapMs),
+      timing: timingOf(label, options, folding.isFinal, gapMs),
       open: (context) => sessionWindows(context, folding, gapMs),
     }
   }
-  const timing = timingOf(label, options)
+  const timing = timingOf(label, options, folding.isFinal)
   const sizeMs = integer(`sizeMs of ${label}`, options.sizeMs, 1)
   if (options.type === 'sliding') {
     const shape = `sliding windows of ${sizeMs} ms`

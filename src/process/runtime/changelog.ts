@@ -10,19 +10,22 @@
 //   its own checkpoint is in that history, which it is not after the log has gone back.
 import { isRetriable } from '../../client/error.ts'
 import { random } from '../../client/producer/partitioner.ts'
-import type { Committed, GroupOffset, NewOffset } from '../../client/transact.ts'
+import type { Committed, NewOffset } from '../../client/transact.ts'
 import { ProcessorError, START_OVER } from '../core/error.ts'
+import { noProgress, type Progress } from '../core/progress.ts'
 import { State, type Entry } from '../core/state.ts'
-import { noProgress, type Progress } from '../core/task.ts'
 import { Alarm } from './alarm.ts'
-import { Feed } from './feed.ts'
+import { Feed, positionName } from './feed.ts'
 import { passing, refusalOf, type Gateway } from './gateway.ts'
+import { offsetsOf } from './handover.ts'
 import { SUFFIX, stateTopicOf, type Layout, type TopicLayout } from './layout.ts'
 import { Outbox, TRANSACTION_TYPE } from './outbox.ts'
 import { getAll, scan, textOf } from './remote.ts'
 import type { LocalCopy } from './sqlite.ts'
 
-const FORMAT = 2
+const FORMAT = 3
+/** It has one position and one time of a partition for all steps. */
+const SHARED_FORMAT = 2
 const CHECKPOINT = '!checkpoint'
 const OWNER = '!owner'
 /** Only in the local copy, and only while that is whole. */
@@ -36,12 +39,21 @@ const REPLAY_RETRY_MS = 500
 type Tenure = readonly [owner: number, lastCommit: number]
 
 interface Checkpoint {
-  readonly format: number
+  format: number
   /** The newest first. Commits are numbered from 1 across all owners. */
   lineage: readonly Tenure[]
-  /** By topic and partition, each with the ids of that topic and of the changelog. */
+  /** By `positionName`, each with the ids of that topic and of the changelog. */
   readonly positions: Record<string, readonly [offset: number, id: string, changelogId: string]>
-  readonly progress: Progress
+  progress: Progress
+}
+
+/** The facts of a commit besides its records. */
+export interface Commit {
+  readonly feeds: readonly Feed[]
+  /** Whether a partition that the task does not know would hold its times back. */
+  readonly hasClocks: boolean
+  /** A step whose records wait for a table. */
+  readonly heldBy: string | undefined
 }
 
 /** The place of a local copy's checkpoint in the changelog. */
@@ -59,6 +71,8 @@ const descends = (checkpoint: Checkpoint | null, [owner, commit]: Tenure): boole
 /** One owner's hold on a task's changelog. After any error it must be closed. */
 export class Changelog {
   readonly state: State
+  /** The steps whose positions and times the checkpoint has in the shared format. */
+  inherited: readonly string[] = []
   readonly #gateway: Gateway
   readonly #layout: Layout
   readonly #task: number
@@ -88,24 +102,26 @@ export class Changelog {
   }
 
   /** Returns the committed position in a partition. A topic that was made anew has none. */
-  positionIn(topic: string, partition: number): number | undefined {
-    const [offset, id, changelogId] = this.#checkpoint.positions[`${topic} ${partition}`] ?? []
+  positionIn(topic: string, partition: number, reader?: string): number | undefined {
+    const { positions } = this.#checkpoint
+    const name = positionName(topic, partition, reader)
+    const shared = positions[positionName(topic, partition)]
+    if (shared && this.inherited.includes(reader?.split(' ')[0] ?? '')) positions[name] ??= shared
+    const [offset, id, changelogId] = positions[name] ?? []
     // In another cluster all topics have other ids.
     const isNew = id !== this.#layout.topic(topic).id && changelogId === this.#topic.id
     return isNew ? undefined : offset
   }
 
   /** Takes the task over and loads its state. `confirm` throws if the lease is lost. */
-  async open(confirm: () => Promise<void>): Promise<void> {
+  async open(confirm: () => Promise<void>, inherited: readonly string[]): Promise<void> {
     const { name, tasks } = this.#layout
-    const offsets = await this.#gateway.json<GroupOffset[]>(`/v1/groups/${name}${SUFFIX}/offsets`, {
-      purpose: `read the offsets of the group '${name}${SUFFIX}'`,
-    })
+    const offsets = await offsetsOf(this.#gateway, name)
     this.#counter = offsets.find(({ topic }) => topic === this.#topic.name)?.offset ?? null
     this.#remember(offsets)
     // After this order of reads, a worker that pauses here cannot fence its successor.
     await Promise.all([confirm(), this.#layout.confirmInputs(this.#gateway)])
-    const notes = offsets.map(({ metadata = '' }) => /^task (\d+), commit (\d+)$/.exec(metadata))
+    const notes = offsets.map(({ metadata = '' }) => /^task (\d+), commit (\d+)/.exec(metadata))
     const commits = Math.max(
       0,
       ...notes.map((n) => (n?.[1] === `${this.#task}` ? Number(n[2]) : 0)),
@@ -115,6 +131,11 @@ export class Changelog {
     const found = await (this.#copy ? this.#restore(this.#copy, end) : this.#fetchCheckpoint())
     this.#checkpoint = found ?? this.#checkpoint
     this.#isLoaded = true
+    if (found?.format === SHARED_FORMAT) {
+      this.inherited = inherited
+      found.format = FORMAT
+      found.progress = { ...noProgress(tasks), ...found.progress }
+    }
     if (this.#checkpoint.format !== FORMAT)
       throw new ProcessorError(
         `Another release has written '${this.#topic.name}': upgrade, or ${START_OVER}`,
@@ -134,32 +155,32 @@ export class Changelog {
    */
   async commit(
     outbox: Outbox,
-    feeds: readonly Feed[],
+    { feeds, hasClocks, heldBy }: Commit,
     amend: (error: unknown) => void,
   ): Promise<void> {
     const checkpoint = this.#checkpoint
     const number = this.#commits + 1
     const earlier = checkpoint.lineage.filter(([owner]) => owner !== this.#owner)
     checkpoint.lineage = [[this.#owner, number], ...earlier.toSpliced(LINEAGE_MAX)]
-    const offsets = feeds
-      .filter(({ position }) => position >= 0)
-      .map(({ topic, partition, position }) => {
-        const expected = this.#offsets.get(`${topic} ${partition}`) ?? null
-        return { topic, partition, offset: position, expected }
-      })
-    for (const { topic, partition, offset } of offsets) {
-      const { id } = this.#layout.topic(topic)
-      checkpoint.positions[`${topic} ${partition}`] = [offset, id, this.#topic.id]
+    const lowest = new Map<string, NewOffset>()
+    for (const { topic, partition, name, position: offset } of feeds) {
+      const place = positionName(topic, partition)
+      if (offset < 0) continue
+      checkpoint.positions[name] = [offset, this.#layout.topic(topic).id, this.#topic.id]
+      if (offset < (lowest.get(place)?.offset ?? Infinity))
+        lowest.set(place, { topic, partition, offset, expected: this.#offsets.get(place) ?? null })
     }
+    const offsets = [...lowest.values()]
     const entries = this.state.seal()
     entries.push([CHECKPOINT, JSON.stringify(checkpoint)])
     const nowMs = Date.now()
     for (const entry of entries) outbox.append(this.#topic, 0, entry, nowMs)
     // No condition guards a first offset. Its input must be the same before and after the commit.
     const isFirst = offsets.some(({ expected }) => expected === null)
-    if (isFirst) await this.#layout.confirmInputs(this.#gateway)
+    if (isFirst || hasClocks) await this.#layout.confirmInputs(this.#gateway)
+    const note = `${number}${heldBy === undefined ? '' : `, held by ${heldBy}`}`
     let end: number | void = undefined
-    while (end === undefined) end = await this.#transact(outbox, offsets, number).catch(amend)
+    while (end === undefined) end = await this.#transact(outbox, offsets, note).catch(amend)
     this.#copy?.apply([...entries, this.#bookmark(end - 1, nowMs)])
     this.state.confirm()
     if (isFirst) await this.#layout.confirmInputs(this.#gateway)
@@ -193,17 +214,17 @@ export class Changelog {
 
   #remember(offsets: readonly NewOffset[]): void {
     for (const { topic, partition, offset } of offsets)
-      this.#offsets.set(`${topic} ${partition}`, offset)
+      this.#offsets.set(positionName(topic, partition), offset)
   }
 
   #claim(): Promise<number> {
     const outbox = new Outbox(this.#layout)
     outbox.append(this.#topic, 0, [OWNER, `${this.#owner}`], Date.now())
-    return this.#transact(outbox, [], this.#claimedCommits)
+    return this.#transact(outbox, [], `${this.#claimedCommits}`)
   }
 
   /** Returns the end of the changelog. */
-  async #transact(outbox: Outbox, offsets: readonly NewOffset[], commit: number): Promise<number> {
+  async #transact(outbox: Outbox, offsets: readonly NewOffset[], commit: string): Promise<number> {
     const topic = this.#topic.name
     // The clock keeps a value from coming again after the log has gone back.
     const counter = Math.max((this.#counter ?? 0) + 1, Date.now() * 1000) + (random() % 1000)

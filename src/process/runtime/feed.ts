@@ -20,10 +20,16 @@ export interface FeedOptions {
   readonly source?: Source
 }
 
+/** Names the position of all streams in a partition, or that of one reader of a table. */
+export const positionName = (topic: string, partition: number, reader?: string): string =>
+  `${topic} ${partition}${reader === undefined ? '' : ` ${reader}`}`
+
 /** The reader looks at a record with `peek`, and then moves `position` past it. */
 export class Feed {
   readonly topic: string
   readonly partition: number
+  /** Identifies its position in a checkpoint. */
+  readonly name: string
   /** The next offset to process, or -1 while the start is unknown. */
   position: number
   /** The end of the partition at the last response. */
@@ -37,6 +43,7 @@ export class Feed {
   constructor(gateway: Gateway, options: FeedOptions) {
     this.topic = options.topic
     this.partition = options.partition
+    this.name = positionName(options.topic, options.partition, options.source?.reader)
     this.position = options.position ?? -1
     this.#gateway = gateway
     this.#options = options

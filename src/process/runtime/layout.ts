@@ -2,11 +2,14 @@
 //
 //   NAME.processor           a table with the program, the workers and their leases; also the group
 //   NAME.processor.shuffle   the messages between tasks, in one partition for each task
+//   NAME.processor.skipped   the records that an operator has skipped, if there are any
 //   NAME.processor.state-N   the changelog of task N. It has one partition, so it can be a table
 import type { NewTopic, Topic } from '../../client/client.ts'
 import { pathOf } from '../../client/transport.ts'
 import { ProcessorError } from '../core/error.ts'
-import { stepsOf, targetsOf, type Program } from '../core/graph.ts'
+import { stepsOf, targetsOf, type Program, type Target } from '../core/graph.ts'
+import { Alarm } from './alarm.ts'
+import { Feed } from './feed.ts'
 import { orMissing, passing, refusalOf, type Gateway } from './gateway.ts'
 
 /** Ends the name of a processor's table and group. */
@@ -18,6 +21,8 @@ const INPUTS_MAX = 250
 const BATCH_BYTES_DEFAULT = 1_048_588
 const TIERED = 'remote.storage.enable'
 const DAY_MS = 86_400_000
+/** The least time between two requests for the end of a table's partition, on average. */
+const PROBE_MS = 4
 
 const OWN_SETTINGS = {
   'cleanup.policy': 'compact',
@@ -75,6 +80,9 @@ export class Layout {
   readonly #gateway: Gateway
   readonly #program: Program
   readonly #topics = new Map<string, TopicLayout>()
+  /** The outputs that have a schema for their keys. */
+  readonly keyed: Set<string> = new Set()
+  readonly #probes = new Map<string, { next?: Promise<number[]> | undefined; atMs: number }>()
   #widest = 1
   #tiering = {}
 
@@ -91,7 +99,8 @@ export class Layout {
   equals(other: Layout): boolean {
     const same = (topic: TopicLayout): boolean =>
       JSON.stringify(topic) === JSON.stringify(other.topic(topic.name))
-    return [...this.#topics.values()].every(same)
+    const topics = [...this.#topics.values()].filter(({ name }) => other.#topics.has(name))
+    return topics.every(same) && this.keyed.size === other.keyed.size
   }
 
   /** Finds the inputs, and creates the processor's table. */
@@ -125,6 +134,11 @@ export class Layout {
     for (let task = 0; task < tasks; task++)
       wanted.set(stateTopicOf(this.name, task), { partitions: 1, isTable: isRemote, settings })
     await Promise.all([...wanted].map(([name, topic]) => this.#ensure(name, topic)))
+    for (const { topic, label: step, registry } of targetsOf(this.#program)) {
+      const call = { purpose: `look up the subject '${topic}-key'`, step }
+      const path = `/subjects/${topic}-key/versions/latest`
+      if (registry && (await this.#gateway.send(path, call).catch(orMissing))) this.keyed.add(topic)
+    }
     const inputs = new Set(stepsOf(this.#program, 'source').map(({ topic }) => this.topic(topic)))
     const share = [...inputs].reduce((sum, one) => sum + Math.ceil(one.partitions / tasks), 0)
     if (share > INPUTS_MAX)
@@ -141,6 +155,47 @@ export class Layout {
         throw passing(`The topic '${topic}' has changed`)
     })
     await Promise.all(checks)
+  }
+
+  /** Creates the topic for skipped records. */
+  async skipped(): Promise<Target> {
+    const topic = `${this.name}${SUFFIX}.skipped`
+    const settings = {
+      'retention.ms': '-1',
+      'max.message.bytes': OWN_SETTINGS['max.message.bytes'],
+    }
+    await this.#ensure(topic, { partitions: 1, settings })
+    return { label: 'skipped', topic }
+  }
+
+  /** Returns the ends of a topic from after this call. The tasks of a worker share the requests. */
+  endsOf(topic: string): Promise<number[]> {
+    const { partitions: length } = this.topic(topic)
+    const probe = this.#probes.get(topic) ?? { atMs: 0 }
+    this.#probes.set(topic, probe)
+    const ask = async (): Promise<number[]> => {
+      await new Alarm().sleep(Math.min(probe.atMs - Date.now(), 0) + PROBE_MS * length)
+      probe.next = undefined
+      probe.atMs = Date.now()
+      const feeds = Array.from(
+        { length },
+        (_, partition) =>
+          new Feed(this.#gateway, {
+            topic,
+            partition,
+            position: 0,
+            pageBytes: 0,
+            skipsGaps: false,
+          }),
+      )
+      return Promise.all(feeds.map((feed) => feed.probe())).catch(async (error: unknown) => {
+        const throttle = refusalOf(error, 429)
+        if (throttle === undefined) throw error
+        await new Alarm().sleep(throttle.retryAfterMs)
+        return this.endsOf(topic)
+      })
+    }
+    return (probe.next ??= ask())
   }
 
   async #find(name: string, step: string | undefined): Promise<TopicLayout | null> {

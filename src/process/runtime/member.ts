@@ -3,15 +3,22 @@
 import { random } from '../../client/producer/partitioner.ts'
 import type { Change } from '../../client/table/entry.ts'
 import { ProcessorError } from '../core/error.ts'
-import type { Program } from '../core/graph.ts'
+import { stepsOf, type Program } from '../core/graph.ts'
+import { planOf } from '../core/plan.ts'
 import { orMissing, passing, refusalOf, type Gateway } from './gateway.ts'
+import { fenceAtRest } from './handover.ts'
 import { Layout, SUFFIX } from './layout.ts'
 import type { Row } from './remote.ts'
-import { differenceOf, readRoster, successorOf } from './roster.ts'
+import { warningsOf } from './report.ts'
+import { readRoster } from './roster.ts'
 import type { Identity, ProgramInfo, Roster, TaskInfo, WorkerInfo } from './roster.ts'
+import type { Intake } from './runner.ts'
+import { addingSteps, differenceOf, successorOf, warningsAtStart } from './succession.ts'
 
 /** A lease lasts for five renewals. */
 const MISSED_RENEWALS_MAX = 4
+/** A warning about records is repeated after this time. */
+const REMIND_MS = 600_000
 
 /** The settings of a worker, with their defaults filled in. */
 export interface Settings extends Identity {
@@ -45,9 +52,14 @@ export class Member {
   readonly settings: Settings
   readonly gateway: Gateway
   readonly #isStepping: boolean
-  #program: ProgramInfo | undefined
-  /** The highest revision that workers of another program had when this one first saw them. */
-  #rivalRevision: number | undefined
+  /** The entry `program`, once it is this program's. */
+  stored: ProgramInfo | undefined
+  /** The program that its tasks run. */
+  program: Program
+  intake: Intake = 'all'
+  /** The entries of all tasks at the last `report`. */
+  tasks: readonly TaskInfo[] = []
+  readonly #warnedMs = new Map<string, number>()
   #renewedMs = 0
   #renewals = 0
   /** The entry of each task's worker, and `#renewals` when that entry was new. */
@@ -56,11 +68,8 @@ export class Member {
   constructor(settings: Settings, gateway: Gateway, isStepping: boolean) {
     this.settings = settings
     this.gateway = gateway
+    this.program = settings.program
     this.#isStepping = isStepping
-  }
-
-  get starts(): ProgramInfo['starts'] {
-    return this.#program?.starts ?? {}
   }
 
   get isRenewalDue(): boolean {
@@ -71,10 +80,10 @@ export class Member {
   async survey(isRemote: boolean): Promise<Layout> {
     const layout = new Layout(this.gateway, this.settings.name, this.settings.program)
     // A worker that has slept through a deletion must not create anything again.
-    if (this.#program !== undefined) await this.roster()
+    if (this.stored !== undefined) await this.roster()
     await layout.begin()
-    while (this.#program === undefined) this.#program = await this.#register(layout.tasks)
-    await layout.complete(this.#program.tasks, isRemote)
+    while (this.stored === undefined) await this.#register(layout, isRemote)
+    await layout.complete(this.stored.tasks, isRemote)
     return layout
   }
 
@@ -82,7 +91,7 @@ export class Member {
   async roster(): Promise<Roster> {
     const { name } = this.settings
     const roster = await readRoster(this.gateway, name).catch(orMissing)
-    if (roster && JSON.stringify(roster.program?.value) === JSON.stringify(this.#program))
+    if (roster && JSON.stringify(roster.program?.value) === JSON.stringify(this.stored))
       return this.#withGrace(roster)
     throw new ProcessorError(
       `The processor '${name}' was reset, deleted or given another program: ` +
@@ -115,9 +124,19 @@ export class Member {
     return isApplied
   }
 
+  /** Warns of the records that the tasks have dropped since the last call, or hold. */
+  report(tasks: readonly TaskInfo[]): void {
+    for (const text of warningsOf(this.tasks, tasks, this.program.idleMs)) {
+      if (Date.now() < (this.#warnedMs.get(text) ?? -Infinity) + REMIND_MS) continue
+      this.#warnedMs.set(text, Date.now())
+      this.settings.onWarning(text)
+    }
+    this.tasks = tasks
+  }
+
   /** Returns all leases, with the last status of each task. If that fails, they expire. */
   async leave(statusOf: (task: number) => Partial<TaskInfo> | undefined): Promise<void> {
-    if (this.#program === undefined) return
+    if (this.stored === undefined) return
     try {
       const roster = await this.roster()
       const tasks = new Map<number, TaskInfo>()
@@ -149,31 +168,60 @@ export class Member {
   }
 
   get #heartbeat(): Change<unknown> {
-    const value = { isStepping: this.#isStepping }
+    const value = { isStepping: this.#isStepping, isLeaving: this.intake !== 'all' }
     return { key: `worker/${this.id}`, value, ttlMs: this.settings.leaseMs }
   }
 
-  async #register(defaultTasks: number): Promise<ProgramInfo | undefined> {
-    const { name, program, version } = this.settings
-    const { program: stored, workers } = await readRoster(this.gateway, name)
-    const difference = stored && differenceOf(stored.value, program, version)
-    const value = successorOf(stored?.value, program, this.settings, defaultTasks)
-    if (difference && workers.size > 0) {
-      const text =
-        `Another program runs under the name '${name}'. ${difference}. ` +
-        'Stop its workers first, or choose another name.'
-      // Workers that have crashed expire. Only a renewal proves that one lives.
-      const revision = Math.max(...[...workers.values()].map((row) => row.revision))
-      throw revision > (this.#rivalRevision ??= revision) ? new ProcessorError(text) : passing(text)
+  /** Sets `stored`, unless the table has changed meanwhile. */
+  async #register(layout: Layout, isRemote: boolean): Promise<void> {
+    const { gateway, settings } = this
+    const { name, program, version } = settings
+    const { program: row, workers, tasks } = await readRoster(gateway, name)
+    const stored = row?.value
+    const value = successorOf(stored, program, settings, layout.tasks)
+    const difference = stored?.tasks ? differenceOf(stored, program, version) : null
+    const isOlder = stored?.tasks && stored.programs === undefined
+    if ((difference ?? isOlder) && workers.size > 0) {
+      const text = `Another program runs under the name '${name}'. ${difference ?? 'It uses an older release'}`
+      throw passing(`${text}. This one takes over once that has stopped`)
     }
-    if (JSON.stringify(value) === JSON.stringify(stored?.value)) return value
-    const put: Change<unknown> = { key: 'program', value, ifRevision: stored?.revision ?? 'absent' }
-    return (await change(this.gateway, name, [put, this.#heartbeat])) ? value : undefined
+    const keepsSteps = value.states?.every(([, { leftAt }]) => leftAt !== value.serial)
+    if (stored && difference && !(keepsSteps && settings.continues.includes(stored.version))) {
+      // A worker that wakes up must then take its task anew, which this one notices.
+      const releases = [...tasks.values()].flatMap(({ key, revision: ifRevision, value: task }) =>
+        task.worker === null ? [] : { key, ifRevision, value: released(task) },
+      )
+      if (releases.length > 0) return void (await change(gateway, name, releases))
+      await layout.complete(stored.tasks, isRemote)
+      await fenceAtRest(gateway, layout, stored.version)
+    }
+    const checks = Array.from({ length: value.tasks }, (_, task): Change<unknown> => {
+      return { op: 'check', key: `task/${task}`, ifRevision: tasks.get(task)?.revision ?? 'absent' }
+    })
+    const put: Change<unknown> = { key: 'program', value, ifRevision: row?.revision ?? 'absent' }
+    const isSame = JSON.stringify(value) === JSON.stringify(stored)
+    if (!isSame && !(await change(gateway, name, [put, ...checks, this.#heartbeat]))) return
+    const adding = addingSteps(program, value).map((step) => step.name)
+    const keepsQuotes = stepsOf(program, 'stateful').some((step) =>
+      value.inherited?.includes(step.name),
+    )
+    this.stored = value
+    this.program = { ...planOf(program, adding), keepsQuotes }
+    this.tasks = [...tasks.values()].map((task) => task.value)
+    for (const text of warningsAtStart(program, value)) settings.onWarning(text)
   }
 }
 
 /** Returns the entry of a task that its worker gives up. A failure stays visible. */
-export const released = (task: TaskInfo): TaskInfo =>
-  task.phase === 'failed'
-    ? { ...task, worker: null }
-    : { worker: null, phase: 'stopped', counts: task.counts }
+export function released(task: TaskInfo): TaskInfo {
+  const { phase, counts, steps, skip, error } = task
+  const isFailed = phase === 'failed' || error?.record !== undefined
+  return {
+    worker: null,
+    phase: isFailed ? 'failed' : 'stopped',
+    counts,
+    steps,
+    skip,
+    ...(isFailed && { error }),
+  }
+}

@@ -131,11 +131,18 @@ export class Outbox {
   /** Returns the body: a line of JSON, and then the batches that it lists. */
   encode(group: string, offsets: readonly NewOffset[]): Uint8Array<ArrayBuffer> {
     const late = new Batches()
-    for (const held of this.#held.values())
-      late.add(this.#layout.topic(held.target.topic), held.partition, held.record, held)
+    for (const held of this.#held.values()) {
+      const { target, partition, record } = held
+      // The broker takes a key for JSON if it begins with a quote.
+      const isQuoted =
+        record.key?.[0] === '"' && target.registry && this.#layout.keyed.has(target.topic)
+      const content = isQuoted ? { ...record, key: JSON.stringify(record.key) } : record
+      late.add(this.#layout.topic(target.topic), partition, content, held)
+    }
     this.#encoded = [...this.#batches.all, ...late.all]
     const batches = this.#encoded.map(({ topic, partition, registry }) => {
-      return { topic, partition, ...registry }
+      const hasKeys = registry !== undefined && this.#layout.keyed.has(topic)
+      return { topic, partition, ...registry, ...(hasKeys && { keySchema: 'latest' }) }
     })
     const head = new TextEncoder().encode(`${JSON.stringify({ group, offsets, batches })}\n`)
     const parts = [head, ...this.#encoded.map(({ builder }) => builder.finish())]

@@ -1,11 +1,13 @@
 // Drives one task against a cluster: it fetches, processes and commits, all three at once. One
 // commit is under way while the next is collected. A runner does not survive an error. Its worker
 // starts another, which continues from the last commit.
+import type { Input } from '../core/clocks.ts'
 import { ProcessorError } from '../core/error.ts'
-import { failureOf, writeDeadLetter } from '../core/failures.ts'
-import { targetsOf, type Program } from '../core/graph.ts'
+import { failureOf, placeOf, writeDeadLetter } from '../core/failures.ts'
+import { targetsOf, type Program, type Target } from '../core/graph.ts'
+import type { Progress } from '../core/progress.ts'
 import type { Message } from '../core/shuffle.ts'
-import { Task, type Counts, type Input, type Progress } from '../core/task.ts'
+import { Task } from '../core/task.ts'
 import { NO_TIME } from '../core/time.ts'
 import { Alarm } from './alarm.ts'
 import type { Changelog } from './changelog.ts'
@@ -14,6 +16,7 @@ import { passing, refusalOf, type Gateway } from './gateway.ts'
 import { limitHeap } from './heap.ts'
 import { shuffleTopicOf, type Layout } from './layout.ts'
 import { Outbox } from './outbox.ts'
+import type { TaskInfo } from './roster.ts'
 
 /** How long a task computes before it lets others run. */
 const SLICE_MS = 20
@@ -24,7 +27,10 @@ const KEEP_ALIVE_MS = 3_600_000
 const START_MS = 1000
 /** When to look again at a partition that a probe has found to be longer. */
 const RECHECK_MS = 1000
-const EFFECTS_MAX = 64
+/** A call of a user's function hangs after this time. */
+const HANG_MS = 15_000
+/** Streams pause while this many records wait for a table. */
+const HELD_MAX = 20_000
 /** The records read from one partition before the one that is furthest behind is chosen again. */
 const RUN_RECORDS = 256
 const PAGE_BYTES = 512 << 10
@@ -37,7 +43,10 @@ export interface Barrier {
   readonly delivered?: number
 }
 
-/** Dependencies of a runner. The changelog is open. */
+/** The inputs that a runner reads. One that drains reads only the tables for which joins wait. */
+export type Intake = 'all' | 'tables' | 'none'
+
+/** Dependencies of a runner. The changelog is open, and the program is planned. */
 export interface RunnerDeps {
   readonly index: number
   readonly program: Program
@@ -50,6 +59,8 @@ export interface RunnerDeps {
   readonly starts: Readonly<Record<string, number>>
   /** The runner does all work before this record. */
   readonly barrier: Barrier | undefined
+  readonly skips: ReadonlyMap<string, Target>
+  intake(): Intake
 }
 
 interface Inlet {
@@ -60,15 +71,18 @@ interface Inlet {
   /** The times to adopt once the feed has reached `end`. */
   offer: { readonly times: readonly number[]; end: number } | null
   probedMs: number
+  /** The timestamp of its last record, unless that is ahead. */
+  timestamp: number
 }
 
 const keyOf = ({ from, sequence }: Message): string => `${from} ${sequence}`
-const timeOf = ({ input }: Inlet): number => input.clocks[0]?.saved.time ?? NO_TIME
+const timeOf = ({ input, timestamp }: Inlet): number =>
+  input.isAwaited ? -Infinity : (input.allClocks[0]?.saved.time ?? timestamp)
 
 /** One task, from its takeover to its first error. */
 export class Runner {
-  /** The counts of the last commit. */
-  counts: Counts
+  /** The numbers of the last commit. */
+  committed: Required<Pick<TaskInfo, 'counts' | 'steps'>> & { readonly hasSkipped?: boolean }
   /** Set if a record from another task has failed. */
   failedAt: Barrier | undefined
   readonly #deps: RunnerDeps
@@ -88,19 +102,21 @@ export class Runner {
   #sliceEndMs = 0
   #isReceiving = false
   #isStopping = false
+  #hasMore = true
 
   constructor(deps: RunnerDeps) {
     const { index, program, layout, gateway, changelog, barrier } = deps
     const { state, progress } = changelog
     const shuffle = layout.topic(shuffleTopicOf(layout.name))
     this.#deps = deps
-    this.counts = { ...progress.counts }
     this.#outbox = new Outbox(layout)
     this.#task = new Task(program, {
       index,
       state,
       progress,
-      partitionsOf: (topic) => layout.topic(topic).partitions,
+      inherited: changelog.inherited,
+      skips: deps.skips,
+      topicOf: (topic) => layout.topic(topic),
       now: () => this.#nowMs,
       bytes: () => this.#outbox.bytes,
       mustPause: () => this.#mustPause() || (this.#isReceiving && this.#isShuffleBarred),
@@ -109,16 +125,19 @@ export class Runner {
         this.#outbox.append(shuffle, task, [keyOf(message), JSON.stringify(message)], this.#nowMs),
       waitFor: (effect) => {
         this.#effects++
-        void this.#watch(effect.then(() => this.#effects--))
+        void this.#watch(
+          effect.catch((error: unknown) => this.#failures.push(error)).then(() => this.#effects--),
+        )
       },
     })
-    const placeOf = (topic: string, partition: number) => {
-      const position = changelog.positionIn(topic, partition)
+    this.committed = { counts: { ...progress.counts }, steps: this.#task.steps }
+    const startOf = (topic: string, partition: number, reader?: string) => {
+      const position = changelog.positionIn(topic, partition, reader)
       const start = deps.starts[`${layout.topic(topic).id} ${partition}`]
       return { topic, partition, position: position ?? start }
     }
     this.#shuffle = new Feed(gateway, {
-      ...placeOf(shuffle.name, index),
+      ...startOf(shuffle.name, index),
       pageBytes: PAGE_BYTES,
       skipsGaps: false,
     })
@@ -127,14 +146,15 @@ export class Runner {
       const { source, partition } = input
       const { skipsGaps } = source
       const feed = new Feed(gateway, {
-        ...placeOf(source.topic, partition),
+        ...startOf(source.topic, partition, source.reader),
         pageBytes,
         source,
         skipsGaps,
       })
       const isBarred = barrier?.topic === source.topic && barrier.partition === partition
       const stopAt = isBarred ? Number(barrier.offset) : Infinity
-      return { input, feed, stopAt, offer: null, probedMs: 0 }
+      input.position.time = feed.position
+      return { input, feed, stopAt, offer: null, probedMs: 0, timestamp: NO_TIME }
     })
     this.#feeds = [this.#shuffle, ...this.#inlets.map(({ feed }) => feed)]
     this.#committedPlace = this.#place
@@ -144,20 +164,51 @@ export class Runner {
     return this.#deps.changelog.progress
   }
 
-  /** The wall time at which a timer or an idle partition may give the task work. */
+  /** The wall time at which a timer, a window or an idle partition may give the task work. */
   get wakeAtMs(): number {
-    const probes = this.#inlets.map((one) =>
-      one.offer ? Date.now() + RECHECK_MS : this.#probeAtMs(one),
-    )
-    return Math.min(this.#task.timerAtMs, ...probes)
+    const soonMs = Date.now() + RECHECK_MS
+    const probes = this.#inlets.map((one) => (one.offer ? soonMs : this.#probeAtMs(one, 0, true)))
+    const dueAtMs = this.heldBy === undefined ? Math.max(soonMs, this.#task.dueAtMs) : soonMs
+    return Math.min(this.#task.timerAtMs, dueAtMs, ...probes)
   }
 
   /** Whether everything before the barrier is committed, as far as the runner has fetched. */
   get isSettled(): boolean {
-    const isRead = ({ feed, stopAt }: Inlet): boolean =>
-      feed.isAtEnd || (feed.peek()?.offset ?? -1) >= stopAt
-    const isDone = this.#isShuffleBarred || (this.#shuffle.isAtEnd && this.#inlets.every(isRead))
-    return isDone && !this.#isChanged && this.#committing === null
+    const isRead = (inlet: Inlet): boolean =>
+      !this.#takes(inlet) || inlet.feed.isAtEnd || (inlet.feed.peek()?.offset ?? -1) >= inlet.stopAt
+    const isDone = this.#shuffle.isAtEnd && !this.#hasMore && this.#inlets.every(isRead)
+    return (isDone || this.#isShuffleBarred) && !this.#isChanged && this.#committing === null
+  }
+
+  /** A step whose records wait for a table. */
+  get heldBy(): string | undefined {
+    return [...this.#task.gates].find(([, gate]) => gate.backlog > 0)?.[0].name
+  }
+
+  /** Describes the oldest call of a user's function if that hangs. */
+  get hanging(): TaskInfo['error'] {
+    for (const { step, pending } of this.#task.effects) {
+      for (const { item, startMs: atMs = Infinity } of pending) {
+        if (Date.now() < atMs + HANG_MS) continue
+        const place = placeOf(step.label, {
+          key: item.key,
+          timestamp: item.timestamp,
+          origin: item,
+        })
+        const remedy = "give it a timeout, or run 'stratalog processor skip NAME'"
+        return {
+          ...place,
+          atMs,
+          message: `Step ${place.record} hangs, and its task waits: ${remedy}.`,
+        }
+      }
+    }
+    return undefined
+  }
+
+  /** Makes `run` look at its intake. */
+  wake(): void {
+    this.#alarm.ring()
   }
 
   /** Makes `run` commit and return. */
@@ -168,6 +219,7 @@ export class Runner {
 
   /** Makes `run` or `turn` throw, even if a side effect hangs. */
   abort(): void {
+    for (const effects of this.#task.effects) effects.close()
     this.#failures.push(passing('A request or a side effect has not ended in time'))
     this.#alarm.ring()
   }
@@ -181,7 +233,8 @@ export class Runner {
       const hasMore = await this.#work()
       if (hasMore) limitHeap()
       for (const feed of this.#feeds) if (feed.hasRoom) void this.#watch(feed.fetch(POLL_MS))
-      for (const probe of this.#probe(this.#deps.commitMs)) void this.#watch(probe)
+      for (const probe of [...this.#probe(this.#deps.commitMs), ...this.#askGates()])
+        void this.#watch(probe)
       const commitAtMs = (): number => {
         if (this.#committing !== null) return Infinity
         if (this.#isChanged) return this.#committedMs + this.#deps.commitMs
@@ -200,19 +253,29 @@ export class Runner {
    * piece of work. Returns whether there was any.
    */
   async turn(untilMs: number): Promise<boolean> {
-    const probed = this.#inlets.flatMap(({ feed, offer }) => (offer ? feed : []))
-    const isWanted = (feed: Feed): boolean =>
-      feed.peek() === null && (feed === this.#shuffle || !feed.isAtEnd || probed.includes(feed))
+    const isWanted = (inlet: Inlet): boolean =>
+      this.#takes(inlet) && (!inlet.feed.isAtEnd || inlet.offer !== null || inlet.input.isAwaited)
+    const feeds = [this.#shuffle, ...this.#inlets.filter(isWanted).map(({ feed }) => feed)]
+    // The ends come first, so that the pages reach them.
+    await Promise.all(this.#askGates())
     await Promise.all([
-      ...this.#feeds.filter(isWanted).map((feed) => feed.fetch(0)),
+      ...feeds.filter((feed) => feed.peek() === null).map((feed) => feed.fetch(0)),
       ...this.#probe(0),
     ])
     const before = this.#task.handled
-    while ((await this.#work()) && (Date.now() < untilMs || this.#task.handled === before))
-      if (this.#task.isFull) await this.#commit()
+    do {
+      while ((await this.#work()) && (Date.now() < untilMs || this.#task.handled === before))
+        if (this.#task.isFull) await this.#commit()
+    } while ((await Promise.all(this.#askGates())).length > 0)
     const hasWorked = this.#isChanged || this.#task.handled !== before
     await this.#finish()
     return hasWorked
+  }
+
+  /** Waits for the calls that still run, so that they do not overtake those of the next runner. */
+  async outwait(): Promise<void> {
+    const untilMs = Date.now() + HANG_MS
+    while (this.#effects > 0 && Date.now() < untilMs) await this.#alarm.sleep(untilMs - Date.now())
   }
 
   /** Resolves once no commit is under way. */
@@ -222,7 +285,8 @@ export class Runner {
 
   /** A number that rises with every record, timer and skipped offset. */
   get #place(): number {
-    const { handled } = this.#task
+    let { handled } = this.#task
+    for (const gate of this.#task.gates.values()) handled += gate.saved.released
     return this.#feeds.reduce((sum, { position }) => sum + Math.max(0, position), handled)
   }
 
@@ -234,8 +298,9 @@ export class Runner {
   get #hasNewStart(): boolean {
     const { changelog } = this.#deps
     return this.#inlets.some(
-      ({ feed }) =>
-        feed.position >= 0 && changelog.positionIn(feed.topic, feed.partition) === undefined,
+      ({ feed, input }) =>
+        feed.position >= 0 &&
+        changelog.positionIn(feed.topic, feed.partition, input.source.reader) === undefined,
     )
   }
 
@@ -247,7 +312,25 @@ export class Runner {
 
   #mustPause(): boolean {
     this.#nowMs = Date.now()
-    return this.#nowMs > this.#sliceEndMs || this.#task.isFull || this.#effects >= EFFECTS_MAX
+    return this.#nowMs > this.#sliceEndMs || this.#task.isFull || this.#isCrowded
+  }
+
+  get #isCrowded(): boolean {
+    return this.#effects > 0 && this.#task.effects.some(({ isFull }) => isFull)
+  }
+
+  #takes({ input }: Inlet): boolean {
+    const intake = this.#deps.intake()
+    return intake === 'all' || (intake === 'tables' && input.isAwaited)
+  }
+
+  #askGates(): Promise<void>[] {
+    const { layout } = this.#deps
+    const probes = [...this.#task.gates.values()].flatMap((gate) => gate.ask() ?? [])
+    return probes.map(async (probe) => {
+      const ends = probe.topics.map(async (topic) => [topic, await layout.endsOf(topic)] as const)
+      probe.ends = new Map(await Promise.all(ends))
+    })
   }
 
   /** Keeps a failure for the loop, and wakes it. */
@@ -256,9 +339,9 @@ export class Runner {
     this.#alarm.ring()
   }
 
-  async #awaitEffects(leftMax: number): Promise<void> {
-    if (this.#effects <= leftMax) return
-    while (this.#effects > leftMax) {
+  async #awaitEffects(waits: () => boolean): Promise<void> {
+    if (!waits()) return
+    while (waits()) {
       this.#checkFailures()
       await this.#alarm.sleep(Infinity)
     }
@@ -278,6 +361,7 @@ export class Runner {
     this.#checkFailures()
     this.#nowMs = Date.now()
     this.#sliceEndMs = this.#nowMs + SLICE_MS
+    task.isDraining = this.#deps.intake() !== 'all'
     const before = task.handled
     const isDone = task.advance() && this.#receive() && this.#read() && task.advance()
     const isMissing = state.missingKeys.size + state.missingRanges.size > 0
@@ -288,8 +372,8 @@ export class Runner {
       this.#checkFailures()
       await changelog.fetchMissing()
     }
-    await this.#awaitEffects(EFFECTS_MAX - 1)
-    return !isDone
+    await this.#awaitEffects(() => this.#isCrowded)
+    return (this.#hasMore = !isDone)
   }
 
   #receive(): boolean {
@@ -321,9 +405,12 @@ export class Runner {
     // Messages come first, which bounds their backlog and ends a detour to the task itself.
     const isLocal = this.#deps.changelog.state.store !== null
     while (this.#shuffle.isAtEnd && !(isLocal && task.isLooping)) {
+      const isHeld = [...task.gates.values()].some(({ backlog }) => backlog > HELD_MAX)
       let next: Inlet | undefined
       for (const inlet of this.#inlets) {
+        if (!this.#takes(inlet) || (isHeld && !inlet.input.isAwaited)) continue
         const isReady = (inlet.feed.peek()?.offset ?? Infinity) < inlet.stopAt
+        inlet.input.position.time = inlet.feed.position
         if (isReady && (next === undefined || timeOf(inlet) < timeOf(next))) next = inlet
         this.#adopt(inlet)
       }
@@ -334,15 +421,19 @@ export class Runner {
         if (record === null || record.offset >= stopAt) break
         if (this.#mustPause()) return false
         task.read(input, record)
-        feed.position = record.offset + 1
+        input.position.time = feed.position = record.offset + 1
+        next.timestamp = Math.min(record.timestamp, this.#nowMs)
       }
     }
     return true
   }
 
-  #probeAtMs({ input, offer, probedMs }: Inlet, everyMs = 0): number {
-    if (offer !== null) return Infinity
-    return Math.max(probedMs + everyMs, Math.min(...input.clocks.map((one) => one.offerAtMs)))
+  #probeAtMs({ input, offer, probedMs }: Inlet, everyMs: number, rests = false): number {
+    if (offer !== null || this.#deps.intake() !== 'all') return Infinity
+    return Math.max(
+      probedMs + everyMs,
+      Math.min(...input.allClocks.map((one) => one.offerAtMs(rests))),
+    )
   }
 
   /** Asks for the ends of the partitions that seem idle and hold the time back. */
@@ -350,7 +441,10 @@ export class Runner {
     const nowMs = Date.now()
     const due = this.#inlets.filter((inlet) => this.#probeAtMs(inlet, everyMs) <= nowMs)
     return due.map(async (inlet) => {
-      const offer = { times: inlet.input.clocks.map((clock) => clock.offer(nowMs)), end: Infinity }
+      const offer = {
+        times: inlet.input.allClocks.map((clock) => clock.offer(nowMs)),
+        end: Infinity,
+      }
       inlet.offer = offer
       inlet.probedMs = nowMs
       offer.end = await inlet.feed.probe()
@@ -362,7 +456,7 @@ export class Runner {
     if (offer === null || feed.position < offer.end) return
     inlet.offer = null
     // A partition that has had a record meanwhile offers nothing now.
-    for (const [at, clock] of input.clocks.entries())
+    for (const [at, clock] of input.allClocks.entries())
       clock.adopt(Math.min(offer.times[at] ?? NO_TIME, clock.offer(this.#nowMs)))
   }
 
@@ -370,18 +464,24 @@ export class Runner {
   async #commit(): Promise<void> {
     const { changelog, layout } = this.#deps
     await this.#committing
-    await this.#awaitEffects(0)
+    await this.#awaitEffects(() => this.#effects > 0)
     this.#checkFailures()
     this.#task.flush()
     const outbox = this.#outbox
-    const counts = { ...changelog.progress.counts }
+    const { steps, hasClocks, failures } = this.#task
+    const committed = {
+      counts: { ...changelog.progress.counts },
+      steps,
+      hasSkipped: failures.hasSkipped,
+    }
+    const facts = { feeds: this.#feeds, hasClocks, heldBy: this.heldBy }
     this.#outbox = new Outbox(layout)
     this.#committedMs = Date.now()
     this.#committedPlace = this.#place
-    const commit = changelog.commit(outbox, this.#feeds, (error) => this.#amend(outbox, error))
+    const commit = changelog.commit(outbox, facts, (error) => this.#amend(outbox, error))
     this.#committing = this.#watch(
       commit.then(() => {
-        this.counts = counts
+        this.committed = committed
         this.#committing = null
       }),
     )

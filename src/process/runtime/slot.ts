@@ -2,6 +2,7 @@
 // After a record has failed, one more runner commits everything before that record.
 import { StratalogError } from '../../client/error.ts'
 import { ProcessorError, messageOf } from '../core/error.ts'
+import type { Target } from '../core/graph.ts'
 import { Changelog } from './changelog.ts'
 import { Gateway, passing, refusalOf } from './gateway.ts'
 import type { Layout } from './layout.ts'
@@ -34,32 +35,55 @@ export class Slot {
   readonly #member: Member
   #gateway: Gateway | null = null
   #changelog: Changelog | null = null
-  #counts: TaskInfo['counts']
+  #numbers: Pick<TaskInfo, 'counts' | 'steps'>
+  /** The record that an operator has skipped, and those that are too large. */
+  #skip: string | undefined
+  readonly #oversized = new Set<string>()
   #barrier: Barrier | undefined
+  #isOversized = false
   #failures = 0
   #failedMs = 0
 
-  constructor(member: Member, index: number, counts: TaskInfo['counts']) {
+  constructor(member: Member, index: number, { counts, steps, skip }: TaskInfo) {
     this.#member = member
     this.index = index
-    this.#counts = counts
+    this.#numbers = { counts, steps }
+    this.#skip = skip
   }
 
   get status(): TaskInfo {
     const { failure, setback, runner } = this
-    const base = { worker: this.#member.id, counts: runner?.counts ?? this.#counts }
+    const { counts, steps } = runner?.committed ?? this.#numbers
+    const skip = runner?.committed.hasSkipped ? undefined : this.#skip
+    const base = { worker: this.#member.id, counts, steps, skip }
     const cause = failure ?? setback
-    if (cause === null) return { ...base, phase: runner ? 'running' : 'restoring' }
-    const { step, topic, partition, offset } = cause as ProcessorError
-    const error = { message: cause.message, step, topic, partition, offset, atMs: this.#failedMs }
+    if (cause === null && runner === null) return { ...base, phase: 'restoring' }
+    if (cause === null)
+      return { ...base, phase: 'running', drain: this.#drain, error: runner?.hanging }
+    const { step, topic, partition, offset, record } = cause as ProcessorError
+    const place = { step, topic, partition, offset, record }
+    const error = { ...place, message: cause.message, atMs: this.#failedMs }
     return { ...base, phase: failure ? 'failed' : 'retrying', error }
+  }
+
+  get #drain(): TaskInfo['drain'] {
+    if (this.#member.intake === 'all') return undefined
+    return this.runner?.heldBy ? 'holding' : this.runner?.isSettled ? 'done' : 'busy'
+  }
+
+  /** Takes an operator's wish from the task's entry. Returns whether the runner must end for it. */
+  learn({ skip }: TaskInfo): boolean {
+    if (skip === undefined || skip === this.#skip) return false
+    this.#skip = skip
+    return true
   }
 
   /** Takes the task over. Without a `directory`, its state stays at the brokers. */
   async open(layout: Layout, directory: string | null): Promise<Runner> {
     const { index } = this
     const member = this.#member
-    const { program, commitMs } = member.settings
+    const { program } = member
+    const { commitMs } = member.settings
     const cacheBytes = member.settings.cacheBytes / layout.tasks / 2
     const gateway = (this.#gateway = new Gateway(member.gateway, undefined, true))
     const copy = directory === null ? null : openCopy(directory, index, cacheBytes)
@@ -67,8 +91,11 @@ export class Slot {
     await changelog.open(async () => {
       if (holderOf(await member.roster(), index) !== member.id)
         throw passing('Another worker has taken the task')
-    })
-    const settings = { commitMs, cacheBytes, starts: member.starts, barrier: this.#barrier }
+    }, member.stored?.inherited ?? [])
+    const skips = new Map([...this.#oversized].map((one) => [one, program.deadLetters as Target]))
+    if (this.#skip !== undefined) skips.set(this.#skip, await layout.skipped())
+    const places = { starts: member.stored?.starts ?? {}, barrier: this.#barrier, skips }
+    const settings = { commitMs, cacheBytes, ...places, intake: () => member.intake }
     this.setback = null
     return (this.runner = new Runner({ index, program, layout, gateway, changelog, ...settings }))
   }
@@ -85,7 +112,10 @@ export class Slot {
     this.#changelog = null
     this.abort()
     await this.runner?.idle()
-    this.#counts = this.status.counts
+    const { counts, steps, skip } = this.status
+    this.#numbers = { counts, steps }
+    this.#skip = skip
+    if (this.runner?.committed.hasSkipped && !this.#isOversized) this.#oversized.clear()
     this.runner = null
     try {
       changelog?.close()
@@ -105,6 +135,12 @@ export class Slot {
     if (isPassing(error)) {
       this.setback = error as Error
       this.readyAtMs = nowMs + retryMsOf(this.#failures++, error)
+      return
+    }
+    const { record = '', isOversized = false } = error as ProcessorError
+    this.#isOversized = isOversized
+    if (isOversized && this.#member.program.deadLetters && !this.#oversized.has(record)) {
+      this.#oversized.add(record)
       return
     }
     const isFirstRecord =

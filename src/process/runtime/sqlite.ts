@@ -54,6 +54,8 @@ export function openCopy(directory: string, task: number, cacheBytes: number): L
     const path = `${directory}/task-${task}.${slot}.db`
     let database: DatabaseSync | undefined
     try {
+      // The directory may have been cleaned away.
+      process.getBuiltinModule('node:fs').mkdirSync(directory, { recursive: true, mode: 0o700 })
       database = new (loadSqlite())(path)
       return new LocalCopy(path, database, cacheBytes)
     } catch (cause) {

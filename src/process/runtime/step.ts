@@ -1,7 +1,9 @@
 // A worker for one bounded piece of work. It keeps nothing between calls and needs no disk: the
 // changelogs are tables, from which it reads only the keys that new records and due timers touch.
 // It takes all free tasks, gives each a turn until none has work, and returns the leases.
-import { totalOf, type Counts } from '../core/task.ts'
+// It finishes the records that it has read even after its budget, so that any program can follow.
+import { stepsOf } from '../core/graph.ts'
+import { totalOf, type Counts } from '../core/progress.ts'
 import { Alarm } from './alarm.ts'
 import { Gateway } from './gateway.ts'
 import type { Layout } from './layout.ts'
@@ -9,8 +11,8 @@ import { Member, type Settings } from './member.ts'
 import { holderOf, type TaskInfo } from './roster.ts'
 import { Slot, isPassing, retryMsOf } from './slot.ts'
 
-/** The share of the budget in which work is started. The rest is for the last commit. */
-const WORK_SHARE = 0.8
+/** The share of the budget in which work is started. The rest is for finishing it. */
+const WORK_SHARE = 0.7
 /** How long after the budget a silent gateway is given up. */
 const OVERRUN_MS_MAX = 10_000
 const BUSY_WAKE_MS = 1000
@@ -25,21 +27,22 @@ export interface StepResult extends Readonly<Counts> {
 
 /** One call of `Processor.step`. */
 export class Stepper {
-  readonly #member: Member
+  readonly member: Member
   readonly #budgetMs: number
-  readonly #untilMs: number
+  #untilMs: number
   readonly #slots = new Map<number, Slot>()
+  #roster: [task: number, info: TaskInfo][] = []
   readonly #before = new Map<Slot, Counts>()
 
   constructor(settings: Settings, gateway: Gateway, budgetMs: number) {
-    this.#member = new Member(settings, new Gateway(gateway), true)
+    this.member = new Member(settings, new Gateway(gateway), true)
     this.#budgetMs = budgetMs
     this.#untilMs = Date.now() + WORK_SHARE * budgetMs
   }
 
   /** Throws a lasting failure, or a passing one that has outlasted the budget. */
   async run(): Promise<StepResult> {
-    const member = this.#member
+    const { member } = this
     const abort = (): void => {
       member.gateway.close()
       for (const slot of this.#slots.values()) slot.abort()
@@ -56,14 +59,26 @@ export class Stepper {
       let hasWork = true
       do hasWork = await this.#retrying(round)
       while (hasWork && Date.now() < this.#untilMs)
+      this.#untilMs += (1 - WORK_SHARE) * this.#budgetMs + OVERRUN_MS_MAX / 2
+      const hasState = stepsOf(member.program, 'stateful').length > 0
+      for (let isBusy = hasWork && hasState; isBusy && Date.now() < this.#untilMs;) {
+        member.intake = this.#isHolding ? 'tables' : 'none'
+        isBusy = (await this.#retrying(round)) || (member.intake === 'none' && this.#isHolding)
+      }
+      member.intake = 'all'
       for (const { failure } of this.#slots.values()) if (failure !== null) throw failure
       return this.#result(hasWork, this.#slots.size === layout.tasks)
     } finally {
       await Promise.all([...this.#slots.values()].map((slot) => slot.close()))
+      member.report(this.#roster.map(([task, info]) => this.#slots.get(task)?.status ?? info))
       await member.leave((task) => this.#slots.get(task)?.status)
       clearTimeout(timer)
       abort()
     }
+  }
+
+  get #isHolding(): boolean {
+    return [...this.#slots.values()].some(({ runner }) => runner?.heldBy !== undefined)
   }
 
   async #retrying<T>(work: (isRetry: boolean) => Promise<T>): Promise<T> {
@@ -80,33 +95,42 @@ export class Stepper {
 
   /** Renews the worker, takes the free tasks and drops the lost ones. */
   async #lease({ tasks }: Layout): Promise<void> {
-    const member = this.#member
+    const { member } = this
     const roster = await member.roster()
     const taken = new Map<number, TaskInfo>()
     for (let task = 0; task < tasks; task++) {
-      const counts = (this.#slots.get(task)?.status ?? roster.tasks.get(task)?.value)?.counts
+      const stored = roster.tasks.get(task)?.value
+      const slot = this.#slots.get(task)
+      if (stored && slot?.learn(stored)) await slot.close()
+      const { counts, steps, skip } = slot?.status ?? stored ?? {}
       if ((holderOf(roster, task) ?? member.id) === member.id)
-        taken.set(task, { worker: member.id, phase: 'running', counts })
+        taken.set(task, { worker: member.id, phase: 'running', counts, steps, skip })
       else {
         await this.#slots.get(task)?.close()
         this.#slots.delete(task)
       }
     }
+    this.#roster = [
+      ...new Map([
+        ...[...roster.tasks].map(([task, { value }]) => [task, value] as const),
+        ...taken,
+      ]),
+    ]
     if (!(await member.publish(roster, taken))) return
-    for (const [task, { counts }] of taken)
-      if (!this.#slots.has(task)) this.#slots.set(task, new Slot(member, task, counts))
+    for (const [task, info] of taken)
+      if (!this.#slots.has(task)) this.#slots.set(task, new Slot(member, task, info))
   }
 
   /** Gives each task a turn. Returns whether another round may find work. */
   async #round(layout: Layout): Promise<boolean> {
-    const member = this.#member
+    const { member } = this
     if (member.isRenewalDue) await this.#lease(layout)
     const untilMs = Math.min(this.#untilMs, Date.now() + member.settings.leaseMs / 3)
     const slots = [...this.#slots.values()].filter(({ readyAtMs }) => readyAtMs < Infinity)
     const turns = slots.map(async (slot) => {
       try {
         const runner = slot.runner ?? (await slot.open(layout, null))
-        if (!this.#before.has(slot)) this.#before.set(slot, runner.counts)
+        if (!this.#before.has(slot)) this.#before.set(slot, runner.committed.counts as Counts)
         return (await runner.turn(untilMs)) || !runner.isSettled
       } catch (error) {
         await slot.fail(error)
@@ -139,6 +163,10 @@ export class Stepper {
       ({ runner }) => (runner?.wakeAtMs ?? 0) - Date.now(),
     )
     const waitMs = hasWork ? 0 : Math.max(0, Math.min(hasAll ? Infinity : BUSY_WAKE_MS, ...waits))
-    return { ...counts, done: !hasWork && hasAll, wakeInMs: waitMs < Infinity ? waitMs : null }
+    return {
+      ...counts,
+      done: !hasWork && hasAll && !this.#isHolding,
+      wakeInMs: waitMs < Infinity ? waitMs : null,
+    }
   }
 }

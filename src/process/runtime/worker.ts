@@ -1,11 +1,17 @@
 // A worker that keeps running. Four times a second it reads the processor's table, gives up the
 // tasks beyond its share and takes free ones. All workers compute the same shares, so none leads.
+//
+// The last workers to stop first drain: they read no more, and finish the records that are under
+// way between tasks. Any program can then follow (handover.ts).
 import { ProcessorError, messageOf, reasonOf } from '../core/error.ts'
+import { stepsOf } from '../core/graph.ts'
 import { Alarm } from './alarm.ts'
 import { Gateway, refusalOf } from './gateway.ts'
+import { isAtRest } from './handover.ts'
 import { MissingInput, type Layout } from './layout.ts'
 import { Member, released, type Settings } from './member.ts'
-import { holderOf, shareOf, type Roster, type TaskInfo } from './roster.ts'
+import type { Row } from './remote.ts'
+import { holderOf, shareOf, type Roster, type TaskInfo, type WorkerInfo } from './roster.ts'
 import { Slot, isPassing, retryMsOf } from './slot.ts'
 import { directoryOf } from './sqlite.ts'
 
@@ -14,6 +20,8 @@ const TICK_MS = 250
 const SURVEY_MS = 10_000
 /** How long the last commits may take at a stop, and the work before a failed record. */
 const STOP_MS_MAX = 10_000
+const DRAIN_MS_MAX = 20_000
+const DRAIN_TICK_MS = 30
 const SETTLED_TICKS = 3
 const WARN_MS = 30_000
 /** A silent gateway must be left before the lease ends. */
@@ -22,7 +30,7 @@ const TIMEOUT_MS_MIN = 3000
 /** One call of `Processor.run`. */
 export class Worker {
   readonly #settings: Settings
-  readonly #member: Member
+  readonly member: Member
   readonly #alarm = new Alarm()
   readonly #slots = new Map<number, Slot>()
   readonly #running = new Map<Slot, Promise<void>>()
@@ -30,6 +38,7 @@ export class Worker {
   readonly #warned = new Set<string>()
   #directory: string | null = null
   #layout: Layout | null = null
+  #roster: Roster | null = null
   #surveyedMs = 0
   #warnedMs = 0
   #failure: { readonly error: Error; readonly atMs: number; settledTicks: number } | null = null
@@ -38,7 +47,7 @@ export class Worker {
   constructor(settings: Settings, gateway: Gateway) {
     const timeoutMs = Math.max(TIMEOUT_MS_MIN, settings.leaseMs / 3)
     this.#settings = settings
-    this.#member = new Member(settings, new Gateway(gateway, timeoutMs), false)
+    this.member = new Member(settings, new Gateway(gateway, timeoutMs), false)
   }
 
   /** Makes `run` commit, hand its tasks over and return. */
@@ -62,6 +71,7 @@ export class Worker {
           await this.#alarm.sleep(retryMsOf(failures++, error))
         }
       }
+      await this.#drain()
     } finally {
       await this.#leave()
     }
@@ -90,29 +100,66 @@ export class Worker {
     return failure.settledTicks >= SETTLED_TICKS || Date.now() > failure.atMs + STOP_MS_MAX
   }
 
-  async #tick(): Promise<void> {
-    const member = this.#member
-    const layout = await this.#survey()
-    const roster = await member.roster()
-    const changes = this.#plan(roster, layout.tasks)
-    if ((changes.size > 0 || member.isRenewalDue) && !(await member.publish(roster, changes))) {
-      this.#alarm.ring()
-      return
+  async #drain(): Promise<void> {
+    const { member } = this
+    const hasState = stepsOf(member.program, 'stateful').length > 0
+    if (this.#layout === null || this.#failure !== null || !hasState) return
+    member.intake = 'tables'
+    try {
+      for (const untilMs = Date.now() + DRAIN_MS_MAX; Date.now() < untilMs && !this.#failure;) {
+        const { workers } = await this.#tick()
+        const stays = ({ value }: Row<WorkerInfo>): boolean => !value.isLeaving && !value.isStepping
+        // Of two workers that stop at once, one at least sees the other's mark.
+        const isMarked = workers.get(member.id)?.value.isLeaving === true
+        if (isMarked && [...workers.values()].some(stays)) return
+        const states = member.tasks.map(({ phase, drain }) =>
+          phase === 'running' ? drain : 'done',
+        )
+        const isDone = member.intake === 'none' && states.every((state) => state === 'done')
+        if (isMarked && isDone && (await isAtRest(member.gateway, this.#layout))) return
+        member.intake = states.includes('holding') ? 'tables' : 'none'
+        for (const { runner } of this.#slots.values()) runner?.wake()
+        await new Alarm().sleep(DRAIN_TICK_MS)
+      }
+    } catch (error) {
+      if (!isPassing(error)) throw error
     }
-    for (const [task, { worker, counts }] of changes) {
-      if (worker === null) this.#slots.delete(task)
-      else if (!this.#slots.has(task)) this.#slots.set(task, new Slot(member, task, counts))
+    this.#warn('Records may still be under way, so only this program can go on.')
+  }
+
+  async #tick(): Promise<Roster> {
+    const { member } = this
+    const layout = await this.#survey()
+    const roster = (this.#roster = await member.roster())
+    const changes = this.#plan(roster, layout.tasks)
+    const mustMark = this.#isStopping && !roster.workers.get(member.id)?.value.isLeaving
+    this.#report(roster)
+    const isDue = changes.size > 0 || member.isRenewalDue || mustMark
+    if (isDue && !(await member.publish(roster, changes))) {
+      this.#alarm.ring()
+      return roster
+    }
+    for (const [task, info] of changes) {
+      if (info.worker === null) this.#slots.delete(task)
+      else if (!this.#slots.has(task)) this.#slots.set(task, new Slot(member, task, info))
     }
     const share = shareOf(roster, member.id, layout.tasks)
     for (const slot of [...this.#slots.values()].toSpliced(share)) {
       const isReady = !this.#running.has(slot) && slot.readyAtMs <= Date.now()
-      if (isReady && !this.#isStopping) this.#running.set(slot, this.#runSlot(slot, layout))
+      if (isReady) this.#running.set(slot, this.#runSlot(slot, layout))
     }
+    return roster
+  }
+
+  #report({ tasks }: Roster): void {
+    this.member.report(
+      [...tasks].map(([task, { value }]) => this.#slots.get(task)?.status ?? value),
+    )
   }
 
   async #survey(): Promise<Layout> {
     if (this.#layout !== null && Date.now() < this.#surveyedMs + SURVEY_MS) return this.#layout
-    const layout = await this.#member.survey(this.#directory === null)
+    const layout = await this.member.survey(this.#directory === null)
     if (this.#layout?.equals(layout) === false)
       for (const slot of this.#running.keys()) this.#end(slot)
     this.#surveyedMs = Date.now()
@@ -121,20 +168,20 @@ export class Worker {
 
   /** Stops the tasks that must go. Returns the entries to write. */
   #plan(roster: Roster, tasks: number): Map<number, TaskInfo> {
-    const { id, isRenewalDue } = this.#member
+    const { id, isRenewalDue } = this.member
     const changes = new Map<number, TaskInfo>()
     let room = shareOf(roster, id, tasks)
     for (const [task, slot] of this.#slots) {
       const stored = roster.tasks.get(task)?.value
+      if (stored?.worker === id && slot.learn(stored)) this.#end(slot, true)
       const { status } = slot
       if (stored?.worker !== id) {
-        this.#end(slot)
-        slot.abort()
+        this.#end(slot, true)
         this.#slots.delete(task)
       } else if (room-- <= 0) {
         if (this.#running.has(slot)) this.#end(slot)
         else changes.set(task, released(status))
-      } else if (status.phase !== stored.phase || isRenewalDue) {
+      } else if (status.phase !== stored.phase || status.drain !== stored.drain || isRenewalDue) {
         if (JSON.stringify(status) !== JSON.stringify(stored)) changes.set(task, status)
       }
     }
@@ -142,16 +189,16 @@ export class Worker {
       const holder = holderOf(roster, task)
       // A write whose response was lost may have taken a task.
       if (!this.#slots.has(task) && (holder === id || (holder === null && room-- > 0))) {
-        const counts = roster.tasks.get(task)?.value.counts
-        changes.set(task, { worker: id, phase: 'restoring', counts })
+        const { counts, steps, skip } = roster.tasks.get(task)?.value ?? {}
+        changes.set(task, { worker: id, phase: 'restoring', counts, steps, skip })
       }
     }
     return changes
   }
 
-  #end(slot: Slot): void {
+  #end(slot: Slot, isAbrupt = false): void {
     if (this.#running.has(slot)) this.#ending.add(slot)
-    if (slot.runner === null) slot.abort()
+    if (slot.runner === null || isAbrupt) slot.abort()
     else slot.runner.stop()
   }
 
@@ -166,7 +213,10 @@ export class Worker {
       // A topic may have been made anew.
       if (refusalOf(error, 0, 404)) this.#surveyedMs = 0
     }
+    const { runner } = slot
+    const isInterrupted = slot.setback !== null && !this.#isStopping
     await slot.close()
+    if (isInterrupted) await runner?.outwait()
     this.#running.delete(slot)
     this.#ending.delete(slot)
     this.#alarm.ring()
@@ -178,8 +228,9 @@ export class Worker {
     const timer = setTimeout(() => slots.forEach((slot) => slot.abort()), STOP_MS_MAX)
     await Promise.all(this.#running.values())
     clearTimeout(timer)
-    await this.#member.leave((task) => this.#slots.get(task)?.status)
-    this.#member.gateway.close()
+    if (this.#roster !== null) this.#report(this.#roster)
+    await this.member.leave((task) => this.#slots.get(task)?.status)
+    this.member.gateway.close()
   }
 
   #warn(message: string): void {

@@ -1,0 +1,125 @@
+// The calls of one asynchronous step in one task. The calls of a key run one after the other, and
+// those of different keys at once, up to the step's limit. Results leave in the order of their
+// records, so they do not depend on which call was faster.
+import type { Asynchronous } from './graph.ts'
+import type { Item } from './record.ts'
+
+/** A task reads on while a step has fewer unfinished records, or fewer than its limit. */
+const PENDING_MAX = 64
+
+/** The room for calls, which all tasks of a worker share. */
+export class Limit {
+  readonly size: number
+  #taken = 0
+  readonly #waiters: (() => void)[] = []
+
+  constructor(size: number) {
+    this.size = size
+  }
+
+  /** Takes a place, or returns false. */
+  take(): boolean {
+    return this.#taken < this.size && ++this.#taken > 0
+  }
+
+  async wait(): Promise<void> {
+    if (!this.take()) await new Promise<void>((resolve) => this.#waiters.push(resolve))
+  }
+
+  release(): void {
+    const next = this.#waiters.shift()
+    if (next === undefined) this.#taken--
+    else next()
+  }
+}
+
+/** A record whose call has not been judged. */
+export interface Pending {
+  readonly item: Item
+  /** The start of its call while that runs. */
+  startMs?: number | undefined
+}
+
+/** The task's side. `finish` gets a function that returns the result or throws. */
+export interface Judge {
+  now(): number
+  finish(item: Item, outcome: () => unknown): void
+}
+
+/** One step's calls. */
+export class Effects {
+  readonly step: Asynchronous
+  /** Oldest first. */
+  readonly pending: Set<Pending> = new Set()
+  readonly #judge: Judge
+  /** The end of the last record of each key, and of all. */
+  readonly #tails = new Map<string | null, Promise<void>>()
+  #last: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(step: Asynchronous, judge: Judge) {
+    this.step = step
+    this.#judge = judge
+  }
+
+  get isFull(): boolean {
+    const { size } = this.step.limit
+    return this.pending.size >= Math.max(PENDING_MAX, size < Infinity ? size : 0)
+  }
+
+  /** Returns the record's end, unless its call has returned at once. */
+  take(item: Item): Promise<void> | undefined {
+    const { key } = item
+    const { step } = this
+    const before = this.#tails.get(key)
+    let call: unknown
+    if (before === undefined && step.limit.take()) {
+      try {
+        call = step.call(item)
+      } finally {
+        if (call === undefined) step.limit.release()
+      }
+      if (call === undefined) return undefined
+    }
+    const pending = { item, startMs: call === undefined ? undefined : this.#judge.now() }
+    this.pending.add(pending)
+    const end = this.#run(pending, call, before, step.emits ? this.#last : undefined).then(() => {
+      if (this.#tails.get(key) === end) this.#tails.delete(key)
+    })
+    if (key !== null) this.#tails.set(key, end)
+    return (this.#last = end)
+  }
+
+  /** Starts no further call, because a successor repeats them. One that hangs loses its place. */
+  close(): void {
+    this.#isClosed = true
+    for (const pending of this.pending) this.#release(pending)
+  }
+
+  async #run(pending: Pending, started: unknown, before: unknown, turn: unknown): Promise<void> {
+    const { step } = this
+    if (started === undefined) {
+      await before
+      await step.limit.wait()
+      pending.startMs = this.#judge.now()
+    }
+    let outcome: () => unknown
+    try {
+      const result = await (started ?? (this.#isClosed || step.call(pending.item)))
+      outcome = () => result
+    } catch (cause) {
+      outcome = () => {
+        throw cause
+      }
+    }
+    this.#release(pending)
+    await turn
+    if (!this.#isClosed) this.#judge.finish(pending.item, outcome)
+    this.pending.delete(pending)
+  }
+
+  #release(pending: Pending): void {
+    if (pending.startMs !== undefined) this.step.limit.release()
+    pending.startMs = undefined
+  }
+}
