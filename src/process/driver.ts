@@ -13,7 +13,7 @@ import { decodeText, encodeText, parseJson } from './core/values.ts'
 import type { Format } from './operators/topics.ts'
 import { Processor } from './processor.ts'
 import { checkTableKey } from './runtime/outbox.ts'
-import { warningsAtStart } from './runtime/succession.ts'
+import { warningsAtStart } from './runtime/control/succession.ts'
 
 /** A record of an output. */
 export type Result<V> = StreamRecord<V, Window | undefined>

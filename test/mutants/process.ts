@@ -25,7 +25,7 @@ export const COMMIT_MUTANTS = [
     'doubt',
     inLog('const entry of entries)', 'const entry of entries.slice(-1))'),
   ],
-  ['a commit lacks the positions', 'doubt', inLog('= [offset, id,', '= [0, id,')],
+  ['a commit lacks the positions', 'doubt', inLog('[name] = [offset,', '[name] = [0,')],
   ['any local copy is trusted', 'rewind', inLog('!descends(checkpoint(), tenure)', 'false')],
 ] as const
 
@@ -35,8 +35,25 @@ export const MODEL_MUTANTS = [
   ['time overtakes records', edit('core/task', 'if (!this.isLooping)\n', 'if (true)\n')],
   ['the cache drops uncommitted state', edit('core/state', 'this.#sealed = this.#changed', '')],
   ['a page misses new timers', edit('core/timeline', 'state.uncommittedKeys()', '[]')],
+  ['a join does not wait for its table', edit('core/gate', 'this.#arrivals.some(lacks)', 'false')],
+  ['time overtakes held records', edit('core/gate', 'this.backlog === 0', 'true')],
+  ['offsets overtake a stateful step', edit('core/clocks', '      owner = undefined\n', '')],
+  ['all steps share a position in a table', edit('core/plan', 'one.isTable || step', 'step')],
   [
-    'a join does not wait for its table',
-    edit('operators/table-join', 'time <= context.tableTime()', 'true'),
+    'a total keeps the old value',
+    edit('operators/rows', 'old !== null && total !== null', 'false'),
   ],
+  ['a row stays in its old group', edit('operators/rows', '!kept.has(String(place))', 'false')],
+  ['an old answer wins', edit('operators/row-join', 'row[0] !== version', 'false')],
+  ['a changed row tells nobody', edit('operators/row-join', 'if (count > 0)', 'if (false)')],
+] as const
+
+/** Found by test/process/releases.test.ts. */
+export const RELEASE_MUTANTS = [
+  [
+    'a program meets unfinished records',
+    edit('runtime/control/handover', '  if (step) {', '  if (false) {'),
+  ],
+  ['the last workers do not drain', edit('runtime/worker', 'await this.#drain()', '')],
+  ['time passes unknown partitions', inLog('isFirst || hasClocks', 'isFirst')],
 ] as const

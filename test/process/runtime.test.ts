@@ -8,6 +8,7 @@ import { startBroker } from '../../src/main.ts'
 import type { Processor } from '../../src/process/process.ts'
 import { runCli } from '../cli/harness.ts'
 import { randomCase } from './programs.ts'
+import { rowsOf } from './rows.ts'
 import { SMALL, Stage, countsUpTo, eventually, isCommit, type Options } from './stage.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
@@ -54,7 +55,7 @@ test.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
   async (seed) => {
     const stage = new Stage(broker)
     const app = stage.app({ delayMsMax: 0, cacheBytes: 4000, tasks: 3 })
-    const { inputs, expected } = randomCase(app, new Prng(seed), stage.name)
+    const { inputs, expected, tables } = randomCase(app, new Prng(seed), stage.name)
     for (const [topic, lists] of inputs) {
       await stage.log.createTopic(topic, {
         partitions: lists.length,
@@ -67,6 +68,14 @@ test.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
     stage.start(app)
     for (const [topic, lines] of expected)
       expect((await stage.lines(lines.length, topic)).sort()).toEqual(lines)
+    for (const [topic, rows] of tables) {
+      await eventually(async () => {
+        const changes = (await stage.records(topic)).map((one) => {
+          return { key: Buffer.from(one.key ?? []).toString(), value: one.json<number | null>() }
+        })
+        expect(rowsOf(changes)).toEqual(rows)
+      })
+    }
   },
 )
 

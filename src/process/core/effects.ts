@@ -7,6 +7,8 @@ import type { Item } from './record.ts'
 /** A task reads on while a step has fewer unfinished records, or fewer than its limit. */
 const PENDING_MAX = 64
 
+type Maybe = Promise<unknown> | undefined
+
 /** The room for calls, which all tasks of a worker share. */
 export class Limit {
   readonly size: number
@@ -72,7 +74,7 @@ export class Effects {
     const { key } = item
     const { step } = this
     const before = this.#tails.get(key)
-    let call: unknown
+    let call: Maybe
     if (before === undefined && step.limit.take()) {
       try {
         call = step.call(item)
@@ -96,7 +98,7 @@ export class Effects {
     for (const pending of this.pending) this.#release(pending)
   }
 
-  async #run(pending: Pending, started: unknown, before: unknown, turn: unknown): Promise<void> {
+  async #run(pending: Pending, started: Maybe, before: Maybe, turn: Maybe): Promise<void> {
     const { step } = this
     if (started === undefined) {
       await before
@@ -105,7 +107,7 @@ export class Effects {
     }
     let outcome: () => unknown
     try {
-      const result = await (started ?? (this.#isClosed || step.call(pending.item)))
+      const result = await (started ?? (this.#isClosed ? undefined : step.call(pending.item)))
       outcome = () => result
     } catch (cause) {
       outcome = () => {

@@ -101,6 +101,11 @@ export class State {
     return null
   }
 
+  /** Whether the cache knows that a key has no value. */
+  lacks(key: string): boolean {
+    return this.#cells.get(key)?.value === null
+  }
+
   /** Sets or deletes an entry. Returns false if the key is known to have had a value. */
   set(key: string, value: string | null): boolean {
     const cell = this.#cells.get(key) ?? this.#cache(key, null, true)

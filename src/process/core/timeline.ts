@@ -85,7 +85,12 @@ export class Timeline {
   }
 
   delete(time: number, id: string): void {
+    const heap = this.#heap
     this.#state.set(this.key(time, id), null)
+    // A deleted entry must not look like a result that waits.
+    while (heap[0] !== undefined && this.#state.lacks(heap[0])) pop(heap)
+    if (heap[0] !== undefined) this.#earliest = this.#timeOf(heap[0])
+    else if (this.#horizon === this.#end) this.#earliest = Infinity
   }
 
   /** Deletes and returns the first due entry. It is `missing` until the runtime has fetched it. */

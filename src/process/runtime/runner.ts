@@ -16,7 +16,7 @@ import { passing, refusalOf, type Gateway } from './gateway.ts'
 import { limitHeap } from './heap.ts'
 import { shuffleTopicOf, type Layout } from './layout.ts'
 import { Outbox } from './outbox.ts'
-import type { TaskInfo } from './roster.ts'
+import type { TaskInfo } from './control/roster.ts'
 
 /** How long a task computes before it lets others run. */
 const SLICE_MS = 20

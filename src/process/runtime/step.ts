@@ -7,8 +7,8 @@ import { totalOf, type Counts } from '../core/progress.ts'
 import { Alarm } from './alarm.ts'
 import { Gateway } from './gateway.ts'
 import type { Layout } from './layout.ts'
-import { Member, type Settings } from './member.ts'
-import { holderOf, type TaskInfo } from './roster.ts'
+import { Member, type Settings } from './control/member.ts'
+import { holderOf, type TaskInfo } from './control/roster.ts'
 import { Slot, isPassing, retryMsOf } from './slot.ts'
 
 /** The share of the budget in which work is started. The rest is for finishing it. */
@@ -59,7 +59,7 @@ export class Stepper {
       let hasWork = true
       do hasWork = await this.#retrying(round)
       while (hasWork && Date.now() < this.#untilMs)
-      this.#untilMs += (1 - WORK_SHARE) * this.#budgetMs + OVERRUN_MS_MAX / 2
+      this.#untilMs += (1 - WORK_SHARE) * this.#budgetMs + WORK_SHARE * OVERRUN_MS_MAX
       const hasState = stepsOf(member.program, 'stateful').length > 0
       for (let isBusy = hasWork && hasState; isBusy && Date.now() < this.#untilMs;) {
         member.intake = this.#isHolding ? 'tables' : 'none'

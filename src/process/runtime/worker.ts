@@ -2,16 +2,16 @@
 // tasks beyond its share and takes free ones. All workers compute the same shares, so none leads.
 //
 // The last workers to stop first drain: they read no more, and finish the records that are under
-// way between tasks. Any program can then follow (handover.ts).
+// way between tasks. Any program can then follow (control/handover.ts).
 import { ProcessorError, messageOf, reasonOf } from '../core/error.ts'
 import { stepsOf } from '../core/graph.ts'
 import { Alarm } from './alarm.ts'
 import { Gateway, refusalOf } from './gateway.ts'
-import { isAtRest } from './handover.ts'
+import { isAtRest } from './control/handover.ts'
 import { MissingInput, type Layout } from './layout.ts'
-import { Member, released, type Settings } from './member.ts'
+import { Member, released, type Settings } from './control/member.ts'
 import type { Row } from './remote.ts'
-import { holderOf, shareOf, type Roster, type TaskInfo, type WorkerInfo } from './roster.ts'
+import { holderOf, shareOf, type Roster, type TaskInfo, type WorkerInfo } from './control/roster.ts'
 import { Slot, isPassing, retryMsOf } from './slot.ts'
 import { directoryOf } from './sqlite.ts'
 
@@ -22,6 +22,8 @@ const SURVEY_MS = 10_000
 const STOP_MS_MAX = 10_000
 const DRAIN_MS_MAX = 20_000
 const DRAIN_TICK_MS = 30
+/** A change of these is published at once. */
+const URGENT = ['phase', 'drain', 'skip'] as const
 const SETTLED_TICKS = 3
 const WARN_MS = 30_000
 /** A silent gateway must be left before the lease ends. */
@@ -181,7 +183,7 @@ export class Worker {
       } else if (room-- <= 0) {
         if (this.#running.has(slot)) this.#end(slot)
         else changes.set(task, released(status))
-      } else if (status.phase !== stored.phase || status.drain !== stored.drain || isRenewalDue) {
+      } else if (isRenewalDue || URGENT.some((field) => status[field] !== stored[field])) {
         if (JSON.stringify(status) !== JSON.stringify(stored)) changes.set(task, status)
       }
     }

@@ -1,19 +1,25 @@
 // One worker's entries in the processor's table: it registers the program, stays live, and takes
 // and returns leases. Each write depends on the revisions that it was decided from.
-import { random } from '../../client/producer/partitioner.ts'
-import type { Change } from '../../client/table/entry.ts'
-import { ProcessorError } from '../core/error.ts'
-import { stepsOf, type Program } from '../core/graph.ts'
-import { planOf } from '../core/plan.ts'
-import { orMissing, passing, refusalOf, type Gateway } from './gateway.ts'
+import { random } from '../../../client/producer/partitioner.ts'
+import type { Change } from '../../../client/table/entry.ts'
+import { ProcessorError } from '../../core/error.ts'
+import type { Program } from '../../core/graph.ts'
+import { planOf } from '../../core/plan.ts'
+import { orMissing, passing, refusalOf, type Gateway } from '../gateway.ts'
 import { fenceAtRest } from './handover.ts'
-import { Layout, SUFFIX } from './layout.ts'
-import type { Row } from './remote.ts'
+import { Layout, SUFFIX } from '../layout.ts'
+import type { Row } from '../remote.ts'
 import { warningsOf } from './report.ts'
 import { readRoster } from './roster.ts'
 import type { Identity, ProgramInfo, Roster, TaskInfo, WorkerInfo } from './roster.ts'
-import type { Intake } from './runner.ts'
-import { addingSteps, differenceOf, successorOf, warningsAtStart } from './succession.ts'
+import type { Intake } from '../runner.ts'
+import {
+  addingSteps,
+  differenceOf,
+  keepsQuotes,
+  successorOf,
+  warningsAtStart,
+} from './succession.ts'
 
 /** A lease lasts for five renewals. */
 const MISSED_RENEWALS_MAX = 4
@@ -182,8 +188,11 @@ export class Member {
     const difference = stored?.tasks ? differenceOf(stored, program, version) : null
     const isOlder = stored?.tasks && stored.programs === undefined
     if ((difference ?? isOlder) && workers.size > 0) {
-      const text = `Another program runs under the name '${name}'. ${difference ?? 'It uses an older release'}`
-      throw passing(`${text}. This one takes over once that has stopped`)
+      const text = difference ?? 'It uses an older release'
+      throw passing(
+        `Another program runs under the name '${name}'. ${text}. ` +
+          'This one takes over once that has stopped',
+      )
     }
     const keepsSteps = value.states?.every(([, { leftAt }]) => leftAt !== value.serial)
     if (stored && difference && !(keepsSteps && settings.continues.includes(stored.version))) {
@@ -202,11 +211,8 @@ export class Member {
     const isSame = JSON.stringify(value) === JSON.stringify(stored)
     if (!isSame && !(await change(gateway, name, [put, ...checks, this.#heartbeat]))) return
     const adding = addingSteps(program, value).map((step) => step.name)
-    const keepsQuotes = stepsOf(program, 'stateful').some((step) =>
-      value.inherited?.includes(step.name),
-    )
     this.stored = value
-    this.program = { ...planOf(program, adding), keepsQuotes }
+    this.program = { ...planOf(program, adding), keepsQuotes: keepsQuotes(program, value) }
     this.tasks = [...tasks.values()].map((task) => task.value)
     for (const text of warningsAtStart(program, value)) settings.onWarning(text)
   }

@@ -5,12 +5,12 @@
 //   task/N       the task's worker and status. The lease holds while that worker is live
 //
 // Leases only divide the work. The fence in changelog.ts keeps it exact.
-import type { Place } from '../core/error.ts'
-import type { Step } from '../core/graph.ts'
-import type { Counts, StepStatus } from '../core/progress.ts'
-import type { Gateway } from './gateway.ts'
-import { SUFFIX } from './layout.ts'
-import { scan, type Row } from './remote.ts'
+import type { Place } from '../../core/error.ts'
+import type { Step } from '../../core/graph.ts'
+import type { Counts, StepStatus } from '../../core/progress.ts'
+import type { Gateway } from '../gateway.ts'
+import { SUFFIX } from '../layout.ts'
+import { scan, type Row } from '../remote.ts'
 
 /** A step, for people and for comparing programs. `inputs` are indexes of earlier steps. */
 export interface StepInfo {

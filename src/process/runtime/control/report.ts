@@ -1,5 +1,5 @@
 // Turns the entries of all tasks into one status for each step, into warnings and into metrics.
-import { totalOf, type StepStatus } from '../core/progress.ts'
+import { totalOf, type StepStatus } from '../../core/progress.ts'
 import type { TaskInfo } from './roster.ts'
 
 /** A result may wait this long, besides the time in which a partition becomes idle. */
@@ -48,17 +48,20 @@ export function warningsOf(
       step[name] > (earlier[label]?.[name] ?? 0)
     if (hasGrown('late'))
       warnings.push(
-        `Step ${label} has late records: raise its 'graceMs' or the processor's 'idleMs'. Its 'late' topic can keep them.`,
+        `Step ${label} has late records: raise its 'graceMs' or the processor's 'idleMs'. ` +
+          "Its 'late' topic can keep them.",
       )
     if (hasGrown('unmatched') && !hasGrown('matched'))
       warnings.push(
-        `Step ${label} finds no rows, and drops its records: compare the keys, or set type: 'left'. A row counts only from its time on, unless the table has time: () => 0.`,
+        `Step ${label} finds no rows, and drops its records: compare the keys, or set ` +
+          "type: 'left'. A row counts only from its time on, unless the table has time: () => 0.",
       )
     if (step.stillMs > 0 && Date.now() > step.stillMs + STILL_MS + 2 * idleMs) {
       const remedy =
         step.heldAt < -1 ? 'end its open transactions' : "if its input is silent, set 'delayMsMax'"
       warnings.push(
-        `The time of step ${label} stands still, and results wait for ${step.heldBy}: check that all tasks run, and ${remedy}.`,
+        `The time of step ${label} stands still, and results wait for ${step.heldBy}: ` +
+          `check that all tasks run, and ${remedy}.`,
       )
     }
   }
@@ -70,7 +73,7 @@ export function metricsOf(name: string, tasks: readonly TaskInfo[]): string {
   const lines: string[] = []
   const add = (metric: string, labels: string, value: number): unknown =>
     lines.push(`stratalog_processor_${metric}{processor="${name}",${labels}} ${value}\n`)
-  for (const [kind, value] of Object.entries(countsOf(tasks)))
+  for (const [kind, value] of Object.entries({ ...countsOf(tasks) }))
     add('records_total', `kind="${kind}"`, value)
   for (const [label, step] of Object.entries(stepStatusOf(tasks))) {
     const labels = `step="${label}"`

@@ -1,12 +1,12 @@
 // Finds the records that a program has begun and not finished. Another program must not meet them:
 // its steps may expect other values, or be gone. The shuffle topic and the group's offsets tell,
 // so the answer does not depend on how the workers have ended.
-import type { GroupOffset } from '../../client/transact.ts'
-import { ProcessorError, START_OVER } from '../core/error.ts'
-import type { Message } from '../core/shuffle.ts'
-import { Feed } from './feed.ts'
-import { passing, refusalOf, type Gateway } from './gateway.ts'
-import { SUFFIX, shuffleTopicOf, stateTopicOf, type Layout } from './layout.ts'
+import type { GroupOffset } from '../../../client/transact.ts'
+import { ProcessorError, START_OVER } from '../../core/error.ts'
+import type { Message } from '../../core/shuffle.ts'
+import { Feed } from '../feed.ts'
+import { passing, refusalOf, type Gateway } from '../gateway.ts'
+import { SUFFIX, shuffleTopicOf, stateTopicOf, type Layout } from '../layout.ts'
 
 const PAGE_BYTES = 64 << 10
 const WAIT_MS = 100

@@ -3,10 +3,10 @@
 // A state stays stored when its step leaves the program. A program that has run before may come
 // back without further ado, and its steps go on where they stopped. A step that takes rows from
 // another stateful step must have been present whenever that was, or it would lack rows.
-import { ProcessorError, START_OVER } from '../core/error.ts'
-import { feedersOf, stepsOf, type Program, type Stateful } from '../core/graph.ts'
-import { partitionOf } from '../core/shuffle.ts'
-import { addingWarning } from '../operators/rows.ts'
+import { ProcessorError, START_OVER } from '../../core/error.ts'
+import { feedersOf, stepsOf, type Program, type Stateful } from '../../core/graph.ts'
+import { partitionOf } from '../../core/shuffle.ts'
+import { addingWarning } from '../../operators/rows.ts'
 import type { Identity, ProgramInfo, StateInfo, StepInfo } from './roster.ts'
 
 /** Commit 72061b47 has this in place of the shape of a retired step. */
@@ -52,12 +52,23 @@ export const addingSteps = (program: Program, stored: ProgramInfo | undefined): 
     ({ name, regroups }) => regroups && stored?.inherited?.includes(name),
   )
 
+/** Whether the state has a registry's string keys in quotes. */
+export const keepsQuotes = (program: Program, stored: ProgramInfo | undefined): boolean =>
+  stepsOf(program, 'source').some(({ format }) => format === 'registry') &&
+  stepsOf(program, 'stateful').some(({ name }) => stored?.inherited?.includes(name))
+
 /** The sentences for the start of a program. */
 export const warningsAtStart = (program: Program, stored?: ProgramInfo): string[] => [
   ...stepsOf(program, 'stateful').flatMap(({ warning }) => warning ?? []),
   ...addingSteps(program, stored).map(({ label }) =>
     addingWarning(label, 'an earlier release has begun its state, so reset the processor'),
   ),
+  ...(keepsQuotes(program, stored)
+    ? [
+        "An earlier release has begun the state, so a registry's string keys stay in quotes " +
+          'until a reset.',
+      ]
+    : []),
 ]
 
 /** Returns the entry for a program that follows `stored`. Throws if it cannot use the state. */
@@ -109,13 +120,15 @@ export function successorOf(
     ]
     if (is !== was)
       refuse(
-        `Step ${label} is "${is}", but its state is that of "${was}": give the step a new name and retire the old one`,
+        `Step ${label} is "${is}", but its state is that of "${was}": ` +
+          `give the step a new name and retire the old one`,
         label,
       )
     for (const one of feeders.flat()) {
       if (one.kind === 'stateful' && absenceOf(one.name) !== absenceOf(step.name))
         refuse(
-          `Step ${label} would lack rows of ${one.label}, which has run without it: give this program another name`,
+          `Step ${label} would lack rows of ${one.label}, which has run without it: ` +
+            'give this program another name',
           label,
         )
     }
