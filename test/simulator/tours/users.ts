@@ -121,6 +121,7 @@ export class Users {
 
   async #configure(cluster: SimCluster, side: Side): Promise<void> {
     const { prng } = cluster
+    if (this.#untouched.length === 0) return
     const [{ topic = '', name = '' } = {}] = this.#untouched.splice(
       prng.below(this.#untouched.length),
       1,
