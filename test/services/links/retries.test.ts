@@ -16,7 +16,7 @@ import { TOOLS } from '../../simulator/records.ts'
 import { SimTable } from '../tables/broker/support.ts'
 import { COMPACTED, SMALL } from './actions.ts'
 import { act, addressesOf, brokerOf, caughtUp, committed, end, link } from './regions.ts'
-import { regions, sever } from './regions.ts'
+import { regions, sever, until } from './regions.ts'
 
 type Headers = Record<string, string>
 type Way = 'broker' | 'standalone' | 'bucket'
@@ -207,6 +207,27 @@ test.each([{}, COMPACTED])('A lost transaction is no duplicate in either cluster
     expect(await values(east)).toEqual(all)
   }),
 )
+
+test('A former source that loses the new one in a reversal knows the transactions it kept', () =>
+  regions(SMALL, async (east, west) => {
+    await east.client.createTopic('orders')
+    const first = await transact(east, 'kept')
+    await link(west, east)
+    sever(east, west)
+    await transact(east, 'cut')
+    await end(west, 'failover')
+    const service = await brokerOf(east).transactor.service()
+    service.locator = () => Promise.reject(new OperatingError('retry', 'No leader'))
+    east.heal()
+    await act(east, 'reverse', { options: { from: addressesOf(west) } })
+    await until(east, ({ topics }) => topics.every(({ state }) => state !== 'frozen'))
+    sever(east, west)
+    await end(east, 'failover')
+    await restart(east)
+    expect.soft(await transact(east, 'kept')).toBe(first.replace('false', 'true'))
+    expect.soft(await transact(east, 'cut')).toMatch(NEW)
+    expect(await values(east)).toEqual(['kept', 'cut'])
+  }))
 
 test.each([1, 2])('A failover under load keeps each transaction once, seed %i', (seed) =>
   regions({ ...SMALL, seed }, async (east, west) => {

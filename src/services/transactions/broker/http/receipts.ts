@@ -6,7 +6,8 @@
 //
 // A receipt has the transaction's key, and the JSON [digest, [topic, partition, base, end]…].
 // A fifth number is the topic's generation. A reversal cuts records but not their receipts, so one
-// of an earlier generation is void until a link has copied it back from the new source.
+// of an earlier generation is void until a link has copied it back from the new source. That source
+// may be lost first, so a retry also looks for the records of a void receipt in their topics.
 import { Cache } from '../../../../base/collections/cache.ts'
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
@@ -14,17 +15,21 @@ import { MiB } from '../../../../base/units.ts'
 import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
 import { mayBeCut } from '../../../../cluster/links/retries.ts'
-import { UNCOMMITTED } from '../../../../ports/upstream.ts'
-import type { NewRecord } from '../../../../record/builder.ts'
-import { batchLength } from '../../../../record/header.ts'
+import { DECOMPRESSED_MAX } from '../../../../log/compaction/filter.ts'
+import { UNCOMMITTED, type Place } from '../../../../ports/upstream.ts'
+import { inTransaction, type NewRecord } from '../../../../record/builder.ts'
+import { compareBatch } from '../../../../record/compare.ts'
+import { batchLength, isTransactional } from '../../../../record/header.ts'
 import { readBatch } from '../../../../record/reader.ts'
-import type { PlacedRange } from '../../ports/transactor.ts'
+import type { PlacedBatch, PlacedRange, Transaction } from '../../ports/transactor.ts'
 import type { TransactionDeps } from '../context.ts'
 
 /** The size of the keys and values in memory, for one partition. The topic retains more. */
 const CHARS_MAX = 4 * MiB
 /** How long a lookup waits for the outcome of an earlier transaction. */
 const WAIT_MS = 2_000
+/** A comparison of records ignores their producer. */
+const ANY_PRODUCER = { producerId: 0, producerEpoch: 0 }
 
 /** The proof that a transaction has committed. */
 export interface Receipt {
@@ -101,6 +106,42 @@ export class Receipts {
       await (this.#reading ??= this.#readNext().finally(() => (this.#reading = null)))
     }
     return this.#peek(key)
+  }
+
+  /** Call it if `find` has none. Returns a void receipt whose records a reversal has left. */
+  async findKept({ key, digest, batches }: Transaction): Promise<Receipt | null> {
+    const text = this.#texts.peek(key)
+    if (text === undefined) return null
+    const [original, ...stored] = JSON.parse(text) as Stored
+    if (original !== digest) return null
+    const ranges = stored.map(([topic, partition, baseOffset, endOffset]) => {
+      return { topic, partition, baseOffset, endOffset }
+    })
+    for (const [at, [topic, partition, baseOffset, , generation = 0]] of stored.entries()) {
+      if (!mayBeCut(this.#deps.member.image(), { topic, partition, generation })) continue
+      // The ranges of one partition have the order of its batches.
+      const isHere = (one: Place): boolean => one.topic === topic && one.partition === partition
+      const sent = batches.filter(isHere)[ranges.slice(0, at).filter(isHere).length]
+      if (sent && (await this.#isCommitted(sent, baseOffset))) return { digest, ranges }
+    }
+    return null
+  }
+
+  async #isCommitted({ batch, ...place }: PlacedBatch, from: number): Promise<boolean> {
+    const { log, ports } = this.#deps
+    const { start, end } = await log.bounds(place)
+    if (from < start || from >= end) return false
+    const read = await log.read(place, { from, bytesMax: 1, waitMs: 0 })
+    try {
+      const [first] = read.parts
+      // Compaction clears the flag of a committed batch.
+      const isFlagged = first !== undefined && isTransactional(first, 0)
+      const sent = isFlagged ? inTransaction(batch, ANY_PRODUCER, ports.crypto) : batch
+      const source = { compression: ports.compression, decompressedMax: DECOMPRESSED_MAX }
+      return compareBatch(read.parts, from, sent, source) === 'same'
+    } finally {
+      read.release()
+    }
   }
 
   #peek(key: string): Receipt | null {

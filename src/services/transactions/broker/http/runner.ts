@@ -147,7 +147,8 @@ export class Runner {
   }
 
   async #runOnce(transaction: Transaction): Promise<TransactionResult> {
-    const known = await this.#receipts.find(transaction.key)
+    const known =
+      (await this.#receipts.find(transaction.key)) ?? (await this.#receipts.findKept(transaction))
     if (known?.digest === transaction.digest)
       return { state: 'duplicate', ranges: known.ranges, conflicts: [] }
     if (known !== null) return { state: 'key reused', ranges: [], conflicts: [] }
