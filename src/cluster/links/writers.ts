@@ -81,6 +81,16 @@ export function savedWriters(
   return { generation: 0, eras: continued([{ clusterIds: clustersOf(eras) }], [end], clusterId) }
 }
 
+/** The writers of a new topic that gets so many records of each era, one era after the other. */
+export function orderedWriters(
+  clusterId: string,
+  parts: readonly { readonly era: Era; readonly records: number }[],
+): Writers {
+  let end = 0
+  const eras = parts.map(({ era, records }) => ({ ...era, ends: [(end += records)] }))
+  return { generation: 0, eras: continued(eras, [end], clusterId) }
+}
+
 function erasIn(image: ClusterImage, name: string): readonly Era[] {
   const role = roleOf(image, image.topicByName(name)?.id ?? '')
   const [, savedFrom] = /^(.+)\/\d+$/.exec(role?.sourceId ?? '') ?? []

@@ -212,6 +212,21 @@ test('The records that a failover saves keep their origin', () =>
     expect((await values(west, 'sales.cut-1')).at(-1)).toBe(REFUSED)
   }))
 
+test('A topic that is saved whole keeps the origin of each record', () =>
+  sales({ partitions: 2 }, async (east, west) => {
+    await register(west, 'quantity')
+    await end(west, 'promote')
+    for (const partition of [0, 1]) await sell(west, partition)
+    await reverse(east, west)
+    await end(east, 'failover')
+    await sell(west, 1)
+    const more = { name: 'sales', count: 3, assignments: null }
+    await brokerOf(west).member.controller.createPartitions([more], false)
+    await reverse(west, east)
+    const saved = 'sales.unmirrored-2'
+    expect(await values(west, saved)).toEqual([REFUSED, QUANTITY, QUANTITY, QUANTITY])
+  }))
+
 test("A queue's dead letters keep their origin", () =>
   sales({}, async (_, west) => {
     await register(west, 'quantity')

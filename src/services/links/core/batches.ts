@@ -80,6 +80,8 @@ export class Tail {
    * The producers with batches outside of transactions. Compaction turns committed ones into such.
    */
   readonly #plain = new Set<number>()
+  /** The producers whose last batch awaits its marker. */
+  readonly #open = new Set<number>()
   #next: number
 
   /** `transactional` names the producers that are known to write only transactions. */
@@ -87,6 +89,11 @@ export class Tail {
     for (const producerId of transactional) this.#markers.set(producerId, [])
     this.#boundary = boundary
     this.#next = boundary.offset
+  }
+
+  /** Whether it has seen the end of every transaction that it has seen a batch of. */
+  get isDecided(): boolean {
+    return this.#open.size === 0
   }
 
   see(batch: Uint8Array): void {
@@ -97,7 +104,8 @@ export class Tail {
       const markers = this.#markers.get(producerId) ?? []
       markers.push({ offset, commit: marker.commit })
       this.#markers.set(producerId, markers)
-    } else if (!header.isTransactional(batch, 0)) this.#plain.add(producerId)
+      this.#open.delete(producerId)
+    } else (header.isTransactional(batch, 0) ? this.#open : this.#plain).add(producerId)
     if (header.nextOffset(batch, 0) <= this.#boundary.offset) return
     const { isExact, isCompacting = false } = this.#boundary
     const hasHole = hasHoles(batch, this.#next)

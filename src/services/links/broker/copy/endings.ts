@@ -30,6 +30,8 @@ const COMPACTING_MS = 100
 export interface TailRequest extends Target, Boundary {
   /** An offset before all transactions that are open at the boundary. */
   readonly from: number
+  /** Leaves out the records from this offset on. */
+  readonly to?: number | undefined
   /** The id of the topic that gets the lost records. Without it they are only counted. */
   readonly saveTo?: string
 }
@@ -115,8 +117,9 @@ async function findTail(
 ): Promise<FoundTail[]> {
   const { logStart, highWatermark } = leader.offsets
   if (highWatermark <= request.offset) return []
-  async function* reads(): AsyncGenerator<Uint8Array[]> {
-    for (let at = Math.max(request.from, logStart); at < highWatermark;) {
+  const { to = Infinity } = request
+  async function* reads(goesOn = (): boolean => false): AsyncGenerator<Uint8Array[]> {
+    for (let at = Math.max(request.from, logStart); at < highWatermark && (at < to || goesOn());) {
       const { bytes, end } = await read(leader, at, READ_BYTES)
       if (end <= at) throw later(`${leader.topic}-${leader.index} cannot be read at offset ${at}`)
       yield [...batchesOf(bytes)].filter((batch) => header.baseOffset(batch, 0) < highWatermark)
@@ -128,14 +131,15 @@ async function findTail(
     request,
     producers.flatMap((one) => (one.coordinatorEpoch < 0 ? [] : one.producerId)),
   )
-  for await (const batches of reads()) for (const batch of batches) tail.see(batch)
+  for await (const batches of reads(() => !tail.isDecided))
+    for (const batch of batches) tail.see(batch)
   if (request.isExact) tail.end = Math.min(tail.end, request.offset)
   if (tail.end === Infinity) return []
   let records = 0
   for await (const batches of reads()) {
     const lost = batches.flatMap((batch) => {
       const loss = tail.lossOf(batch)
-      return loss === null ? [] : { batch, loss }
+      return loss === null || header.baseOffset(batch, 0) >= to ? [] : { batch, loss }
     })
     for (const { batch } of lost) records += header.recordCount(batch, 0)
     if (request.saveTo !== undefined) await save(deps, leader, lost, request.saveTo)

@@ -3,11 +3,13 @@
 //
 // An attempt that fails leaves a part of them there, so the next one makes that topic anew. It can
 // do so only while the original is as it was.
+import { HISTORY_LEVEL, hasLevel } from '../../../../cluster/decide/features.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { linksOf, roleOf, type Link } from '../../../../cluster/links/state.ts'
-import { savedWriters } from '../../../../cluster/links/writers.ts'
+import { erasOf, orderedWriters, savedWriters } from '../../../../cluster/links/writers.ts'
 import { TOPIC_NAME_LENGTH_MAX, collisionKey } from '../../../../cluster/topic-name.ts'
+import type { Era } from '../../../schemas/ports/origins.ts'
 import { NO_ROLE, asIn, type Linked } from '../../core/plan.ts'
 import type { TopicOutcome } from '../../ports/links.ts'
 import type { FoundTail } from '../copy/endings.ts'
@@ -30,6 +32,15 @@ export interface Cutting extends Linked {
   readonly tails: readonly FoundTail[]
   readonly outcome: TopicOutcome
 }
+
+/** The tails of one topic, the eras of its writers, and the topic that gets its records. */
+interface Saving {
+  readonly requests: readonly FoundTail[]
+  readonly eras: readonly Era[]
+  readonly condition: TopicChange
+}
+
+const isWhole = ({ isExact, offset }: FoundTail): boolean => isExact && offset === 0
 
 /** Marks the topic with the records of one cutting. It stands in the place of a source's id. */
 const markOf = ({ topic, role }: Linked): string => `${topic.id}/${role.generation}`
@@ -101,14 +112,46 @@ export async function saveTails(
   const stewardEpoch = deps.epoch()
   await commitAll(deps, { name, revision, stewardEpoch, topics })
   const image = deps.member.image()
-  const requests = losing.flatMap(({ tails, aside }) => {
-    const saveTo = image.topicByName(aside)?.id ?? ''
-    return tails.map((tail) => ({ ...tail, saveTo }))
-  })
   if (deps.epoch() !== stewardEpoch) throw later('The steward has moved')
   if (linksOf(image).get(name)?.revision !== revision) throw later('The link has changed')
+  const savings = losing.map(({ role, tails, aside }): Saving => {
+    const condition = asIn(image, aside)
+    const requests = tails.map((tail) => ({ ...tail, saveTo: condition.id ?? '' }))
+    return { condition, requests, eras: erasOf(role, image.clusterId) }
+  })
+  // An older broker cannot save a part of a partition.
+  const splits = image.isAlone || hasLevel(image, HISTORY_LEVEL)
+  const { mixed = [], plain = [] } = Object.groupBy(savings, ({ eras, requests }) =>
+    splits && eras.length > 1 && requests.every(isWhole) ? 'mixed' : 'plain',
+  )
+  const requests = plain.flatMap((one) => one.requests)
   // A late compaction or another leader may change a tail. The cut must be the saved one.
   const saved = new Set((await deps.endings.tails(requests)).map(summaryOf))
   if (!requests.every((tail) => saved.has(summaryOf(tail)))) throw later('A log has changed')
-  return losing.map(({ aside }) => asIn(image, aside))
+  const changes = plain.map(({ condition }) => condition)
+  for (const one of mixed) changes.push(await saveByEra(deps, one))
+  return changes
+}
+
+/** Keeps the records of each writer together, so that each cluster can still decode its own. */
+async function saveByEra(
+  { endings, member }: StewardDeps,
+  { condition, requests, eras }: Saving,
+): Promise<TopicChange> {
+  const parts: { era: Era; records: number }[] = []
+  const missing = new Map(requests.map(({ partition, records }) => [partition, records]))
+  for (const [at, era] of eras.entries()) {
+    const spans = requests.flatMap((request) => {
+      const from = eras[at - 1]?.ends?.[request.partition] ?? 0
+      const to = era.ends && (era.ends[request.partition] ?? 0)
+      return from < (to ?? Infinity) ? { ...request, from, offset: from, to } : []
+    })
+    const saved = await endings.tails(spans)
+    for (const { partition, records } of saved)
+      missing.set(partition, (missing.get(partition) ?? 0) - records)
+    parts.push({ era, records: saved.reduce((sum, { records }) => sum + records, 0) })
+  }
+  if ([...missing.values()].some((records) => records !== 0)) throw later('A log has changed')
+  const writers = orderedWriters(member.image().clusterId, parts)
+  return { ...condition, role: { ...(condition.before ?? NO_ROLE), writers } }
 }
