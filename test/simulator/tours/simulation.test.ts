@@ -4,7 +4,22 @@ import { expect, test } from 'vitest'
 import { TOUR_MUTANTS } from '../../mutants/tours.ts'
 import { simulateTour } from './tour.ts'
 
-const EVENTS = ['home', 'emptied', 'accepted', 'lost source', 'copied anew', 'deleted topic']
+const EVENTS = [
+  'home',
+  'emptied',
+  'accepted',
+  'lost source',
+  'copied anew',
+  'deleted topic',
+  'id with two schemas',
+  'decoded cut',
+  'refused cut',
+  'decoded unmirrored',
+  'duplicate key',
+  'duplicate producer',
+  'duplicate transaction',
+  'fenced producer',
+]
 
 test('Linked clusters keep their last copies, and come home as they left', async () => {
   const events = new Set<string>()

@@ -4,6 +4,8 @@
 //   INV-120  A replaced source changes nothing in the target, and is reported.
 //   INV-121  A former source has all that it had before the reversal, in the topic or beside it.
 //   INV-122  Topics, settings and ACLs follow or stay, as users.ts expects.
+//   INV-123  A record is decoded with its writer's schema or refused, as schemas.ts expects.
+//   INV-124  A repeated request is written once, and a fence holds, as retries.ts expects.
 import { deepEqual } from '../../../src/cluster/image-delta.ts'
 import { isSaved } from '../../../src/services/links/core/plan.ts'
 import { roleOf } from '../../../src/cluster/links/state.ts'
@@ -22,12 +24,17 @@ import { sever, topicIn, until } from '../../services/links/regions.ts'
 import type { SimCluster } from '../cluster.ts'
 import { pick } from '../plan.ts'
 import { restoreMachine } from '../restored.ts'
+import { SHOP_TOPICS, verify } from './http.ts'
+import { RetryUsers, recordsIn } from './retries.ts'
+import { SchemaUsers } from './schemas.ts'
 import { TOPICS, Users, imageOf } from './users.ts'
 
 /** The time in which ACLs and deletions follow. */
 const FOLLOW_MS = 8000
 /** A snapshot of this age no longer passes for its cluster. */
 const SNAPSHOT_MS = 65_000
+/** The chance that users repeat a request. Some lost ones must stay lost until the way home. */
+const REPEATS = 0.3
 
 type Counts = Record<string, number>
 /** The values of each topic. A compacted one has only the latest of each key. */
@@ -36,16 +43,14 @@ type Contents = Map<string, string[]>
 interface Tour {
   readonly counts: Counts
   readonly users: Users
+  readonly schemas: SchemaUsers
+  readonly retries: RetryUsers
   source: SimCluster
   target: SimCluster
 }
 
-const count = ({ counts }: Tour, event: string): void =>
+const count = ({ counts }: Pick<Tour, 'counts'>, event: string): void =>
   void (counts[event] = (counts[event] ?? 0) + 1)
-
-function verify(invariant: string, problems: readonly string[]): void {
-  if (problems.length > 0) throw new Error(`${invariant}: ${problems.join('; ')}`)
-}
 
 async function contentsOf(cluster: SimCluster): Promise<Contents> {
   const contents: Contents = new Map()
@@ -73,34 +78,46 @@ export async function simulateTour(seed: number): Promise<Counts> {
   const options = { seed, brokers: seed % 4 === 0 ? 3 : 1, settings, limitMs: 3_600_000 }
   await regions(options, async (east, west) => {
     const { prng } = east
-    const tour: Tour = { counts, users: new Users(east, west), source: east, target: west }
+    const note = (event: string): void => count({ counts }, event)
+    const [users, retries] = [new Users(east, west), new RetryUsers(note)]
+    const schemas = new SchemaUsers(prng.chance(0.5), note)
+    const tour: Tour = { counts, users, schemas, retries, source: east, target: west }
     const empty = backUp(east)
     for (const [name, configs] of Object.entries(TOPICS))
       await east.client.createTopic(name, { configs })
-    await tour.users.createOwn()
-    await link(west, east, { acls: true, deletions: true })
+    for (const [name, layout] of Object.entries(SHOP_TOPICS))
+      await east.client.createTopic(name, layout)
+    await users.createOwn()
+    if (!schemas.isMirrored) await schemas.register(west)
+    await schemas.write(east)
+    await retries.write(east, 0)
+    await link(west, east, { acls: true, deletions: true, schemas: schemas.isMirrored })
     for (let move = 0, moves = pick(prng, [2, 2, 4]); ; move++) {
       await live(tour)
-      verify('INV-122', tour.users.problems(tour.source === east))
+      verify('INV-122', users.problems(tour.source === east))
       if (move === moves) break
       if (prng.chance(0.2) && !(await replaceSource(tour, tour.source === east ? empty : null)))
         return
       await cutOver(tour)
       if (!(await reverse(tour))) return
     }
+    await retries.write(tour.source, 1)
     count(tour, 'home')
   })
   return counts
 }
 
 /** Users change both clusters, until the mirror equals its source. */
-async function live({ users, source, target }: Tour): Promise<void> {
+async function live({ users, schemas, retries, source, target }: Tour): Promise<void> {
   await users.change(source, 'source')
   await users.change(target, 'mirror')
+  await schemas.write(source)
+  await retries.write(source, REPEATS)
   await users.write(source)
   await target.sleep(FOLLOW_MS)
   const { topics } = await caughtUp(target)
   users.settle()
+  schemas.settle(source, target)
   verify(
     'A topic has stopped',
     topics.flatMap(({ name, problem }) => (problem ? `${name}: ${problem.cause}` : [])),
@@ -113,6 +130,7 @@ async function live({ users, source, target }: Tour): Promise<void> {
       ({ name }) => `${name}: ${String(ours.get(name))} for ${String(theirs.get(name))}`,
     ),
   )
+  for (const cluster of [source, target]) await schemas.check(cluster)
 }
 
 /** Copies all disks, and returns the function that starts the cluster from them. */
@@ -168,6 +186,8 @@ async function replaceSource(tour: Tour, empty: (() => Promise<void>) | null): P
   if (how !== 'restored' && prng.chance(0.6)) return real().then(() => true)
   const had = await contentsOf(target)
   await accept(target)
+  // The registry of a cluster that is behind its bucket takes no schemas.
+  if (source.logged('ahead of this disk').length === 0) await tour.schemas.writeAnew(source)
   await target.sleep(40_000)
   const has = await contentsOf(target)
   const isKept = ([name, values]: [string, string[]]): boolean => deepEqual(has.get(name), values)
@@ -175,26 +195,48 @@ async function replaceSource(tour: Tour, empty: (() => Promise<void>) | null): P
     'INV-120',
     [...had].flatMap((one) => (isKept(one) ? [] : `${one[0]} is gone after the consent`)),
   )
+  tour.schemas.accept(target)
+  await tour.schemas.check(target)
   count(tour, 'accepted')
   return false
 }
 
 async function cutOver(tour: Tour): Promise<void> {
-  const { users, source, target } = tour
+  const { users, schemas, retries, source, target } = tour
   const move = pick(source.prng, ['failover', 'failover', 'promote'] as const)
   await caughtUp(target)
+  if (source.prng.chance(0.7)) await rush(tour, move === 'failover')
   await end(target, move)
+  source.heal()
   count(tour, move)
   // A restart ends the link's hold on compaction.
   if (source.prng.chance(0.5)) await restart(source)
-  if (move === 'failover') await users.write(source, 'apart')
+  if (move === 'failover') {
+    await schemas.write(source)
+    await retries.write(source, REPEATS)
+    await users.write(source, 'apart')
+  }
   await users.change(source, 'apart')
+  await retries.write(target, REPEATS)
+  await schemas.write(target)
   await users.write(target)
   if (source.prng.chance(0.3)) await users.erase(target)
   await users.change(target, 'source')
   await source.sleep(pick(source.prng, [0, 3000]))
+  for (const cluster of [source, target]) await schemas.check(cluster)
   tour.source = target
   tour.target = source
+}
+
+/** Users write until the last moment, so the target has records beyond the cut, and lacks some. */
+async function rush({ schemas, retries, source, target }: Tour, isLost: boolean): Promise<void> {
+  const { prng } = source
+  const losing = source.sleep(pick(prng, [20, 100, 400, 1500]) * prng.between(0.5, 1.5))
+  const severing = isLost && losing.then(() => sever(source, target))
+  await retries.commit(source)
+  await schemas.write(source)
+  await retries.write(source, 0)
+  await severing
 }
 
 async function restart(cluster: SimCluster): Promise<void> {
@@ -206,10 +248,11 @@ async function restart(cluster: SimCluster): Promise<void> {
 async function reverse(tour: Tour): Promise<boolean> {
   const { source, target: former } = tour
   const { prng } = former
-  const had = await contentsOf(former)
+  const [had, sent] = [await contentsOf(former), await recordsIn(former)]
   const request = { options: { from: addressesOf(source) } }
   const { cutover: plan } = await act(former, 'reverse', { ...request, dryRun: true })
   await act(former, 'reverse', request)
+  tour.schemas.reverse(source, former)
   const fate = pick(prng, ['none', 'none', 'restart', 'lost'])
   await former.sleep(
     fate === 'none' ? 0 : pick(prng, [0, 5, 20, 60, 200, 1000]) * prng.between(0.5, 1.5),
@@ -217,16 +260,23 @@ async function reverse(tour: Tour): Promise<boolean> {
   if (fate === 'restart') await restart(former)
   if (fate === 'lost') {
     sever(source, former)
-    await end(former, 'failover')
+    const warnings = (await end(former, 'failover')).cutover?.warnings.join() ?? ''
+    if (warnings.includes('never caught up') && warnings.includes('may commit again'))
+      await tour.retries.loseKeys(former, sent)
     count(tour, 'lost source')
   }
   const { cutover } = await until(former, ({ topics }) =>
     topics.every(({ state }) => state !== 'frozen'),
   )
   await checkKept(tour, had)
-  if (fate === 'lost') return false
-  checkPlan(tour, plan, cutover)
-  return true
+  if (fate !== 'lost') {
+    checkPlan(tour, plan, cutover)
+    return true
+  }
+  await tour.retries.write(former, 1)
+  await tour.schemas.write(former)
+  await tour.schemas.check(former)
+  return false
 }
 
 /** The new source may have replaced a key's value meanwhile, or deleted a topic. */
@@ -255,7 +305,7 @@ async function checkKept({ users, source, target: former }: Tour, had: Contents)
 function checkPlan(tour: Tour, plan: Cutover | null, result: Cutover | null): void {
   const steady = (cutover: Cutover | null): unknown[] =>
     (cutover?.topics ?? [])
-      .filter(({ name }) => !/state|windows/.test(name))
+      .filter(({ name }) => !/state|stock|windows/.test(name))
       .sort((a, b) => a.name.localeCompare(b.name))
   const warnings = result?.warnings.join() ?? ''
   const isWhole = tour.target.machines.length === 1
