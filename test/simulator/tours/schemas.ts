@@ -100,20 +100,22 @@ export class SchemaUsers {
     for (const { holders } of this.isMirrored ? this.#schemas : []) holders.delete(mirror)
   }
 
-  /** Reads all topics with such records, the saved ones too. */
-  async check(cluster: SimCluster): Promise<void> {
+  /** Reads all topics with such records, the saved ones too. `leftovers` may refuse any. */
+  async check(cluster: SimCluster, leftovers: readonly string[] = []): Promise<void> {
     const image = brokerOf(cluster).member.image()
     const problems: string[] = []
     for (const { name: topic, partitions } of image.allTopics()) {
       if (!/^(sales|stock)/.test(topic)) continue
       for (const partition of partitions.keys())
         for (const record of await read(cluster, { topic, partition }, '&decode=true'))
-          problems.push(...this.#problemsOf(cluster, topic, record))
+          problems.push(
+            ...this.#problemsOf(leftovers.includes(topic) ? null : cluster, topic, record),
+          )
     }
     verify('INV-123', problems)
   }
 
-  #problemsOf(cluster: SimCluster, topic: string, record: Shown): string[] {
+  #problemsOf(reader: SimCluster | null, topic: string, record: Shown): string[] {
     const schema = this.#schemas[Number(headerOf(record, HEADER))]
     if (schema === undefined) return []
     const wanted = JSON.stringify({ [schema.field]: AMOUNT })
@@ -121,7 +123,7 @@ export class SchemaUsers {
     const [, kind = 'record'] = /\.(cut|unmirrored)-/.exec(topic) ?? []
     this.#note(`${error === undefined ? 'decoded' : 'refused'} ${kind}`)
     if (error !== undefined)
-      return schema.holders.has(cluster) ? [`${topic} refuses ${wanted}: ${error}`] : []
+      return reader && schema.holders.has(reader) ? [`${topic} refuses ${wanted}: ${error}`] : []
     return record.value === wanted ? [] : [`${topic} shows ${String(record.value)} for ${wanted}`]
   }
 }

@@ -249,6 +249,7 @@ async function reverse(tour: Tour): Promise<boolean> {
   const { source, target: former } = tour
   const { prng } = former
   const [had, sent] = [await contentsOf(former), await recordsIn(former)]
+  const before = imageOf(former)
   const request = { options: { from: addressesOf(source) } }
   const { cutover: plan } = await act(former, 'reverse', { ...request, dryRun: true })
   await act(former, 'reverse', request)
@@ -275,7 +276,12 @@ async function reverse(tour: Tour): Promise<boolean> {
   }
   await tour.retries.write(former, 1)
   await tour.schemas.write(former)
-  await tour.schemas.check(former)
+  // A whole topic's copy gets its exact writers in the change that replaces the original.
+  const isKept = before.topicByName('stock')?.id === topicIn(former, 'stock').topicId
+  const leftovers = imageOf(former)
+    .topicNames()
+    .filter((name) => isKept && name.startsWith('stock.unmirrored') && !before.topicByName(name))
+  await tour.schemas.check(former, leftovers)
   return false
 }
 
