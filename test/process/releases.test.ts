@@ -108,7 +108,8 @@ async function run(seed: number, library?: Library): Promise<void> {
   for (const shop of shops.keys()) await change(shop)
   let [partitions, isWriting] = [2, true]
   const writing = (async () => {
-    for (; isWriting; await sleep(20)) {
+    while (isWriting) {
+      await sleep(20)
       await change(prng.below(SHOPS))
       const records = Array.from({ length: 2 * partitions }, (_, at) => {
         const value = orders.push(shops[orders.length % SHOPS] ?? 0) - 1

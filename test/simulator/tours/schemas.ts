@@ -95,7 +95,7 @@ export class SchemaUsers {
       if (!holders.has(source)) holders.delete(former)
   }
 
-  /** Notes an accepted source. A topic and the mirrored registry may now follow two histories. */
+  /** Notes that the mirrored registry may now follow another history, or is being copied anew. */
   accept(mirror: SimCluster): void {
     for (const { holders } of this.isMirrored ? this.#schemas : []) holders.delete(mirror)
   }

@@ -264,6 +264,7 @@ async function reverse(tour: Tour): Promise<boolean> {
     const warnings = (await end(former, 'failover')).cutover?.warnings.join() ?? ''
     if (warnings.includes('never caught up') && warnings.includes('may commit again'))
       await tour.retries.loseKeys(former, sent)
+    if (/copied anew[^:]*: [\w, ]*_schemas/.test(warnings)) tour.schemas.accept(former)
     count(tour, 'lost source')
   }
   const { cutover } = await until(former, ({ topics }) =>

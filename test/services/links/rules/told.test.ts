@@ -5,7 +5,7 @@ import { apiOf, avro } from '../../schemas/registry/support.ts'
 import { COMPACTED, SMALL, configure, produce, producerOf, settingOf } from '../actions.ts'
 import { remove, transact } from '../actions.ts'
 import { act, brokerOf, caughtUp, end, link, regions, reverse, sever } from '../regions.ts'
-import { topicIn, treatAs, until } from '../regions.ts'
+import { addressesOf, topicIn, treatAs, until } from '../regions.ts'
 import { GUARDED, aclsOf, backUp, grant, revoke } from './support.ts'
 
 const UNSEEN = /while the link was away.*: state$/
@@ -98,6 +98,24 @@ test('A failover tells that transactions lack their records in topics that are l
     expect((await end(west, 'failover')).cutover?.warnings).toEqual([
       expect.stringMatching(/^Transactions.*leaves out: ledger$/),
     ])
+  }))
+
+test('A failover names the topics that a reversal was copying anew', () =>
+  regions(SMALL, async (east, west) => {
+    await east.client.createTopic('state', { configs: COMPACTED })
+    await produce(east, 'state', ['key'])
+    await link(west, east)
+    await end(west, 'failover')
+    await east.machine(1).stop()
+    await east.machine(1).start()
+    await overwrite(east)
+    const { topicId } = topicIn(east, 'state')
+    await act(east, 'reverse', { options: { from: addressesOf(west) } })
+    await east.until(() => topicIn(east, 'state').topicId !== topicId)
+    sever(east, west)
+    expect((await end(east, 'failover')).cutover?.warnings).toContainEqual(
+      expect.stringMatching(/copied anew.*unmirrored.*: state$/),
+    )
   }))
 
 test('A reversal names the subjects that leave the registry', () =>

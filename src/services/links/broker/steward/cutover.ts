@@ -219,6 +219,11 @@ function failoverWarnings(
     return [
       'The link has never caught up, so no group has followed',
       ...about('Transactions may be torn in', transactional),
+      ...about(
+        'These topics were being copied anew, and may lack records that the reversal has saved ' +
+          'in TOPIC.unmirrored-N',
+        where(({ role }) => role.parting !== undefined && role.starts !== undefined),
+      ),
     ]
   return [
     ...about(
