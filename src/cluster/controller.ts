@@ -1,5 +1,6 @@
 // The controller is the only writer of cluster metadata. It decides each request immediately,
-// against a speculative image that includes all earlier decisions, committed or not.
+// against a speculative image that includes all earlier decisions, committed or not. That image has
+// the committed version, so no decision sees a position that the log may never reach.
 //
 // One proposal is in flight at a time, and the next one batches the decisions queued meanwhile. A
 // decision therefore never reaches the log without its predecessors, and decisions share disk
@@ -36,7 +37,8 @@ import {
   notCreated,
 } from './decide/topics.ts'
 import type { BrokerIdentity, ControllerPolicy, Decision, Outcome } from './decision.ts'
-import { applyEntry } from './image-apply.ts'
+import { imageWith } from './decision.ts'
+import { withRecords } from './image-apply.ts'
 import type { ClusterImage } from './image.ts'
 import { alterLink, type LinkChange } from './links/decide.ts'
 import type { BrokerDetails } from './records.ts'
@@ -351,12 +353,10 @@ export class Controller implements ControllerApi {
       throw notController('leadership has changed')
     if (this.#queue.length >= DECISIONS_QUEUED_MAX)
       throw notController('too many changes are queued')
-    let image = this.#speculativeImage ?? this.#log.image()
+    let image = this.#currentImage()
     const { entries, result } = decide(image)
     if (entries.length > 0) {
-      for (const records of entries) {
-        image = applyEntry(image, records, { index: image.version + 1, term })
-      }
+      for (const records of entries) image = imageWith(image, records)
       this.#speculativeImage = image
       this.#speculativeTerm = term
       this.#lastDecision = this.#enqueue(entries.map(encodeEntry))
@@ -366,6 +366,14 @@ export class Controller implements ControllerApi {
       await this.#lastDecision
     }
     return result
+  }
+
+  /** All decisions so far, at the position of the last commit. */
+  #currentImage(): ClusterImage {
+    const committed = this.#log.image()
+    const pending = this.#speculativeImage ?? committed
+    if (pending.version === committed.version) return pending
+    return withRecords(pending, [], committed.state.position)
   }
 
   #enqueue(entries: readonly Uint8Array[]): Promise<void> {

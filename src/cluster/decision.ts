@@ -2,8 +2,8 @@
 // request and an image to log entries and a result. A ControllerPolicy interprets settings, so the
 // metadata code does not depend on any setting name.
 import type { AccessPolicy } from '../security/acl/authorizer.ts'
-import { applyEntry } from './image-apply.ts'
-import type { ClusterImage, ConfigMap } from './image.ts'
+import { withRecords } from './image-apply.ts'
+import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from './image.ts'
 import type { MetadataRecord, Quorum } from './records.ts'
 import type { Scope } from './scopes.ts'
 
@@ -105,11 +105,40 @@ export interface BrokerIdentity {
   readonly epoch: number
 }
 
-/** The image that `records` would produce, for a decision that has several steps. */
+/**
+ * The image that `records` would produce, for a decision that has several steps. It keeps the
+ * version, because decisions share entries and only the commit tells their index.
+ */
 export const imageWith = (image: ClusterImage, records: readonly MetadataRecord[]): ClusterImage =>
-  records.length === 0
-    ? image
-    : applyEntry(image, records, { index: image.version + 1, term: image.epoch })
+  records.length === 0 ? image : withRecords(image, records, image.state.position)
+
+/** The property with the highest stamp that was ahead of the log when its holder was deleted. */
+const STAMP_FLOOR = 'stamp.floor'
+
+const stampFloor = (image: ClusterImage): number =>
+  Math.max(image.version, Number(image.property(STAMP_FLOOR) ?? 0))
+
+/**
+ * Returns a stamp above `former`, and above those of all deleted holders. Stamps order the lives of
+ * one thing, such as the epochs of a broker. Compare them only with each other. A stamp is no
+ * position, and a quiet log may never reach it.
+ */
+export const nextStamp = (image: ClusterImage, former = 0): number =>
+  Math.max(stampFloor(image), former) + 1
+
+/** The records that must accompany the deletion of a stamp's holder. */
+export const retiredStampRecords = (image: ClusterImage, stamp = 0): MetadataRecord[] =>
+  stamp <= stampFloor(image)
+    ? []
+    : [
+        {
+          kind: 'config',
+          owner: 'broker',
+          ownerId: PROPERTY_OWNER,
+          name: STAMP_FLOOR,
+          value: `${stamp}`,
+        },
+      ]
 
 /** The successful outcome. */
 export const OK: Outcome = { code: 0, message: null }

@@ -253,6 +253,17 @@ class ImageDraft {
   }
 }
 
+/** Applies `records`, and gives the result a position that the log has reached. */
+export const withRecords = (
+  image: ClusterImage,
+  records: readonly MetadataRecord[],
+  position: LogPosition,
+): ClusterImage => {
+  const draft = new ImageDraft(image)
+  for (const record of records) draft.apply(record)
+  return draft.freeze(position)
+}
+
 /**
  * Returns the image after one entry and leaves `image` unchanged. An empty entry only advances the
  * position. Throws FormatError if the records contradict the image.
@@ -263,17 +274,9 @@ export const applyEntry = (
   position: LogPosition,
 ): ClusterImage => {
   if (position.index <= image.version) reject('an entry is applied twice')
-  const draft = new ImageDraft(image)
-  for (const record of records) draft.apply(record)
-  return draft.freeze(position)
+  return withRecords(image, records, position)
 }
 
 /** Builds an image from a snapshot's records. Throws FormatError if they are inconsistent. */
-export const imageOf = (
-  records: readonly MetadataRecord[],
-  position: LogPosition,
-): ClusterImage => {
-  const draft = new ImageDraft(ClusterImage.empty())
-  for (const record of records) draft.apply(record)
-  return draft.freeze(position)
-}
+export const imageOf = (records: readonly MetadataRecord[], position: LogPosition): ClusterImage =>
+  withRecords(ClusterImage.empty(), records, position)

@@ -114,7 +114,7 @@ export class ClusterImage {
     return this.state.clusterId
   }
 
-  /** Index of the last applied entry (Kafka's metadata offset). */
+  /** Index of the last committed entry (Kafka's metadata offset). Pending decisions add nothing. */
   get version(): number {
     return this.state.position.index
   }

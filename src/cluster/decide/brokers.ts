@@ -5,7 +5,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { BrokerIdentity, ControllerPolicy, Decision } from '../decision.ts'
-import { imageWith } from '../decision.ts'
+import { imageWith, nextStamp } from '../decision.ts'
 import type { BrokerImage, ClusterImage } from '../image.ts'
 import { deepEqual } from '../image-delta.ts'
 import type { BrokerDetails, Endpoint, MetadataRecord } from '../records.ts'
@@ -78,7 +78,7 @@ export const registerBroker = (
         'broker its own --node-id',
     )
   }
-  const epoch = Math.max(image.version, before?.epoch ?? 0) + 1
+  const epoch = nextStamp(image, before?.epoch)
   const records: MetadataRecord[] = [{ kind: 'broker', epoch, ...rest }]
   if (details !== undefined) records.push(detailsRecord(image, rest.id, details))
   // A lone broker has no periodic controller work, so its start does this.

@@ -3,7 +3,7 @@
 // after it has stopped and no partition depends on it.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import type { Decision } from '../decision.ts'
+import { retiredStampRecords, type Decision } from '../decision.ts'
 import type { BrokerImage, ClusterImage } from '../image.ts'
 import { holdersOf } from '../image.ts'
 import { isEligible } from '../placement/placer.ts'
@@ -59,7 +59,7 @@ export const replaceBroker = (
 
 /** Unregisters a stopped broker that holds no replicas, and deletes its dynamic settings. */
 export const removeBroker = (image: ClusterImage, id: number): Decision<null> => {
-  const { fenced } = registered(image, id)
+  const { fenced, epoch } = registered(image, id)
   let held = 0
   image.forEachPartition((partition) => {
     if (holdersOf(partition).includes(id)) held += 1
@@ -72,7 +72,10 @@ export const removeBroker = (image: ClusterImage, id: number): Decision<null> =>
   }
   if (!fenced) throw invalid(`Cannot remove broker ${id}: it is running; stop it first`)
   const ownerId = String(id)
-  const records: MetadataRecord[] = [{ kind: 'removeBroker', id }]
+  const records: MetadataRecord[] = [
+    { kind: 'removeBroker', id },
+    ...retiredStampRecords(image, epoch),
+  ]
   for (const name of image.brokerConfigs(ownerId).keys()) {
     records.push({ kind: 'config', owner: 'broker', ownerId, name, value: null })
   }

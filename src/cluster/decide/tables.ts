@@ -11,7 +11,10 @@ import type { MetadataRecord } from '../records.ts'
 import { TOPIC_ROLES } from '../topic-name.ts'
 import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
 
-/** The name of the property that marks an unchecked table. Its value is a metadata version. */
+/**
+ * The name of the property that marks an unchecked table. Its value tells one conversion from the
+ * next. It is a version before the commit, because older brokers wait until they have passed it.
+ */
 export const uncheckedMark = (topicId: string): string => `table.unchecked.${topicId}`
 
 const markRecord = (topicId: string, value: string | null): MetadataRecord => {

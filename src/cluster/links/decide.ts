@@ -7,7 +7,7 @@ import { alterConfigs, ConfigOperation, ResourceType } from '../decide/configs.t
 import { CONSISTENCY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from '../decide/features.ts'
 import { createPartitions, createTopics, creationRequest, deleteTopics } from '../decide/topics.ts'
 import type { CreationRequest } from '../decide/topics.ts'
-import { OK, atomic, imageWith } from '../decision.ts'
+import { OK, atomic, imageWith, nextStamp, retiredStampRecords } from '../decision.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { deepEqual } from '../image-delta.ts'
 import { PROPERTY_OWNER, type ClusterImage, type TopicImage } from '../image.ts'
@@ -105,9 +105,11 @@ function linkRecords(image: ClusterImage, change: LinkChange): MetadataRecord[] 
   const { name, link, secret, producerIdMax } = change
   const records: MetadataRecord[] = []
   if (link !== undefined) {
-    const revision = Math.max(image.version, linksOf(image).get(name)?.revision ?? 0) + 1
+    const former = linksOf(image).get(name)?.revision
+    const revision = nextStamp(image, former)
     const stored = link && { ...link, revision, id: link.id || revision }
     records.push(valueRecord(Owner.links, name, stored))
+    if (link === null) records.push(...retiredStampRecords(image, former))
   }
   if (secret !== undefined) records.push({ kind: 'secret', name: secretOf(name), value: secret })
   if (producerIdMax !== undefined) {

@@ -1,6 +1,7 @@
 // Asks the writer of a topic's Iceberg tables to remove the rows that a rewind takes back. It uses
 // the rollback of a restore. The rows of the transactions that are open at the new end must go too.
 // If no parting tells where those began, the writer reads the whole partition again.
+import { nextStamp } from '../decision.ts'
 import { icebergMark, icebergRollback } from '../iceberg-rules.ts'
 import { PROPERTY_OWNER, type ClusterImage, type TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
@@ -18,6 +19,7 @@ export function rollbackRecords(
   const pending = JSON.parse(image.property(name) ?? '{}') as {
     ends?: number[]
     stables?: number[]
+    version?: number
   }
   const all = Array.from(partitions.keys(), () => Number.MAX_SAFE_INTEGER)
   const { ends = [...all], stables = all } = pending
@@ -27,6 +29,7 @@ export function rollbackRecords(
     stables[index] = Math.min(stables[index] ?? 0, stable ?? 0, end)
   }
   // The version keeps a writer from clearing an equal, but later, request.
-  const rollback = { generation: 0, ...pending, ends, stables, version: image.version }
+  const version = nextStamp(image, pending.version)
+  const rollback = { generation: 0, ...pending, ends, stables, version }
   return [valueRecord(PROPERTY_OWNER, name, rollback)]
 }

@@ -12,7 +12,6 @@ import type { Field } from '../../../wire/schema.ts'
 import type { Table } from '../core/entry.ts'
 import { partitionOf } from '../core/record.ts'
 import type { TableCall, TableInfo } from '../ports/tables.ts'
-import { notLeading } from './barrier.ts'
 import { ignoreExpected, type Attempt, type TablesDeps } from './context.ts'
 import type { TableReplica } from './replica.ts'
 import type { Invoke, TableRouter } from './router.ts'
@@ -138,10 +137,12 @@ export class Statuses {
     }
   }
 
-  async #statusOf(replica: TableReplica, mark: number, attempt: Attempt): Promise<Status> {
+  async #statusOf(replica: TableReplica, asked: number, attempt: Attempt): Promise<Status> {
     const { applier } = replica
     const { clock } = this.#deps.ports
-    if (this.#deps.member.image().version <= mark) throw notLeading()
+    // The scan must start after this broker has applied the conversion that the caller knows.
+    if (asked >= 0 && this.#markOf(replica.table) !== asked) await this.#deps.log.fresh.catchUp()
+    const mark = asked < 0 ? asked : this.#markOf(replica.table)
     try {
       await replica.catchUp({ ...attempt, deadlineMs: clock.monotonicMs() + CHECK_WAIT_MS })
     } catch (error) {
@@ -160,6 +161,11 @@ export class Statuses {
     if (check.running !== null) await Promise.race([check.running, sleep(clock, CHECK_WAIT_MS)])
     const progress = check.isDone ? 1 : 0.5 + (0.5 * check.keys) / (Math.max(check.keys, keys) + 1)
     return { keys, progress, indexes, misplaced: check.misplaced }
+  }
+
+  /** The mark of a table in this broker's image, or -1. */
+  #markOf({ id }: Table): number {
+    return Number(this.#deps.member.image().property(uncheckedMark(id)) ?? -1)
   }
 
   /** Starts or continues the check of a leader. */

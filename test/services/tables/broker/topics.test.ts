@@ -1,6 +1,7 @@
 // A table as a topic: its settings, Kafka producers, and the conversion of an existing topic.
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
+import { uncheckedMark } from '../../../../src/cluster/decide/tables.ts'
 import { buildBatch } from '../../../../src/record/builder.ts'
 import { ABSENT } from '../../../../src/services/tables/ports/tables.ts'
 import { SimCluster } from '../../../simulator/cluster.ts'
@@ -129,3 +130,42 @@ test('a compacted topic becomes a table once no key is misplaced, and a topic ag
     await c.sleep(1000)
     await expect(table.get('key1')).rejects.toThrow('cannot be a table')
   }))
+
+const COMPACTED = { configs: { 'cleanup.policy': 'compact' } }
+
+test.each([1, 3])('topics that become tables at once are readable on %i quiet brokers', (brokers) =>
+  SimCluster.run({ brokers }, async (c) => {
+    const tables: SimTable[] = []
+    for (let n = 0; n < 12; n++) {
+      const topic = await c.client.createTopic(`t${n}`, COMPACTED)
+      await c.client.produce(topic, ['k'])
+      tables.push(new SimTable(c, topic, 1))
+    }
+    const { controller } = c.machine(1).broker.member
+    const steps = [{ name: 'table.enable', value: 'true', operation: 0 }]
+    await Promise.all(
+      tables.map(({ topic }) =>
+        controller.alterConfigs([{ resourceType: 2, resourceName: topic.name, steps }], false),
+      ),
+    )
+    // Older brokers wait until their metadata has passed the mark.
+    const image = c.machine(1).broker.member.image()
+    const marks = tables.map(({ topic }) => Number(image.property(uncheckedMark(topic.topicId))))
+    expect(Math.max(...marks)).toBeLessThan(image.version)
+    for (const table of tables.toReversed()) expect(await table.get('k')).toBe('k')
+  }),
+)
+
+test.each([1, 3])('a table whose mark lies ahead of the log is checked on %i brokers', (brokers) =>
+  SimCluster.run({ brokers }, async (c) => {
+    const table = new SimTable(c, await c.client.createTopic('old', COMPACTED), 1)
+    await c.client.produce(table.topic, ['k'])
+    await alter(c, 'old', TABLE)
+    const { member } = c.machine(1).broker
+    const name = uncheckedMark(table.topic.topicId)
+    await member.controller.setProperty(name, member.image().property(name) ?? '', '1000000')
+    expect(member.image().property(name)).toBe('1000000')
+    expect(await table.get('k')).toBe('k')
+    expect(member.image().property(name)).toBeUndefined()
+  }),
+)
