@@ -290,9 +290,14 @@ const tier: readonly Setting[] = [
       min: 10,
     },
   ),
-  long('tier.restore.window.ms', 604_800_000, 'How far back a restore with `--at` can go.', {
-    min: 0,
-  }),
+  long(
+    'tier.restore.window.ms',
+    604_800_000,
+    'How far back a restore with `--at` can go, also for compacted topics.',
+    {
+      min: 0,
+    },
+  ),
   long(
     'intake.check.interval.ms',
     10_000,

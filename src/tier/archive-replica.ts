@@ -8,6 +8,7 @@ import { auditObject } from './audit/audit-object.ts'
 import { auditPartition, type AuditFinding } from './audit/audit-partition.ts'
 import { OrphanCollector } from './audit/orphans.ts'
 import type { AuditedBytes, ScrubbedArchive } from './audit/scrubber.ts'
+import { expirePast } from './compacted/past.ts'
 import { headKey, partitionPrefix } from './keys.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
 import { archiveEnd, type Manifest } from './manifest/manifest.ts'
@@ -23,6 +24,9 @@ const rewinding = lazy(() => import('./cut/rewind.ts'))
 /** Age at which an incomplete multipart upload is aborted. Far above any plausible clock skew. */
 const UPLOAD_MS_MAX = 2 * 86_400_000
 
+/** Old moments are a hundredth of their age apart, so a cut can lie that far before the window. */
+const PAST_MARGIN = 0.01
+
 /** One partition's archive in one store. */
 export class ArchiveReplica implements ScrubbedArchive {
   readonly tierStore: TierStore
@@ -34,6 +38,8 @@ export class ArchiveReplica implements ScrubbedArchive {
   hasMissing = false
   readonly #context: ReplicaContext
   readonly #orphans: OrphanCollector
+  /** The monotonic time of the last listing of past archives. */
+  #expiredMs = -Infinity
 
   /** `isPending` returns true for objects that this process is about to add to the manifest. */
   constructor(
@@ -115,11 +121,23 @@ export class ArchiveReplica implements ScrubbedArchive {
 
   /**
    * Records `keys` as orphans and deletes those whose grace period has expired. Also aborts stale
-   * multipart uploads. Returns the number of deleted objects.
+   * multipart uploads and expires past archives. Returns the number of deleted orphans.
    */
   async collectOrphans(keys: readonly string[]): Promise<number> {
     const beforeMs = this.#context.clock.wallMs() - UPLOAD_MS_MAX
     await this.store.dropUploads?.(partitionPrefix(this.owner), beforeMs)
+    await this.#expirePast()
     return this.#orphans.collect(keys)
+  }
+
+  async #expirePast(): Promise<void> {
+    const { clock } = this.#context
+    const pastMs = this.#context.pastMs?.()
+    if (pastMs === undefined || (pastMs === null && !this.archive.manifest?.compacted)) return
+    const keptMs = pastMs ?? 0
+    const nowMs = clock.monotonicMs()
+    if (nowMs - this.#expiredMs < keptMs * PAST_MARGIN) return
+    await expirePast(this.store, this.owner, clock.wallMs() - keptMs * (1 + PAST_MARGIN))
+    this.#expiredMs = nowMs
   }
 }

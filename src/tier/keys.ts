@@ -17,6 +17,7 @@
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
 //   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg       or .enc, if encrypted
+//   <xx>/<topicId>/<partition>/past/                  see compacted/past.ts
 //   <xx>/<topicId>/aside/                             see cut/aside.ts
 //   <xx>/<topicId>/iceberg/                           see services/iceberg/core/head.ts
 //

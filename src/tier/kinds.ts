@@ -45,7 +45,13 @@ type RootKind =
 
 /** The kinds below a topic's prefix. A restore sets parts of archives and of tables aside. */
 type TopicKind =
-  keys.ParsedKey['kind'] | 'asideManifest' | 'asideSegment' | 'iceberg' | 'icebergAside'
+  | keys.ParsedKey['kind']
+  | 'asideManifest'
+  | 'asideSegment'
+  | 'pastManifest'
+  | 'pastSegment'
+  | 'iceberg'
+  | 'icebergAside'
 
 /** A kind of object. */
 export type ObjectKind = RootKind | TopicKind
@@ -56,13 +62,15 @@ export type ByKind<T> = Readonly<Record<ObjectKind, T>>
 const ROOTS = Object.entries(PREFIXES) as [RootKind, string][]
 const ICEBERG = /^\w{2}\/[\w-]{36}\/iceberg\/(aside\/)?/
 const ASIDE = /\/aside\/\d+-\d+\//
+const PAST = /\/past\/\d+-\d+\//
 
 /** Returns the kind of an object, or null if this version writes no such key. */
 export function kindOf(key: string): ObjectKind | null {
   for (const [kind, prefix] of ROOTS) if (key.startsWith(prefix)) return kind
   const table = ICEBERG.exec(key)
   if (table !== null) return table[1] === undefined ? 'iceberg' : 'icebergAside'
-  const kind = keys.parseKey(key.replace(ASIDE, '/'))?.kind ?? null
+  const kind = keys.parseKey(key.replace(ASIDE, '/').replace(PAST, '/'))?.kind ?? null
+  if (kind !== null && PAST.test(key)) return kind === 'segment' ? 'pastSegment' : 'pastManifest'
   if (kind === null || !ASIDE.test(key)) return kind
   return kind === 'segment' ? 'asideSegment' : 'asideManifest'
 }

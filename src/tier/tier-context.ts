@@ -47,6 +47,8 @@ export interface ReplicaContext {
   readonly graceMs: number
   /** The number of times the cluster has been restored, or null if not yet known. */
   generation(): number | null
+  /** How long past archives stay, or null if the log is not compacted. Absent outside a broker. */
+  pastMs?(): number | null
   /** Guards the writes of a partition's leader. Absent outside a broker. */
   readonly permit?: WritePermit
 }

@@ -129,8 +129,8 @@ class Keys {
 const compacted = (options: ScenarioOptions, steps: (keys: Keys, it: Scenario) => Promise<void>) =>
   scenario({ settings: SETTINGS, configs: EAGER, ...options }, (it) => steps(new Keys(it), it))
 
-const holds = (bucket: SimBucket, text: string): boolean =>
-  [...bucket.snapshot().values()].some((object) => Buffer.from(object).includes(text))
+const holds = (bucket: SimBucket, text: string, keys = /./): boolean =>
+  [...bucket.snapshot()].some(([key, bytes]) => keys.test(key) && Buffer.from(bytes).includes(text))
 
 /** Gives all brokers a second store, and lists it for the topic. */
 async function addMirror({ cluster, topic }: Scenario): Promise<SimBucket> {
@@ -251,7 +251,7 @@ test(
     await keys.fill(20, 'churn')
     await keys.fill(20, 'churn')
     await keys.churn(4)
-    expect(holds(it.cluster.bucket, 'key-1/1 ')).toBe(false)
+    expect(holds(it.cluster.bucket, 'key-1/1 ', /\/\d+\/seg\//)).toBe(false)
     expect([1, 2, 3].map((id) => logOf(it, id).purgeOffset.value)).toEqual([0, 0, 0])
     keys.written.length = kept
     await keys.restore(cold)

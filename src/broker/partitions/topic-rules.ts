@@ -79,6 +79,8 @@ export function logSettings(values: TopicSettings, settings: Settings): LogSetti
   const maxCompactionLagMs = isUnbounded
     ? Math.max(ARCHIVED_LAG_MS, minCompactionLagMs)
     : values.maxCompactionLagMs
+  // A topic's own lag or retention is a deadline for its values. A restore never cuts the registry.
+  const keepsPast = isCompacting && isUnbounded && !values.isDeleting && !values.isRegistry
   return {
     ackAfter: values.ackAfter,
     segmentBytes: values.segmentBytes,
@@ -102,6 +104,7 @@ export function logSettings(values: TopicSettings, settings: Settings): LogSetti
           localRetentionBytes: isCompacting ? -1 : values.localRetentionBytes,
           lagMaxMs: Math.min(values.uploadLagMaxMs, values.isRegistry ? REGISTRY_LAG_MS : Infinity),
           ...values.packing,
+          ...(keepsPast && { pastMs: settings.broker.tierRestoreWindowMs }),
         }
       : null,
     stores: values.stores,

@@ -49,6 +49,8 @@ const STEPS: ByKind<Step | null> = {
   segment: archives,
   asideManifest: archives,
   asideSegment: archives,
+  pastManifest: archives,
+  pastSegment: archives,
   iceberg: tables,
   icebergAside: tables,
   intake: reopenRequests,

@@ -21,6 +21,7 @@ import { fromArchived, toArchived } from '../../services/queues/core/state/archi
 import { coordinatorKey, encodeState } from '../../services/queues/core/state/records.ts'
 import { listUnordered } from '../../tier/bucket/bulk-operations.ts'
 import { GAP_OFFSETS_MIN, type GapTools } from '../../tier/bucket/offset-gap.ts'
+import type { PastName } from '../../tier/compacted/past.ts'
 import { isCut, lacking } from '../../tier/cut/cut.ts'
 import type { Extent, ExtentOf, Position, Positions, TimeBound } from '../../tier/cut/cut.ts'
 import { listMoments, readMoment } from '../../tier/cut/moments.ts'
@@ -42,6 +43,8 @@ export interface RestoreOptions {
   readonly atText?: string | undefined
   /** Keeps all archived records, although that can tear transactions. */
   readonly isLatest?: boolean | undefined
+  /** Returns to the time although some compacted topics cannot. */
+  readonly allowsLaterWrites?: boolean | undefined
   /** Reports the result, and changes nothing. */
   readonly isDryRun?: boolean | undefined
 }
@@ -53,6 +56,8 @@ export interface Decisions {
   readonly madeMs: number
   /** The archives by `keyOf`, as they were before the restore but with their tails. */
   readonly extents: Readonly<Record<string, Extent>>
+  /** The past archives that replace current ones, by `keyOf`. */
+  readonly pasts?: Readonly<Record<string, PastName>>
   /** The number of lives that have recorded no moment. */
   readonly unrecorded: number
   /** The newest moment of all, and the one to return to. Null if there is none. */
@@ -75,6 +80,7 @@ export interface Decisions {
 export interface RestorePlan extends Decisions {
   readonly extentOf: ExtentOf
   cuttingOf(identity: ArchiveIdentity): Cutting | null
+  pastOf(identity: ArchiveIdentity): PastName | undefined
   /** The first offset of a manifest that a rewind has taken back, or Infinity. */
   voidFrom(manifest: Manifest): number
   /** The position of a partition at the newest moment. */
@@ -184,6 +190,7 @@ export function planOf(image: ClusterImage, decisions: Decisions): RestorePlan {
     extentOf: extentsIn(image, extents),
     voidFrom: (manifest) => voidIn(image, manifest),
     newestOf: at.newest,
+    pastOf: ({ topicId, partition }) => decisions.pasts?.[keyOf(topicId, partition)],
     cuttingOf(identity) {
       // A later schema harms no record, and its id must stay taken.
       if (isRegistryTopic(image.topicById(identity.topicId))) return null

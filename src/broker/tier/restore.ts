@@ -61,9 +61,12 @@ import {
   type RestorePartitionPorts,
 } from '../../tier/bucket/restore-partition.ts'
 import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
+import type { PastName } from '../../tier/compacted/past.ts'
+import { findPast } from '../../tier/cut/return.ts'
 import { isLoss } from '../../tier/diskless/expand.ts'
 import type { Tails } from '../../tier/diskless/tails.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
+import { PageCache } from '../../tier/read/page-cache.ts'
 import type { ArchiveOwner } from '../../tier/upload/partition-archive.ts'
 import { keyOf } from '../moments/context.ts'
 import type { DiskEncryption } from '../security/disk-encryption.ts'
@@ -130,6 +133,7 @@ export interface Restored {
 }
 
 const RESTORE_CONCURRENCY = 8
+const PAGES_BYTES = 1 << 24
 
 const SHARE_ADVICE =
   'Queues resume at a time whose output is archived, and get later records again. A share group ' +
@@ -244,17 +248,43 @@ async function prepare(
   const { generation } = owner
   const sources = { ...given, image, groups, generation, nowMs: clock.wallMs(), warn }
   const { manifests, tails } = await readArchives(sources)
-  const decisions = await decide(sources, manifests, options)
+  const pasts: Record<string, PastName> = {}
+  const decisions = { ...(await decide(sources, manifests, options)), pasts }
   const plan = planOf(image, decisions)
-  const previewing = { ...plan, store: tails.view, crypto }
+  const previewing = {
+    ...plan,
+    store: tails.view,
+    crypto,
+    pages: new PageCache(crypto, PAGES_BYTES),
+  }
   const found = new Map<string, PartitionOutcome>()
   await forEachConcurrent(manifests, RESTORE_CONCURRENCY, async ([key, manifest]) => {
-    found.set(key, (await advised(manifest, previewPartition(previewing, manifest))).outcome)
+    const preview = async (): Promise<PartitionOutcome> =>
+      (await advised(manifest, previewPartition(previewing, manifest))).outcome
+    const outcome = await preview()
+    const cutting = outcome.isPastCut ? plan.cuttingOf(manifest) : null
+    const past = cutting && (await findPast(previewing, { ...plan, manifest, cutting }))
+    if (past !== null) pasts[key] = past
+    found.set(key, past === null ? outcome : await preview())
   })
   if (isBeforeAll({ image, plan, found })) {
     throw new OperatingError(
       'refused',
       'Cannot restore: that time is before the archive, so the cluster would keep no record',
+    )
+  }
+  // A restore cannot be undone, so the operator learns its faults first.
+  for (const message of warningsOf({ image, plan, found })) warn(message)
+  const isAllowed = options.allowsLaterWrites === true || options.isDryRun === true
+  if (
+    options.atMs !== undefined &&
+    !isAllowed &&
+    [...found.values()].some((one) => one.isPastCut)
+  ) {
+    throw new OperatingError(
+      'refused',
+      'Cannot restore: some compacted topics no longer have their values of that time; choose a ' +
+        'later one, or give --allow-later-writes and then reset the processors that use them',
     )
   }
   return { work: { snapshot, decisions }, tails, found }

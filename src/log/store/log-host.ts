@@ -40,6 +40,8 @@ export interface ArchiveSettings {
   readonly lagMaxMs: number
   /** Whether a quiet partition may exceed the lag, because the bucket has its records anyway. */
   readonly mayLag?: boolean
+  /** How long the bucket keeps an archive that compaction has replaced. Absent if it does not. */
+  readonly pastMs?: number
 }
 
 /** The settings of one partition's log. Times in milliseconds, sizes in bytes; -1 is unlimited. */

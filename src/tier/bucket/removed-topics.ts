@@ -20,6 +20,8 @@ const PREFIXES: ByKind<((topicId: string) => string) | null> = {
   segment: topicPrefix,
   asideManifest: topicPrefix,
   asideSegment: topicPrefix,
+  pastManifest: topicPrefix,
+  pastSegment: topicPrefix,
   iceberg: topicPrefix,
   icebergAside: topicPrefix,
   // A gateway has acknowledged these records. The drain rejects them, the bucket keeps them for the

@@ -1,5 +1,5 @@
 // Restores one partition from its archive. The records stay in the bucket, and a compacted log
-// also returns to the disk.
+// also returns to the disk. If compaction has passed the cut, a past archive replaces the current.
 //
 // 1. Set aside the records beyond the cut, and upload the part of their first segment that stays.
 // 2. Upload an offset gap that covers those records, and those acknowledged but never archived.
@@ -19,8 +19,10 @@ import { UNLIMITED_PRODUCERS } from '../../log/state/producer-snapshot.ts'
 import { Producers } from '../../log/state/producers.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import { downloadSegments, type DownloadPorts } from '../compacted/download.ts'
-import { setAside } from '../cut/aside.ts'
+import { downloadSegments, openArchive, type DownloadPorts } from '../compacted/download.ts'
+import { openPast, type PastName } from '../compacted/past.ts'
+import { copySegments, setAside } from '../cut/aside.ts'
+import { shortenPast } from '../cut/return.ts'
 import { putFile } from '../cut/rewind.ts'
 import { Shortener, type Cutting, type Shortened } from '../cut/shorten.ts'
 import { headKey, type ArchiveIdentity } from '../keys.ts'
@@ -45,6 +47,8 @@ export interface RestorePartitionPorts extends GapTools {
   isCompacted?(manifest: Manifest): boolean
   /** How to end the partition. By default it keeps its whole archive. */
   cuttingOf?(identity: ArchiveIdentity): Cutting | null
+  /** The past archive that takes the place of the current one, if any. */
+  pastOf?(identity: ArchiveIdentity): PastName | undefined
   /** The first offset that a rewind has taken back, if the manifest has missed one. */
   voidFrom?(manifest: Manifest): number
   /** An offset that the partition has reached, whether or not its archive has. */
@@ -95,6 +99,8 @@ export interface PlannedPartition {
   readonly outcome: PartitionOutcome
   readonly shortened: Shortened
   readonly gaps: readonly OffsetGap[]
+  /** The store with the objects of `shortened`, if those are of a past archive. */
+  readonly pastStore?: ObjectStore | undefined
 }
 
 const PAGES_BYTES = 1 << 24
@@ -130,14 +136,25 @@ export async function beginPartition(
 
 /** Works out how `restorePartition` would leave an archive, and writes nothing. */
 export async function previewPartition(
-  ports: Pick<RestorePartitionPorts, 'store' | 'crypto' | 'cuttingOf' | 'knownEnd' | 'voidFrom'>,
+  ports: Pick<
+    RestorePartitionPorts,
+    'store' | 'crypto' | 'cuttingOf' | 'knownEnd' | 'pastOf' | 'voidFrom'
+  >,
   manifest: Manifest,
 ): Promise<PlannedPartition> {
   const pages = new PageCache(ports.crypto, PAGES_BYTES)
   const cutting = ports.cuttingOf?.(manifest) ?? null
   const voidFrom = ports.voidFrom?.(manifest)
-  const shortened = await new Shortener({ ...ports, pages }, manifest).shorten(cutting, voidFrom)
+  const reading = { ...ports, pages }
+  const current = new Shortener(reading, manifest)
+  const name = ports.pastOf?.(manifest)
+  const past = name && (await openPast(reading, manifest, name))
+  const shortened = await (past && cutting
+    ? shortenPast(reading, { manifest, cutting }, past)
+    : current.shorten(cutting, voidFrom))
   const { end, producers, records, isTransactional, isPastCut, untimedEnd } = shortened
+  // The current archive has fewer records below the end than a past one.
+  const below = past ? (await current.endAt(end)).records : records
   const gaps = gapsBetween(end, Math.max(archiveEnd(manifest), ports.knownEnd?.(manifest) ?? 0))
   const open = producers.parts.open.firstUndecided() ?? end
   const outcome = {
@@ -146,12 +163,12 @@ export async function previewPartition(
     stableEnd: offset(Math.max(open, manifest.logStart)),
     archivedEnd: end,
     nextOffset: must(gaps.at(-1), 'A last gap').end,
-    leftOut: archiveSize(trimmed(manifest, manifest.logStart).manifest).records - records,
+    leftOut: archiveSize(trimmed(manifest, manifest.logStart).manifest).records - below,
     isTransactional,
     isPastCut,
     untimedEnd,
   }
-  return { outcome, shortened, gaps }
+  return { outcome, shortened, gaps, pastStore: past?.store }
 }
 
 /** Raises the epoch and appends the gap in one write, so the new epoch never lacks the gap. */
@@ -170,10 +187,17 @@ async function takeOver(
     const noted = await ports.notes?.read(before.entries.at(-1)?.nonce ?? '')
     if (noted) return complete({ ...ports, pages }, before, noted)
     if (attempt > 0 && before.writerEpoch >= epoch) break
-    const { outcome, shortened, gaps } = await previewPartition(ports, before)
-    const { end, kept, part, removed, producers } = shortened
+    const { outcome, shortened, gaps, pastStore } = await previewPartition(ports, before)
+    const { end, kept, part, producers } = shortened
     const aside = { ...owner, restore: generation, end, from: outcome.stableEnd }
     if (outcome.leftOut > 0) await setAside(deps, before, aside)
+    let { removed } = shortened
+    if (pastStore !== undefined) {
+      await copySegments({ store, crypto }, { store: pastStore, identity: owner }, kept.entries)
+      const stays = new Set(kept.entries.map(({ nonce }) => nonce))
+      const former = await openArchive(deps, before).entries()
+      removed = former.filter(({ nonce }) => !stays.has(nonce))
+    }
     const added = part === null ? [] : [await putFile(ports, writer, part)]
     const segments = gaps.map((gap) => gap.segment(ports, epoch, producers))
     for (const [i, { base }] of gaps.entries()) {

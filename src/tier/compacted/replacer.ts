@@ -2,7 +2,7 @@
 // bucket lacks and swaps all entries in one head write, so readers and mirrors see the old archive
 // or the new one. rules.ts decides when.
 //
-//   roll ──▶ wait until the log is stable up to the roll ──▶ upload ──▶ swap
+//   roll ──▶ wait until the log is stable up to the roll ──▶ upload ──▶ keep the past ──▶ swap
 //
 // Compaction has removed records because of later ones. The new archive reaches the end that the
 // log had after that, so it has those later records and the markers of their transactions.
@@ -26,6 +26,7 @@ import { unlessDamaged } from '../read/page-cache.ts'
 import type { PartitionArchive } from '../upload/partition-archive.ts'
 import type { SegmentObject } from '../upload/segment-object.ts'
 import { objectPrefix } from './object-prefix.ts'
+import { isLost } from './past.ts'
 import {
   cleanedToOf,
   evictedOf,
@@ -44,6 +45,8 @@ export interface ReplacerDeps {
   check(): void
   /** Opens a local segment for `use`. Returns null if it has left the log. */
   open<T>(segment: Segment, use: (object: SegmentObject) => Promise<T>): Promise<T | null>
+  /** Copies an archive to the partition's past. */
+  keep(manifest: Manifest): Promise<void>
   /** Uploads an object under a new key, which it adds to `pending`. */
   put(object: SegmentObject, base: Offset, pending: Set<string>): Promise<SegmentEntry>
 }
@@ -142,6 +145,7 @@ export class Replacer {
     log.compacting = turn
     try {
       const next = await this.#prepare(manifest, segments)
+      await this.#keepPast(manifest)
       if (!(await this.#swap(manifest, next, () => log.compacting === turn))) return null
       this.#cleanedTo = compactedEnd(log)
       const added = next.entries.filter((entry) => this.pending.has(entryKey(manifest, entry)))
@@ -151,6 +155,16 @@ export class Replacer {
     } finally {
       release()
     }
+  }
+
+  /** Damage may be the reason for the replacement, and so must not stop it. */
+  async #keepPast(manifest: Manifest): Promise<void> {
+    const log = this.#log
+    const isKept = (log.settings.archive?.pastMs ?? 0) > 0 && manifest.entries.length > 0
+    if (!isKept || compactedEnd(log) <= cleanedToOf(manifest)) return
+    await this.#deps.keep(manifest).catch((error: unknown) => {
+      if (!isLost(error)) throw error
+    })
   }
 
   /** The segments up to the goal, or null while they are not all sealed and stable. */

@@ -87,6 +87,9 @@ const TRAFFIC: ByKind<Traffic | null> = {
   page: null,
   // The cost metrics measure tables. Their size depends on the data.
   iceberg: null,
+  // A workload does not tell how often compaction replaces an archive.
+  pastManifest: null,
+  pastSegment: null,
   // No workload changes the traffic of these.
   owner: null,
   snapshot: null,

@@ -16,7 +16,7 @@ import { listUnordered } from '../bucket/bulk-operations.ts'
 import { openArchive, type ArchivePorts } from '../compacted/download.ts'
 import { asidePrefix, headKey, topicPrefix, type ArchiveIdentity } from '../keys.ts'
 import { trimmed } from '../manifest/change.ts'
-import { entryKey } from '../manifest/entry.ts'
+import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
 import { readHead } from '../manifest/head.ts'
 import type { Manifest } from '../manifest/manifest.ts'
 import { copySegment } from '../mirror/copy-segment.ts'
@@ -36,14 +36,23 @@ const UPLOAD_POOL_BYTES = 32 * MiB
 const UPLOADS_MAX = 2
 const HEAD = /^(\d{1,5})-(\d{1,16})\/(\d{1,10})\/head$/
 
+const prefixOf = ({ topicId, restore, end }: Aside): string =>
+  `${asidePrefix(topicId)}${restore}-${end}/`
+
 /** The key in `aside` that corresponds to a usual key of the partition. */
-export const asideKey = ({ topicId, restore, end }: Aside, key: string): string =>
-  key.replace(topicPrefix(topicId), `${asidePrefix(topicId)}${restore}-${end}/`)
+export const asideKey = (aside: Aside, key: string): string =>
+  key.replace(topicPrefix(aside.topicId), prefixOf(aside))
 
 /** A view of `store` in which the partition's usual keys name the objects of `aside`. */
-export function viewOf(store: ObjectStore, aside: Aside): ObjectStore {
-  const moved = (key: string): string => asideKey(aside, key)
-  const own = topicPrefix(aside.topicId)
+export const viewOf = (store: ObjectStore, aside: Aside): ObjectStore =>
+  movedView(store, { usual: topicPrefix(aside.topicId), moved: prefixOf(aside) })
+
+/** A view of `store` in which the keys with the usual prefix name objects with the moved one. */
+export function movedView(
+  store: ObjectStore,
+  prefixes: { readonly usual: string; readonly moved: string },
+): ObjectStore {
+  const moved = (key: string): string => key.replace(prefixes.usual, prefixes.moved)
   return {
     traits: store.traits,
     put: (key, body, options) => store.put(moved(key), body, options),
@@ -51,7 +60,7 @@ export function viewOf(store: ObjectStore, aside: Aside): ObjectStore {
     head: (key, call) => store.head(moved(key), call),
     list: async (options) => {
       const page = await store.list({ ...options, prefix: moved(options.prefix) })
-      const usual = (key: string): string => key.replace(moved(own), own)
+      const usual = (key: string): string => key.replace(prefixes.moved, prefixes.usual)
       return { ...page, objects: page.objects.map((one) => ({ ...one, key: usual(one.key) })) }
     },
     delete: (keys, call) => store.delete(keys.map(moved), call),
@@ -68,19 +77,22 @@ export async function setAside(
   const rest = trimmed(manifest, from).manifest
   const all = await allEntries(rest, (ref) => pages.load(store, manifest, ref))
   const entries = all.filter(({ end }) => end > rest.logStart)
-  const target = {
-    store: viewOf(store, aside),
-    crypto,
-    slots: new Semaphore({ unitsMax: UPLOADS_MAX, waitersMax: UPLOADS_MAX }),
-    memory: new PartMemory(UPLOAD_POOL_BYTES),
-    local: null,
-  }
-  await forEachConcurrent(entries, UPLOADS_MAX, (entry) =>
-    copySegment(target, { store, identity: manifest, entry }),
-  )
+  const target = { store: viewOf(store, aside), crypto }
+  await copySegments(target, { store, identity: manifest }, entries)
   const deps = { ...target, pages, generation: () => aside.restore }
   const archive = new PartitionArchive(deps, { ...manifest, epoch: manifest.writerEpoch })
   await archive.change(() => ({ ...rest, pages: [], entries }))
+}
+
+/** Copies segments to `to.store`, without the pools of a broker. */
+export async function copySegments(
+  to: Omit<ArchivePorts, 'pages'>,
+  from: { readonly store: ObjectStore; readonly identity: ArchiveIdentity },
+  entries: readonly SegmentEntry[],
+): Promise<void> {
+  const slots = new Semaphore({ unitsMax: UPLOADS_MAX, waitersMax: UPLOADS_MAX })
+  const target = { ...to, slots, memory: new PartMemory(UPLOAD_POOL_BYTES), local: null }
+  await forEachConcurrent(entries, UPLOADS_MAX, (entry) => copySegment(target, { ...from, entry }))
 }
 
 /** Lists the records that restores have left out of a topic, by restore and partition. */

@@ -31,6 +31,8 @@ const COVERAGE: ByKind<Coverage> = {
   segment: 'ranges',
   asideManifest: 'whole',
   asideSegment: 'ranges',
+  pastManifest: 'whole',
+  pastSegment: 'ranges',
   iceberg: 'plain',
   icebergAside: 'plain',
 }

@@ -260,8 +260,15 @@ export class ArchiveReplicaSet {
     const known = this.#members.get(tierStore.name)
     if (known !== undefined) return known
     const pending = new Set<string>()
-    const replica = new ArchiveReplica(this.#context, tierStore, this.#owner, (key) =>
-      this.#isPending(tierStore.name, key),
+    const pastMs = (): number | null => {
+      const { archive, compaction } = this.#local.log.settings
+      return compaction && (archive?.pastMs ?? 0)
+    }
+    const replica = new ArchiveReplica(
+      { ...this.#context, pastMs },
+      tierStore,
+      this.#owner,
+      (key) => this.#isPending(tierStore.name, key),
     )
     const repair = new RepairQueue(this.#context, this.#local, replica)
     const member: Member = { replica, pending, repair, mirror: null, sweep: null }

@@ -10,6 +10,7 @@ import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { Segment } from '../../log/segment/segment.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectMemory } from '../../ports/object-store.ts'
+import { keepPast } from '../compacted/past.ts'
 import { Replacer } from '../compacted/replacer.ts'
 import { newObjectId, segmentKey } from '../keys.ts'
 import { trimmed, withLineage, withMerged, withSegments, type Trimmed } from '../manifest/change.ts'
@@ -81,6 +82,7 @@ export class Uploader {
         loadPage: (ref) => deps.pages.load(deps.store, archive.owner, ref),
         check: () => deps.permit?.check(),
         open: (segment, use) => this.#open(segment, segment.base, use),
+        keep: (manifest) => keepPast(deps, manifest),
         put: (object, base, pending) => this.#put(object, base, pending),
       },
       log,

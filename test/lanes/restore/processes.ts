@@ -183,7 +183,8 @@ export class Processes implements RestoreSite {
   }
 
   async restore(atMs: number | undefined): Promise<Restore> {
-    const at = atMs === undefined ? [] : ['--at', new Date(atMs).toISOString()]
+    const at =
+      atMs === undefined ? [] : ['--at', new Date(atMs).toISOString(), '--allow-later-writes']
     const restore = await this.#restore('--data-dir', join(this.#data, '1'), ...at)
     await this.#start(1, [])
     return restore

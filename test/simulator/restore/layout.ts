@@ -8,6 +8,9 @@ import type { Prng } from '../../../src/base/prng.ts'
 import { pick } from '../plan.ts'
 import { call, persist, type Site } from './site.ts'
 
+/** The default, with which the bucket keeps past archives. */
+const NO_LAG = '9223372036854775807'
+
 /** The partitions of each topic and table. */
 export const PARTITIONS = [0, 1, 2]
 /** The topics that are archived, without the table `accounts`. */
@@ -74,7 +77,7 @@ export function drawLayout(prng: Prng, scale: Scale): Layout {
     ...(name === 'ledger' || name === 'accounts'
       ? {
           'min.cleanable.dirty.ratio': '0.01',
-          'max.compaction.lag.ms': pick(prng, ['1000', '3000', '600000']),
+          'max.compaction.lag.ms': pick(prng, ['1000', '3000', NO_LAG]),
         }
       : prng.chance(0.3) && { 'local.retention.ms': '1000' }),
   })

@@ -122,7 +122,7 @@ export class SimSite implements RestoreSite {
   async restore(atMs: number | undefined): Promise<Restore> {
     const machine = this.#cluster.addMachine()
     const day = new BadDay(this.#cluster, this.prng.fork(), machine)
-    const { cutMs, warnings } = await day.restore({ atMs })
+    const { cutMs, warnings } = await day.restore({ atMs, allowsLaterWrites: true })
     await machine.start()
     return { cutMs, warnings }
   }

@@ -26,6 +26,8 @@ const KEYS: ByKind<string> = {
   segment: `0f/${ID}/7/${SEGMENT}`,
   asideManifest: `0f/${ID}/aside/1-20/7/head`,
   asideSegment: `0f/${ID}/aside/1-20/7/${SEGMENT}`,
+  pastManifest: `0f/${ID}/7/past/0-20/head`,
+  pastSegment: `0f/${ID}/7/past/0-20/${SEGMENT}`,
   iceberg: `0f/${ID}/iceberg/head`,
   icebergAside: `0f/${ID}/iceberg/aside/1/topics/a.parquet`,
 }

@@ -1,174 +1,16 @@
 // Restores whole clusters at a cut, at an earlier time, and from buckets that cannot give a whole
 // answer. test/simulator has the same with random workloads and faults.
 import { expect, test } from 'vitest'
-import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { RestoreOptions } from '../../../src/broker/tier/restore-plan.ts'
-import { restoreCluster, type Restored } from '../../../src/broker/tier/restore.ts'
-import { Settings } from '../../../src/config/settings.ts'
-import { auditHead } from '../../../src/tier/audit/audit-head.ts'
-import { auditPartition } from '../../../src/tier/audit/audit-partition.ts'
 import { deletePrefix, listAll } from '../../../src/tier/bucket/bulk-operations.ts'
-import { asideBatches, listAsides } from '../../../src/tier/cut/aside.ts'
 import { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { META_PREFIX } from '../../../src/tier/keys.ts'
-import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
-import { stableEnd } from '../../../src/tier/read/aborted.ts'
-import { PageCache } from '../../../src/tier/read/page-cache.ts'
 import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
-import { SimTelemetry } from '../../sim/telemetry.ts'
-import { SimCluster } from '../../simulator/cluster.ts'
-import type { Machine } from '../../simulator/machine.ts'
-import { TOOLS, decodeBatches, encodeBatch } from '../../simulator/records.ts'
-
-const SETTINGS = {
-  'tier.snapshot.interval.ms': '1000',
-  'tier.check.interval.ms': '200',
-  'log.cleaner.backoff.ms': '500',
-}
-const lag = (ms: number) => ({
-  'remote.storage.enable': 'true',
-  'tier.upload.max.lag.ms': String(ms),
-})
-const [FAST, SLOW, NEVER] = [lag(1000), lag(30_000), lag(86_400_000)]
-const COMPACTED = { ...FAST, 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0' }
-
-interface Page {
-  readonly records: readonly { readonly key: string | null; readonly value: string }[]
-  readonly nextOffset: number
-  readonly end: number
-}
-
-/** A cluster, and the means to use and to restore it. */
-class World {
-  readonly cluster: SimCluster
-  readonly ids = new Map<string, string>()
-  warnings: string[] = []
-
-  constructor(cluster: SimCluster) {
-    this.cluster = cluster
-  }
-
-  async create(topics: Record<string, Record<string, string>>): Promise<void> {
-    for (const [name, configs] of Object.entries(topics)) {
-      this.ids.set(name, (await this.cluster.client.createTopic(name, { configs })).topicId)
-    }
-  }
-
-  async call<T>(path: string, body?: object): Promise<T> {
-    const { broker, clock } = must(this.cluster.running[0], 'A broker runs')
-    const gateway = createGateway({
-      ...TOOLS,
-      clock,
-      crypto: simCrypto(this.cluster.prng.fork(), TOOLS.crypto),
-      upstream: broker.upstream,
-      transactor: broker.transactor,
-      limits: GATEWAY_LIMITS,
-      failed: () => undefined,
-    })
-    const headers = { 'content-type': 'application/json' }
-    const init = body && { method: 'POST', headers, body: JSON.stringify(body) }
-    const response = await gateway.request(`/v1/${path}`, init)
-    expect([path, response.ok]).toEqual([path, true])
-    return (await response.json()) as T
-  }
-
-  /** Commits the values `[from, to)` to `topics`, one each half second, with the group's offset. */
-  async bill(from: number, to: number, topics: readonly string[]): Promise<void> {
-    for (let n = from; n < to; n++) {
-      const records = Object.fromEntries(
-        topics.map((name) => [name, [{ key: 'k', value: `${n}` }]]),
-      )
-      const offsets = [{ topic: 'orders', partition: 0, offset: n + 1 }]
-      await this.call('transactions', { records, group: 'billing', offsets })
-      await this.cluster.sleep(500)
-    }
-  }
-
-  async produce(topic: string, values: readonly string[]): Promise<number> {
-    const ref = { name: topic, topicId: this.#idOf(topic) }
-    return this.cluster.client.produce(ref, values)
-  }
-
-  #idOf(topic: string): string {
-    return must(this.cluster.running[0]?.broker.member.image().topicByName(topic), 'A topic').id
-  }
-
-  async read(topic: string): Promise<string[]> {
-    const values: string[] = []
-    for (let from = 'from=start'; ;) {
-      const page = await this.call<Page>(`topics/${topic}/partitions/0/records?${from}`)
-      values.push(...page.records.map(({ value }) => value))
-      if (page.nextOffset >= page.end) return values
-      from = `offset=${page.nextOffset}`
-    }
-  }
-
-  async billed(): Promise<number> {
-    return (await this.call<{ offset: number }[]>('groups/billing/offsets'))[0]?.offset ?? 0
-  }
-
-  /** Loses all disks, restores, and starts the result. A dry run only reports. */
-  async restore(options: RestoreOptions = {}): Promise<Restored> {
-    const { cluster } = this
-    for (const machine of cluster.running) machine.wipe()
-    const machine = cluster.addMachine()
-    const restored = await this.restoreTo(machine, options)
-    const ports = this.#ports
-    if (options.isDryRun === true) return restored
-    await machine.start()
-    await cluster.sleep(3000)
-    for (const topicId of this.ids.values()) {
-      const head = await auditHead(ports, { topicId, partition: 0 })
-      if (head === null || 'fault' in head) continue
-      // A gateway without a broker must not stop at a transaction that the restore has ended.
-      expect(stableEnd(head)).toBe(archiveEnd(head))
-      for await (const finding of auditPartition(ports, head, { depth: 'bytes' })) {
-        expect(finding.fault).toBe('orphaned')
-      }
-    }
-    return restored
-  }
-
-  restoreTo({ disk, settings }: Machine, options: RestoreOptions): Promise<Restored> {
-    const telemetry = new SimTelemetry(() => undefined)
-    const ports = { ...this.#ports, disk, clock: this.cluster.clock, telemetry }
-    this.warnings = []
-    const warn = (text: string): void => void this.warnings.push(text)
-    return restoreCluster(ports, new Settings(new Map(Object.entries(settings))), warn, options)
-  }
-
-  get #ports() {
-    const { prng, bucket } = this.cluster
-    return { ...TOOLS, crypto: simCrypto(prng.fork(), TOOLS.crypto), store: bucket.connect() }
-  }
-
-  async leftOut(topic: string): Promise<(string | null)[]> {
-    const ports = { ...this.#ports, pages: new PageCache(TOOLS.crypto, 1 << 20) }
-    const values = []
-    for (const aside of await listAsides(ports.store, must(this.ids.get(topic), 'A topic'))) {
-      for await (const batch of asideBatches(ports, aside)) {
-        values.push(...decodeBatches(batch, 0).records.map(({ value }) => value))
-      }
-    }
-    return values
-  }
-}
-
-const numbers = (from: number, to: number): string[] =>
-  Array.from({ length: to - from }, (_, i) => `${from + i}`)
-
-const world =
-  (brokers: number, steps: (it: World) => Promise<void>, settings = {}) =>
-  () =>
-    SimCluster.run({ brokers, settings: { ...SETTINGS, ...settings } }, async (cluster) => {
-      const it = new World(cluster)
-      await it.create({ orders: FAST })
-      await it.produce('orders', numbers(0, 200))
-      await steps(it)
-    })
+import { TOOLS, encodeBatch } from '../../simulator/records.ts'
+import { COMPACTED, FAST, NEVER, SLOW, DEADLINE, type World, numbers, world } from './world.ts'
 
 /** Bills 100 orders in 50 seconds. The ledger is archived once, after 30 of them. */
 async function unevenly(it: World, invoices = FAST): Promise<void> {
@@ -278,7 +120,7 @@ test(
 test(
   'Compaction does not wait for ever for a stalled cut, and the restore then names the topic',
   world(1, async (it) => {
-    await it.create({ invoices: COMPACTED, ledger: NEVER })
+    await it.create({ invoices: { ...COMPACTED, ...DEADLINE }, ledger: NEVER })
     await it.bill(0, 160, ['invoices', 'ledger'])
     await it.restore()
     expect(it.warnings).toContainEqual(expect.stringMatching(/^Compaction has passed.*: invoices$/))
@@ -605,9 +447,10 @@ test(
 )
 
 test.each([
-  [{}, 'nonsense', [expect.stringMatching(/min\.compaction\.lag\.ms.*: stock$/)]],
-  [{ 'min.compaction.lag.ms': '3600000' }, 'good', []],
-  [{ 'table.enable': 'true', 'table.history.ms': '3600000' }, 'good', []],
+  [{}, 'good', []],
+  [DEADLINE, 'nonsense', [expect.stringMatching(/min\.compaction\.lag\.ms.*: stock$/)]],
+  [{ ...DEADLINE, 'min.compaction.lag.ms': '3600000' }, 'good', []],
+  [{ ...DEADLINE, 'table.enable': 'true', 'table.history.ms': '3600000' }, 'good', []],
 ])('With %j, a compacted topic at an earlier time has the %s value', (configs, value, warnings) =>
   world(1, async (it) => {
     await it.create({ stock: { ...COMPACTED, ...configs } })
@@ -616,7 +459,7 @@ test.each([
     await it.cluster.sleep(3000)
     const atMs = it.cluster.clock.wallMs()
     for (let n = 0; n < 20; n++) await it.cluster.sleep(1000).then(() => put('nonsense'))
-    await it.restore({ atMs })
+    await it.restore({ atMs, allowsLaterWrites: true })
     expect([(await it.read('stock')).at(-1), it.warnings]).toEqual([value, warnings])
   })(),
 )

@@ -90,6 +90,9 @@ const COPIES: ByKind<Step | null> = {
   segment: copyArchives,
   asideManifest: copyAsides,
   asideSegment: copyAsides,
+  // They hold deleted values, and no broker would expire them in a backup.
+  pastManifest: null,
+  pastSegment: null,
   icebergAside: async (copy) => {
     for (const id of restoredTopics(copy)) await copyPrefix(copy, `${icebergPrefix(id)}aside/`)
   },

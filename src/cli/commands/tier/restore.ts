@@ -15,6 +15,7 @@ interface RestoreFlags extends StoreFlags {
   readonly nodeId: string
   readonly at?: string
   readonly latest?: true
+  readonly allowLaterWrites?: true
   readonly dryRun?: true
 }
 
@@ -31,6 +32,7 @@ export function restoreCommand(io: Io, services: NonNullable<Services['tier']>):
     )
     .option('--node-id <n>', 'id of the broker that will use it', '1')
     .option('--at <time>', 'return to an earlier time: 2026-01-31T12:00:00Z, or -15m')
+    .option('--allow-later-writes', 'with --at, accept compacted topics that cannot go back so far')
     .option('--latest', 'keep all archived records, even if that tears transactions')
     .option('--dry-run', 'print the cut and the records that it leaves out, and change nothing')
     .action(async (flags: RestoreFlags) => {
@@ -39,7 +41,12 @@ export function restoreCommand(io: Io, services: NonNullable<Services['tier']>):
       if (dataDir === '' && !isDryRun) {
         throw new UsageError("required option '--data-dir <dir>' not specified")
       }
-      const target = { dataDir, nodeId, atMs: timeOf(flags), atText: flags.at, isLatest, isDryRun }
+      const time = {
+        atMs: timeOf(flags),
+        atText: flags.at,
+        allowsLaterWrites: flags.allowLaterWrites,
+      }
+      const target = { dataDir, nodeId, ...time, isLatest, isDryRun }
       await withTier(services, flags, async ({ restore, store, keyring }) => {
         await readArchiveOwner(store)
         const restored = await restore(store, { ...target, keyring }, (text) => {

@@ -90,6 +90,9 @@ const CHECKS: ByKind<Check | null> = {
   iceberg: checkTables,
   intake: decoding(INTAKE_PREFIX, decodeIntake, 'by topic'),
   receipt: decoding(RECEIPTS_PREFIX, (_, bytes) => decodeReceipts(bytes), 'by topic'),
+  // A restore verifies the one that it needs, and can do without it.
+  pastManifest: null,
+  pastSegment: null,
   // Damage is one reason for a rejection.
   rejected: null,
   // No object has the names or checksums of these files.
