@@ -23,7 +23,7 @@ const SEEDS = /\b[A-Z]+_SEEDS\b/
 const SLOW = [
   ...['archived-prefix', 'cold-reader', 'damaged-files', 'directed', 'disk-cache', 'eviction'],
   ...['no-effect', 'restart-scenarios', 'skip', 'cut/restore', 'mirror/cluster', 'mirrors'],
-  'cut/return',
+  ...['cut/return', 'docs/types'],
 ]
 /** The files that are quick although they need their own process. */
 export const SMOKE: readonly string[] = [

@@ -121,7 +121,7 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
     const block = fencedBlocks(read('docs/guides/usage.md')).find(({ words }) =>
       words.includes('worker'),
     )
-    const main = join(clone, 'worker.js')
+    const main = join(clone, 'worker.ts')
     await writeFile(main, block?.text ?? '')
     const worker = await startWorker({ LOG_URL: broker?.url ?? '' }, { main })
     const answer = await fetch(`${worker.url}/hello`).finally(() => worker.stop())
@@ -212,14 +212,15 @@ async function runExample(
 ): Promise<{ readonly code: number | null; readonly out: string; readonly err: string }> {
   const options = { cwd, env, encoding: 'utf8', timeout: 60_000 } as const
   let done
-  if (block.language === 'js') {
+  if (block.language === 'js' || block.language === 'ts') {
     const text = block.text
       .replace("from 'stratalog'", "from './src/main.ts'")
       .replace("from 'stratalog/client'", "from './src/client/client.ts'")
       .replace("from 'stratalog/process'", "from './src/process/process.ts'")
       .replace('http://127.0.0.1:8080', env['STRATALOG_URL'] ?? '')
-    await writeFile(join(cwd, 'example.mjs'), text)
-    done = spawnSync(process.execPath, ['example.mjs'], options)
+    const file = `example.m${block.language}`
+    await writeFile(join(cwd, file), text)
+    done = spawnSync(process.execPath, [file], options)
   } else {
     done = spawnSync('sh', ['-euc', block.text], options)
   }

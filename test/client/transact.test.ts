@@ -1,7 +1,8 @@
 // Tests `Log.transact` against a real broker, and runs the example of docs/guides/gateway.md.
 import { readFileSync } from 'node:fs'
+import { stripTypeScriptTypes } from 'node:module'
 import { expect, it } from 'vitest'
-import { connect } from '../../src/client/client.ts'
+import { StratalogError, connect } from '../../src/client/client.ts'
 import { openStage } from './stage.ts'
 
 const RECORDS = { records: { out: [{ value: 'a' }] } }
@@ -11,9 +12,12 @@ it('the documented worker handles each order once, however many copies run', asy
   const log = stage.direct
   for (const name of ['orders', 'invoices', 'mails']) await log.createTopic(name, { partitions: 1 })
   const page = readFileSync(new URL('../../docs/guides/gateway.md', import.meta.url), 'utf8')
-  const [code] = /async function bill\(log\) \{.*?\n\}\n/s.exec(page) ?? []
-  const module = `data:text/javascript,${encodeURIComponent(`export ${code}`)}`
-  const { bill } = (await import(module)) as { bill: (log: unknown) => Promise<void> }
+  const [code] = /async function bill\(log: Log\) \{.*?\n\}\n/s.exec(page) ?? []
+  const text = `export default (StratalogError) => ${stripTypeScriptTypes(code ?? '')}`
+  const module = (await import(`data:text/javascript,${encodeURIComponent(text)}`)) as {
+    default: (error: typeof StratalogError) => (log: unknown) => Promise<void>
+  }
+  const bill = module.default(StratalogError)
   for (const total of [1, 2]) {
     await log.produce('orders', [{ key: 'ada', value: { total } }])
     await Promise.all([bill(log), bill(log), bill(log)])
