@@ -1,6 +1,6 @@
 // Returns a compacted partition to a cut that compaction has passed. One of its past archives
 // (compacted/past.ts) may still have the values of that time, and then takes the place of the
-// current archive. A wrong choice would restore a state that never existed, so any doubt rejects it.
+// current archive. A wrong choice would restore a state that never existed, so doubt rejects it.
 import { offset } from '../../base/units.ts'
 import { auditObject } from '../audit/audit-object.ts'
 import type { ArchivePorts } from '../compacted/download.ts'
