@@ -1,4 +1,4 @@
-// The Processors area: their list, and one processor's graph, lag, tasks and errors.
+// The Processors area: their list, and one processor's graph, lag, times, tasks and errors.
 import type { JSX } from 'preact'
 import { StratalogError } from '../../../src/client/error.ts'
 import { Processors } from '../../../src/process/admin.ts'
@@ -7,7 +7,7 @@ import { ApiError, request } from '../app/api.ts'
 import { POLL_MS, useLoad, type Resource } from '../app/hooks.ts'
 import { href, type AreaProps } from '../app/router.ts'
 import { Ago, Badge, Card, Empty, Loaded, Notice, Page, Section, Stat, Stats } from '../ui/index.ts'
-import { Table, cut, formatNumber, type Column, type Tone } from '../ui/index.ts'
+import { Table, cut, formatNumber, formatTime, type Column, type Tone } from '../ui/index.ts'
 import { Graph } from './graph.tsx'
 
 const TONES: Partial<Record<ProcessorStatus['state'], Tone>> = {
@@ -55,6 +55,22 @@ const TASKS: readonly Column<TaskStatus>[] = [
   figure('Read', ({ counts }) => counts?.read),
   figure('Queued', ({ queued }) => queued),
   figure('Lag', ({ lag }) => lag, false),
+]
+
+type StepTime = ProcessorStatus['times'][string] & { readonly step: string }
+
+const TIMES: readonly Column<StepTime>[] = [
+  { id: 'step', label: 'Step', cell: ({ step }) => step },
+  { id: 'time', label: 'Event time', cell: ({ time }) => formatTime(time < 0 ? null : time) },
+  { id: 'held', label: 'Held back by', cell: ({ heldBy }) => heldBy || '–' },
+  {
+    id: 'still',
+    label: 'Waits since',
+    cell: ({ stillMs }) => <Ago ms={stillMs === 0 ? null : stillMs} />,
+    optional: true,
+  },
+  figure('Late', ({ late }) => late),
+  figure('Unmatched', ({ unmatched }) => unmatched),
 ]
 
 const INPUTS: readonly Column<InputStatus>[] = [
@@ -121,7 +137,8 @@ function OneProcessor({ name }: { readonly name: string }): JSX.Element {
   )
 }
 
-function Details({ lag, counts, steps, inputs, tasks }: ProcessorStatus): JSX.Element {
+function Details({ lag, counts, steps, times, inputs, tasks }: ProcessorStatus): JSX.Element {
+  const timed = Object.entries(times).map(([step, status]) => ({ step, ...status }))
   const failed = tasks.flatMap(({ phase, error }) =>
     phase === 'failed' ? (error?.step ?? []) : [],
   )
@@ -153,6 +170,17 @@ function Details({ lag, counts, steps, inputs, tasks }: ProcessorStatus): JSX.El
       <Card title="Graph">
         <Graph steps={steps} failed={failed} />
       </Card>
+      {timed.length > 0 && (
+        <Section title="Times">
+          <Table
+            label="Times"
+            prefix="times-"
+            columns={TIMES}
+            rows={timed}
+            rowKey={({ step }) => step}
+          />
+        </Section>
+      )}
       <Section title="Tasks">
         <Table label="Tasks" columns={TASKS} rows={tasks} rowKey={({ task }) => task} sort="task" />
       </Section>
