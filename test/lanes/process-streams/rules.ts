@@ -5,10 +5,14 @@
 // - It emits a final session 1 ms before it stops adding to it. No time falls on that edge here.
 // - It may emit an unmatched record later, and each side of its join forgets by its own time.
 // - After a record beyond the grace, a sliding window may lack records that it has accepted.
+// - At a key's first record, it withdraws the initial total from a group. Rules.java prevents that.
+//
+// tables.ts has the cases whose result is a table.
 import { execFileSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
 import { processor, testDriver } from '../../../src/process/process.ts'
+import { changesOf, tableCaseOf, tablesOf } from './tables.ts'
 
 const WINDOWS = ['tumbling', 'hopping', 'sliding', 'session'] as const
 const JOINS = ['inner', 'left', 'outer'] as const
@@ -74,7 +78,8 @@ function ours({ type, emit, a, b, graceMs, records }: ReturnType<typeof caseOf>)
 
 const { values } = parseArgs({ options: { cases: { type: 'string', default: '220' } } })
 const cases = Array.from({ length: Number(values.cases) }, (_, seed) => caseOf(seed))
-const input = cases.map(({ type, a, b, graceMs, emit, records }) =>
+const tableCases = cases.map(({ seed }) => tableCaseOf(seed))
+const input = [...cases, ...tableCases].map(({ type, a, b, graceMs, emit, records }) =>
   [type, a, b, graceMs, emit, ...records.map((one) => Object.values(one).join())].join(' '),
 )
 const work = process.env['WORK'] ?? ''
@@ -85,6 +90,8 @@ const flags = [
 ]
 const options = { input: input.join('\n'), encoding: 'utf8', maxBuffer: 1 << 30 } as const
 const lines = execFileSync('java', [...flags, 'Rules', `${work}/state`], options).split('\n')
+const nextResults = (count: number): string[][] =>
+  lines.splice(0, count).map((line): string[] => line.match(/\S+/g) ?? [])
 
 /** Returns one line for each record. A join adds one for the records that never found a partner. */
 function normalized(type: string, results: string[][]): string[] {
@@ -109,10 +116,7 @@ function isPartOf(part: string, whole = ''): boolean {
 let failed = 0
 for (const one of cases) {
   const { records, ...rest } = one
-  const theirs = normalized(
-    one.type,
-    lines.splice(0, records.length).map((line): string[] => line.match(/\S+/g) ?? []),
-  )
+  const theirs = normalized(one.type, nextResults(records.length))
   const mine = normalized(one.type, ours(one))
   const at = mine.findIndex((line, index) => line !== theirs[index])
   if (at < 0) continue
@@ -136,5 +140,17 @@ for (const one of cases) {
   )
   console.log(`      ours: ${mine[at]}\n      Streams: ${theirs[at]}`)
 }
-console.log(`${cases.length - failed} passed, ${failed} failed, 0 skipped`)
+for (const one of tableCases) {
+  const { records, ...rest } = one
+  const theirs = tablesOf(nextResults(records.length))
+  const mine = tablesOf(changesOf(one))
+  const at = mine.findIndex((line, index) => line !== theirs[index])
+  if (at < 0) continue
+  failed++
+  const last = records.slice(0, at + 1).slice(-14)
+  const texts = last.map(({ topic, key, value }) => `${topic[0]}:${key}=${value}`)
+  console.log('FAIL ', JSON.stringify(rest), texts.join(' '))
+  console.log(`      ours: ${mine[at]}\n      Streams: ${theirs[at]}`)
+}
+console.log(`${input.length - failed} passed, ${failed} failed, 0 skipped`)
 process.exitCode = Number(failed > 0)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares processors with Kafka Streams 4.3.1. Needs JDK 17, mvn and Maven Central.
 #
-#   run.sh [rules] [--cases N]               the same windows, joins and late records
+#   run.sh [rules] [--cases N]               the same windows, joins, tables and late records
 #   run.sh speed [--only NAME] [--scale X]   words and q5, or keys, scattered or windows
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
