@@ -119,7 +119,7 @@ public class Rules {
 
   /** Streams gives a new key the old count 0, and would subtract a row that it never added. */
   static String asRow(Long count) {
-    return count == 0 ? null : "k" + count % 3 + ":" + count % 10;
+    return count == 0 ? null : "k" + (count >> 1) % 3 + ":" + count % 10;
   }
 
   static String keyIn(String value) {

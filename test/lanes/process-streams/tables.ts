@@ -79,7 +79,7 @@ function regrouped<W>(rows: Stream<string | null, W>, fold: string): Stream<unkn
 function programOf(app: ReturnType<typeof processor>, one: TableCase): Stream<unknown> {
   const [kind, variant = '', detail = ''] = one.type.split('-')
   const table = (topic: string): Stream<string | null> => app.table(topic, { format: 'text' })
-  const asRow = ({ value }: { value: number }): string => `k${value % 3}:${value % 10}`
+  const asRow = ({ value }: { value: number }): string => `k${(value >> 1) % 3}:${value % 10}`
   const joined = (type: string, isForeign: boolean): Stream<string | null> => {
     const left = table('left')
     const foreignKey = ({ value }: { value: string }): string | null =>
