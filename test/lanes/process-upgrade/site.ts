@@ -53,13 +53,13 @@ export interface Worker {
 /** A processor and its topics, whose names all start with `name`. */
 export class Site {
   readonly name: string
-  readonly #url: string
+  readonly url: string
   readonly #log: Log
   readonly #note: (text: string) => void
 
   constructor(name: string, url: string, note: (text: string) => void) {
     this.name = name
-    this.#url = url
+    this.url = url
     this.#log = connect({ url })
     this.#note = note
   }
@@ -71,7 +71,7 @@ export class Site {
     for (const output of Object.keys(OUTPUTS))
       await this.#log.createTopic(`${this.name}-${output}`, { partitions: 1 })
     for (const [side, type] of Object.entries({ key: 'string', value: 'int' })) {
-      const response = await fetch(`${this.#url}/subjects/${this.name}-avro-${side}/versions`, {
+      const response = await fetch(`${this.url}/subjects/${this.name}-avro-${side}/versions`, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify({ schema: JSON.stringify(type) }),
@@ -114,7 +114,7 @@ export class Site {
 
   /** Starts a worker. If that exits by itself, the lane fails. */
   start(root: string, mode: Launch['mode'], more: Partial<ProcessorOptions>): Worker {
-    const options = { name: this.name, url: this.#url, tasks: TASKS, leaseMs: 3000, ...more }
+    const options = { name: this.name, url: this.url, tasks: TASKS, leaseMs: 3000, ...more }
     const launch: Launch = { root, mode, options }
     const child = fork(join(import.meta.dirname, 'worker.ts'), [JSON.stringify(launch)])
     const messages: string[] = []
@@ -144,7 +144,7 @@ export class Site {
 
   /** Waits until so many workers hold tasks, and the streams are read. */
   read(workers = 0): Promise<void> {
-    const all = new Processors({ url: this.#url })
+    const all = new Processors({ url: this.url })
     const pending = async (): Promise<string[]> => {
       const { inputs, tasks } = await all.describe(this.name)
       const behind = inputs.filter(({ topic, lag }) => lag !== 0 && !topic.endsWith('customers'))

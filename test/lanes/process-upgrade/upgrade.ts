@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { shuffleTopicOf } from '../../../src/process/runtime/layout.ts'
 import { Brokers, internalOf } from '../cluster/brokers.ts'
 import { addressOf } from '../cluster/network.ts'
+import { retireInherited } from './quotes.ts'
 import { Site, type Results, type Worker } from './site.ts'
 
 interface Scenario {
@@ -117,8 +118,9 @@ async function upgraded(name: string, { mode, broker, overlaps }: Scenario): Pro
 }
 
 await brokers.run(async () => {
-  const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(SCENARIOS)
-  for (const name of names) ok(name in SCENARIOS, `There is no scenario '${name}'`)
+  const all = [...Object.keys(SCENARIOS), 'quotes']
+  const names = process.argv.length > 2 ? process.argv.slice(2) : all
+  for (const name of names) ok(all.includes(name), `There is no scenario '${name}'`)
   const oldLauncher = brokers.unpackRelease()
   brokers.storeOf = (id) => `file://${brokers.directory}/bucket${id}`
   for (const id of brokers.ids)
@@ -138,5 +140,6 @@ await brokers.run(async () => {
     }
   }
   await Promise.all(brokers.ids.map(runOn))
+  if (names.includes('quotes')) await retireInherited(await siteOf('quotes', NEW_BROKER), OLD, NEW)
   return { scenarios: names.length, results: Object.values(await expected).flat().length }
 })
