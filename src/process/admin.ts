@@ -93,12 +93,14 @@ export class Processors {
     for (;;) {
       const { tasks } = await this.#find(name)
       const changes = [...tasks.values()].flatMap(({ key, revision: ifRevision, value }) => {
-        const skip = value.error?.record
-        return skip === undefined ? [] : { key, ifRevision, value: { ...value, skip } }
+        const { skips = [], error: { record } = {} } = value
+        if (record === undefined) return []
+        return { key, ifRevision, value: { ...value, skips: [...new Set([record, ...skips])] } }
       })
       if (changes.length === 0)
         throw new ProcessorError(`No task of '${name}' has failed or hangs at a record.`)
-      if (await change(this.#gateway, name, changes)) return changes.map(({ value }) => value.skip)
+      if (await change(this.#gateway, name, changes))
+        return changes.map(({ value }) => value.skips[0] ?? '')
     }
   }
 

@@ -89,6 +89,7 @@ export class TestDriver {
       state: this.#state,
       progress: this.#progress,
       inherited: [],
+      serial: 0,
       skips: new Map(),
       topicOf: (id) => ({ id, partitions: 1 }),
       now: () => this.#nowMs,

@@ -89,6 +89,7 @@ export class Processor {
       retired,
       continues: options.continues ?? [],
       stateDir,
+      warnedMs: new Map(),
       tasks: tasks === undefined ? tasks : integer('tasks', tasks, 1, TASKS_MAX),
       commitMs: number('commitMs'),
       leaseMs: number('leaseMs'),

@@ -9,20 +9,15 @@ import {
   named,
   settled,
 } from './core/error.ts'
-import { Limit } from './core/effects.ts'
-import {
-  upstreamOf,
-  type Asynchronous,
-  type Stateful,
-  type Stateless,
-  type Step,
-} from './core/graph.ts'
+import { Limit } from './core/limit.ts'
+import { feedersOf, upstreamOf } from './core/graph.ts'
+import type { Asynchronous, Stateful, Stateless, Step } from './core/graph.ts'
 import { keyOf, type Item, type Key, type StreamRecord, type Window } from './core/record.ts'
 import { pack } from './core/values.ts'
 import { runningTotal, type Fold } from './operators/aggregate.ts'
 import { customStep, type Handlers } from './operators/custom.ts'
 import { foreignKeyJoin, keyJoin } from './operators/row-join.ts'
-import { regrouping } from './operators/rows.ts'
+import { regrouping, regroups } from './operators/rows.ts'
 import { streamJoin, type JoinType } from './operators/stream-join.ts'
 import { tableJoin } from './operators/table-join.ts'
 import { sinkOf, type WriteOptions } from './operators/topics.ts'
@@ -112,7 +107,7 @@ export class Stream<V, W = undefined> {
   where(test: (row: StreamRecord<NonNullable<V>, W>) => unknown): Stream<V | null, W> {
     const call = callerOf('where', test)
     return this.#stateless('where', (item, emit) =>
-      emit(item.value !== null && call(item) ? item : item.withValue(null)),
+      emit(!item.isDeletion && call(item) ? item : item.withValue(null)),
     )
   }
 
@@ -268,6 +263,15 @@ export class Stream<V, W = undefined> {
     const rows = this.#stepOf(label, table)
     const hasTime = (step: Step): boolean =>
       step.kind === 'source' ? !step.isTable : step.kind === 'stateful' && step.timing !== undefined
+    if (
+      [...upstreamOf([rows])].some(
+        (step) => step.kind === 'stateful' && step.rowSides?.length === 2,
+      )
+    )
+      throw new TypeError(
+        `${label} needs a table's past, and joinRows has none: ` +
+          'join its two tables one after the other',
+      )
     const waitsForTime = [...upstreamOf([rows])].some(hasTime)
     return this.#stateful({
       name,
@@ -298,6 +302,11 @@ export class Stream<V, W = undefined> {
     checkChoice(`The type of ${label}`, type, ['inner', 'left', ...(foreignKey ? [] : ['outer'])])
     const select = foreignKey && callerOf(`foreignKey of ${label}`, foreignKey)
     const inputs = [this.#step, this.#stepOf(label, other)]
+    if (
+      inputs.some((step) => regroups(step)) ||
+      feedersOf(inputs).some((one) => one.kind === 'stateful' && one.isTable && one.timing)
+    )
+      throw new TypeError(`${label} needs one row for each key: use no groupBy or window before it`)
     return this.#stateful({
       name,
       label,

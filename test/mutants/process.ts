@@ -38,7 +38,10 @@ export const MODEL_MUTANTS = [
   ['a join does not wait for its table', edit('core/gate', 'this.#arrivals.some(lacks)', 'false')],
   ['time overtakes held records', edit('core/gate', 'this.backlog === 0', 'true')],
   ['offsets overtake a stateful step', edit('core/clocks', '      owner = undefined\n', '')],
-  ['all steps share a position in a table', edit('core/plan', 'one.isTable || step', 'step')],
+  [
+    'all steps share a position in a table',
+    edit('core/plan', 'one.isTable || rowSides', 'rowSides'),
+  ],
   [
     'a total keeps the old value',
     edit('operators/rows', 'old !== null && total !== null', 'false'),

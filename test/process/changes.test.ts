@@ -48,6 +48,15 @@ describe('successorOf()', () => {
     [/rows of 'u'.*rows of 't'/, [joining('j', 't'), joining('j', 'u')]],
     [/would lack rows of count\(n\)/, [counting, regrouping]],
     [/would lack rows of count\(n\)/, [regrouping, [counting, 'sizes'], regrouping]],
+    [/has come from from\(in\)/, [counting, (app) => app.table('in').count('n')]],
+    [
+      /never emit/,
+      (['final', 'updates'] as const).map(
+        (emit): Build =>
+          (app) =>
+            app.from('in').window({ type: 'tumbling', sizeMs: 1, emit }).count('n'),
+      ),
+    ],
     [/rows of count\(n\)/, [regrouping, (app) => counting(app).count('sizes')]],
   ])('refuses with %s', (text, releases) => expect(() => follow(...releases)).toThrow(text))
 })
@@ -89,6 +98,7 @@ describe('a changed program', () => {
       const app = stage.app()
       const [input, rows] = [app.from(stage.input), app.table(table)]
       rows.count('changes').to(`${stage.name}-changes`)
+      for (const name of joins) rows.to(`${stage.name}-${name}`)
       for (const name of joins) input.joinTable(name, rows).to(stage.output)
       await stage.log.produce(stage.input, [{ key: 'k', value: joins.length }])
       await drain(app)
@@ -96,7 +106,32 @@ describe('a changed program', () => {
     await release()
     await release('j')
     expect(await stage.lines(1)).toEqual(['k {"left":1,"right":7}'])
+    expect(await stage.lines(1, `${stage.name}-j`)).toEqual(['k 7'])
     expect(await stage.lines(1, `${stage.name}-changes`)).toEqual(['k 1'])
+  })
+
+  test('meets no record that waits for the time of a joined stream', async () => {
+    const stage = new Stage(broker)
+    const visits = `${stage.name}-visits`
+    for (const topic of [visits, stage.input])
+      await stage.log.produce(
+        topic,
+        [1, 2].map((value) => ({ key: 'k', value, timestamp: topic === visits ? 1 : 50 })),
+      )
+    const release = (version: string, idleMs: number): Processor => {
+      const app = stage.app({ version, idleMs })
+      app.from(stage.input).joinTable('j', app.from(visits).count('n')).to(stage.output)
+      return app
+    }
+    await drain(release('1', 3_600_000))
+    await expect(drain(release('2', 0))).rejects.toThrow("under way to 'j'")
+    const first = stage.start(release('1', 1000))
+    await eventually(async () =>
+      expect((await stage.admin.describe(stage.name)).state).toBe('running'),
+    )
+    await first.stop()
+    expect(await drain(release('2', 0))).toMatchObject({ written: 0 })
+    expect(await stage.lines(2)).toHaveLength(2)
   })
 
   test('gives a new window its own time', async () => {
@@ -142,6 +177,44 @@ describe('an operator', () => {
     await drain(app)
     expect([await stage.lines(2), await skipped(stage)]).toEqual([countsUpTo('a', 2), ['a bad']])
     expect(await cli(stage, 'skip')).toMatchObject({ code: 1 })
+  })
+
+  test('skips a record in each step at which it fails, and only its failing part', async () => {
+    const stage = new Stage(broker)
+    const rows = [{ city: 'Oslo', n: 1 }, { city: 'Rome' }, { city: 'Rome', n: 2 }]
+    await stage.log.produce(
+      stage.input,
+      rows.map((value) => ({ key: 'ada', value })),
+    )
+    const app = stage.app({ tasks: 1 })
+    for (const name of ['a', 'b']) {
+      app
+        .table<{ city: string; n: number }>(stage.input)
+        .groupBy(({ value }) => String(value?.city))
+        .aggregate(name, {
+          initial: () => 0,
+          add: (sum, { value }) => sum + Number(value?.n),
+          subtract: (sum, { value }) => sum - Number(value?.n),
+        })
+        .to(`${stage.output}-${name}`)
+    }
+    for (const _ of 'ab') {
+      await expect(app.run()).rejects.toThrow(/NaN/)
+      await stage.admin.skip(stage.name)
+    }
+    stage.start(app)
+    expect(await stage.lines(3, `${stage.output}-b`)).toEqual(['Oslo 1', 'Oslo 0', 'Rome 2'])
+  })
+
+  test('needs no command for lookups that are too large only together', async () => {
+    const stage = new Stage(broker)
+    await stage.words(...Array<string>(60).fill('1'))
+    const app = stage.app({ tasks: 1 })
+    app
+      .from(stage.input)
+      .mapAsync(() => sleep(50, 'x'.repeat(3e5)))
+      .to(stage.output)
+    expect(await drain(app)).toMatchObject({ written: 60 })
   })
 
   test('needs no command for a record that is too large if there are dead letters', async () => {

@@ -80,12 +80,35 @@ describe('a regrouped total', () => {
     [/reduce\(x\).*'subtract'/, (totals) => inAll(totals).reduce('x', plus)],
     [/move merge/, (totals) => inAll(totals.merge(totals)).count('x')],
     [/no window/, (totals) => inAll(totals).window({ type: 'tumbling', sizeMs: 1 }).count('x')],
+    [/use joinRows/, (totals) => inAll(totals.joinTable('j', totals)).count('x')],
     [null, (totals) => inAll(totals.toStream()).reduce('x', plus)],
     [null, (totals) => totals.reduce('x', Math.max)],
   ])('tells at the start if it cannot withdraw: %s', (text, build) => {
     const { warnings } = drive((app) => build(app.from('in').count('n')))
     expect(warnings).toEqual(text ? [expect.stringMatching(text)] : [])
   })
+})
+
+test('a regrouped table parses no value that its functions leave alone', () => {
+  const { put } = drive((app) =>
+    app
+      .table('in')
+      .groupBy((row) => row.text())
+      .count('n')
+      .to('out'),
+  )
+  expect([put('ada', 'Oslo'), put('ada', 'null')]).toEqual([['Oslo 1'], ['Oslo 0']])
+})
+
+test.each<[RegExp, (table: Stream<unknown>) => unknown]>([
+  [/joinRows has none/, (table) => table.joinTable('j', table.joinRows('rows', table))],
+  [/one row for each key/, (table) => inAll(table).joinRows('j', table)],
+  [
+    /one row for each key/,
+    (table) => table.window({ type: 'tumbling', sizeMs: 1 }).count('n').joinRows('j', table),
+  ],
+])('a join that has no single answer is refused: %s', (text, build) => {
+  expect(() => drive((app) => build(app.table('in')))).toThrow(text)
 })
 
 test('where() deletes a row that stops matching, also for a join', () => {

@@ -41,6 +41,7 @@ export function simulate(seed: number) {
   }))
   const speeds = new Map([...inputs.keys()].map((topic) => [topic, prng.between(0.05, 1)]))
   let release = prng.chance(0.5) ? full : short
+  let serial = 0
   let isEnding = false
 
   const start = (disk: (typeof disks)[number], index: number) => {
@@ -53,6 +54,7 @@ export function simulate(seed: number) {
       state,
       progress: live.progress,
       inherited: [],
+      serial,
       skips: new Map(),
       topicOf: (id) => ({ id, partitions: inputs.get(id)?.length ?? 0 }),
       now: () => NOW_MS,
@@ -132,6 +134,7 @@ export function simulate(seed: number) {
   const deploy = (next: typeof release): void => {
     settle(false)
     release = next
+    serial++
     tasks = disks.map(start)
   }
   for (let left = 600; left > 0; left--) {

@@ -19,7 +19,8 @@ export interface Input {
   readonly allClocks: PartitionClock[]
   /** The host keeps the offset of the next record here. */
   readonly position: { time: number }
-  /** Whether a join waits for that offset. */
+  /** Whether it feeds the table of a join, and whether that waits for the offset. */
+  isJoined: boolean
   isAwaited: boolean
 }
 
@@ -29,6 +30,8 @@ export interface Topology {
   readonly progress: Progress
   /** The steps whose times `progress` still has in the form of checkpoint format 2. */
   readonly inherited: readonly string[]
+  /** Rises with each change of the program. */
+  readonly serial: number
   topicOf(name: string): { readonly id: string; readonly partitions: number }
   now(): number
 }
@@ -79,7 +82,13 @@ export class Clocks {
       const { partitions } = task.topicOf(source.topic)
       for (let at = task.index; at < partitions; at += progress.sent.length) {
         const known = this.inputsOf(source).find(({ partition }) => partition === at)
-        const fresh = { source, partition: at, position: { time: NO_TIME }, isAwaited: false }
+        const fresh = {
+          source,
+          partition: at,
+          position: { time: NO_TIME },
+          isJoined: false,
+          isAwaited: false,
+        }
         const input = known ?? { ...fresh, clocks: new Map(), allClocks: [] }
         if (known === undefined) this.inputs.push(input)
         input.clocks.set(source, [])
@@ -88,6 +97,10 @@ export class Clocks {
     const outdated = [progress.partitions, progress.newest].map((all) => [all, { ...all }] as const)
     for (const step of stepsOf(program, 'stateful')) if (step.timing) this.#openTime(step)
     for (const step of stepsOf(program, 'stateful')) this.#openGate(step)
+    // A program without these clocks may have dropped their last announcement.
+    for (const { saved } of task.serial === progress.serial ? [] : this.byName.values())
+      saved.announced = NO_TIME
+    progress.serial = task.serial
     for (const [all, before] of task.inherited.length > 0 ? outdated : [])
       for (const name in before) delete all[name]
   }
@@ -155,6 +168,8 @@ export class Clocks {
   #openGate(step: Stateful): void {
     const { progress } = this.#task
     const tables = stepsOf({ steps: [...tableSideOf(step)] }, 'source').filter((one) => one.isTable)
+    for (const source of stepsOf({ steps: [...tableSideOf(step)] }, 'source'))
+      for (const input of this.inputsOf(source)) input.isJoined = true
     const arrivals = tables.flatMap((source) => {
       const { topic, ordinal, reader } = source
       const { id, partitions } = this.#task.topicOf(topic)

@@ -4,36 +4,7 @@
 import type { Asynchronous } from './graph.ts'
 import type { Item } from './record.ts'
 
-/** A task reads on while a step has fewer unfinished records, or fewer than its limit. */
-const PENDING_MAX = 64
-
 type Maybe = Promise<unknown> | undefined
-
-/** The room for calls, which all tasks of a worker share. */
-export class Limit {
-  readonly size: number
-  #taken = 0
-  readonly #waiters: (() => void)[] = []
-
-  constructor(size: number) {
-    this.size = size
-  }
-
-  /** Takes a place, or returns false. */
-  take(): boolean {
-    return this.#taken < this.size && ++this.#taken > 0
-  }
-
-  async wait(): Promise<void> {
-    if (!this.take()) await new Promise<void>((resolve) => this.#waiters.push(resolve))
-  }
-
-  release(): void {
-    const next = this.#waiters.shift()
-    if (next === undefined) this.#taken--
-    else next()
-  }
-}
 
 /** A record whose call has not been judged. */
 export interface Pending {
@@ -65,8 +36,7 @@ export class Effects {
   }
 
   get isFull(): boolean {
-    const { size } = this.step.limit
-    return this.pending.size >= Math.max(PENDING_MAX, size < Infinity ? size : 0)
+    return this.pending.size >= this.step.limit.pendingMax
   }
 
   /** Returns the record's end, unless its call has returned at once. */

@@ -11,8 +11,6 @@ const REMEDY =
   "or run 'stratalog processor skip NAME'."
 const OVERSIZED = 'The record causes more than 8 MiB of results and state'
 
-type Subject = Pick<Written, 'key' | 'timestamp' | 'origin'>
-
 /** The host's side of dead letters. */
 export interface Letters {
   readonly progress: Progress
@@ -23,55 +21,38 @@ export interface Letters {
   write(target: Target, record: Written): void
 }
 
-const subjectOf = (item: Item): Subject => ({
-  key: item.key,
-  timestamp: item.timestamp,
-  origin: item,
-})
-
-/** Returns where a record is. One that time has caused is known by its key and timestamp. */
-export function placeOf(
-  step: string,
-  { key, timestamp, origin }: Subject,
-): Place & { record: string } {
-  const { topic, partition, offset } = origin
-  const name = JSON.stringify(key?.substring(0, KEY_LENGTH_SHOWN))
-  return offset < 0
-    ? { step, record: `${step} at the key ${name} and time ${timestamp}` }
-    : {
-        step,
-        topic,
-        partition,
-        offset,
-        record: `${step} at offset ${offset} of ${topic}-${partition}`,
-      }
+/** Returns where a record is. One that time has caused is known by its timestamp. */
+export function placeOf(step: string, item: Item): Place & { record: string } {
+  const { key, timestamp, topic, partition, offset } = item
+  const where = offset < 0 ? `time ${timestamp}` : `offset ${offset} of ${topic}-${partition}`
+  const name = key === null ? '' : `, the key ${JSON.stringify(key.substring(0, KEY_LENGTH_SHOWN))}`
+  return {
+    step,
+    ...(offset >= 0 && { topic, partition, offset }),
+    record: `${step} at ${where}${name}`,
+  }
 }
 
 /** Returns the error that stops a task. */
 export function failureOf(
   step: string,
-  subject: Subject,
+  item: Item,
   cause: unknown,
   isOversized?: true,
 ): ProcessorError {
-  const place = placeOf(step, subject)
+  const place = { ...placeOf(step, item), ...(isOversized && { isOversized }) }
   const text = `Step ${step} failed${place.record.substring(step.length)}: ${reasonOf(cause)}.`
-  return new ProcessorError(
-    `${text} ${REMEDY}`,
-    { ...place, ...(isOversized && { isOversized }) },
-    cause,
-  )
+  return new ProcessorError(`${text} ${REMEDY}`, place, cause)
 }
 
 /** The failures of one task. */
 export class Failures {
-  /** Whether a record was skipped. */
-  hasSkipped = false
+  /** The records that it has skipped. */
+  readonly skipped: Set<string> = new Set()
   readonly #deadLetters: Target | undefined
   readonly #host: Letters
   #step: Step | undefined
   #item: Item | undefined
-  #skipped = ''
 
   constructor({ deadLetters }: Program, host: Letters) {
     this.#deadLetters = deadLetters
@@ -92,27 +73,27 @@ export class Failures {
   /** Writes a skipped record's letter, and returns true. With `once`, only the first gets one. */
   skips({ label }: Step, item: Item, once = false): boolean {
     if (this.#host.skips.size === 0) return false
-    const { record } = placeOf(label, subjectOf(item))
+    const { record } = placeOf(label, item)
     const target = this.#host.skips.get(record)
     if (target === undefined) return false
     const cause = target === this.#deadLetters ? OVERSIZED : 'An operator has skipped the record'
-    if (!once || record !== this.#skipped) this.#write(target, label, item, cause)
-    this.#skipped = record
-    return (this.hasSkipped = true)
+    if (!once || !this.skipped.has(record)) this.#write(target, label, item, cause)
+    this.skipped.add(record)
+    return true
   }
 
   /** Stops the task or writes a dead letter. A ProcessorError has been judged already. */
   fail(step: Step, item: Item, cause: unknown): void {
     if (cause instanceof ProcessorError) throw cause
     if (this.skips(step, item)) return
-    if (this.#deadLetters === undefined) throw failureOf(step.label, subjectOf(item), cause)
+    if (this.#deadLetters === undefined) throw failureOf(step.label, item, cause)
     this.#write(this.#deadLetters, step.label, item, cause)
   }
 
   /** A part of the record's effects has happened, so only a new task can skip it. */
   oversized({ label }: Step): ProcessorError {
     const cause = new RangeError(`${OVERSIZED}, last in ${label}`)
-    return failureOf((this.#step as Step).label, subjectOf(this.#item as Item), cause, true)
+    return failureOf((this.#step as Step).label, this.#item as Item, cause, true)
   }
 
   #write(target: Target, step: string, item: Item, cause: unknown): void {

@@ -1,9 +1,10 @@
 // A program is a list of steps, each after its inputs. Every task runs all steps. A stateful step
 // gets the records whose keys belong to the task, from all tasks.
-import type { Limit } from './effects.ts'
+import type { Limit } from './limit.ts'
 import type { Holding, StepStatus } from './progress.ts'
-import type { Item, Origin } from './record.ts'
+import type { Item } from './record.ts'
 import type { State } from './state.ts'
+import type { TimeSettings } from './time.ts'
 import type { Expiry, Timeline } from './timeline.ts'
 
 /** Passes a record on. */
@@ -60,7 +61,7 @@ export interface Target {
 /** A record on its way to a topic. */
 export interface Written extends Pick<Item, 'key' | 'timestamp' | 'headers'> {
   readonly value: string | Uint8Array | null
-  readonly origin: Origin
+  readonly origin: Item
 }
 
 /** Writes a topic. */
@@ -142,12 +143,9 @@ export interface Stateful extends Common {
 export type Step = Source | Stateless | Asynchronous | Sink | Stateful
 
 /** A program with the settings that affect its results. */
-export interface Program {
+export interface Program extends TimeSettings {
   readonly steps: readonly Step[]
   readonly deadLetters: Target | undefined
-  readonly idleMs: number
-  readonly aheadMsMax: number
-  readonly delayMsMax: number
   /** Set if the state has a registry's string keys in quotes, as commit 72061b47 read them. */
   readonly keepsQuotes?: boolean
 }

@@ -50,6 +50,8 @@ export interface Progress {
   /** The records of the next message that are done. */
   delivered: number
   sequence: number
+  /** The program that has last run. */
+  serial: number
 }
 
 /** Returns the progress of a task that has never run. */
@@ -66,6 +68,7 @@ export const noProgress = (tasks: number): Progress => ({
   received: Array<number>(tasks).fill(0),
   delivered: 0,
   sequence: 0,
+  serial: 0,
 })
 
 /** Adds up the counts of tasks. */

@@ -75,6 +75,11 @@ export class Item implements StreamRecord {
     return this.stored === undefined && this.#value === null
   }
 
+  /** The same, or JSON's null. */
+  get isDeletion(): boolean {
+    return this.isNull || (this.stored?.trim() === 'null' && this.value === null)
+  }
+
   text(): string {
     const value = this.stored ?? this.#value ?? ''
     if (typeof value === 'string') return value

@@ -122,6 +122,12 @@ export class Task {
     return this.#clocks.byName.size > 0
   }
 
+  /** A join that holds records, or has yet to find out. */
+  get heldBy(): string | undefined {
+    const holds = ({ expiry, earliest }: Timeline): unknown => expiry.holds && earliest < Infinity
+    return [...this.#running.values()].find(({ timelines }) => timelines.some(holds))?.step.name
+  }
+
   /** No timer of the wall clock is due before this time. */
   get timerAtMs(): number {
     if (this.isDraining) return Infinity
@@ -336,7 +342,15 @@ export class Task {
           const result = outcome()
           if (step.emits) emit(result as Item)
         } catch (cause) {
-          failures.fail(step, item, cause)
+          const { limit } = step
+          const { isOversized } = cause instanceof ProcessorError ? cause : {}
+          if (!isOversized || limit.pendingMax === 1) failures.fail(step, item, cause)
+          else {
+            limit.pendingMax = Math.ceil(limit.pendingMax / 8)
+            throw new ProcessorError(`The results of ${step.label} exceed one commit`, {
+              isOversized,
+            })
+          }
         }
         count(-1)
       },

@@ -7,7 +7,6 @@
 //
 // A source's first timestamp has no predecessor that could expose it as wrong. It moves the time
 // only once another record confirms it. A join's table follows it at once, or the join would wait.
-import type { Program, Source } from './graph.ts'
 
 /** The time before the first record. */
 export const NO_TIME = -1
@@ -17,6 +16,13 @@ const JUMP_MS_MAX = 365 * 86_400_000
 const FOLLOW_MS = 500
 /** The samples within `idleMs`. */
 const SAMPLES = 8
+
+/** See `ProcessorOptions`. */
+export interface TimeSettings {
+  readonly idleMs: number
+  readonly aheadMsMax: number
+  readonly delayMsMax: number
+}
 
 /** The stored part of a PartitionClock. */
 export interface PartitionTime {
@@ -49,7 +55,7 @@ export class Pace {
   #peers: Newest[] | undefined
 
   /** `all` tells of each input whether it is a table. */
-  constructor({ idleMs }: Program, samples: Sample[], all: ReadonlyMap<Newest, boolean>) {
+  constructor({ idleMs }: TimeSettings, samples: Sample[], all: ReadonlyMap<Newest, boolean>) {
     this.samples = samples
     this.#idleMs = idleMs
     this.#all = all
@@ -87,7 +93,7 @@ export class Pace {
 /** The time of one source in one partition, for one step. */
 export class PartitionClock {
   readonly saved: PartitionTime
-  readonly #program: Program
+  readonly #settings: TimeSettings
   readonly #isTable: boolean
   /** Whether the source feeds the table of a join. */
   readonly #trusts: boolean
@@ -97,15 +103,15 @@ export class PartitionClock {
   #admitted = NO_TIME
 
   constructor(
-    program: Program,
-    source: Source,
+    settings: TimeSettings,
+    source: { readonly isTable: boolean },
     saved: PartitionTime,
     own: Newest,
     pace: Pace,
     trusts: boolean,
   ) {
     this.saved = saved
-    this.#program = program
+    this.#settings = settings
     this.#isTable = source.isTable
     this.#trusts = trusts
     this.#own = own
@@ -117,7 +123,7 @@ export class PartitionClock {
     const { saved } = this
     const own = this.#own
     this.#admitted = NO_TIME
-    if (timestamp > nowMs + this.#program.aheadMsMax) return 1
+    if (timestamp > nowMs + this.#settings.aheadMsMax) return 1
     let ahead = 0
     if (saved.first !== NO_TIME) {
       if (!this.#confirmBy(timestamp)) ahead++
@@ -158,21 +164,21 @@ export class PartitionClock {
     if (nowMs < this.#idleAtMs) return NO_TIME
     this.#pace.note(nowMs)
     const [time = NO_TIME, fromMs = 0] = this.#offers[0] ?? []
-    return Math.max(fromMs <= nowMs ? time : NO_TIME, nowMs - this.#program.delayMsMax)
+    return Math.max(fromMs <= nowMs ? time : NO_TIME, nowMs - this.#settings.delayMsMax)
   }
 
   /** The wall time from which an offer is worth a check. With `rests`, the wall clock's is once. */
   offerAtMs(rests: boolean): number {
     const { time } = this.saved
-    const followedMs = time + this.#program.delayMsMax
+    const followedMs = time + this.#settings.delayMsMax
     const [, fromMs = Infinity] = this.#offers.find(([offered]) => offered > time) ?? []
     const followMs = rests && followedMs >= this.#idleAtMs ? Infinity : followedMs + FOLLOW_MS
     return Math.max(this.#idleAtMs, Math.min(fromMs, followMs))
   }
 
-  /** A table has no producer to wait for. */
+  /** A join's table has no producer to wait for. */
   get #offers(): [time: number, fromMs: number][] {
-    if (this.#isTable) return [[this.#pace.highest(this.#trusts), 0]]
+    if (this.#isTable && this.#trusts) return [[this.#pace.highest(this.#trusts), 0]]
     return this.#pace.samples.map((sample) => [sample[this.#trusts ? 1 : 0], sample[2]])
   }
 
@@ -186,8 +192,8 @@ export class PartitionClock {
   }
 
   get #idleAtMs(): number {
-    const { idleMs } = this.#program
-    return this.#isTable || idleMs === 0 ? 0 : this.saved.activeMs + idleMs
+    const { idleMs } = this.#settings
+    return (this.#isTable && this.#trusts) || idleMs === 0 ? 0 : this.saved.activeMs + idleMs
   }
 }
 

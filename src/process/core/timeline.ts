@@ -23,6 +23,8 @@ export interface Expiry {
   until(): number
   /** Set if results wait for these entries' event time. */
   readonly emits?: boolean
+  /** Set if the entries are records on their way, which only their program may finish. */
+  readonly holds?: boolean
   /** Performs all reads of `fire`. */
   read?(due: Due): unknown
   /** Handles an entry, which has been deleted. */

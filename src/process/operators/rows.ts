@@ -12,7 +12,9 @@ import { pack, unpack } from '../core/values.ts'
 import { folded, packTotal, type Fold } from './aggregate.ts'
 
 /** Whether the records of a step are the changes of a table, under other keys. */
-function regroups(step: Step, isGrouped = false): boolean {
+export function regroups(step: Step, isGrouped = false): boolean {
+  if (step.kind === 'stateful' && step.timing?.joinsTable)
+    return regroups(step.inputs[0] as Step, isGrouped)
   if (step.kind !== 'stateless') return isGrouped && step.isTable === true
   const { method } = step
   return (
@@ -35,13 +37,10 @@ export function regrouping(
     table = table.inputs[0] as Step
   )
     chain.unshift(table)
-  const remedy =
-    (timing && "use emit: 'final' before it, or no window") ??
-    (table.kind === 'stateless'
-      ? `move ${table.label} after it`
-      : fold.subtract
-        ? ''
-        : "give it 'subtract'")
+  let remedy = fold.subtract ? '' : "give it 'subtract'"
+  if (!table.isTable)
+    remedy = table.kind === 'stateless' ? `move ${table.label} after it` : 'use joinRows'
+  if (timing) remedy = "use emit: 'final' before it, or no window"
   if (remedy !== '') return { warning: addingWarning(label, remedy) }
   const origin = table
   const isWindowed = origin.kind === 'stateful' && origin.timing !== undefined
@@ -115,7 +114,7 @@ function rowGroups(
       const results: Item[] = []
       const run = (one: Item, at: number): void => {
         const step = chain[at]
-        if (one.value === null) return
+        if (one.isDeletion) return
         if (step === undefined)
           results.push(ignoresValues ? one.withValue(0) : one.withKey(one.key))
         else step.apply?.(one, (next) => run(next, at + 1))

@@ -56,6 +56,7 @@ export function tableJoin(context: Context, isLeft: boolean): Operator {
     context.timeline(name, {
       until,
       emits,
+      holds: true,
       read: ({ id, value }) => valueAt(keyIdOf(id), frozenTime(value)),
       fire: ({ id, value }) => next(thaw(unescapeKey(keyIdOf(id)), value), keyIdOf(id)),
     })

@@ -12,6 +12,7 @@ import { isRetriable } from '../../client/error.ts'
 import { random } from '../../client/producer/partitioner.ts'
 import type { Committed, NewOffset } from '../../client/transact.ts'
 import { ProcessorError, START_OVER } from '../core/error.ts'
+import type { Source } from '../core/graph.ts'
 import { noProgress, type Progress } from '../core/progress.ts'
 import { State, type Entry } from '../core/state.ts'
 import { Alarm } from './alarm.ts'
@@ -30,6 +31,8 @@ const CHECKPOINT = '!checkpoint'
 const OWNER = '!owner'
 /** Only in the local copy, and only while that is whole. */
 const BOOKMARK = '!bookmark'
+/** An idle task commits only once an hour. */
+const AWAY_MS_MIN = 7_200_000
 const LINEAGE_MAX = 16
 const PAGE_BYTES = 1 << 20
 /** A replay that gives up starts from nothing, so it repeats a failed read. */
@@ -43,7 +46,10 @@ interface Checkpoint {
   /** The newest first. Commits are numbered from 1 across all owners. */
   lineage: readonly Tenure[]
   /** By `positionName`, each with the ids of that topic and of the changelog. */
-  readonly positions: Record<string, readonly [offset: number, id: string, changelogId: string]>
+  readonly positions: Record<
+    string,
+    readonly [offset: number, id: string, changelogId: string, atMs?: number]
+  >
   progress: Progress
 }
 
@@ -73,6 +79,8 @@ export class Changelog {
   readonly state: State
   /** The steps whose positions and times the checkpoint has in the shared format. */
   inherited: readonly string[] = []
+  /** Whether the last commit says that a join holds records. */
+  isHeld = false
   readonly #gateway: Gateway
   readonly #layout: Layout
   readonly #task: number
@@ -113,6 +121,16 @@ export class Changelog {
     return isNew ? undefined : offset
   }
 
+  /** Whether compaction may have purged tombstones since a table's reader has last committed. */
+  mayMissDeletions({ topic, reader }: Source): boolean {
+    const { isCompacted, tombstoneMs } = this.#layout.topic(topic)
+    const [, , , atMs = Infinity] =
+      this.#checkpoint.positions[positionName(topic, this.#task, reader)] ?? []
+    return (
+      reader !== undefined && isCompacted && Date.now() > atMs + Math.max(tombstoneMs, AWAY_MS_MIN)
+    )
+  }
+
   /** Takes the task over and loads its state. `confirm` throws if the lease is lost. */
   async open(confirm: () => Promise<void>, inherited: readonly string[]): Promise<void> {
     const { name, tasks } = this.#layout
@@ -127,6 +145,9 @@ export class Changelog {
       ...notes.map((n) => (n?.[1] === `${this.#task}` ? Number(n[2]) : 0)),
     )
     this.#claimedCommits = commits
+    this.isHeld = offsets.some(({ metadata }) =>
+      metadata?.startsWith(`task ${this.#task}, commit ${commits},`),
+    )
     const end = await this.#claim()
     const found = await (this.#copy ? this.#restore(this.#copy, end) : this.#fetchCheckpoint())
     this.#checkpoint = found ?? this.#checkpoint
@@ -162,18 +183,19 @@ export class Changelog {
     const number = this.#commits + 1
     const earlier = checkpoint.lineage.filter(([owner]) => owner !== this.#owner)
     checkpoint.lineage = [[this.#owner, number], ...earlier.toSpliced(LINEAGE_MAX)]
+    const nowMs = Date.now()
+    this.isHeld = heldBy !== undefined
     const lowest = new Map<string, NewOffset>()
     for (const { topic, partition, name, position: offset } of feeds) {
       const place = positionName(topic, partition)
       if (offset < 0) continue
-      checkpoint.positions[name] = [offset, this.#layout.topic(topic).id, this.#topic.id]
+      checkpoint.positions[name] = [offset, this.#layout.topic(topic).id, this.#topic.id, nowMs]
       if (offset < (lowest.get(place)?.offset ?? Infinity))
         lowest.set(place, { topic, partition, offset, expected: this.#offsets.get(place) ?? null })
     }
     const offsets = [...lowest.values()]
     const entries = this.state.seal()
     entries.push([CHECKPOINT, JSON.stringify(checkpoint)])
-    const nowMs = Date.now()
     for (const entry of entries) outbox.append(this.#topic, 0, entry, nowMs)
     // No condition guards a first offset. Its input must be the same before and after the commit.
     const isFirst = offsets.some(({ expected }) => expected === null)

@@ -123,7 +123,7 @@ export class Layout {
   }
 
   /** Creates all other topics. With `isRemote`, the changelogs become tables. */
-  async complete(tasks: number, isRemote: boolean): Promise<void> {
+  async complete(tasks: number, isRemote: boolean, encodesKeys = false): Promise<void> {
     this.tasks = tasks
     const wanted = new Map<string, Wanted>()
     for (const { topic, label: step, isTable } of targetsOf(this.#program))
@@ -137,7 +137,8 @@ export class Layout {
     for (const { topic, label: step, registry } of targetsOf(this.#program)) {
       const call = { purpose: `look up the subject '${topic}-key'`, step }
       const path = `/subjects/${topic}-key/versions/latest`
-      if (registry && (await this.#gateway.send(path, call).catch(orMissing))) this.keyed.add(topic)
+      if (encodesKeys && registry && (await this.#gateway.send(path, call).catch(orMissing)))
+        this.keyed.add(topic)
     }
     const inputs = new Set(stepsOf(this.#program, 'source').map(({ topic }) => this.topic(topic)))
     const share = [...inputs].reduce((sum, one) => sum + Math.ceil(one.partitions / tasks), 0)

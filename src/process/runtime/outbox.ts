@@ -42,6 +42,15 @@ export function checkTableKey(key: string | null): void {
     throw new RangeError(`A table's key must have 1 to ${TABLE_KEY_BYTES_MAX} bytes`)
 }
 
+/** Undoes the unquoting of a decoded key. A schema of a string also takes other JSON as text. */
+function jsonKeyOf(key: string): string {
+  try {
+    return typeof JSON.parse(key) === 'string' ? JSON.stringify(key) : key
+  } catch {
+    return JSON.stringify(key)
+  }
+}
+
 class Batches {
   readonly all: Batch[] = []
   bytes = 0
@@ -133,10 +142,8 @@ export class Outbox {
     const late = new Batches()
     for (const held of this.#held.values()) {
       const { target, partition, record } = held
-      // The broker takes a key for JSON if it begins with a quote.
-      const isQuoted =
-        record.key?.[0] === '"' && target.registry && this.#layout.keyed.has(target.topic)
-      const content = isQuoted ? { ...record, key: JSON.stringify(record.key) } : record
+      const encodes = target.registry && this.#layout.keyed.has(target.topic)
+      const content = encodes ? { ...record, key: record.key && jsonKeyOf(record.key) } : record
       late.add(this.#layout.topic(target.topic), partition, content, held)
     }
     this.#encoded = [...this.#batches.all, ...late.all]

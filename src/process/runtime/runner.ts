@@ -4,7 +4,7 @@
 import type { Input } from '../core/clocks.ts'
 import { ProcessorError } from '../core/error.ts'
 import { failureOf, placeOf, writeDeadLetter } from '../core/failures.ts'
-import { targetsOf, type Program, type Target } from '../core/graph.ts'
+import { targetsOf, type Program, type Source, type Target } from '../core/graph.ts'
 import type { Progress } from '../core/progress.ts'
 import type { Message } from '../core/shuffle.ts'
 import { Task } from '../core/task.ts'
@@ -59,6 +59,7 @@ export interface RunnerDeps {
   readonly starts: Readonly<Record<string, number>>
   /** The runner does all work before this record. */
   readonly barrier: Barrier | undefined
+  readonly serial: number
   readonly skips: ReadonlyMap<string, Target>
   intake(): Intake
 }
@@ -82,7 +83,7 @@ const timeOf = ({ input, timestamp }: Inlet): number =>
 /** One task, from its takeover to its first error. */
 export class Runner {
   /** The numbers of the last commit. */
-  committed: Required<Pick<TaskInfo, 'counts' | 'steps'>> & { readonly hasSkipped?: boolean }
+  committed: Required<Pick<TaskInfo, 'counts' | 'steps'>> & { readonly skipped?: string[] }
   /** Set if a record from another task has failed. */
   failedAt: Barrier | undefined
   readonly #deps: RunnerDeps
@@ -116,6 +117,7 @@ export class Runner {
       progress,
       inherited: changelog.inherited,
       skips: deps.skips,
+      serial: deps.serial,
       topicOf: (topic) => layout.topic(topic),
       now: () => this.#nowMs,
       bytes: () => this.#outbox.bytes,
@@ -131,10 +133,14 @@ export class Runner {
       },
     })
     this.committed = { counts: { ...progress.counts }, steps: this.#task.steps }
-    const startOf = (topic: string, partition: number, reader?: string) => {
-      const position = changelog.positionIn(topic, partition, reader)
+    const startOf = (topic: string, partition: number, source?: Source) => {
+      const position = changelog.positionIn(topic, partition, source?.reader)
       const start = deps.starts[`${layout.topic(topic).id} ${partition}`]
-      return { topic, partition, position: position ?? start }
+      return {
+        topic,
+        partition,
+        position: position ?? (source?.isTable || source?.reader ? undefined : start),
+      }
     }
     this.#shuffle = new Feed(gateway, {
       ...startOf(shuffle.name, index),
@@ -146,7 +152,7 @@ export class Runner {
       const { source, partition } = input
       const { skipsGaps } = source
       const feed = new Feed(gateway, {
-        ...startOf(source.topic, partition, source.reader),
+        ...startOf(source.topic, partition, source),
         pageBytes,
         source,
         skipsGaps,
@@ -168,7 +174,7 @@ export class Runner {
   get wakeAtMs(): number {
     const soonMs = Date.now() + RECHECK_MS
     const probes = this.#inlets.map((one) => (one.offer ? soonMs : this.#probeAtMs(one, 0, true)))
-    const dueAtMs = this.heldBy === undefined ? Math.max(soonMs, this.#task.dueAtMs) : soonMs
+    const dueAtMs = this.isGated ? soonMs : Math.max(soonMs, this.#task.dueAtMs)
     return Math.min(this.#task.timerAtMs, dueAtMs, ...probes)
   }
 
@@ -180,9 +186,14 @@ export class Runner {
     return (isDone || this.#isShuffleBarred) && !this.#isChanged && this.#committing === null
   }
 
-  /** A step whose records wait for a table. */
+  /** A join that holds records. */
   get heldBy(): string | undefined {
-    return [...this.#task.gates].find(([, gate]) => gate.backlog > 0)?.[0].name
+    return this.#task.heldBy
+  }
+
+  /** Whether records wait for the rows of a table, and not for a time. */
+  get isGated(): boolean {
+    return [...this.#task.gates.values()].some(({ backlog }) => backlog > 0)
   }
 
   /** Describes the oldest call of a user's function if that hangs. */
@@ -190,11 +201,7 @@ export class Runner {
     for (const { step, pending } of this.#task.effects) {
       for (const { item, startMs: atMs = Infinity } of pending) {
         if (Date.now() < atMs + HANG_MS) continue
-        const place = placeOf(step.label, {
-          key: item.key,
-          timestamp: item.timestamp,
-          origin: item,
-        })
+        const place = placeOf(step.label, item)
         const remedy = "give it a timeout, or run 'stratalog processor skip NAME'"
         return {
           ...place,
@@ -291,7 +298,8 @@ export class Runner {
   }
 
   get #isChanged(): boolean {
-    return this.#place !== this.#committedPlace || this.#task.hasNews
+    const isFreed = this.#deps.changelog.isHeld && this.heldBy === undefined
+    return this.#place !== this.#committedPlace || this.#task.hasNews || isFreed
   }
 
   /** Without a stored position, the next runner would not notice that records were deleted. */
@@ -321,7 +329,7 @@ export class Runner {
 
   #takes({ input }: Inlet): boolean {
     const intake = this.#deps.intake()
-    return intake === 'all' || (intake === 'tables' && input.isAwaited)
+    return intake === 'all' || (intake === 'tables' && input.isJoined)
   }
 
   #askGates(): Promise<void>[] {
@@ -428,8 +436,9 @@ export class Runner {
     return true
   }
 
-  #probeAtMs({ input, offer, probedMs }: Inlet, everyMs: number, rests = false): number {
-    if (offer !== null || this.#deps.intake() !== 'all') return Infinity
+  #probeAtMs(inlet: Inlet, everyMs: number, rests = false): number {
+    const { input, offer, probedMs } = inlet
+    if (offer !== null || !this.#takes(inlet)) return Infinity
     return Math.max(
       probedMs + everyMs,
       Math.min(...input.allClocks.map((one) => one.offerAtMs(rests))),
@@ -472,7 +481,7 @@ export class Runner {
     const committed = {
       counts: { ...changelog.progress.counts },
       steps,
-      hasSkipped: failures.hasSkipped,
+      skipped: [...failures.skipped],
     }
     const facts = { feeds: this.#feeds, hasClocks, heldBy: this.heldBy }
     this.#outbox = new Outbox(layout)
@@ -511,7 +520,7 @@ export class Runner {
     const { deadLetters } = program
     const { target, record } = held
     if (deadLetters === undefined || target === deadLetters)
-      throw failureOf(target.label, record, refusal)
+      throw failureOf(target.label, record.origin, refusal)
     const letter = { ...record, timestamp: Date.now() }
     writeDeadLetter((one) => outbox.write(deadLetters, one), target.label, letter, refusal)
     changelog.progress.counts.deadLetters++

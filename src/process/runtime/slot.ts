@@ -2,7 +2,7 @@
 // After a record has failed, one more runner commits everything before that record.
 import { StratalogError } from '../../client/error.ts'
 import { ProcessorError, messageOf } from '../core/error.ts'
-import type { Target } from '../core/graph.ts'
+import { stepsOf, type Target } from '../core/graph.ts'
 import { Changelog } from './changelog.ts'
 import { Gateway, passing, refusalOf } from './gateway.ts'
 import type { Layout } from './layout.ts'
@@ -36,26 +36,31 @@ export class Slot {
   #gateway: Gateway | null = null
   #changelog: Changelog | null = null
   #numbers: Pick<TaskInfo, 'counts' | 'steps'>
-  /** The record that an operator has skipped, and those that are too large. */
-  #skip: string | undefined
-  readonly #oversized = new Set<string>()
+  /** The records to skip, each with whether an operator wants that. The others are too large. */
+  readonly #skips = new Map<string, boolean>()
   #barrier: Barrier | undefined
-  #isOversized = false
   #failures = 0
   #failedMs = 0
 
-  constructor(member: Member, index: number, { counts, steps, skip }: TaskInfo) {
+  constructor(member: Member, index: number, info: TaskInfo) {
     this.#member = member
     this.index = index
-    this.#numbers = { counts, steps }
-    this.#skip = skip
+    this.#numbers = info
+    this.learn(info)
   }
 
   get status(): TaskInfo {
     const { failure, setback, runner } = this
     const { counts, steps } = runner?.committed ?? this.#numbers
-    const skip = runner?.committed.hasSkipped ? undefined : this.#skip
-    const base = { worker: this.#member.id, counts, steps, skip }
+    const wanted = [...this.#skips].flatMap(([one, isWanted]) =>
+      isWanted && !runner?.committed.skipped?.includes(one) ? one : [],
+    )
+    const base = {
+      worker: this.#member.id,
+      counts,
+      steps,
+      skips: wanted.length > 0 ? wanted : undefined,
+    }
     const cause = failure ?? setback
     if (cause === null && runner === null) return { ...base, phase: 'restoring' }
     if (cause === null)
@@ -72,10 +77,10 @@ export class Slot {
   }
 
   /** Takes an operator's wish from the task's entry. Returns whether the runner must end for it. */
-  learn({ skip }: TaskInfo): boolean {
-    if (skip === undefined || skip === this.#skip) return false
-    this.#skip = skip
-    return true
+  learn({ skips = [] }: TaskInfo): boolean {
+    const { size } = this.#skips
+    for (const record of skips) this.#skips.set(record, true)
+    return this.#skips.size > size
   }
 
   /** Takes the task over. Without a `directory`, its state stays at the brokers. */
@@ -92,9 +97,18 @@ export class Slot {
       if (holderOf(await member.roster(), index) !== member.id)
         throw passing('Another worker has taken the task')
     }, member.stored?.inherited ?? [])
-    const skips = new Map([...this.#oversized].map((one) => [one, program.deadLetters as Target]))
-    if (this.#skip !== undefined) skips.set(this.#skip, await layout.skipped())
-    const places = { starts: member.stored?.starts ?? {}, barrier: this.#barrier, skips }
+    const skips = new Map<string, Target>()
+    for (const [record, isWanted] of this.#skips)
+      skips.set(record, isWanted ? await layout.skipped() : (program.deadLetters as Target))
+    for (const { topic, label } of stepsOf(program, 'source').filter((one) =>
+      changelog.mayMissDeletions(one),
+    ))
+      member.warn(
+        `Step ${label} was away for longer than delete.retention.ms of '${topic}', ` +
+          'and may keep deleted rows: give the step after it a new name.',
+      )
+    const { starts = {}, serial = 0 } = member.stored ?? {}
+    const places = { starts, serial, barrier: this.#barrier, skips }
     const settings = { commitMs, cacheBytes, ...places, intake: () => member.intake }
     this.setback = null
     return (this.runner = new Runner({ index, program, layout, gateway, changelog, ...settings }))
@@ -112,10 +126,8 @@ export class Slot {
     this.#changelog = null
     this.abort()
     await this.runner?.idle()
-    const { counts, steps, skip } = this.status
-    this.#numbers = { counts, steps }
-    this.#skip = skip
-    if (this.runner?.committed.hasSkipped && !this.#isOversized) this.#oversized.clear()
+    this.#numbers = this.status
+    for (const record of this.runner?.committed.skipped ?? []) this.#skips.delete(record)
     this.runner = null
     try {
       changelog?.close()
@@ -137,10 +149,11 @@ export class Slot {
       this.readyAtMs = nowMs + retryMsOf(this.#failures++, error)
       return
     }
-    const { record = '', isOversized = false } = error as ProcessorError
-    this.#isOversized = isOversized
-    if (isOversized && this.#member.program.deadLetters && !this.#oversized.has(record)) {
-      this.#oversized.add(record)
+    const { record, isOversized } = error as ProcessorError
+    // Without a record, several were too large together, and the next runner takes fewer at once.
+    if (isOversized && record === undefined) return
+    if (isOversized && record && this.#member.program.deadLetters && !this.#skips.has(record)) {
+      this.#skips.set(record, false)
       return
     }
     const isFirstRecord =

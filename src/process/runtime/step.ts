@@ -78,7 +78,7 @@ export class Stepper {
   }
 
   get #isHolding(): boolean {
-    return [...this.#slots.values()].some(({ runner }) => runner?.heldBy !== undefined)
+    return [...this.#slots.values()].some(({ runner }) => runner?.isGated)
   }
 
   async #retrying<T>(work: (isRetry: boolean) => Promise<T>): Promise<T> {
@@ -102,9 +102,9 @@ export class Stepper {
       const stored = roster.tasks.get(task)?.value
       const slot = this.#slots.get(task)
       if (stored && slot?.learn(stored)) await slot.close()
-      const { counts, steps, skip } = slot?.status ?? stored ?? {}
+      const { counts, steps, skips } = slot?.status ?? stored ?? {}
       if ((holderOf(roster, task) ?? member.id) === member.id)
-        taken.set(task, { worker: member.id, phase: 'running', counts, steps, skip })
+        taken.set(task, { worker: member.id, phase: 'running', counts, steps, skips })
       else {
         await this.#slots.get(task)?.close()
         this.#slots.delete(task)

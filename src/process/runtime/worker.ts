@@ -23,7 +23,7 @@ const STOP_MS_MAX = 10_000
 const DRAIN_MS_MAX = 20_000
 const DRAIN_TICK_MS = 30
 /** A change of these is published at once. */
-const URGENT = ['phase', 'drain', 'skip'] as const
+const URGENT = ['phase', 'drain', 'skips'] as const
 const SETTLED_TICKS = 3
 const WARN_MS = 30_000
 /** A silent gateway must be left before the lease ends. */
@@ -183,7 +183,10 @@ export class Worker {
       } else if (room-- <= 0) {
         if (this.#running.has(slot)) this.#end(slot)
         else changes.set(task, released(status))
-      } else if (isRenewalDue || URGENT.some((field) => status[field] !== stored[field])) {
+      } else if (
+        isRenewalDue ||
+        URGENT.some((field) => String(status[field]) !== String(stored[field]))
+      ) {
         if (JSON.stringify(status) !== JSON.stringify(stored)) changes.set(task, status)
       }
     }
@@ -191,8 +194,8 @@ export class Worker {
       const holder = holderOf(roster, task)
       // A write whose response was lost may have taken a task.
       if (!this.#slots.has(task) && (holder === id || (holder === null && room-- > 0))) {
-        const { counts, steps, skip } = roster.tasks.get(task)?.value ?? {}
-        changes.set(task, { worker: id, phase: 'restoring', counts, steps, skip })
+        const { counts, steps, skips } = roster.tasks.get(task)?.value ?? {}
+        changes.set(task, { worker: id, phase: 'restoring', counts, steps, skips })
       }
     }
     return changes

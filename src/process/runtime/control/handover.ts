@@ -5,7 +5,7 @@ import type { GroupOffset } from '../../../client/transact.ts'
 import { ProcessorError, START_OVER } from '../../core/error.ts'
 import type { Message } from '../../core/shuffle.ts'
 import { Feed } from '../feed.ts'
-import { passing, refusalOf, type Gateway } from '../gateway.ts'
+import { refusalOf, type Gateway } from '../gateway.ts'
 import { SUFFIX, shuffleTopicOf, stateTopicOf, type Layout } from '../layout.ts'
 
 const PAGE_BYTES = 64 << 10
@@ -51,18 +51,18 @@ export async function isAtRest(gateway: Gateway, layout: Layout): Promise<boolea
   return textOf(before) === textOf(await offsetsOf(gateway, layout.name))
 }
 
-/** Throws unless no record is under way, and fences all tasks so that this stays true. */
+/** Throws if a record is under way. Fences all tasks, or returns false after a later commit. */
 export async function fenceAtRest(
   gateway: Gateway,
   layout: Layout,
   version: string,
-): Promise<void> {
+): Promise<boolean> {
   const { name, tasks } = layout
   const known = await offsetsOf(gateway, name)
   const step = await unfinished(gateway, layout, known)
   if (step) {
     throw new ProcessorError(
-      `The last program of '${name}' has not stopped cleanly, and has records under way to ` +
+      `The last program of '${name}' has left records under way to ` +
         `'${step}'. Start it again and stop it. If this one can finish them, set ` +
         `continues: ['${version}']. Or ${START_OVER}`,
     )
@@ -73,7 +73,8 @@ export async function fenceAtRest(
     return { topic, partition: 0, offset: (offset ?? 0) + 1, expected: offset, metadata }
   })
   const call = { json: { group: name + SUFFIX, offsets }, purpose: 'fence the last program' }
-  await gateway.send('/v1/transactions', call).catch((error: unknown) => {
-    throw refusalOf(error, 409) ? passing('The last program still commits') : error
+  return gateway.send('/v1/transactions', call).then(Boolean, (error: unknown) => {
+    if (refusalOf(error, 409) === undefined) throw error
+    return false
   })
 }

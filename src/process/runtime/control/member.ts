@@ -13,13 +13,7 @@ import { warningsOf } from './report.ts'
 import { readRoster } from './roster.ts'
 import type { Identity, ProgramInfo, Roster, TaskInfo, WorkerInfo } from './roster.ts'
 import type { Intake } from '../runner.ts'
-import {
-  addingSteps,
-  differenceOf,
-  keepsQuotes,
-  successorOf,
-  warningsAtStart,
-} from './succession.ts'
+import { addingSteps, differenceOf, successorOf, warningsAtStart } from './succession.ts'
 
 /** A lease lasts for five renewals. */
 const MISSED_RENEWALS_MAX = 4
@@ -34,6 +28,8 @@ export interface Settings extends Identity {
   readonly cacheBytes: number
   readonly stateDir: string | null | undefined
   readonly onWarning: (message: string) => void
+  /** When each warning was last given. It outlasts a call of `step`. */
+  readonly warnedMs: Map<string, number>
 }
 
 /** Changes a processor's table. Returns false if a condition has failed. */
@@ -65,7 +61,6 @@ export class Member {
   intake: Intake = 'all'
   /** The entries of all tasks at the last `report`. */
   tasks: readonly TaskInfo[] = []
-  readonly #warnedMs = new Map<string, number>()
   #renewedMs = 0
   #renewals = 0
   /** The entry of each task's worker, and `#renewals` when that entry was new. */
@@ -89,7 +84,7 @@ export class Member {
     if (this.stored !== undefined) await this.roster()
     await layout.begin()
     while (this.stored === undefined) await this.#register(layout, isRemote)
-    await layout.complete(this.stored.tasks, isRemote)
+    await layout.complete(this.stored.tasks, isRemote, !this.stored.keepsQuotes)
     return layout
   }
 
@@ -132,12 +127,15 @@ export class Member {
 
   /** Warns of the records that the tasks have dropped since the last call, or hold. */
   report(tasks: readonly TaskInfo[]): void {
-    for (const text of warningsOf(this.tasks, tasks, this.program.idleMs)) {
-      if (Date.now() < (this.#warnedMs.get(text) ?? -Infinity) + REMIND_MS) continue
-      this.#warnedMs.set(text, Date.now())
-      this.settings.onWarning(text)
-    }
+    for (const text of warningsOf(this.tasks, tasks, this.program.idleMs)) this.warn(text)
     this.tasks = tasks
+  }
+
+  warn(text: string): void {
+    const { warnedMs, onWarning } = this.settings
+    if (Date.now() < (warnedMs.get(text) ?? -Infinity) + REMIND_MS) return
+    warnedMs.set(text, Date.now())
+    onWarning(text)
   }
 
   /** Returns all leases, with the last status of each task. If that fails, they expire. */
@@ -202,7 +200,7 @@ export class Member {
       )
       if (releases.length > 0) return void (await change(gateway, name, releases))
       await layout.complete(stored.tasks, isRemote)
-      await fenceAtRest(gateway, layout, stored.version)
+      if (!(await fenceAtRest(gateway, layout, stored.version))) return
     }
     const checks = Array.from({ length: value.tasks }, (_, task): Change<unknown> => {
       return { op: 'check', key: `task/${task}`, ifRevision: tasks.get(task)?.revision ?? 'absent' }
@@ -212,22 +210,22 @@ export class Member {
     if (!isSame && !(await change(gateway, name, [put, ...checks, this.#heartbeat]))) return
     const adding = addingSteps(program, value).map((step) => step.name)
     this.stored = value
-    this.program = { ...planOf(program, adding), keepsQuotes: keepsQuotes(program, value) }
+    this.program = { ...planOf(program, adding), keepsQuotes: value.keepsQuotes === true }
     this.tasks = [...tasks.values()].map((task) => task.value)
-    for (const text of warningsAtStart(program, value)) settings.onWarning(text)
+    for (const text of warningsAtStart(program, value, stored)) this.warn(text)
   }
 }
 
 /** Returns the entry of a task that its worker gives up. A failure stays visible. */
 export function released(task: TaskInfo): TaskInfo {
-  const { phase, counts, steps, skip, error } = task
+  const { phase, counts, steps, skips, error } = task
   const isFailed = phase === 'failed' || error?.record !== undefined
   return {
     worker: null,
     phase: isFailed ? 'failed' : 'stopped',
     counts,
     steps,
-    skip,
+    skips,
     ...(isFailed && { error }),
   }
 }

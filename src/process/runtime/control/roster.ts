@@ -21,10 +21,14 @@ export interface StepInfo {
   readonly detail?: string
 }
 
-/** A named state. */
+/** A named state, or the positions of an output under `>TOPIC`. */
 export interface StateInfo {
   /** Names the topics and steps whose rows it has. */
   readonly tables?: string
+  /** The labels of the sources that have fed it. */
+  readonly sources?: readonly string[]
+  /** Whether it keeps results until their time has come. */
+  readonly emitsLater?: boolean
   /** The serial of the first program that has lacked it, while it is absent. */
   readonly leftAt?: number
 }
@@ -40,8 +44,9 @@ export interface ProgramInfo {
   readonly starts: Readonly<Record<string, number>>
   readonly isResetting?: true
   readonly states?: readonly (readonly [name: string, state: StateInfo])[]
-  /** The states that commit 72061b47 has begun. */
+  /** The states that commit 72061b47 has begun, and whether their keys may be in quotes. */
   readonly inherited?: readonly string[]
+  readonly keepsQuotes?: boolean
   /** The number of changes, and the hashes of the programs that have run, the latest first. */
   readonly serial?: number
   readonly programs?: readonly number[]
@@ -62,8 +67,8 @@ export interface TaskInfo {
   readonly steps?: Readonly<Record<string, StepStatus>> | undefined
   /** While its worker stops: whether records wait for a table, or else whether all is committed. */
   readonly drain?: 'holding' | 'busy' | 'done' | undefined
-  /** The record that an operator has skipped, until that is committed. */
-  readonly skip?: string | undefined
+  /** The records that an operator has skipped, until that is committed. */
+  readonly skips?: readonly string[] | undefined
   readonly error?: (Place & { readonly message: string; readonly atMs: number }) | undefined
 }
 

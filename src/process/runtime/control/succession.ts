@@ -4,7 +4,7 @@
 // back without further ado, and its steps go on where they stopped. A step that takes rows from
 // another stateful step must have been present whenever that was, or it would lack rows.
 import { ProcessorError, START_OVER } from '../../core/error.ts'
-import { feedersOf, stepsOf, type Program, type Stateful } from '../../core/graph.ts'
+import { feedersOf, stepsOf, type Program, type Source, type Stateful } from '../../core/graph.ts'
 import { partitionOf } from '../../core/shuffle.ts'
 import { addingWarning } from '../../operators/rows.ts'
 import type { Identity, ProgramInfo, StateInfo, StepInfo } from './roster.ts'
@@ -52,78 +52,132 @@ export const addingSteps = (program: Program, stored: ProgramInfo | undefined): 
     ({ name, regroups }) => regroups && stored?.inherited?.includes(name),
   )
 
-/** Whether the state has a registry's string keys in quotes. */
-export const keepsQuotes = (program: Program, stored: ProgramInfo | undefined): boolean =>
-  stepsOf(program, 'source').some(({ format }) => format === 'registry') &&
-  stepsOf(program, 'stateful').some(({ name }) => stored?.inherited?.includes(name))
+/** The sentences for the start of a program, whose entry follows `former`. */
+export function warningsAtStart(
+  program: Program,
+  stored?: ProgramInfo,
+  former?: ProgramInfo,
+): string[] {
+  const warnings = [
+    ...stepsOf(program, 'stateful').flatMap(({ warning }) => warning ?? []),
+    ...addingSteps(program, stored).map(({ label }) =>
+      addingWarning(label, 'an earlier release has begun its state, so reset the processor'),
+    ),
+  ]
+  if (stored?.keepsQuotes)
+    warnings.push(
+      "An earlier release has begun the state, so a registry's string keys stay in quotes, and " +
+        'outputs encode no keys, until a reset.',
+    )
+  const had = new Set(former?.tasks ? former.steps.map(({ label }) => label) : [])
+  for (const { label, inputs } of stepsOf(program, 'sink')) {
+    for (const one of had.has(label) ? [] : feedersOf(inputs))
+      if (one.kind === 'stateful' && one.isTable && had.has(one.label))
+        warnings.push(
+          `Step ${label} is new, and gets only the rows of ${one.label} ` +
+            'that change from now on.',
+        )
+  }
+  return warnings
+}
 
-/** The sentences for the start of a program. */
-export const warningsAtStart = (program: Program, stored?: ProgramInfo): string[] => [
-  ...stepsOf(program, 'stateful').flatMap(({ warning }) => warning ?? []),
-  ...addingSteps(program, stored).map(({ label }) =>
-    addingWarning(label, 'an earlier release has begun its state, so reset the processor'),
-  ),
-  ...(keepsQuotes(program, stored)
-    ? [
-        "An earlier release has begun the state, so a registry's string keys stay in quotes " +
-          'until a reset.',
-      ]
-    : []),
-]
+const printOf = (steps: readonly StepInfo[], version: string): number =>
+  partitionOf(
+    JSON.stringify([steps.map((step) => ({ ...step, format: undefined })), version]),
+    2 ** 31,
+  )
 
-/** Returns the entry for a program that follows `stored`. Throws if it cannot use the state. */
+/** The labels of the sources that feed some steps without a state between. */
+const sourcesOf = (graph: readonly StepInfo[], inputs: readonly number[]): string[] =>
+  inputs.flatMap((at) => {
+    const { kind, label, inputs: before } = graph[at] as StepInfo
+    return kind === 'source' ? label : kind === 'stateful' ? [] : sourcesOf(graph, before)
+  })
+
+/** Returns the labels of each owner's sources. See `ownerOf`. */
+function ownersIn(graph: readonly StepInfo[]): Map<string, string[]> {
+  const owners = new Map<string, string[]>()
+  for (const { kind, label, topic, inputs } of graph) {
+    const name = kind === 'sink' ? `>${topic}` : kind === 'stateful' && label.split(/[()]/)[1]
+    if (name) owners.set(name, [...(owners.get(name) ?? []), ...sourcesOf(graph, inputs)])
+  }
+  return owners
+}
+
+/** Fills in the parts that commit 72061b47 has not stored. */
+function upgraded(stored: ProgramInfo, program: Program): ProgramInfo {
+  const states = [...ownersIn(stored.steps)].map(([name, sources]) => [name, { sources }] as const)
+  const decodes = stepsOf(program, 'source').some(({ format }) => format === 'registry')
+  return {
+    ...stored,
+    states,
+    inherited: states.map(([name]) => name),
+    keepsQuotes: decodes && stored.shapes.length > 0,
+    programs: [printOf(stored.steps, stored.version)],
+  }
+}
+
+const describe = (shape: string, { tables }: StateInfo): string =>
+  shape + (tables ? `, with the rows of ${tables}` : '')
+
+/** Returns the entry for a program that follows `found`. Throws if it cannot use the state. */
 export function successorOf(
-  stored: ProgramInfo | undefined,
+  found: ProgramInfo | undefined,
   program: Program,
   { name, version, tasks, retired }: Identity,
   defaultTasks: number,
 ): ProgramInfo {
+  const stored = found?.tasks && !found.programs ? upgraded(found, program) : found
   const refuse = (text: string, step?: string): never => {
     throw new ProcessorError(`${text}, or ${START_OVER}`, { step })
   }
+  const rename = (step: string, fault: string): never =>
+    refuse(`Step ${step} ${fault}: give the step a new name and retire the old one`, step)
   if (stored?.isResetting) refuse(`A reset of '${name}' has not ended: wait for it`)
   if (stored?.tasks && tasks !== undefined && tasks !== stored.tasks)
     refuse(`The state of '${name}' is divided into ${stored.tasks} tasks: keep that number`)
   const graph = graphOf(program)
-  const print = partitionOf(JSON.stringify([graph, version]), 2 ** 31)
-  const { programs = [], serial = 0 } = stored ?? {}
+  const print = printOf(graph, version)
+  const { programs = [], serial = 0, inherited = [], keepsQuotes = false } = stored ?? {}
   const hasRun = programs.includes(print)
-  const shapes = new Map(stored?.shapes)
-  const inherited = stored?.tasks ? (stored.inherited ?? [...shapes.keys()]) : []
-  const before = new Map(stored?.states)
+  const [shapes, before] = [new Map(stored?.shapes), new Map(stored?.states)]
   const states = new Map<string, StateInfo>(before)
-  const steps = stepsOf(program, 'stateful')
+  const owners = ownersIn(graph)
+  for (const [owner, labels] of owners) {
+    const sources = [...new Set([...(before.get(owner)?.sources ?? []), ...labels])]
+    // A stream and a table have different positions.
+    const twin = labels
+      .map((one) => one.replace(/^\w+/, (kind) => (kind === 'from' ? 'table' : 'from')))
+      .find((one) => sources.includes(one) && !labels.includes(one))
+    if (twin)
+      refuse(
+        `'${owner.replace('>', '')}' has come from ${twin}, and would get its records again: ` +
+          'keep that',
+      )
+    states.set(owner, { sources })
+  }
   /** Equal for two steps that have missed the same records. */
   const absenceOf = (state: string): number =>
     shapes.has(state) ? (before.get(state)?.leftAt ?? 0) : -1
+  const steps = stepsOf(program, 'stateful')
   for (const step of steps) {
-    const { label } = step
-    const known = before.get(step.name)
-    const withdraws = step.regroups === true && !inherited.includes(step.name)
-    const feeders = (step.regroups && !withdraws ? [] : (step.tables ?? [])).map((one) =>
-      feedersOf([one]),
-    )
-    const tables = feeders
-      .map((all) =>
-        all
-          .map((one) => (one.kind === 'source' ? `'${one.topic}'` : one.label))
-          .sort()
-          .join(', '),
-      )
-      .join(' and ')
-    const stateShape = known?.leftAt && !hasRun ? RETIRED : shapes.get(step.name)
-    const describe = (shape: string, rows: string): string =>
-      shape + (rows && `, with the rows of ${rows}`)
-    const [is, was] = [
-      describe(step.shape, tables),
-      describe(stateShape ?? step.shape, known?.tables ?? tables),
-    ]
-    if (is !== was)
-      refuse(
-        `Step ${label} is "${is}", but its state is that of "${was}": ` +
-          `give the step a new name and retire the old one`,
-        label,
-      )
+    const { label, shape, timing } = step
+    const known = before.get(step.name) ?? {}
+    const isAdding = step.regroups && inherited.includes(step.name)
+    const feeders = (isAdding ? [] : (step.tables ?? [])).map((one) => feedersOf([one]))
+    const nameOf = (one: Source | Stateful): string =>
+      one.kind === 'source' ? `'${one.topic}'` : one.label
+    const tables = feeders.map((all) => all.map(nameOf).sort().join(', ')).join(' and ')
+    const state = { ...states.get(step.name), tables, emitsLater: timing?.emitsLater === true }
+    const oldShape = known.leftAt && !hasRun ? RETIRED : (shapes.get(step.name) ?? shape)
+    const [is, was] = [describe(shape, state), describe(oldShape, { ...state, ...known })]
+    if (is !== was) rename(label, `is "${is}", but its state is that of "${was}"`)
+    if (known.emitsLater && !state.emitsLater)
+      rename(label, 'would never emit the results that wait in its state')
+    // Commit 72061b47 has stored only the sources.
+    for (const one of tables && known.tables === undefined ? (known.sources ?? []) : [])
+      if (one.startsWith('table') && !owners.get(step.name)?.includes(one))
+        rename(label, `has the rows of ${one}`)
     for (const one of feeders.flat()) {
       if (one.kind === 'stateful' && absenceOf(one.name) !== absenceOf(step.name))
         refuse(
@@ -132,11 +186,11 @@ export function successorOf(
           label,
         )
     }
-    states.set(step.name, { tables })
+    states.set(step.name, state)
   }
   for (const [state, shape] of shapes) {
     const known = before.get(state)
-    if (shape === RETIRED || known?.leftAt || steps.some((step) => step.name === state)) continue
+    if (shape === RETIRED || known?.leftAt || owners.has(state)) continue
     if (!hasRun && !retired.includes(state)) {
       const text = `The processor '${name}' has the state '${state}', which this program lacks`
       refuse(`${text}: give another program another name, set retired: ['${state}']`)
@@ -152,6 +206,7 @@ export function successorOf(
     starts: stored?.starts ?? {},
     states: [...states],
     inherited,
+    keepsQuotes,
     serial: serial + Number(programs[0] !== print),
     programs: [...new Set([print, ...programs])].toSpliced(PROGRAMS_MAX),
   }
