@@ -111,6 +111,14 @@ export class Stream<V, W = undefined> {
     )
   }
 
+  /** Like `map` for the rows of a table. A deletion stays one. */
+  mapRows<Out>(change: (row: StreamRecord<NonNullable<V>, W>) => Out): Stream<Out | null, W> {
+    const call = callerOf('mapRows', change)
+    return this.#stateless('mapRows', (item, emit) =>
+      emit(item.isDeletion ? item : mapped(item, call(item))),
+    )
+  }
+
   /** Treats each update of a table or total as an event, which no later one withdraws. */
   toStream(): Stream<V, W> {
     return this.#stateless('toStream', (item, emit) => emit(item))
@@ -272,6 +280,11 @@ export class Stream<V, W = undefined> {
         `${label} needs a table's past, and joinRows has none: ` +
           'join its two tables one after the other',
       )
+    const isUnordered = (step: Step): boolean =>
+      step.kind === 'stateful' && step.regroups === true && ![...upstreamOf([step])].some(hasTime)
+    const warning =
+      `Step ${label} joins the total of a regrouped table, whose past depends on the order of ` +
+      'reading. Give that table time: () => 0 to join the newest total.'
     const waitsForTime = [...upstreamOf([rows])].some(hasTime)
     return this.#stateful({
       name,
@@ -279,6 +292,7 @@ export class Stream<V, W = undefined> {
       inputs: [this.#step, rows],
       tables: [rows],
       rowSides: [1],
+      ...([...upstreamOf([rows])].some(isUnordered) && { warning }),
       shape: 'join with a table',
       // The grace only keeps old values, and delays no result.
       timing: {

@@ -31,17 +31,21 @@ export const COMMIT_MUTANTS = [
 
 /** Found by the comparison with the model. */
 export const MODEL_MUTANTS = [
-  ['the fastest task sets the time', edit('core/time', 'other < lowest', 'other > lowest')],
+  ['the fastest task sets the time', edit('core/time/time', 'other < lowest', 'other > lowest')],
   ['time overtakes records', edit('core/task', 'if (!this.isLooping)\n', 'if (true)\n')],
   ['the cache drops uncommitted state', edit('core/state', 'this.#sealed = this.#changed', '')],
-  ['a page misses new timers', edit('core/timeline', 'state.uncommittedKeys()', '[]')],
-  ['a join does not wait for its table', edit('core/gate', 'this.#arrivals.some(lacks)', 'false')],
-  ['time overtakes held records', edit('core/gate', 'this.backlog === 0', 'true')],
-  ['offsets overtake a stateful step', edit('core/clocks', '      owner = undefined\n', '')],
+  ['a page misses new timers', edit('core/time/timeline', 'state.uncommittedKeys()', '[]')],
+  [
+    'a join does not wait for its table',
+    edit('core/time/gate', 'this.#arrivals.some(lacks)', 'false'),
+  ],
+  ['time overtakes held records', edit('core/time/gate', 'this.backlog === 0', 'true')],
+  ['offsets overtake a stateful step', edit('core/time/clocks', '      owner = undefined\n', '')],
   [
     'all steps share a position in a table',
     edit('core/plan', 'one.isTable || rowSides', 'rowSides'),
   ],
+  ['a joined total ignores time', edit('core/task', 'orders.length > 0', 'false')],
   [
     'a total keeps the old value',
     edit('operators/rows', 'old !== null && total !== null', 'false'),

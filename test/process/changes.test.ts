@@ -206,6 +206,52 @@ describe('an operator', () => {
     expect(await stage.lines(3, `${stage.output}-b`)).toEqual(['Oslo 1', 'Oslo 0', 'Rome 2'])
   })
 
+  test('skips only the one result that fails among those with the same key and time', async () => {
+    const stage = new Stage(broker)
+    await stage.words('[1,2,3]')
+    const app = stage.app({ tasks: 1 })
+    app
+      .from<number[]>(stage.input)
+      .flatMap(({ value }) => value)
+      .map(({ value }) => BigInt(value === 2 ? 0.5 : value))
+      .to(stage.output)
+    await expect(drain(app)).rejects.toThrow(/Step map failed/)
+    await stage.admin.skip(stage.name)
+    expect(await drain(app)).toMatchObject({ written: 2, deadLetters: 1 })
+  })
+
+  test('can skip a call that hangs in a step, and slow calls fit the budget', async () => {
+    const stage = new Stage(broker)
+    await stage.words('0', ...Array<string>(100).fill('400'))
+    const app = stage.app({ tasks: 1 })
+    const call = ({ value }: { value: number }) =>
+      value ? sleep(value) : new Promise(() => undefined)
+    app.from<number>(stage.input).forEach(call, { concurrency: 1 })
+    await expect(app.step({ budgetMs: 3000 })).rejects.toThrow(/forEach at offset 0.*hangs/)
+    await stage.admin.skip(stage.name)
+    expect(await app.step({ budgetMs: 2000 })).toMatchObject({ deadLetters: 1, done: false })
+  })
+
+  test('hears of a table that was made anew, and of tables that match nothing', async () => {
+    const stage = new Stage(broker)
+    const fill = (topic: string) =>
+      stage.log.produce(
+        topic,
+        Array.from({ length: 20 }, (_, at) => ({ key: topic + at, value: 1 })),
+      )
+    await Promise.all([stage.input, stage.output].map(fill))
+    const app = stage.app()
+    app.table(stage.input).joinRows('j', app.table(stage.output))
+    await drain(app)
+    await fetch(`${stage.url}/v1/topics/${stage.input}`, { method: 'DELETE' })
+    await stage.log.createTopic(stage.input)
+    await drain(app)
+    expect(stage.warnings).toEqual([
+      expect.stringMatching(/joinRows\(j\) has matched nothing/),
+      expect.stringMatching(/made anew/),
+    ])
+  })
+
   test('needs no command for lookups that are too large only together', async () => {
     const stage = new Stage(broker)
     await stage.words(...Array<string>(60).fill('1'))

@@ -189,6 +189,24 @@ export function randomCase(app: Processor, prng: Prng, prefix = '', hasTables = 
     stream.map(({ value, timestamp }) => [at, value, timestamp]).to(`${prefix}out`)
     return events.map(({ key, value, timestamp }) => `${key} [${at},${value},${timestamp}]`)
   })
+  // A joined total gets its records in the order of their times, whichever partition is faster.
+  const visits = Array.from({ length: 3 }, () => {
+    let time = 0
+    return Array.from({ length: prng.below(20) }, () => {
+      return { key: pick(KEYS), value: 1, timestamp: (time += 1 + prng.below(20)) }
+    })
+  })
+  inputs.set(`${prefix}v`, visits)
+  const [{ stream, events }] = all as [Both]
+  const total = app.from(`${prefix}v`).count('visits')
+  stream
+    .joinTable('visitors', total, { type: 'left', graceMs })
+    .map(({ value, timestamp }) => [value.right ?? 0, timestamp])
+    .to(`${prefix}out`)
+  for (const { key, timestamp } of events) {
+    const earlier = visits.flat().filter((one) => one.key === key && one.timestamp <= timestamp)
+    lines.push(`${key} [${earlier.length},${timestamp}]`)
+  }
   const last = some()
   last.stream.count('totals').to(`${prefix}counts`)
   const counts = byKey(last.events).flatMap(([key, own]) => own.map((_, at) => `${key} ${at + 1}`))

@@ -81,12 +81,30 @@ describe('a regrouped total', () => {
     [/move merge/, (totals) => inAll(totals.merge(totals)).count('x')],
     [/no window/, (totals) => inAll(totals).window({ type: 'tumbling', sizeMs: 1 }).count('x')],
     [/use joinRows/, (totals) => inAll(totals.joinTable('j', totals)).count('x')],
+    [/never calls/, (totals) => totals.reduce('x', plus, minus)],
     [null, (totals) => inAll(totals.toStream()).reduce('x', plus)],
     [null, (totals) => totals.reduce('x', Math.max)],
   ])('tells at the start if it cannot withdraw: %s', (text, build) => {
     const { warnings } = drive((app) => build(app.from('in').count('n')))
     expect(warnings).toEqual(text ? [expect.stringMatching(text)] : [])
   })
+})
+
+test('a row leaves with a null group, a total with null, and mapRows keeps a deletion', () => {
+  const { put } = drive((app) =>
+    app
+      .table<{ team: string | null }>('in')
+      .groupBy(({ value }) => value?.team ?? null)
+      .aggregate<number | null>('n', {
+        initial: () => 0,
+        add: (n) => (n ?? NaN) + 1,
+        subtract: (n) => Number(n) - 1 || null,
+      })
+      .mapRows(({ value }) => ({ n: value }))
+      .to('out'),
+  )
+  const lines = ['a', null, 'a'].flatMap((team) => put('ada', { team }))
+  expect(lines).toEqual(['a {"n":1}', 'a', 'a {"n":1}'])
 })
 
 test('a regrouped table parses no value that its functions leave alone', () => {

@@ -2,7 +2,7 @@
 // pause, commit and crash at any point, lose their caches, and come back with or without a local
 // store. At random moments they drain, and a release adds or removes the steps on tables.
 import { Prng } from '../../src/base/prng.ts'
-import type { Input } from '../../src/process/core/clocks.ts'
+import type { Input } from '../../src/process/core/time/clocks.ts'
 import { planOf } from '../../src/process/core/plan.ts'
 import { noProgress } from '../../src/process/core/progress.ts'
 import { Item } from '../../src/process/core/record.ts'

@@ -4,6 +4,9 @@
 import type { Asynchronous } from './graph.ts'
 import type { Item } from './record.ts'
 
+/** A commit waits for the calls that have not started, so a task queues only so much work. */
+const QUEUE_MS = 500
+
 type Maybe = Promise<unknown> | undefined
 
 /** A record whose call has not been judged. */
@@ -28,6 +31,7 @@ export class Effects {
   /** The end of the last record of each key, and of all. */
   readonly #tails = new Map<string | null, Promise<void>>()
   #last: Promise<void> | undefined
+  #queued = 0
   #isClosed = false
 
   constructor(step: Asynchronous, judge: Judge) {
@@ -36,7 +40,8 @@ export class Effects {
   }
 
   get isFull(): boolean {
-    return this.pending.size >= this.step.limit.pendingMax
+    const { pendingMax, callMs } = this.step.limit
+    return this.pending.size >= pendingMax || this.#queued * callMs >= QUEUE_MS
   }
 
   /** Returns the record's end, unless its call has returned at once. */
@@ -71,8 +76,10 @@ export class Effects {
   async #run(pending: Pending, started: Maybe, before: Maybe, turn: Maybe): Promise<void> {
     const { step } = this
     if (started === undefined) {
+      this.#queued++
       await before
       await step.limit.wait()
+      this.#queued--
       pending.startMs = this.#judge.now()
     }
     let outcome: () => unknown
@@ -84,6 +91,8 @@ export class Effects {
         throw cause
       }
     }
+    const nowMs = this.#judge.now()
+    step.limit.callMs = (step.limit.callMs + nowMs - (pending.startMs ?? nowMs)) / 2
     this.#release(pending)
     await turn
     if (!this.#isClosed) this.#judge.finish(pending.item, outcome)

@@ -1,5 +1,5 @@
 // Handles a record that a step cannot process, or that has come too late. A record that an operator
-// has skipped leaves the program before the step sees it, so it may also hang or be too large.
+// has skipped becomes a letter when it fails again, or at once if it hangs or is too large.
 import { ProcessorError, messageOf, reasonOf, type Place } from './error.ts'
 import type { Program, Step, Target, Written } from './graph.ts'
 import type { Progress } from './progress.ts'
@@ -21,6 +21,9 @@ export interface Letters {
   write(target: Target, record: Written): void
 }
 
+/** Marks a record that must not reach its step. Otherwise only one that fails again is skipped. */
+export const UNSEEN = ', before the step'
+
 /** Returns where a record is. One that time has caused is known by its timestamp. */
 export function placeOf(step: string, item: Item): Place & { record: string } {
   const { key, timestamp, topic, partition, offset } = item
@@ -40,9 +43,13 @@ export function failureOf(
   cause: unknown,
   isOversized?: true,
 ): ProcessorError {
-  const place = { ...placeOf(step, item), ...(isOversized && { isOversized }) }
+  const place = placeOf(step, item)
   const text = `Step ${step} failed${place.record.substring(step.length)}: ${reasonOf(cause)}.`
-  return new ProcessorError(`${text} ${REMEDY}`, place, cause)
+  return new ProcessorError(
+    `${text} ${REMEDY}`,
+    isOversized ? { ...place, isOversized, record: place.record + UNSEEN } : place,
+    cause,
+  )
 }
 
 /** The failures of one task. */
@@ -71,9 +78,9 @@ export class Failures {
   }
 
   /** Writes a skipped record's letter, and returns true. With `once`, only the first gets one. */
-  skips({ label }: Step, item: Item, once = false): boolean {
+  skips({ label }: Step, item: Item, once = false, mark: string = UNSEEN): boolean {
     if (this.#host.skips.size === 0) return false
-    const { record } = placeOf(label, item)
+    const record = placeOf(label, item).record + mark
     const target = this.#host.skips.get(record)
     if (target === undefined) return false
     const cause = target === this.#deadLetters ? OVERSIZED : 'An operator has skipped the record'
@@ -85,7 +92,7 @@ export class Failures {
   /** Stops the task or writes a dead letter. A ProcessorError has been judged already. */
   fail(step: Step, item: Item, cause: unknown): void {
     if (cause instanceof ProcessorError) throw cause
-    if (this.skips(step, item)) return
+    if (this.skips(step, item, false, '')) return
     if (this.#deadLetters === undefined) throw failureOf(step.label, item, cause)
     this.#write(this.#deadLetters, step.label, item, cause)
   }

@@ -4,8 +4,8 @@ import type { Limit } from './limit.ts'
 import type { Holding, StepStatus } from './progress.ts'
 import type { Item } from './record.ts'
 import type { State } from './state.ts'
-import type { TimeSettings } from './time.ts'
-import type { Expiry, Timeline } from './timeline.ts'
+import type { TimeSettings } from './time/time.ts'
+import type { Expiry, Timeline } from './time/timeline.ts'
 
 /** Passes a record on. */
 export type Emit = (item: Item) => void

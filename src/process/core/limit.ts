@@ -7,6 +7,8 @@ export class Limit {
   readonly size: number
   /** A task reads on while it has fewer unfinished records. Their results must fit one commit. */
   pendingMax: number
+  /** About how long a call takes. The start is cautious. */
+  callMs = 1000
   #taken = 0
   readonly #waiters: (() => void)[] = []
 

@@ -1,6 +1,6 @@
 // All that a task stores in each commit besides its state and its positions. Times and counts
 // stand under the name of their step, so a step that leaves the program finds them on its return.
-import type { Newest, PartitionTime, Sample, StepTime } from './time.ts'
+import type { Newest, PartitionTime, Sample, StepTime } from './time/time.ts'
 
 /** Numbers of records since the first start. */
 export interface Counts {
@@ -22,7 +22,7 @@ export interface StepStatus {
   /** Since when results wait for a time or a table that has not moved, or 0. */
   stillMs: number
   late: number
-  /** The records of an inner join with a table that have found a row, and those that have not. */
+  /** The records of a join that have found a partner, and those that have not. */
   matched: number
   unmatched: number
 }

@@ -7,19 +7,20 @@
 // one commit holds, or fetch state, it travels as a message like any other. The host may therefore
 // commit between any two calls once no effect is pending: state, progress and outputs then describe
 // one moment.
-import { Clocks, type Input, type StepClocks, type Topology } from './clocks.ts'
+import { Clocks, type Input, type StepClocks, type Topology } from './time/clocks.ts'
 import { Effects } from './effects.ts'
 import { ProcessorError, START_OVER } from './error.ts'
 import { Failures, annotated, copyOf, type Letters } from './failures.ts'
-import type { Gate } from './gate.ts'
-import type { Asynchronous, Emit, Operator, Program, Source, Stateful } from './graph.ts'
+import type { Gate } from './time/gate.ts'
+import type { Asynchronous, Context, Emit, Operator, Program, Source, Stateful } from './graph.ts'
 import type { Step, Target, Written } from './graph.ts'
+import { inOrder } from './time/order.ts'
 import type { Progress, StepStatus } from './progress.ts'
 import { Item, NO_ORIGIN, type Headers, type Origin } from './record.ts'
 import { Draft, deliveryAt, partitionOf, sizeOf, type Message, type Port } from './shuffle.ts'
 import { checkKey, escapeKey, storable, unescapeKey, type State } from './state.ts'
-import { NO_TIME, type StepClock } from './time.ts'
-import { Timeline } from './timeline.ts'
+import { NO_TIME, type StepClock } from './time/time.ts'
+import { Timeline } from './time/timeline.ts'
 
 /** An input record. It is valid only during the call that takes it. */
 export interface Stored extends Origin {
@@ -54,6 +55,9 @@ interface Running extends StepClocks {
 const COMMIT_BYTES = 1 << 20
 const COMMIT_BYTES_MAX = 9 << 20
 const WRITE_AHEAD_MS_MAX = 30 * 60_000
+
+/** Whether a step has a status: it depends on time, or joins two tables. */
+const isWatched = ({ timing, tables }: Stateful): boolean => Boolean(timing ?? tables?.[1])
 
 /** One task of a program. */
 export class Task {
@@ -149,9 +153,9 @@ export class Task {
     return this.#hasNewest || [...this.#clocks.byName.values()].some(hasMoved)
   }
 
-  /** The steps that depend on time, by label, as of the last `flush`. */
+  /** The steps with a status, by label, as of the last `flush`. */
   get steps(): Record<string, StepStatus> {
-    const timed = [...this.#running.values()].filter(({ step }) => step.timing)
+    const timed = [...this.#running.values()].filter(({ step }) => isWatched(step))
     return Object.fromEntries(timed.map(({ step, status }) => [step.label, { ...status }]))
   }
 
@@ -287,14 +291,14 @@ export class Task {
     const { name, label, timing } = step
     const { state } = this.#host
     const clocks = this.#clocks.of(step)
-    const { gate, pace, tableClock } = clocks
+    const { gate, pace, tableClock, orders } = clocks
     const [clock] = clocks.all
     const times = { time: NO_TIME, heldBy: '', heldAt: NO_TIME, stillMs: 0 }
     const fresh = { ...times, late: 0, matched: 0, unmatched: 0 }
-    const status = timing ? (this.#progress.steps[label] ??= fresh) : fresh
+    const status = isWatched(step) ? (this.#progress.steps[label] ??= fresh) : fresh
     const timelines: Timeline[] = []
     const now = (): number => this.#host.now()
-    const operator = step.open({
+    const context: Context = {
       state,
       prefix: `${name} = `,
       holding: gate?.saved,
@@ -322,7 +326,15 @@ export class Task {
       tableTime: () => tableClock && Math.max(tableClock.saved.reached, clock?.saved.reached ?? 0),
       newest: () => Math.max(pace?.highest(true) ?? NO_TIME, now() - this.#program.delayMsMax),
       sequence: () => this.#progress.sequence++,
-    })
+    }
+    const order = {
+      reached: () => Math.max(...orders.map((one) => one.clock.saved.reached)),
+      newest: () => Math.max(...orders.map((one) => one.pace.highest(true))),
+      accept: (item: Item, side: number) => this.#accept({ step, operator: inner }, item, side),
+    }
+    const queue = orders.length > 0 ? inOrder(context, order, () => inner) : null
+    const inner: Operator = step.open(context)
+    const operator = queue ?? inner
     if (gate) this.gates.set(step, gate)
     this.#running.set(name, { ...clocks, step, operator, timelines, status })
   }
@@ -437,7 +449,7 @@ export class Task {
     return false
   }
 
-  #accept({ step, operator }: Running, item: Item, side: number): void {
+  #accept({ step, operator }: Pick<Running, 'step' | 'operator'>, item: Item, side: number): void {
     if (this.failures.skips(step, item)) return
     try {
       operator.accept(item, escapeKey(item.key as string), side)

@@ -4,7 +4,7 @@ import { settled } from '../core/error.ts'
 import type { Context, Operator } from '../core/graph.ts'
 import { Item, NO_ORIGIN, type Origin, type Window } from '../core/record.ts'
 import { storable, unescapeKey } from '../core/state.ts'
-import type { Timeline } from '../core/timeline.ts'
+import type { Timeline } from '../core/time/timeline.ts'
 import { checkNumbers, pack, unpack } from '../core/values.ts'
 
 /** How records become a total. */

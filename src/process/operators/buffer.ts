@@ -3,7 +3,7 @@
 import type { Context } from '../core/graph.ts'
 import { frozenTime } from '../core/record.ts'
 import type { State } from '../core/state.ts'
-import type { Timeline } from '../core/timeline.ts'
+import type { Timeline } from '../core/time/timeline.ts'
 
 /** A buffered record. Its `id` and `time` together are unique in the buffer. */
 export interface Buffered {

@@ -4,7 +4,7 @@ import { checkChoice, settled, timeOf } from '../core/error.ts'
 import type { Context, Operator } from '../core/graph.ts'
 import { Item, NO_ORIGIN, keyOf, type Key, type StreamRecord } from '../core/record.ts'
 import { escapeKey, storable, unescapeKey } from '../core/state.ts'
-import type { Timeline } from '../core/timeline.ts'
+import type { Timeline } from '../core/time/timeline.ts'
 import { checkNumbers, pack, unpack } from '../core/values.ts'
 
 const TIMER_NAME_LENGTH_MAX = 200

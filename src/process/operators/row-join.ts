@@ -42,6 +42,7 @@ export function keyJoin(context: Context, type: JoinType): Operator {
       const [left, right] = rows.with(side, value)
       state.set(`${prefix}${id} ${side}`, textOf(value))
       const row = isJoined(type, left, right) ? { left, right } : null
+      if (value !== null) context.status[row ? 'matched' : 'unmatched']++
       if (row !== null || wasJoined) emit(new Item(key, row, timestamp, item))
     },
   }
@@ -157,6 +158,7 @@ function results(context: Context, leftPrefix: string, type: JoinType): Operator
       const [version, right] = item.value as [number, unknown]
       if (row !== null && row[0] !== version) return
       const joined = row && isJoined(type, row[2], right) ? { left: row[2], right } : null
+      if (row !== null) context.status[joined ? 'matched' : 'unmatched']++
       if ((joined === null) !== (stands === null)) state.set(prefix + id, joined && '1')
       if (joined !== null || stands !== null) emit(new Item(item.key, joined, item.timestamp, item))
     },

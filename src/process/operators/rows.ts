@@ -29,7 +29,10 @@ export function regrouping(
   fold: Fold,
 ): Pick<Stateful, 'parts' | 'tables' | 'warning' | 'regroups'> {
   let table = inputs[0] as Step
-  if (!regroups(table)) return {}
+  if (!regroups(table)) {
+    const warning = `Step ${label} never calls 'subtract', because it follows no regrouped table.`
+    return fold.subtract && !label.startsWith('count') ? { warning } : {}
+  }
   const chain: Stateless[] = []
   for (
     ;
@@ -114,7 +117,7 @@ function rowGroups(
       const results: Item[] = []
       const run = (one: Item, at: number): void => {
         const step = chain[at]
-        if (one.isDeletion) return
+        if (one.isDeletion || (step === undefined && one.key === null)) return
         if (step === undefined)
           results.push(ignoresValues ? one.withValue(0) : one.withKey(one.key))
         else step.apply?.(one, (next) => run(next, at + 1))
@@ -146,14 +149,15 @@ function groupTotal({ state, prefix, emit }: Context, fold: Fold): Operator {
       const isSealed = item.row?.[1]
       item.row = undefined
       const value = item.isNull ? null : storable(freeze(item))
-      let total = isSealed || (old ?? value) === null ? null : before
+      if (isSealed || (old ?? value) === null) return void state.set(key, null)
+      let total = before
       if (old !== null && total !== null)
         total = packTotal(fold.subtract?.(unpack(total), thaw(item.key, old)), total)
+      if (total === 'null') total = null
       if (value !== null) total = folded(fold, total, item)
       state.set(key, value)
-      if (total === null) return
       state.set(prefix + id, total)
-      emit(new Item(item.key, unpack(total), item.timestamp, item))
+      emit(new Item(item.key, unpack(total ?? 'null'), item.timestamp, item))
     },
   }
 }

@@ -54,6 +54,7 @@ export function streamJoin(context: Context, { type, beforeMs, afterMs }: JoinWi
       const frozen = storable(freeze(item))
       if (isLate) context.late(item)
       const recordId = own.records.add(id, timestamp, frozen)
+      if (type === 'inner') context.status[partners.length > 0 ? 'matched' : 'unmatched']++
       if (partners.length === 0) own.unmatched?.add(timestamp, recordId, frozen)
       for (const partner of partners) {
         other.unmatched?.delete(partner.time, partner.id)

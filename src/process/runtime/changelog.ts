@@ -11,8 +11,8 @@
 import { isRetriable } from '../../client/error.ts'
 import { random } from '../../client/producer/partitioner.ts'
 import type { Committed, NewOffset } from '../../client/transact.ts'
+import type { Input } from '../core/time/clocks.ts'
 import { ProcessorError, START_OVER } from '../core/error.ts'
-import type { Source } from '../core/graph.ts'
 import { noProgress, type Progress } from '../core/progress.ts'
 import { State, type Entry } from '../core/state.ts'
 import { Alarm } from './alarm.ts'
@@ -31,8 +31,6 @@ const CHECKPOINT = '!checkpoint'
 const OWNER = '!owner'
 /** Only in the local copy, and only while that is whole. */
 const BOOKMARK = '!bookmark'
-/** An idle task commits only once an hour. */
-const AWAY_MS_MIN = 7_200_000
 const LINEAGE_MAX = 16
 const PAGE_BYTES = 1 << 20
 /** A replay that gives up starts from nothing, so it repeats a failed read. */
@@ -45,7 +43,7 @@ interface Checkpoint {
   format: number
   /** The newest first. Commits are numbered from 1 across all owners. */
   lineage: readonly Tenure[]
-  /** By `positionName`, each with the ids of that topic and of the changelog. */
+  /** By `positionName`: with the ids of the topic and the changelog, and when it was the end. */
   readonly positions: Record<
     string,
     readonly [offset: number, id: string, changelogId: string, atMs?: number]
@@ -121,14 +119,13 @@ export class Changelog {
     return isNew ? undefined : offset
   }
 
-  /** Whether compaction may have purged tombstones since a table's reader has last committed. */
-  mayMissDeletions({ topic, reader }: Source): boolean {
+  /** How long a table's reader has not seen the end, as a share of `delete.retention.ms`. */
+  awayShare({ source: { topic, reader }, partition }: Input): number {
     const { isCompacted, tombstoneMs } = this.#layout.topic(topic)
-    const [, , , atMs = Infinity] =
-      this.#checkpoint.positions[positionName(topic, this.#task, reader)] ?? []
-    return (
-      reader !== undefined && isCompacted && Date.now() > atMs + Math.max(tombstoneMs, AWAY_MS_MIN)
-    )
+    const stored = this.#checkpoint.positions[positionName(topic, partition, reader)]
+    if (reader === undefined || stored === undefined) return 0
+    if (this.positionIn(topic, partition, reader) === undefined) return Infinity
+    return isCompacted ? (Date.now() - (stored[3] ?? Infinity)) / Math.max(tombstoneMs, 1000) : 0
   }
 
   /** Takes the task over and loads its state. `confirm` throws if the lease is lost. */
@@ -186,10 +183,11 @@ export class Changelog {
     const nowMs = Date.now()
     this.isHeld = heldBy !== undefined
     const lowest = new Map<string, NewOffset>()
-    for (const { topic, partition, name, position: offset } of feeds) {
+    for (const { topic, partition, name, position: offset, isAtEnd } of feeds) {
       const place = positionName(topic, partition)
       if (offset < 0) continue
-      checkpoint.positions[name] = [offset, this.#layout.topic(topic).id, this.#topic.id, nowMs]
+      const atMs = isAtEnd ? nowMs : (checkpoint.positions[name]?.[3] ?? nowMs)
+      checkpoint.positions[name] = [offset, this.#layout.topic(topic).id, this.#topic.id, atMs]
       if (offset < (lowest.get(place)?.offset ?? Infinity))
         lowest.set(place, { topic, partition, offset, expected: this.#offsets.get(place) ?? null })
     }

@@ -1,14 +1,14 @@
 // Drives one task against a cluster: it fetches, processes and commits, all three at once. One
 // commit is under way while the next is collected. A runner does not survive an error. Its worker
 // starts another, which continues from the last commit.
-import type { Input } from '../core/clocks.ts'
+import type { Input } from '../core/time/clocks.ts'
 import { ProcessorError } from '../core/error.ts'
-import { failureOf, placeOf, writeDeadLetter } from '../core/failures.ts'
+import { UNSEEN, failureOf, placeOf, writeDeadLetter } from '../core/failures.ts'
 import { targetsOf, type Program, type Source, type Target } from '../core/graph.ts'
 import type { Progress } from '../core/progress.ts'
 import type { Message } from '../core/shuffle.ts'
 import { Task } from '../core/task.ts'
-import { NO_TIME } from '../core/time.ts'
+import { NO_TIME } from '../core/time/time.ts'
 import { Alarm } from './alarm.ts'
 import type { Changelog } from './changelog.ts'
 import { Feed } from './feed.ts'
@@ -28,9 +28,11 @@ const START_MS = 1000
 /** When to look again at a partition that a probe has found to be longer. */
 const RECHECK_MS = 1000
 /** A call of a user's function hangs after this time. */
-const HANG_MS = 15_000
+const HANG_MS = 9000
 /** Streams pause while this many records wait for a table. */
 const HELD_MAX = 20_000
+/** They also pause while a task has had messages for this long. */
+const BEHIND_MS = 3000
 /** The records read from one partition before the one that is furthest behind is chosen again. */
 const RUN_RECORDS = 256
 const PAGE_BYTES = 512 << 10
@@ -62,6 +64,8 @@ export interface RunnerDeps {
   readonly serial: number
   readonly skips: ReadonlyMap<string, Target>
   intake(): Intake
+  /** Whether some task cannot keep up with its messages. */
+  isCongested(): boolean
 }
 
 interface Inlet {
@@ -104,6 +108,8 @@ export class Runner {
   #isReceiving = false
   #isStopping = false
   #hasMore = true
+  /** Since when it has had messages without a break. */
+  #busyMs = Infinity
 
   constructor(deps: RunnerDeps) {
     const { index, program, layout, gateway, changelog, barrier } = deps
@@ -119,7 +125,7 @@ export class Runner {
       skips: deps.skips,
       serial: deps.serial,
       topicOf: (topic) => layout.topic(topic),
-      now: () => this.#nowMs,
+      now: () => (this.#effects > 0 ? Date.now() : this.#nowMs),
       bytes: () => this.#outbox.bytes,
       mustPause: () => this.#mustPause() || (this.#isReceiving && this.#isShuffleBarred),
       write: (target, record) => this.#outbox.write(target, record),
@@ -186,6 +192,10 @@ export class Runner {
     return (isDone || this.#isShuffleBarred) && !this.#isChanged && this.#committing === null
   }
 
+  get isBehind(): boolean {
+    return Date.now() > this.#busyMs + BEHIND_MS
+  }
+
   /** A join that holds records. */
   get heldBy(): string | undefined {
     return this.#task.heldBy
@@ -194,6 +204,20 @@ export class Runner {
   /** Whether records wait for the rows of a table, and not for a time. */
   get isGated(): boolean {
     return [...this.#task.gates.values()].some(({ backlog }) => backlog > 0)
+  }
+
+  /** Sentences on the tables whose readers may keep rows that are gone. */
+  get doubts(): string[] {
+    const { changelog } = this.#deps
+    return this.#inlets.flatMap(({ input }) => {
+      const share = changelog.awayShare(input)
+      const cause =
+        share === Infinity ? 'was made anew' : 'was unread for longer than its delete.retention.ms'
+      return share <= 1
+        ? []
+        : `The topic of ${input.source.label} ${cause}, so the steps after it may keep rows that ` +
+            'are gone: give them new names, or reset the processor.'
+    })
   }
 
   /** Describes the oldest call of a user's function if that hangs. */
@@ -205,6 +229,7 @@ export class Runner {
         const remedy = "give it a timeout, or run 'stratalog processor skip NAME'"
         return {
           ...place,
+          record: place.record + UNSEEN,
           atMs,
           message: `Step ${place.record} hangs, and its task waits: ${remedy}.`,
         }
@@ -302,13 +327,16 @@ export class Runner {
     return this.#place !== this.#committedPlace || this.#task.hasNews || isFreed
   }
 
-  /** Without a stored position, the next runner would not notice that records were deleted. */
+  /** Without a recent position, the next runner could not tell whether records were deleted. */
   get #hasNewStart(): boolean {
     const { changelog } = this.#deps
-    return this.#inlets.some(
-      ({ feed, input }) =>
-        feed.position >= 0 &&
-        changelog.positionIn(feed.topic, feed.partition, input.source.reader) === undefined,
+    return (
+      this.#inlets.some(({ feed, input }) => feed.isAtEnd && changelog.awayShare(input) > 0.5) ||
+      this.#inlets.some(
+        ({ feed, input }) =>
+          feed.position >= 0 &&
+          changelog.positionIn(feed.topic, feed.partition, input.source.reader) === undefined,
+      )
     )
   }
 
@@ -389,6 +417,7 @@ export class Runner {
     for (let record = feed.peek(); record !== null; record = feed.peek()) {
       const { topic, partition, offset } = record
       const message = (this.#message ??= JSON.parse(record.text() ?? 'null') as Message | null)
+      this.#busyMs = Math.min(this.#busyMs, this.#nowMs)
       this.#isReceiving = true
       try {
         if (message && !this.#task.receive(message)) return this.#isShuffleBarred
@@ -405,6 +434,7 @@ export class Runner {
       this.#message = null
       feed.position = offset + 1
     }
+    if (feed.isAtEnd) this.#busyMs = Infinity
     return true
   }
 
@@ -413,7 +443,9 @@ export class Runner {
     // Messages come first, which bounds their backlog and ends a detour to the task itself.
     const isLocal = this.#deps.changelog.state.store !== null
     while (this.#shuffle.isAtEnd && !(isLocal && task.isLooping)) {
-      const isHeld = [...task.gates.values()].some(({ backlog }) => backlog > HELD_MAX)
+      const isHeld =
+        this.#deps.isCongested() ||
+        [...task.gates.values()].some(({ backlog }) => backlog > HELD_MAX)
       let next: Inlet | undefined
       for (const inlet of this.#inlets) {
         if (!this.#takes(inlet) || (isHeld && !inlet.input.isAwaited)) continue
@@ -517,8 +549,10 @@ export class Runner {
       const text = `Step ${step} cannot write the topic '${topic}': ${refusal.detail}`
       throw new ProcessorError(text, { step, topic }, refusal)
     }
-    const { deadLetters } = program
     const { target, record } = held
+    const name = placeOf(target.label, record.origin).record
+    const deadLetters = this.#deps.skips.get(name) ?? program.deadLetters
+    if (this.#deps.skips.has(name)) this.#task.failures.skipped.add(name)
     if (deadLetters === undefined || target === deadLetters)
       throw failureOf(target.label, record.origin, refusal)
     const letter = { ...record, timestamp: Date.now() }

@@ -2,7 +2,7 @@
 // After a record has failed, one more runner commits everything before that record.
 import { StratalogError } from '../../client/error.ts'
 import { ProcessorError, messageOf } from '../core/error.ts'
-import { stepsOf, type Target } from '../core/graph.ts'
+import type { Target } from '../core/graph.ts'
 import { Changelog } from './changelog.ts'
 import { Gateway, passing, refusalOf } from './gateway.ts'
 import type { Layout } from './layout.ts'
@@ -64,7 +64,13 @@ export class Slot {
     const cause = failure ?? setback
     if (cause === null && runner === null) return { ...base, phase: 'restoring' }
     if (cause === null)
-      return { ...base, phase: 'running', drain: this.#drain, error: runner?.hanging }
+      return {
+        ...base,
+        phase: 'running',
+        drain: this.#drain,
+        isBehind: runner?.isBehind,
+        error: runner?.hanging,
+      }
     const { step, topic, partition, offset, record } = cause as ProcessorError
     const place = { step, topic, partition, offset, record }
     const error = { ...place, message: cause.message, atMs: this.#failedMs }
@@ -100,18 +106,19 @@ export class Slot {
     const skips = new Map<string, Target>()
     for (const [record, isWanted] of this.#skips)
       skips.set(record, isWanted ? await layout.skipped() : (program.deadLetters as Target))
-    for (const { topic, label } of stepsOf(program, 'source').filter((one) =>
-      changelog.mayMissDeletions(one),
-    ))
-      member.warn(
-        `Step ${label} was away for longer than delete.retention.ms of '${topic}', ` +
-          'and may keep deleted rows: give the step after it a new name.',
-      )
     const { starts = {}, serial = 0 } = member.stored ?? {}
     const places = { starts, serial, barrier: this.#barrier, skips }
-    const settings = { commitMs, cacheBytes, ...places, intake: () => member.intake }
+    const settings = {
+      commitMs,
+      cacheBytes,
+      ...places,
+      intake: () => member.intake,
+      isCongested: () => member.isCongested,
+    }
     this.setback = null
-    return (this.runner = new Runner({ index, program, layout, gateway, changelog, ...settings }))
+    this.runner = new Runner({ index, program, layout, gateway, changelog, ...settings })
+    for (const text of this.runner.doubts) member.warn(text)
+    return this.runner
   }
 
   /** Ends the runner, or its restore, without a commit. */

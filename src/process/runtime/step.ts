@@ -2,6 +2,7 @@
 // changelogs are tables, from which it reads only the keys that new records and due timers touch.
 // It takes all free tasks, gives each a turn until none has work, and returns the leases.
 // It finishes the records that it has read even after its budget, so that any program can follow.
+import { ProcessorError } from '../core/error.ts'
 import { stepsOf } from '../core/graph.ts'
 import { totalOf, type Counts } from '../core/progress.ts'
 import { Alarm } from './alarm.ts'
@@ -15,6 +16,7 @@ import { Slot, isPassing, retryMsOf } from './slot.ts'
 const WORK_SHARE = 0.7
 /** How long after the budget a silent gateway is given up. */
 const OVERRUN_MS_MAX = 10_000
+const LEAVE_MS = 900
 const BUSY_WAKE_MS = 1000
 
 /** The result of a step. The counts are those of this step. */
@@ -44,10 +46,16 @@ export class Stepper {
   async run(): Promise<StepResult> {
     const { member } = this
     const abort = (): void => {
-      member.gateway.close()
-      for (const slot of this.#slots.values()) slot.abort()
+      for (const slot of this.#slots.values()) {
+        const hanging = slot.runner?.hanging
+        if (hanging) slot.failure ??= new ProcessorError(hanging.message, hanging)
+        slot.abort()
+      }
     }
-    const timer = setTimeout(abort, this.#budgetMs + OVERRUN_MS_MAX)
+    const close = (): void => member.gateway.close()
+    const endMs = this.#budgetMs + OVERRUN_MS_MAX
+    // The tasks end first, so that their entries can still tell why.
+    const timers = [setTimeout(abort, endMs - LEAVE_MS), setTimeout(close, endMs)]
     try {
       let layout = await this.#retrying(() => member.survey(true))
       await this.#retrying(() => this.#lease(layout))
@@ -72,8 +80,8 @@ export class Stepper {
       await Promise.all([...this.#slots.values()].map((slot) => slot.close()))
       member.report(this.#roster.map(([task, info]) => this.#slots.get(task)?.status ?? info))
       await member.leave((task) => this.#slots.get(task)?.status)
-      clearTimeout(timer)
-      abort()
+      for (const timer of timers) clearTimeout(timer)
+      close()
     }
   }
 

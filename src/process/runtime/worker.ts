@@ -23,7 +23,7 @@ const STOP_MS_MAX = 10_000
 const DRAIN_MS_MAX = 20_000
 const DRAIN_TICK_MS = 30
 /** A change of these is published at once. */
-const URGENT = ['phase', 'drain', 'skips'] as const
+const URGENT = ['phase', 'drain', 'skips', 'isBehind'] as const
 const SETTLED_TICKS = 3
 const WARN_MS = 30_000
 /** A silent gateway must be left before the lease ends. */
@@ -153,10 +153,15 @@ export class Worker {
     return roster
   }
 
-  #report({ tasks }: Roster): void {
-    this.member.report(
-      [...tasks].map(([task, { value }]) => this.#slots.get(task)?.status ?? value),
+  #report(roster: Roster): void {
+    const { member } = this
+    const { tasks } = roster
+    const wasCongested = member.isCongested
+    member.report([...tasks].map(([task, { value }]) => this.#slots.get(task)?.status ?? value))
+    member.isCongested = member.tasks.some(
+      ({ isBehind, worker }) => isBehind && roster.workers.has(worker ?? ''),
     )
+    if (wasCongested) for (const { runner } of this.#slots.values()) runner?.wake()
   }
 
   async #survey(): Promise<Layout> {

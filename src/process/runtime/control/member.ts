@@ -59,6 +59,8 @@ export class Member {
   /** The program that its tasks run. */
   program: Program
   intake: Intake = 'all'
+  isCongested = false
+  readonly #startMs = Date.now()
   /** The entries of all tasks at the last `report`. */
   tasks: readonly TaskInfo[] = []
   #renewedMs = 0
@@ -127,7 +129,9 @@ export class Member {
 
   /** Warns of the records that the tasks have dropped since the last call, or hold. */
   report(tasks: readonly TaskInfo[]): void {
-    for (const text of warningsOf(this.tasks, tasks, this.program.idleMs)) this.warn(text)
+    // The time in which no worker ran is no standstill.
+    const times = { idleMs: this.program.idleMs, sinceMs: this.#isStepping ? 0 : this.#startMs }
+    for (const text of warningsOf(this.tasks, tasks, times)) this.warn(text)
     this.tasks = tasks
   }
 

@@ -4,6 +4,7 @@ import type { TaskInfo } from './roster.ts'
 
 /** A result may wait this long, besides the time in which a partition becomes idle. */
 const STILL_MS = 15_000
+const UNMATCHED_MIN = 20
 
 /** The steps that depend on time, by label. The slowest task sets a step's time. */
 export function stepStatusOf(tasks: readonly TaskInfo[]): Record<string, StepStatus> {
@@ -33,7 +34,7 @@ const countsOf = (tasks: readonly TaskInfo[]): ReturnType<typeof totalOf> =>
 export function warningsOf(
   before: readonly TaskInfo[],
   tasks: readonly TaskInfo[],
-  idleMs: number,
+  { idleMs, sinceMs }: Readonly<Record<'idleMs' | 'sinceMs', number>>,
 ): string[] {
   const earlier = stepStatusOf(before)
   const warnings = tasks.flatMap(({ phase, error }) =>
@@ -51,12 +52,16 @@ export function warningsOf(
         `Step ${label} has late records: raise its 'graceMs' or the processor's 'idleMs'. ` +
           "Its 'late' topic can keep them.",
       )
-    if (hasGrown('unmatched') && !hasGrown('matched'))
+    // In the other joins, the first record of every pair is unmatched.
+    if (!label.startsWith('joinTable')) {
+      if (hasGrown('unmatched') && step.matched === 0 && step.unmatched >= UNMATCHED_MIN)
+        warnings.push(`Step ${label} has matched nothing so far: compare the keys of its inputs.`)
+    } else if (hasGrown('unmatched') && !hasGrown('matched'))
       warnings.push(
         `Step ${label} finds no rows, and drops its records: compare the keys, or set ` +
           "type: 'left'. A row counts only from its time on, unless the table has time: () => 0.",
       )
-    if (step.stillMs > 0 && Date.now() > step.stillMs + STILL_MS + 2 * idleMs) {
+    if (step.stillMs > 0 && Date.now() > Math.max(step.stillMs, sinceMs) + STILL_MS + 2 * idleMs) {
       const remedy =
         step.heldAt < -1 ? 'end its open transactions' : "if its input is silent, set 'delayMsMax'"
       warnings.push(

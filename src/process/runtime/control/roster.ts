@@ -67,6 +67,8 @@ export interface TaskInfo {
   readonly steps?: Readonly<Record<string, StepStatus>> | undefined
   /** While its worker stops: whether records wait for a table, or else whether all is committed. */
   readonly drain?: 'holding' | 'busy' | 'done' | undefined
+  /** Whether it cannot keep up with its messages. */
+  readonly isBehind?: boolean | undefined
   /** The records that an operator has skipped, until that is committed. */
   readonly skips?: readonly string[] | undefined
   readonly error?: (Place & { readonly message: string; readonly atMs: number }) | undefined

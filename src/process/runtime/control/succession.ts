@@ -69,6 +69,13 @@ export function warningsAtStart(
       "An earlier release has begun the state, so a registry's string keys stay in quotes, and " +
         'outputs encode no keys, until a reset.',
     )
+  for (const [name, { leftAt, tables = '' }] of stored?.states ?? []) {
+    if (
+      leftAt === stored?.serial &&
+      stepsOf(program, 'stateful').some(({ label }) => tables.includes(label))
+    )
+      warnings.push(`The step '${name}' misses rows from now on, so no rollback can bring it back.`)
+  }
   const had = new Set(former?.tasks ? former.steps.map(({ label }) => label) : [])
   for (const { label, inputs } of stepsOf(program, 'sink')) {
     for (const one of had.has(label) ? [] : feedersOf(inputs))
@@ -182,7 +189,7 @@ export function successorOf(
       if (one.kind === 'stateful' && absenceOf(one.name) !== absenceOf(step.name))
         refuse(
           `Step ${label} would lack rows of ${one.label}, which has run without it: ` +
-            'give this program another name',
+            'give both new names',
           label,
         )
     }

@@ -5,9 +5,9 @@
 //   partition. The lane ends at an earlier step that emits by time, and takes that step's time.
 // - Each partition of a joined table has a lane for its offset (gate.ts).
 import { Gate, type Arrival } from './gate.ts'
-import { feedersOf, stepsOf, tableSideOf, upstreamOf } from './graph.ts'
-import type { Program, Source, Stateful, Step } from './graph.ts'
-import type { Progress } from './progress.ts'
+import { feedersOf, stepsOf, tableSideOf, upstreamOf } from '../graph.ts'
+import type { Program, Source, Stateful, Step } from '../graph.ts'
+import type { Progress } from '../progress.ts'
 import { NO_TIME, Pace, PartitionClock, StepClock, type Newest } from './time.ts'
 
 /** An input partition of a task. */
@@ -54,6 +54,8 @@ export interface StepClocks {
   readonly newest: Map<Newest, boolean>
   pace?: Pace
   tableClock?: StepClock
+  /** If it feeds a join that waits for time: its clock in each such lane, and that lane's pace. */
+  readonly orders: { clock: StepClock; pace: Pace }[]
   gate?: Gate
 }
 
@@ -106,7 +108,13 @@ export class Clocks {
   }
 
   of(step: Step): StepClocks {
-    const clocks = this.#steps.get(step) ?? { all: [], outputs: [], origins: [], newest: new Map() }
+    const clocks = this.#steps.get(step) ?? {
+      all: [],
+      outputs: [],
+      origins: [],
+      orders: [],
+      newest: new Map(),
+    }
     this.#steps.set(step, clocks)
     return clocks
   }
@@ -162,6 +170,11 @@ export class Clocks {
     this.#openOutput(step, `${name} all`, lane, timing?.graceMs)
     if (timing?.joinsTable && timing.emitsLater)
       own.tableClock = this.#openClock(step, inputs.toSpliced(0, 1), `${name} table`, lane)
+    for (const one of own.tableClock ? tableSideOf(step) : []) {
+      const clock = one.kind === 'stateful' && this.byName.get(`${one.name} all ${name}`)
+      // A window would close before its queued records.
+      if (clock && !one.timing) this.of(one).orders.push({ clock, pace })
+    }
     own.origins.push(...[...begun.values()].flat())
   }
 

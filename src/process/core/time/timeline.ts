@@ -1,7 +1,7 @@
 // Entries of the state that fall due at a time: windows, buffered records and timers. Their keys
 // sort by time, so an entry is its own timer. A heap holds all keys up to a horizon, and the rest
 // is read from the store in pages, so memory does not grow with the number of entries.
-import type { Entry, State } from './state.ts'
+import type { Entry, State } from '../state.ts'
 
 const TIME_DIGITS = 11
 const PAGE_MIN = 16

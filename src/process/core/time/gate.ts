@@ -5,7 +5,7 @@
 //
 // The record thus meets every row that was written before it. The step's times wait with it, so no
 // row that it needs expires, and its result is not late for the next step.
-import type { Holding } from './progress.ts'
+import type { Holding } from '../progress.ts'
 import { NO_TIME, type StepClock, type StepTime } from './time.ts'
 
 const PROBES_MAX = 8
