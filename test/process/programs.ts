@@ -139,12 +139,14 @@ export function randomCase(app: Processor, prng: Prng, prefix = '', hasTables = 
 
   const tableStep = ({ stream, events }: Both, name: string): Both => {
     const type = pick(['inner', 'left'] as const)
-    // The offsets must also pass through a stateful step.
+    // The offsets must also pass through a stateful step on another task.
     const rows = prng.chance(0.7)
       ? table
-      : table.process<never, number | null>(`${name}.rows`, {
-          onRecord: ({ value }, key) => key.emit(value),
-        })
+      : table
+          .groupBy(({ key }) => `+${key}`)
+          .process<never, number | null>(`${name}.rows`, {
+            onRecord: ({ key, value }, own) => own.emit(value, { key: String(key).slice(1) }),
+          })
     const joined = stream.joinTable(name, rows, { type, graceMs })
     return {
       stream: joined.map(({ value }) => mix(value.left, value.right)),

@@ -86,6 +86,8 @@ export class Pace {
       if (lastMs >= fromMs) samples.pop()
       samples.push([time, first, lastMs >= fromMs ? lastMs : fromMs + this.#idleMs / SAMPLES])
     }
+    // `idleMs` may have been longer, or the clock ahead.
+    for (const sample of samples) sample[2] = Math.min(sample[2], fromMs + this.#idleMs / SAMPLES)
     while ((samples[1]?.[2] ?? Infinity) <= nowMs) samples.shift()
   }
 }
