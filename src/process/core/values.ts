@@ -102,8 +102,8 @@ const exactly = (_: string, value: unknown, { source = '' }: { source?: string }
 
 /** Throws if a packed state has gained a number that would spoil all later results. */
 export function checkNumbers(text: string, before: string): string {
-  const pattern = /\["(?:number|date)","-?(NaN|Infinity)"/g
-  for (const [found, name] of text[0] === '~' ? text.matchAll(pattern) : [])
+  if (text[0] !== '~') return text
+  for (const [found, name] of text.matchAll(/\["(?:number|date)","-?(NaN|Infinity)"/g))
     if (name === 'NaN' || !before.includes(found))
       throw new RangeError(`The state would hold ${name}: check the record's value`)
   return text
