@@ -26,6 +26,7 @@ export const COMMIT_MUTANTS = [
     inLog('const entry of entries)', 'const entry of entries.slice(-1))'),
   ],
   ['a commit lacks the positions', 'doubt', inLog('[name] = [offset,', '[name] = [0,')],
+  ['time passes unknown partitions', 'growth', inLog('isFirst || hasClocks', 'isFirst')],
   ['any local copy is trusted', 'rewind', inLog('!descends(checkpoint(), tenure)', 'false')],
 ] as const
 
@@ -62,5 +63,4 @@ export const RELEASE_MUTANTS = [
     edit('runtime/control/handover', '  if (step) {', '  if (false) {'),
   ],
   ['the last workers do not drain', edit('runtime/worker', 'await this.#drain()', '')],
-  ['time passes unknown partitions', inLog('isFirst || hasClocks', 'isFirst')],
 ] as const

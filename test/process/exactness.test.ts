@@ -138,7 +138,31 @@ async function rewind(library?: Library): Promise<boolean> {
   }
 }
 
-const SCENARIOS = { pause, doubt, rewind }
+/** The input gains a partition, whose first record is older than the next one of the others. */
+async function growth(library?: Library): Promise<boolean> {
+  const stage = new Stage(shared, library)
+  const write = (partition: number, ...times: number[]) =>
+    stage.log.produce(
+      stage.input,
+      times.map((timestamp) => ({ key: 'k', partition, timestamp })),
+    )
+  const app = stage.app({ tasks: 1, idleMs: 60_000 })
+  app
+    .from(stage.input)
+    .window({ type: 'tumbling', sizeMs: 10, emit: 'final' })
+    .count('n')
+    .to(stage.output)
+  await write(0, 1, 11)
+  stage.start(app)
+  await stage.lines(1)
+  const flags = ['--partitions', '2', '--bootstrap', `127.0.0.1:${shared.kafka.port}`]
+  await runCli(['topic', 'alter', stage.input, ...flags])
+  await eventually(() => write(1, 12, 21))
+  await write(0, 22)
+  return (await stage.lines(2))[1] === 'k 2'
+}
+
+const SCENARIOS = { pause, doubt, rewind, growth }
 
 test.each(Object.entries(SCENARIOS))('results are exact after a %s', async (_, scenario) => {
   expect(await scenario()).toBe(true)
