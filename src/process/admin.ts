@@ -6,12 +6,12 @@ import type { GroupOffset } from '../client/transact.ts'
 import { pathOf } from '../client/transport.ts'
 import { ProcessorError, named } from './core/error.ts'
 import { totalOf, type Counts, type StepStatus } from './core/progress.ts'
-import { Gateway, orMissing, refusalOf, type GatewayOptions } from './runtime/gateway.ts'
-import { SUFFIX, shuffleTopicOf, stateTopicOf } from './runtime/layout.ts'
 import { change, released } from './runtime/control/member.ts'
 import { stepStatusOf } from './runtime/control/report.ts'
 import { holderOf, readRoster } from './runtime/control/roster.ts'
 import type { ProgramInfo, Roster, StepInfo, TaskInfo } from './runtime/control/roster.ts'
+import { Gateway, orMissing, refusalOf, type GatewayOptions } from './runtime/gateway.ts'
+import { SUFFIX, shuffleTopicOf, stateTopicOf } from './runtime/layout.ts'
 
 /** An input partition. Null stands for a value that is not known. */
 export interface InputStatus {

@@ -12,8 +12,8 @@ import { Task, type Stored } from './core/task.ts'
 import { decodeText, encodeText, parseJson } from './core/values.ts'
 import type { Format } from './operators/topics.ts'
 import { Processor } from './processor.ts'
-import { checkTableKey } from './runtime/outbox.ts'
 import { warningsAtStart } from './runtime/control/succession.ts'
+import { checkTableKey } from './runtime/outbox.ts'
 
 /** A record of an output. */
 export type Result<V> = StreamRecord<V, Window | undefined>

@@ -7,18 +7,18 @@
 // one commit holds, or fetch state, it travels as a message like any other. The host may therefore
 // commit between any two calls once no effect is pending: state, progress and outputs then describe
 // one moment.
-import { Clocks, type Input, type StepClocks, type Topology } from './time/clocks.ts'
 import { Effects } from './effects.ts'
 import { ProcessorError, START_OVER } from './error.ts'
 import { Failures, annotated, copyOf, type Letters } from './failures.ts'
-import type { Gate } from './time/gate.ts'
 import type { Asynchronous, Context, Emit, Operator, Program, Source, Stateful } from './graph.ts'
 import type { Step, Target, Written } from './graph.ts'
-import { inOrder } from './time/order.ts'
 import type { Progress, StepStatus } from './progress.ts'
 import { Item, NO_ORIGIN, type Headers, type Origin } from './record.ts'
 import { Draft, deliveryAt, partitionOf, sizeOf, type Message, type Port } from './shuffle.ts'
 import { checkKey, escapeKey, storable, unescapeKey, type State } from './state.ts'
+import { Clocks, type Input, type StepClocks, type Topology } from './time/clocks.ts'
+import type { Gate } from './time/gate.ts'
+import { inOrder } from './time/order.ts'
 import { NO_TIME, type StepClock } from './time/time.ts'
 import { Timeline } from './time/timeline.ts'
 

@@ -1,7 +1,7 @@
 // Joins each record of a stream with the value that a table had at the record's time. The record
-// waits until a table has been read to its end (core/time/gate.ts), and until a stream in its place has
-// reached that time. Replaced values are kept for the grace. The result is therefore the same
-// whichever input is read first.
+// waits until a table has been read to its end (core/time/gate.ts), and until a stream in its
+// place has reached that time. Replaced values are kept for the grace. The result is therefore the
+// same whichever input is read first.
 import type { Context, Operator } from '../core/graph.ts'
 import { freeze, frozenTime, thaw, type Item } from '../core/record.ts'
 import { storable, unescapeKey } from '../core/state.ts'

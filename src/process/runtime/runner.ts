@@ -1,22 +1,22 @@
 // Drives one task against a cluster: it fetches, processes and commits, all three at once. One
 // commit is under way while the next is collected. A runner does not survive an error. Its worker
 // starts another, which continues from the last commit.
-import type { Input } from '../core/time/clocks.ts'
 import { ProcessorError } from '../core/error.ts'
 import { UNSEEN, failureOf, placeOf, writeDeadLetter } from '../core/failures.ts'
 import { targetsOf, type Program, type Source, type Target } from '../core/graph.ts'
 import type { Progress } from '../core/progress.ts'
 import type { Message } from '../core/shuffle.ts'
 import { Task } from '../core/task.ts'
+import type { Input } from '../core/time/clocks.ts'
 import { NO_TIME } from '../core/time/time.ts'
 import { Alarm } from './alarm.ts'
 import type { Changelog } from './changelog.ts'
+import type { TaskInfo } from './control/roster.ts'
 import { Feed } from './feed.ts'
 import { passing, refusalOf, type Gateway } from './gateway.ts'
 import { limitHeap } from './heap.ts'
 import { shuffleTopicOf, type Layout } from './layout.ts'
 import { Outbox } from './outbox.ts'
-import type { TaskInfo } from './control/roster.ts'
 
 /** How long a task computes before it lets others run. */
 const SLICE_MS = 20

@@ -6,10 +6,10 @@ import { ProcessorError } from '../core/error.ts'
 import { stepsOf } from '../core/graph.ts'
 import { totalOf, type Counts } from '../core/progress.ts'
 import { Alarm } from './alarm.ts'
-import { Gateway } from './gateway.ts'
-import type { Layout } from './layout.ts'
 import { Member, type Settings } from './control/member.ts'
 import { holderOf, type TaskInfo } from './control/roster.ts'
+import { Gateway } from './gateway.ts'
+import type { Layout } from './layout.ts'
 import { Slot, isPassing, retryMsOf } from './slot.ts'
 
 /** The share of the budget in which work is started. The rest is for finishing it. */
@@ -52,7 +52,10 @@ export class Stepper {
         slot.abort()
       }
     }
-    const close = (): void => member.gateway.close()
+    const close = (): void => {
+      abort()
+      member.gateway.close()
+    }
     const endMs = this.#budgetMs + OVERRUN_MS_MAX
     // The tasks end first, so that their entries can still tell why.
     const timers = [setTimeout(abort, endMs - LEAVE_MS), setTimeout(close, endMs)]

@@ -6,12 +6,12 @@
 import { ProcessorError, messageOf, reasonOf } from '../core/error.ts'
 import { stepsOf } from '../core/graph.ts'
 import { Alarm } from './alarm.ts'
-import { Gateway, refusalOf } from './gateway.ts'
 import { isAtRest } from './control/handover.ts'
-import { MissingInput, type Layout } from './layout.ts'
 import { Member, released, type Settings } from './control/member.ts'
-import type { Row } from './remote.ts'
 import { holderOf, shareOf, type Roster, type TaskInfo, type WorkerInfo } from './control/roster.ts'
+import { Gateway, refusalOf } from './gateway.ts'
+import { MissingInput, type Layout } from './layout.ts'
+import type { Row } from './remote.ts'
 import { Slot, isPassing, retryMsOf } from './slot.ts'
 import { directoryOf } from './sqlite.ts'
 
@@ -124,7 +124,7 @@ export class Worker {
         await new Alarm().sleep(DRAIN_TICK_MS)
       }
     } catch (error) {
-      if (!isPassing(error)) throw error
+      if (!isPassing(error) && !(error instanceof MissingInput)) throw error
     }
     this.#warn('Records may still be under way, so only this program can go on.')
   }

@@ -4,10 +4,10 @@
 // - Each step that depends on time has a lane for its event time, with its own time for each
 //   partition. The lane ends at an earlier step that emits by time, and takes that step's time.
 // - Each partition of a joined table has a lane for its offset (gate.ts).
-import { Gate, type Arrival } from './gate.ts'
 import { feedersOf, stepsOf, tableSideOf, upstreamOf } from '../graph.ts'
 import type { Program, Source, Stateful, Step } from '../graph.ts'
 import type { Progress } from '../progress.ts'
+import { Gate, type Arrival } from './gate.ts'
 import { NO_TIME, Pace, PartitionClock, StepClock, type Newest } from './time.ts'
 
 /** An input partition of a task. */
