@@ -5,7 +5,7 @@
 //   await app.run()
 //
 // stream.ts builds a graph of the steps in operators/. core/ runs it without I/O, and runtime/
-// connects that to a cluster. Read core/task.ts, core/time/clocks.ts and runtime/changelog.ts first.
+// connects that to a cluster. Read core/task.ts, core/time/ and runtime/changelog.ts first.
 export { ProcessorError } from './core/error.ts'
 export type { Key, StreamRecord, Window } from './core/record.ts'
 export type { Counts } from './core/progress.ts'

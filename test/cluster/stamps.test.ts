@@ -41,7 +41,7 @@ test('imageWith() predicts no position', () => {
   expect(imageWith(image, [TABLE_FEATURE]).state.position).toEqual(image.state.position)
 })
 
-test('a link that is created again has a higher revision than one from a shared commit', async () => {
+test('a link that is created again outranks one from a shared commit', async () => {
   const { log, commit, crowd, revision, setLink } = begin()
   crowd()
   await commit(setLink(LINK))

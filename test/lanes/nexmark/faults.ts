@@ -209,18 +209,20 @@ await brokers.run(async () => {
     await Promise.all([writeAll(), pause(500 + prng.below(1000)).then(fault)])
     await sharedBy(workers.length)
   }
-  // The other partitions stay idle, and must not keep the last windows open.
+  // Each window follows only its own input. The other partitions stay idle,
+  // and must not keep the last windows open.
   const time = START_MS + 30 * 86_400_000
   await write([
     ['bid', { auction: -1, bidder: -1, price: 0, time }],
     ['auction', { id: -1, seller: -1, category: 0, time }],
+    ['person', { id: -2, name: '', city: '', state: '', time }],
   ])
   const rows: Record<string, number> = {}
   await until(
     'all events',
     async () => {
       const { counts, tasks = [] } = (await status()) ?? {}
-      return counts?.read === events.length + 2 && tasks.every(({ queued }) => queued === 0)
+      return counts?.read === events.length + 3 && tasks.every(({ queued }) => queued === 0)
         ? []
         : [JSON.stringify(tasks)]
     },
