@@ -3,13 +3,17 @@
 //
 // Brokers may write to the target too. Copied order objects therefore have a suffix, and a pack
 // goes only once the source has shown that no partition needs its era.
+import { isDamage } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
+import { nextOffset } from '../../record/header.ts'
 import { deleteKeys, listAll } from '../bucket/bulk-operations.ts'
-import { PACKS_PREFIX } from '../keys.ts'
+import { PACKS_PREFIX, headKey } from '../keys.ts'
+import { readHead } from '../manifest/head.ts'
+import { archiveEnd } from '../manifest/manifest.ts'
 import { sizesIn, type StorePair } from '../mirror/copy-objects.ts'
-import { decodeOrder, listOrders, packsIn, type OrderName } from './order.ts'
+import { batchesIn, decodeOrder, listOrders, packsIn, type OrderName, type Piece } from './order.ts'
 import { eraInKey, isWholePack, packKey, packsPrefix } from './pack.ts'
 
 interface Stores extends StorePair {
@@ -58,7 +62,9 @@ export async function copyTails(
     const pieces = decodeOrder(crypto, found.bytes, () => faults.push(`${key} is damaged`))
     const packs = new Set(Array.from(packsIn(pieces), (pack) => packKey(restores, pack)))
     await copyPacks(packs)
-    for (const pack of packs) if (lost.has(pack)) faults.push(`${pack} is missing or damaged`)
+    const open = [...packs].some((pack) => lost.has(pack)) ? await unarchived(stores, pieces) : []
+    for (const pack of new Set(Array.from(packsIn(open), (one) => packKey(restores, one))))
+      if (lost.has(pack)) faults.push(`${pack} is missing or damaged`)
     if (faults.length > 0 && (await from.head(key)) === null) continue
     if (!isCopied && pieces.length > 0) await to.put(copyKey, found.bytes)
     for (const fault of faults) onFault(`Cannot copy all records of ${key}: ${fault}`)
@@ -69,6 +75,24 @@ export async function copyTails(
   for (const key of unordered)
     if (lost.has(key) && (await from.head(key)) !== null) onFault(`${key} is damaged`)
   return () => deleteCopies(to, spare, current, rest)
+}
+
+/** The batches that the source's archives lack. A new mirror's order may name collected packs. */
+async function unarchived({ crypto, from }: Stores, pieces: readonly Piece[]): Promise<Piece[]> {
+  const open: Piece[] = []
+  for (const piece of pieces) {
+    const key = headKey(piece)
+    const head = await from.get(key)
+    let end = 0
+    try {
+      if (head !== null) end = archiveEnd(readHead(crypto, key, piece, head.bytes))
+    } catch (error) {
+      if (!isDamage(error)) throw error
+    }
+    for (const stored of batchesIn(piece.stored))
+      if (nextOffset(stored, 0) > end) open.push({ ...piece, stored })
+  }
+  return open
 }
 
 /**

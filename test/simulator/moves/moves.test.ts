@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
-import { PACKS_PREFIX } from '../../../src/tier/keys.ts'
+import { ORDER_PREFIX, PACKS_PREFIX } from '../../../src/tier/keys.ts'
 import { MOVE_MUTANTS } from '../../mutants/moves.ts'
 import { SimCluster } from '../cluster.ts'
 import { restoreMachine } from '../restored.ts'
@@ -51,6 +51,20 @@ test.each([1, 3])('%i brokers go on in a copy, with packs that have no order yet
     await site.checkRestorable()
   }),
 )
+
+test('A copy does not miss the packs of an order whose records are archived', () =>
+  withMoves(1, ['main'], async (site) => {
+    const main = must(site.stores['main'], 'A store')
+    const store = site.open(main)
+    await site.cluster.until(() => main.keys(ORDER_PREFIX).length > 0)
+    const [key = ''] = main.keys(ORDER_PREFIX)
+    const { bytes } = must(await store.get(key), 'An order object')
+    await site.checkCollection()
+    await stop(site)
+    // A new mirror's first order can name packs that were collected just before.
+    await store.put(key, bytes)
+    await site.copy(main, site.newBucket())
+  }))
 
 test('A broker goes on in the copy of a primary whose former store has as much', () =>
   withMoves(1, ['main', 'cold'], async (site) => {
