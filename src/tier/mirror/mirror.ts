@@ -44,6 +44,8 @@ export interface MirrorDeps {
   readonly local: LocalSegments | null
   /** The current primary. */
   primary(): ArchiveReplica
+  /** Whether the store still has this role. A move or a sweep ends it, also during a step. */
+  isMirror?(mirror: Mirror): boolean
   /** All replicas of the partition, as sources for repair. */
   replicas(): readonly ArchiveReplica[]
   /** Loads pages of the primary's manifest from any store that has them. */
@@ -194,12 +196,12 @@ export class Mirror implements ScrubbedArchive {
     let isUnchanged = false
     await archive.change(
       (current) => {
-        isUnchanged = current.nonce === before.nonce
+        isUnchanged = current.nonce === before.nonce && this.#deps.isMirror?.(this) !== false
         return isUnchanged ? next : null
       },
       { overwriteOlderGeneration: true },
     )
-    // A late write from a previous process of this broker changed the head. The next step retries.
+    // A move, or a late write of this broker's previous process, came first. The next step retries.
     if (!isUnchanged) return copied
     this.#pending.clear()
     if (isComplete) this.#mirroredNonce = from.nonce

@@ -135,6 +135,7 @@ export class ArchiveReplicaSet {
           context: this.#context,
           local: this.#local,
           primary: () => this.primary,
+          isMirror: (mirror) => this.#isResolved && member.mirror === mirror,
           replicas: () => this.#active(),
           loadPage: this.loadPage,
         },

@@ -235,6 +235,20 @@ describe('a move', () => {
     expect(bed.tier.archivedEnd).toBe(42)
   })
 
+  it("stays done if the target's mirror takes a step meanwhile", async () => {
+    for (let delayMs = 0; delayMs < 200; delayMs += 5) {
+      const bed = await Bed.fresh(two)
+      await bed.segment()
+      await bed.quiesce()
+      const limit = bed.harness.at(0).nextOffset
+      const mirror = bed.tier.tasks().find(({ tierStore }) => tierStore.name === 'cold')
+      bed.configure({ stores: ['cold', 'main'] })
+      const waiting = new Promise<void>((resolve) => bed.harness.clock.after(delayMs, resolve))
+      await bed.run(Promise.all([bed.tier.step(limit), waiting.then(() => mirror?.step(limit))]))
+      expect(manifestIn(bed, 'cold'), `${delayMs} ms`).toMatchObject({ isCopy: false })
+    }
+  })
+
   it('resumes after an interruption that left no primary', async () => {
     for (const fault of ['before', 'mute'] as const) {
       let bed = await Bed.fresh({ stores: ['main', 'cold'] })
