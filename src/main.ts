@@ -12,26 +12,21 @@ import { openKms } from '../adapters/kms/open.ts'
 import { openObjectStore } from '../adapters/object-store/open.ts'
 import { StoreThread } from '../adapters/object-store/threaded/store-thread.ts'
 import { withUrgentKeys } from '../adapters/object-store/threaded/urgent.ts'
-import { openParquet } from '../edge/archive/parquet.ts'
-import { isOwnHost, onlyOwnHosts } from '../edge/auth/origin.ts'
-import { Archive } from '../edge/bucket/archive.ts'
-import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
+import { onlyOwnHosts } from '../edge/auth/origin.ts'
+import { GATEWAY_LIMITS } from '../edge/gateway.ts'
 import type { BrokerGuard } from '../edge/policy/broker-guard.ts'
 import { problemResponse, type Problem } from '../edge/problems.ts'
-import { sweepStreams } from '../edge/streams/routes.ts'
 import { must } from './base/assert.ts'
 import { OperatingError, UsageError } from './base/errors.ts'
 import { GiB } from './base/units.ts'
 import { VERSION } from './base/version.ts'
 import type { ValidationPorts } from './broker/append/prevalidator.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
-import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
-import { startStreamSweeps } from './broker/http/stream-sweeps.ts'
+import { createHttpApp, type HttpApp } from './broker/http/app.ts'
 import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
 import type { Restored, RestoreTarget } from './broker/tier/restore.ts'
-import { ROUTING } from './cluster/gateway-routing.ts'
 import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
 import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
 import {
@@ -44,7 +39,7 @@ import { tlsPlan } from './config/security/tls.ts'
 import { Settings } from './config/settings.ts'
 import { loadKeyring } from './encryption/key-list.ts'
 import type { Keyring } from './encryption/keyring.ts'
-import { haltingClock } from './flow/halting.ts'
+import { servingApp, type EarlyHttpDeps, type ServedApp } from './http-app.ts'
 import { createCipher, yieldingCipher } from './platform/cipher.ts'
 import { createClock } from './platform/clock.ts'
 import { decompressFast } from './platform/codecs/fast-path.ts'
@@ -344,11 +339,6 @@ function icebergJobs(clock: Clock, telemetry: Telemetry, cleanups: Cleanup[]): J
   }
 }
 
-type ServedApp = HttpApp & { readonly direct?: DirectRouter }
-
-/** The dependencies of the HTTP app that exist before the broker does. */
-type EarlyHttpDeps = Omit<HttpDeps, 'health'>
-
 /** This problem type tells a gateway that it can send the request to another broker. */
 const STARTING: Problem = {
   status: 503,
@@ -404,69 +394,6 @@ async function loadHttpGuard(
       fetch,
       log: (...line) => telemetry.log(...line),
     })
-}
-
-/** Creates the HTTP app of a started broker, with its gateway. */
-function servingApp(
-  broker: Broker,
-  parts: {
-    readonly ports: Pick<BrokerPorts, 'clock' | 'crypto' | 'compression'>
-    readonly stores: readonly NamedStore[]
-    readonly deps: EarlyHttpDeps
-    readonly guard: BrokerGuard | undefined
-  },
-  cleanups: Cleanup[],
-): ServedApp {
-  const { stores, deps, guard } = parts
-  const { supervisor } = broker
-  const ports = { ...parts.ports, clock: haltingClock(parts.ports.clock, supervisor) }
-  const { failed } = deps
-  const limits = GATEWAY_LIMITS
-  const [main, ...mirrors] = stores
-  const archive = main && new Archive({ ...ports, store: main.store, mirrors, cache: null })
-  const { upstream, parts: ofServices } = broker
-  const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
-  const services = {
-    ...ofServices,
-    registry: ofServices.schemas,
-    admin: broker.adminRoutes,
-    readDecoded: ofServices.payloads.read,
-    openParquet,
-  }
-  const gateway = createGateway({ ...gatewayDeps, ...services, ...guard?.gateway })
-  const sweeper = startStreamSweeps({
-    clock: ports.clock,
-    background: (name, work) => supervisor.watch(name, work),
-    isController: () => broker.member.isController,
-    sweep: () => sweepStreams(gatewayDeps),
-  })
-  cleanups.push(() => sweeper.close())
-  broker.traffic.record()
-  const app = createHttpApp({
-    ...deps,
-    ...(guard && { refusal: guard.refusal }),
-    page: (context) => gateway.fetch(context.req.raw, context.env),
-    about: () => ({ ...deps.about(), clusterId: broker.clusterId }),
-    health: () => broker.health,
-    isHalted: () => supervisor.bug !== null,
-    cluster: broker.member,
-    stores: broker.stores,
-    probes: broker.probes,
-  })
-  // The gateway handles all other routes.
-  app.notFound((context) => gateway.fetch(context.req.raw, context.env))
-  const unlessHalted = (response: Response): Response => {
-    if (supervisor.bug === null) return response
-    throw supervisor.bug
-  }
-  // A direct request skips the middleware of `app`, which must have nothing to do for it.
-  const direct: DirectRouter = (head) => {
-    const { headers } = head
-    const isForeign = deps.before !== undefined && !isOwnHost(headers.get('host'), [])
-    const handler = isForeign || headers.has(ROUTING.route) ? null : gateway.direct(head)
-    return handler && ((body, peer) => handler(body, peer).then(unlessHalted))
-  }
-  return Object.assign(app, { direct })
 }
 
 const withHostName = <T extends HostPort>(address: T): T =>

@@ -176,7 +176,7 @@ const GLOBALS: ReadonlySet<string> = new Set([
 
 /** Returns the layer table key for a path, or null if it has none. */
 export function partOf(path: string): string | null {
-  if (path === 'src/main.ts') return path
+  if (path === 'src/main.ts' || path === 'src/http-app.ts') return 'src/main.ts'
   if (/^src\/(broker\/append|services\/\w+)\/(\w+-)?thread\.ts$/.test(path)) return 'threads'
   if (/^src\/process\/(core|operators)\//.test(path)) return 'pure processing'
   const [first, second, service, side = ''] = path.split('/')

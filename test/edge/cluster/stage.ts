@@ -63,8 +63,12 @@ export class Stage {
     failed: (error: unknown): void => void this.failures.push(error),
   }
 
-  constructor(cluster: SimCluster) {
+  readonly #newApp: (machine: Machine) => HttpApp
+
+  /** `newApp` replaces the app of each broker, which is open and has no bucket. */
+  constructor(cluster: SimCluster, newApp?: (machine: Machine) => HttpApp) {
     this.cluster = cluster
+    this.#newApp = newApp ?? ((machine) => this.#openApp(machine))
   }
 
   /** Runs a scenario in virtual time. `configs` belong to `orders`, `settings` to the brokers. */
@@ -144,9 +148,13 @@ export class Stage {
     return promise.finally(() => cancel())
   }
 
-  #appOf({ broker, clock, id }: Machine): HttpApp {
-    const known = this.#apps.get(broker)
-    if (known !== undefined) return known
+  #appOf(machine: Machine): HttpApp {
+    const app = this.#apps.get(machine.broker) ?? this.#newApp(machine)
+    this.#apps.set(machine.broker, app)
+    return app
+  }
+
+  #openApp({ broker, clock, id }: Machine): HttpApp {
     const { upstream, transactor, queues, tables, schemas: registry, payloads } = broker
     const services = { transactor, queues, tables, registry, payloads, readDecoded: payloads.read }
     const admin = broker.adminRoutes
@@ -160,7 +168,6 @@ export class Stage {
       failed: this.#ports.failed,
     })
     app.notFound((context) => gateway.fetch(context.req.raw))
-    this.#apps.set(broker, app)
     return app
   }
 }
