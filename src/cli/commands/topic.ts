@@ -247,7 +247,7 @@ function alterCommand(io: Io): Command {
 
 function deleteCommand(io: Io): Command {
   return withBootstrap(new Command('delete'))
-    .description('delete topics with all their records')
+    .description('delete topics with their records, offsets, dead jobs and Iceberg tables')
     .argument('<name...>')
     .action(async (names: readonly string[], flags: ClientFlags) => {
       await withClient(flags, io, async (client) => {

@@ -8,7 +8,7 @@ import { confirm, type Io } from '../../../cli/io.ts'
 import { backoffMs } from '../../../flow/backoff.ts'
 import { hasEnded } from '../core/status.ts'
 import type { LinkRequest, LinkState, LinkStatus } from '../ports/links.ts'
-import { printCutover, printJson, printParagraph, remarksOf } from './reports.ts'
+import { NEVER_FOLLOWS, printCutover, printJson, printParagraph, remarksOf } from './reports.ts'
 import { requestLink } from './requests.ts'
 
 /** The flags of a command that asks first. */
@@ -49,9 +49,16 @@ const COURSES: Readonly<Record<CutoverRequest['action'], Course>> = {
   },
 }
 
-async function printEffect(io: Io, status: LinkStatus): Promise<void> {
+const INTAKE_STAYS = "note: Records that wait in the source's intake stay in its bucket"
+
+async function printEffect(io: Io, status: LinkStatus, { action }: CutoverRequest): Promise<void> {
   if (status.cutover !== null) await printCutover(io, status.cutover)
-  await printParagraph(io, remarksOf(status))
+  const hasIntake = action === 'failover' && status.source.kind === 'stratalog'
+  const notes = [
+    ...(action === 'reverse' ? [] : [NEVER_FOLLOWS]),
+    ...(hasIntake ? [INTAKE_STAYS] : []),
+  ]
+  await printParagraph(io, [...remarksOf(status), ...notes])
 }
 
 async function complete(io: Io, client: Client, request: CutoverRequest): Promise<LinkStatus> {
@@ -87,7 +94,8 @@ export async function cutOver(
     if (flags.dryRun && flags.json) return printJson(io, plan)
     const { underWay, consequence } = COURSES[action]
     const hasBegun = action !== 'reverse' && (hasEnded(plan.state) || underWay.includes(plan.state))
-    if (flags.dryRun || !hasBegun) await printEffect(flags.json ? { ...io, out: io.err } : io, plan)
+    if (flags.dryRun || !hasBegun)
+      await printEffect(flags.json ? { ...io, out: io.err } : io, plan, request)
     if (flags.dryRun) return printParagraph(io, ['this was a dry run; nothing was changed'])
     if (!hasBegun) await confirm(io, consequence)
   }
@@ -97,7 +105,7 @@ export async function cutOver(
     throw error
   })
   if (flags.json) return printJson(io, result)
-  await printEffect(io, result)
+  await printEffect(io, result, request)
   const outcome =
     action === 'reverse'
       ? `reversed; the former source now mirrors ${result.options.from.join(',')}`

@@ -11,7 +11,7 @@ import type { LinkRequest } from '../ports/links.ts'
 import { cutOver, type CutoverFlags } from './cutover.ts'
 import { commaList, definitionOf, withDefinition, withSource } from './flags.ts'
 import type { DefinitionFlags } from './flags.ts'
-import { linkRow, printJson, printLink, printParagraph } from './reports.ts'
+import { NEVER_FOLLOWS, linkRow, printJson, printLink, printParagraph } from './reports.ts'
 import { requestLink, requestLinks } from './requests.ts'
 
 type Flags = CutoverFlags & DefinitionFlags
@@ -74,7 +74,7 @@ function createCommand(io: Io): Command {
       const outcome = flags.dryRun
         ? 'this was a dry run; nothing was changed'
         : `created the link; follow it with 'stratalog link status ${name}'`
-      await printParagraph(io, [outcome])
+      await printParagraph(io, [NEVER_FOLLOWS, outcome])
     })
 }
 
