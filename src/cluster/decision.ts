@@ -96,7 +96,7 @@ export interface ReplicationRules {
   readonly isCompacting?: boolean
   readonly isArchiving?: boolean
   /** Absent or null unless the topic is a table. */
-  readonly table?: { readonly conflicts: string } | null
+  readonly table?: { readonly conflicts: string; readonly ttlMs: number } | null
 }
 
 /** A broker by id and the epoch of its process. */

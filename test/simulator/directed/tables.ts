@@ -1,10 +1,26 @@
-// A scenario in which the deletion of a table cannot reach the broker that serves it.
-import { strictEqual } from 'node:assert'
+// Tables whose deletion cannot reach their broker, and keys that must stay expired (INV-127).
+import { deepStrictEqual, strictEqual } from 'node:assert'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { Api } from '../../broker/requests.ts'
-import { SimTable } from '../../services/tables/broker/support.ts'
+import { SimTable, bytes, withTable } from '../../services/tables/broker/support.ts'
 import { SimCluster } from '../cluster.ts'
-import type { Scenarios } from './support.ts'
+import { alter, type Scenarios } from './support.ts'
+
+const MINUTE = { configs: { 'table.ttl.ms': '60000' } }
+const ALL = { from: null, to: null }
+const PAGE = { limit: 10, cursor: null, isDescending: false }
+
+/** A follower whose clock is ahead reads a key. Then the key's time to live is removed. */
+const readAhead = (isFound: (table: SimTable, via: number) => Promise<boolean>) => () =>
+  withTable(MINUTE, async (table, cluster) => {
+    await table.put('key', 'value')
+    await cluster.sleep(1000)
+    const follower = ((await table.leader()) % 3) + 1
+    cluster.machine(follower).clock.jumpWall(60_000)
+    const wasFound = await isFound(table, follower)
+    await alter(cluster, 'table', { 'table.ttl.ms': '0' })
+    strictEqual((await table.get('key')) !== null, wasFound, 'INV-127: an expired key stays so')
+  })
 
 /** The scenarios by title. */
 export const TABLE_SCENARIOS: Scenarios = {
@@ -23,4 +39,28 @@ export const TABLE_SCENARIOS: Scenarios = {
       await cluster.sleep(10_000)
       strictEqual(await table.get('key'), 'value')
     }),
+
+  'A counter ends with the time to live of its first increment': () =>
+    withTable(MINUTE, async (table, cluster) => {
+      await table.put('put', '0')
+      const counts: unknown[] = []
+      for (let round = 0; round < 4; round++) {
+        const changes = ['put', 'new'].map((key) => ({
+          kind: 'increment' as const,
+          key: bytes(key),
+        }))
+        counts.push((await table.write(changes)).results.map(({ value }) => value).join())
+        await cluster.sleep(25_000)
+      }
+      deepStrictEqual(counts, ['1,1', '2,2', '3,3', '1,1'], 'INV-127: the expiry stays')
+    }),
+
+  'A get from any replica reports only a stored expiry': readAhead(
+    async (table, via) => (await table.get('key', { via, consistency: 'any' })) !== null,
+  ),
+
+  'A scan of any replica omits only a stored expiry': readAhead(async (table, via) => {
+    const page = await table.at(via).scan({ ...table.call, consistency: 'any' }, ALL, PAGE)
+    return page.entries.length > 0
+  }),
 }

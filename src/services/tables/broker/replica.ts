@@ -3,6 +3,10 @@
 //   read(attempt, use)   runs `use` on the index, once that is as fresh as the attempt demands
 //   lane.submit(…)       decides and appends a write, on the leader
 //   applier              the position of the index, and its rebuild
+//
+// A read omits a key only after its tombstone is committed, so no other clock or time to live can
+// bring it back (INV-127). A follower sends such a read to the leader. A read-only table cannot
+// write tombstones. It hides keys by its own clock, and its users cannot extend its time to live.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { writeRefusal } from '../../../cluster/links/state.ts'
@@ -98,7 +102,7 @@ export class TableReplica {
 
   /**
    * Returns the live row of each key, after `catchUp`. A linearizable attempt waits for open
-   * transactions on these keys, and commits the expiries that it reports.
+   * transactions on these keys. Every attempt commits the expiries that it reports.
    */
   async liveRows(
     attempt: Attempt,
@@ -115,7 +119,7 @@ export class TableReplica {
       const isLocked = found.some(({ lockedBy }) => lockedBy !== -1)
       if ((isLinearizable || awaitsLocks) && isLocked && !this.isReadOnly) {
         await this.#await(attempt, offset + 1, 'An open transaction has locked a key')
-      } else if (isLinearizable && found.some(isExpired) && !this.isReadOnly) {
+      } else if (found.some(isExpired) && !this.isReadOnly) {
         await this.#expire(
           attempt,
           found.filter(isExpired).flatMap(({ row }) => row?.key ?? []),
@@ -138,8 +142,8 @@ export class TableReplica {
   }
 
   /**
-   * Deletes all expired keys without a lock, on the leader. Returns the time up to which none is
-   * left, which a linearizable scan should take as its `nowMs`.
+   * Deletes all expired keys without a lock. Returns the `nowMs` of a scan, which hides no others.
+   * Throws NOT_LEADER_OR_FOLLOWER if a follower has any.
    */
   async sweep(attempt: Attempt): Promise<number> {
     const { clock } = this.#deps.ports
@@ -147,7 +151,7 @@ export class TableReplica {
       nowMs = Math.min(nowMs, clock.wallMs())
       if (this.isReadOnly) return nowMs
       const keys = await this.applier.read((index) => index.expired(nowMs, EXPIRED_KEYS_MAX))
-      if (keys.length === 0) return nowMs
+      if (keys.length === 0) return Number.MIN_SAFE_INTEGER
       await this.#expire(attempt, keys)
     }
   }

@@ -173,10 +173,13 @@ function rowAfter(change: Change, before: Row | null, situation: Situation): New
   if (kind === 'put' && value !== undefined) {
     return { ...empty, expiresMs, contentType: value.contentType, value: value.bytes }
   }
+  // A counter stores its expiry, so it can count the requests of one window. The table's time to
+  // live would start again with each increment.
+  const tableMs = situation.table.ttlMs
+  const kept = before && (before.expiresMs ?? expiryOf(before, tableMs))
   return {
     ...empty,
-    // A counter keeps its own expiry, so it can count the requests of one window.
-    expiresMs: before?.expiresMs ?? expiresMs,
+    expiresMs: kept ?? expiresMs ?? (tableMs > 0 ? writtenMs + tableMs : null),
     contentType: 'application/json',
     value: encoder.encode(sumOf(before?.value ?? null, change.by ?? '1')),
   }

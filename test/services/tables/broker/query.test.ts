@@ -99,6 +99,9 @@ test('a locked key that has expired delays neither other expiries nor other page
     await cluster.sleep(4000)
     expect(await port.describe(call)).toMatchObject({ keys: 2 })
     expect(keysOf(await port.scan(call, { from: null, to: bytes('k') }, FIRST))).toEqual(['a'])
+    // Without its tombstone, a longer time to live could still bring the key back.
+    const unlocked = await port.scan({ ...call, consistency: 'any' }, ALL, FIRST)
+    expect(keysOf(unlocked)).toEqual(['a', 'k'])
     const scanning = port.scan(call, ALL, FIRST)
     await cluster.sleep(500)
     await producer.end(false)

@@ -262,7 +262,7 @@ export class Searches {
     }
     for (let pauses = 0; ;) {
       // The end of a lock may leave an expired row.
-      const nowMs = isLinearizable ? await replica.sweep(attempt) : this.#clock.wallMs()
+      const nowMs = await replica.sweep(attempt)
       const { offset } = applier
       const found = await applier.read((index) => index.search({ ...search, nowMs }))
       if (found.overflow !== undefined) {
