@@ -76,17 +76,6 @@ export const isHiddenTopic = (name: string): boolean =>
 export const hasUserRecords = (name: string): boolean =>
   !isHiddenTopic(name) || isDeadJobsTopic(name)
 
-/** The replication factor that the controller gives a topic as brokers join, or 0. */
-export function replicasWanted(
-  topic: Configured,
-  factors: { readonly offsetsReplicas: number; readonly transactionsReplicas: number },
-): number {
-  const { name } = topic
-  if (name === TRANSACTIONS_TOPIC || name === HTTP_TRANSACTIONS_TOPIC)
-    return factors.transactionsReplicas
-  return isInternalTopic(name) || isRegistryTopic(topic) ? factors.offsetsReplicas : 0
-}
-
 /** Kafka's own metadata topic: no client may create it. */
 export const METADATA_TOPIC = '__cluster_metadata'
 

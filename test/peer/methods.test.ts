@@ -16,6 +16,7 @@ const TAKEN = {
     61:ForwardRead 62:ForwardBounds 63:ForwardOffsetAt 64:ForwardGroupOffsets
     65:ForwardCommitOffsets 70:Ping 71:DigestRange 82:AppendInTransaction 95:ForwardTransaction
     96:CommitOffsetsIf 100:RunShareState 103:ReadShareStates 115:LeaseRecords 116:SettleLeases
+    117:DropDeadJobs
     120:GetFromTable 121:WriteTable 122:ReadTableHistory 130:SearchTable 131:ReadTableChanges
     132:InspectTableIndex 140:WriteTableOnce 141:RunTableBatch 142:LockTableKeys
     143:CheckTableKeys 170:CallRegistry 180:RunAdminTask 190:RunLinkTask 201:ReadPack

@@ -6,9 +6,9 @@ import { offset } from '../../base/units.ts'
 import type { PartitionName, Reassignment } from '../../cluster/decide/moves/assignments.ts'
 import { errorOutcome, OK, type Outcome } from '../../cluster/decision.ts'
 import { holdersOf, type ClusterImage } from '../../cluster/image.ts'
+import { isInternalTopic } from '../../cluster/topic-name.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
-import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import {
   distinctPartitions,
   mapPartitions,
@@ -63,7 +63,7 @@ export class PartitionAdmin {
 
   /**
    * Advances log start offsets durably. The offset -1 selects the high watermark. Compact-only
-   * topics refuse. Needs Delete on each topic.
+   * and internal topics refuse. Needs Delete on each topic.
    */
   async deleteRecords(
     topics: ByTopic<{ before: number }>,
@@ -75,7 +75,7 @@ export class PartitionAdmin {
       const partitions = topic.partitions.map(async ({ index, before }) => {
         const failed = (code: number) => ({ index, code, logStart: -1 })
         if (!isAllowed) return failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-        if (name === AUDIT_TOPIC) return failed(ErrorCode.INVALID_TOPIC_EXCEPTION)
+        if (isInternalTopic(name)) return failed(ErrorCode.INVALID_TOPIC_EXCEPTION)
         const leader = await leaders.byName(name, index)
         if (typeof leader === 'number') return failed(leader)
         if (!leader.log.settings.deletes) return failed(ErrorCode.POLICY_VIOLATION)

@@ -6,6 +6,7 @@ import { KafkaError } from '../../base/errors.ts'
 import type { ChangedConfigs, ConfigChange } from '../../cluster/decide/configs.ts'
 import { ResourceType as ConfigType, SCOPES } from '../../cluster/decide/configs.ts'
 import { automaticReplicas } from '../../cluster/decide/topics.ts'
+import { deadJobsRefusal } from '../../cluster/decide/internal-topics.ts'
 import { errorOutcome, OK, type ConfigEntry, type Outcome } from '../../cluster/decision.ts'
 import { NO_CONFIGS, type ClusterImage } from '../../cluster/image.ts'
 import { scopedConfigs, scopedNames } from '../../cluster/scopes.ts'
@@ -84,6 +85,14 @@ const resourceOf = ({ resourceType, resourceName }: ConfigResource): ConfigResou
   resourceName,
 })
 
+/** Returns the result for a topic that only the brokers change, or null. */
+function reserved(change: ConfigChange): ChangedConfigs | null {
+  const outcome = deadJobsRefusal(change.resourceName)
+  return change.resourceType === ConfigType.TOPIC
+    ? outcome && { ...resourceOf(change), ...outcome }
+    : null
+}
+
 /** The operations on settings. */
 export class SettingAdmin {
   readonly #actor: Actor
@@ -151,7 +160,8 @@ export class SettingAdmin {
       changes,
       (change) =>
         this.#refusal(Operation.ALTER_CONFIGS, change) ??
-        refusal(resourceOf(change), deadLetterDenial(access, image, change)),
+        refusal(resourceOf(change), deadLetterDenial(access, image, change)) ??
+        reserved(change),
     )
     const stored = allowed
       .filter((change) => !isLogger(change))

@@ -2,9 +2,11 @@
 // and other brokers may see it slightly later. The name of a deleted topic is reusable at once, and
 // its data is deleted in the background.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { deadJobsRefusal } from '../../cluster/decide/internal-topics.ts'
+import { notCreated, type CreatedTopic } from '../../cluster/decide/topics.ts'
 import type { NewPartitions, NewTopic, TopicReference } from '../../cluster/decide/topics.ts'
 import { errorOutcome, type Outcome } from '../../cluster/decision.ts'
-import { isDeadJobsTopic } from '../../cluster/topic-name.ts'
+import { isCopy, roleOf } from '../../cluster/links/state.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import { topicOrClusterDenial } from '../../security/acl/guard.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
@@ -12,10 +14,10 @@ import { describedSetting, type DescribedSetting } from '../metadata/config-view
 import { record, refusal, resultsOf, splitByAccess, takeBy, type Actor } from './actor.ts'
 import { auditedSettings } from './settings.ts'
 
-/** Its creator could redirect or expose the jobs that the brokers put into it later. */
-const RESERVED = {
-  errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION,
-  errorMessage: 'Only the brokers create the topics that hold dead jobs.',
+/** Returns the result for a topic that only the brokers change, or null. */
+function reserved(name: string): CreatedTopic | null {
+  const outcome = deadJobsRefusal(name)
+  return outcome && notCreated(name, outcome)
 }
 
 /** The outcome for one topic. */
@@ -64,11 +66,10 @@ export class TopicAdmin {
   /** Needs Create on each topic or on the cluster. */
   async create(topics: readonly NewTopic[], validateOnly = false): Promise<TopicCreation[]> {
     const { access, controller, settings } = this.#actor
-    const { allowed, refused } = splitByAccess(topics, ({ name }) =>
-      refusal(
-        { name },
-        isDeadJobsTopic(name) ? RESERVED : topicOrClusterDenial(access, Operation.CREATE, name),
-      ),
+    const { allowed, refused } = splitByAccess(
+      topics,
+      ({ name }) =>
+        reserved(name) ?? refusal({ name }, topicOrClusterDenial(access, Operation.CREATE, name)),
     )
     const decided =
       allowed.length === 0
@@ -112,8 +113,11 @@ export class TopicAdmin {
   /** Adds partitions. Needs Alter on each topic. */
   async grow(topics: readonly NewPartitions[], validateOnly = false): Promise<TopicOutcome[]> {
     const { access, controller } = this.#actor
-    const { allowed, refused } = splitByAccess(topics, ({ name }) =>
-      refusal({ name }, access.denial(Operation.ALTER, ResourceType.TOPIC, name)),
+    const { allowed, refused } = splitByAccess(
+      topics,
+      ({ name }) =>
+        refusal({ name }, access.denial(Operation.ALTER, ResourceType.TOPIC, name)) ??
+        reserved(name),
     )
     const names = distinctNames(allowed)
     const decided =
@@ -181,6 +185,10 @@ export class TopicAdmin {
       const message = 'The topic does not exist.'
       return { ...topic, code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message }
     }
-    return refusal(isVisible ? { ...topic, name } : topic, denial)
+    const shown = isVisible ? { ...topic, name } : topic
+    // A mirror's dead jobs cannot be dropped, and may outlast those of its source.
+    const isMirror = isCopy(roleOf(image(), image().topicByName(name)?.id ?? ''))
+    const kept = isMirror ? null : deadJobsRefusal(name)
+    return refusal(shown, denial) ?? (kept && { ...shown, ...kept })
   }
 }

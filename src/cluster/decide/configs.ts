@@ -1,9 +1,8 @@
 // Controller decisions for AlterConfigs and IncrementalAlterConfigs (KIP-339). Changes are atomic
 // per resource, so one invalid setting rejects all changes to that resource. Changing a topic's
 // quorums or durability opens a new leader epoch, because both are fixed within an epoch.
+import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
-import type { TopicCondition } from '../../ports/upstream.ts'
-import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { OK, errorOutcome, findDuplicates, imageWith } from '../decision.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
@@ -12,10 +11,10 @@ import { groupOwnershipRecords, ownershipRecords, settingsRefusal } from '../lin
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
 import { scopedId, scopedNames, type Scope } from '../scopes.ts'
-import { AUDIT_READ_ONLY, TOPIC_ROLES, validateTopicName } from '../topic-name.ts'
+import { isInternalTopic, isRegistryTopic, validateTopicName } from '../topic-name.ts'
 import { hasLevel } from './features.ts'
-import { withPinnedSettings, deadJobsSettings, deadJobsTopicsOf } from './internal-topics.ts'
-import { unmetCondition } from './tables.ts'
+import { deadJobsTopicsOf, settingRefusal, withPinnedSettings } from './internal-topics.ts'
+import { unmetCondition, type Expected } from './tables.ts'
 import { serviceRecords } from './service-rules.ts'
 
 /** Kafka's codes for config resource types. */
@@ -60,7 +59,7 @@ export interface ConfigChange {
   readonly replace?: readonly ConfigEntry[]
   readonly steps?: readonly ConfigStep[]
   /** Conditions on a topic. An older controller ignores them. */
-  readonly expected?: TopicCondition
+  readonly expected?: Expected
   /** Set if a link copies the settings of a group. */
   readonly isCopied?: boolean
 }
@@ -272,6 +271,19 @@ const epochsFor = (
     .flatMap((heir) => epochRecords(policy, heir, heir.configs, true))
 }
 
+/** The records that give an internal topic the overrides that it must have. */
+const pinRecords = (
+  image: ClusterImage,
+  policy: ControllerPolicy,
+  id: string,
+): MetadataRecord[] => {
+  const { name, configs } = must(image.topicById(id), 'The topic exists')
+  const target = { owner: 'topic', ownerId: id, configs } as const
+  const next = withPinnedSettings(image, policy, name, configs)
+  const changed = configRecords(target, next)
+  return changed.length === 0 ? [] : [...changed, ...epochsFor(image, policy, target, next)]
+}
+
 const keyOf = ({ resourceType, resourceName }: ConfigChange): string =>
   `${resourceType}/${resourceName}`
 
@@ -303,13 +315,14 @@ export const alterConfigs = (
     if (uniqueness.code !== 0) return uniqueness
     const target = resolveTarget(image, change)
     if ('code' in target) return target
-    const isAuditTopic = target.owner === 'topic' && change.resourceName === AUDIT_TOPIC
-    if (isAuditTopic && !isFromBroker) return AUDIT_READ_ONLY
     const wanted =
       change.replace !== undefined
         ? toConfigMap(change.replace)
         : applySteps(target, change.steps ?? [], policy)
     if ('code' in wanted) return wanted
+    const isFromClient = target.owner === 'topic' && !isFromBroker
+    const refusal = isFromClient ? settingRefusal(change.resourceName, wanted) : null
+    if (refusal !== null) return refusal
     const next =
       target.owner === 'topic'
         ? withPinnedSettings(image, policy, change.resourceName, wanted)
@@ -344,12 +357,12 @@ export const alterConfigs = (
         ? groupOwnershipRecords(current, name, { touched, next })
         : []),
       ...epochsFor(current, policy, target, next),
-      ...(target.owner === 'topic' ? deadJobsTopicsOf(image, name) : []).flatMap(
-        ({ id, configs }) =>
-          configRecords({ owner: 'topic', ownerId: id, configs }, deadJobsSettings(configs, next)),
-      ),
     ]
     current = imageWith(current, records)
+    const followers = target.owner === 'topic' ? deadJobsTopicsOf(image, name) : []
+    const pins = followers.flatMap(({ id }) => pinRecords(current, policy, id))
+    current = imageWith(current, pins)
+    records.push(...pins)
     if (records.length > 0) entries.push(records)
     return OK
   }
@@ -360,19 +373,14 @@ export const alterConfigs = (
   return { entries: validateOnly ? [] : entries, result }
 }
 
-/** Gives the internal topics that an earlier version created the overrides that they lack. */
+/** Corrects the overrides of internal topics, after an earlier version or a change of defaults. */
 export const pinInternalTopics = (
   image: ClusterImage,
   policy: ControllerPolicy,
-): MetadataRecord[] => {
-  const changes = [...TOPIC_ROLES.keys()]
-    .filter((name) => {
-      const configs = image.topicByName(name)?.configs
-      return configs !== undefined && withPinnedSettings(image, policy, name, configs) !== configs
-    })
-    .map((resourceName) => ({ resourceType: ResourceType.TOPIC, resourceName, steps: [] }))
-  return alterConfigs(image, policy, changes, false, { isFromBroker: true }).entries.flat()
-}
+): MetadataRecord[] =>
+  [...image.allTopics()]
+    .filter((topic) => isInternalTopic(topic.name) || isRegistryTopic(topic))
+    .flatMap(({ id }) => pinRecords(image, policy, id))
 
 /** Sets a property if its value is `expected`. Null means absent. Returns the value afterwards. */
 export const setProperty = (

@@ -1,4 +1,5 @@
-// The durability of internal topics. Defaults are chosen for user data, and a weak one must not
+// The durability and the shape of internal topics (INV-125). No client deletes, truncates or grows
+// one, or changes its cleanup policy. Defaults are chosen for user data, and a weak one must not
 // reach committed offsets. An internal topic therefore always has its own value of each setting
 // that decides what an acknowledgement means. An administrator can still set another value.
 //
@@ -7,25 +8,44 @@
 // A cluster may already have a `_schemas` that another registry writes, so that name alone means
 // nothing. The topic belongs to the brokers only while it has `schema.registry.enable`.
 //
-// A queue gets a topic with its first dead job. It is tiered like the queue's topic, and deleted
-// with it. The group reads it like a further partition, but only below `queue.retry.offset`. One
-// change of that setting therefore sends jobs back, without a copy that other groups would see.
+// A queue gets a topic with its first dead job. It follows the replicas, the quorum and the tier of
+// the queue's topic, and is deleted with it. The group reads it like a further partition, but only
+// below `queue.retry.offset`. One change of that setting therefore sends jobs back, without a copy
+// that other groups would see.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { validates } from '../../services/schemas/ports/payloads.ts'
-import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
-import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
+import {
+  errorOutcome,
+  type ClusterRules,
+  type ControllerPolicy,
+  type Outcome,
+} from '../decision.ts'
+import { NO_CONFIGS, type ClusterImage, type ConfigMap, type TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
 import {
+  AUDIT_READ_ONLY,
+  HTTP_TRANSACTIONS_TOPIC,
+  OFFSETS_TOPIC,
   REGISTRY_SETTING,
   SCHEMAS_TOPIC,
-  QUEUE_STATE_TOPIC,
+  TOPIC_ROLES,
+  TRANSACTIONS_TOPIC,
   isDeadJobsTopic,
+  isInternalTopic,
+  isRegistryTopic,
 } from '../topic-name.ts'
-import { TOPIC_ROLES, TRANSACTIONS_TOPIC, isInternalTopic, isRegistryTopic } from '../topic-name.ts'
 import { CONSISTENCY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
-import { withStorageMode } from './storage-mode.ts'
+import { isDiskless, withStorageMode } from './storage-mode.ts'
 
-/** Adds the overrides that topic `name` must have. Returns `configs` itself if none is missing. */
+const POLICY = 'cleanup.policy'
+
+/** Returns a topic's fixed cleanup policy. Retention would delete a coordinator's live state. */
+function policyOf(name: string): string | undefined {
+  const role = TOPIC_ROLES.get(name)
+  return role === 'coordinator' ? 'compact' : role === 'receipts' ? 'delete' : undefined
+}
+
+/** Returns the settings of topic `name` with the overrides that it must have. */
 export function withPinnedSettings(
   image: ClusterImage,
   policy: ControllerPolicy,
@@ -42,22 +62,18 @@ export function withPinnedSettings(
     ['replication.mode', isStrong ? 'strong' : 'majority'],
     ['unclean.leader.election.enable', 'false'],
   ]
-  const pinned = new Map([
+  const defaults = image.isAlone ? [] : replicated
+  if (isDeadJobsTopic(name)) return deadJobsSettings(image, policy, configs, defaults)
+  const cleanup = policyOf(name)
+  return new Map([
     [
       'ack.after',
       configs.get('write.caching')?.trim().toLowerCase() === 'true' ? 'memory' : 'fsync',
     ],
-    ...(image.isAlone ? [] : replicated),
-    // Under an earlier release, only a client could have created these topics.
-    ...(name === TRANSACTIONS_TOPIC || name === QUEUE_STATE_TOPIC
-      ? [['cleanup.policy', 'compact'] as const]
-      : []),
+    ...defaults,
     ...configs,
+    ...(cleanup === undefined ? [] : [[POLICY, cleanup] as const]),
   ])
-  if (isDeadJobsTopic(name)) {
-    return deadJobsSettings(pinned, image.topicByName(configs.get(QUEUE_TOPIC) ?? '')?.configs)
-  }
-  return pinned.size === configs.size ? configs : pinned
 }
 
 /** The outcome of an attempt to write, delete or grow the registry's topic. */
@@ -65,6 +81,57 @@ export const REGISTRY_OWNED: Outcome = errorOutcome(
   ErrorCode.INVALID_TOPIC_EXCEPTION,
   `${SCHEMAS_TOPIC} holds the schema registry; set ${REGISTRY_SETTING}=false to release it.`,
 )
+
+/** Returns why a client may not ask for these settings of a topic, or null. */
+export function settingRefusal(name: string, wanted: ConfigMap): Outcome | null {
+  if (TOPIC_ROLES.get(name) === 'audit') return AUDIT_READ_ONLY
+  const cleanup = policyOf(name)
+  if (cleanup === undefined || (wanted.get(POLICY)?.trim() ?? cleanup) === cleanup) return null
+  return errorOutcome(ErrorCode.INVALID_CONFIG, `The brokers need ${POLICY}=${cleanup} in ${name}.`)
+}
+
+/** Returns why a topic cannot be deleted or gain partitions, or null. */
+export function shapeRefusal(
+  image: ClusterImage,
+  topic: TopicImage,
+  act: 'delete' | 'add partitions to',
+): Outcome | null {
+  const { name } = topic
+  if (TOPIC_ROLES.get(name) === 'audit') return AUDIT_READ_ONLY
+  if (isRegistryTopic(topic)) return REGISTRY_OWNED
+  // A lone broker moves its groups to their new partitions.
+  const isRelocated = act !== 'delete' && name === OFFSETS_TOPIC && image.isAlone
+  if (!TOPIC_ROLES.has(name) || isRelocated) return null
+  return errorOutcome(
+    act === 'delete' ? ErrorCode.INVALID_TOPIC_EXCEPTION : ErrorCode.INVALID_PARTITIONS,
+    `Cannot ${act} ${name}: the brokers would lose the state that they keep in it.`,
+  )
+}
+
+/**
+ * Returns why a client may not create, change or delete a topic of dead jobs, or null. The broker
+ * that the client calls checks this, because brokers and links ask the controller for all three.
+ */
+export const deadJobsRefusal = (name: string): Outcome | null =>
+  isDeadJobsTopic(name)
+    ? errorOutcome(
+        ErrorCode.INVALID_TOPIC_EXCEPTION,
+        "Only the brokers change a topic of dead jobs: change the queue's topic, or drop the jobs.",
+      )
+    : null
+
+/** The replication factor that the controller gives a topic as brokers join, or 0. */
+export function replicasWanted(
+  image: ClusterImage,
+  topic: TopicImage,
+  { offsetsReplicas, transactionsReplicas }: ClusterRules,
+): number {
+  const { name, configs } = topic
+  if (name === TRANSACTIONS_TOPIC || name === HTTP_TRANSACTIONS_TOPIC) return transactionsReplicas
+  if (!isInternalTopic(name) && !isRegistryTopic(topic)) return 0
+  const served = image.topicByName(configs.get(QUEUE_TOPIC) ?? '')?.partitions.values() ?? []
+  return [...served].reduce((most, one) => Math.max(most, one.replicas.length), offsetsReplicas)
+}
 
 /** An older leader would append without validating, so these settings need the level too. */
 function validationRecords(
@@ -116,6 +183,7 @@ export const RETRY_OFFSET = 'queue.retry.offset'
 const FEATURE = { ...TABLE_FEATURE, level: CONSISTENCY_LEVEL }
 
 const FIXED = Object.entries({
+  'ack.after': 'fsync',
   'cleanup.policy': 'delete',
   'retention.ms': '-1',
   'retention.bytes': '-1',
@@ -133,14 +201,29 @@ const INHERITED = [
   'tier.stores',
   'tier.ack.stores',
 ]
+const DERIVED = [...INHERITED, 'min.insync.replicas', 'write.quorum', 'read.quorum']
 
-/** Returns the settings that a topic of dead jobs must have. `source` are those of the queue's. */
-export function deadJobsSettings(configs: ConfigMap, source: ConfigMap | undefined): ConfigMap {
-  return new Map([
-    ...[...configs].filter(([name]) => !INHERITED.includes(name)),
-    ...[...(source ?? [])].filter(([name]) => INHERITED.includes(name)),
+/** Returns the settings with which dead jobs are as durable as the records of their queue. */
+function deadJobsSettings(
+  image: ClusterImage,
+  policy: ControllerPolicy,
+  configs: ConfigMap,
+  defaults: readonly [string, string][],
+): ConfigMap {
+  const source = image.topicByName(configs.get(QUEUE_TOPIC) ?? '')?.configs ?? NO_CONFIGS
+  const next = new Map([
+    ...[...configs].filter(([name]) => !DERIVED.includes(name)),
+    ...[...source].filter(([name]) => INHERITED.includes(name)),
+    ...defaults,
     ...FIXED,
   ])
+  const { replicationMode, minInsyncReplicas, writeQuorum = -1 } = policy.replication(source)
+  // Unlike write.quorum, this setting is valid while the topic still gains replicas.
+  const quorum = Math.max(minInsyncReplicas, writeQuorum)
+  if (quorum > 1) next.set('min.insync.replicas', String(quorum))
+  if (replicationMode === 'strong') next.set('replication.mode', replicationMode)
+  if (isDiskless(source)) next.set('remote.storage.enable', 'true')
+  return next
 }
 
 /** The topics of dead jobs by the name of their queue's topic, for each image that was asked. */

@@ -1,5 +1,5 @@
 // The controller's periodic work. It completes interrupted failovers, runs the unclean elections
-// that topics allow, moves replicas off absent and draining brokers, grows the offsets topic,
+// that topics allow, moves replicas off absent and draining brokers, grows internal topics,
 // separates replicas that share a host or rack, returns leadership to preferred leaders, and
 // finalizes features.
 //
@@ -11,12 +11,12 @@ import type { ClusterImage } from '../image.ts'
 import { isEligible, Placer } from '../placement/placer.ts'
 import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
-import { replicasWanted } from '../topic-name.ts'
 import { pinInternalTopics } from './configs.ts'
 import { assignRecord, chosenPlan, grown, successorOf } from './moves/assignments.ts'
 import { canPreferredLead, lacksQuorum, uncleanEpoch } from './elections.ts'
 import { hasLiveLeader, leaderPicker, repairEpochs } from './epochs.ts'
 import { finalizeFeatures } from './features.ts'
+import { replicasWanted } from './internal-topics.ts'
 import { Spreader } from './moves/spread.ts'
 
 const uncleanElections = (image: ClusterImage, policy: ControllerPolicy): MetadataRecord[] => {
@@ -63,7 +63,7 @@ const repairAssignments = (
     // A partition without a leader cannot be copied, so it waits for its absent replicas.
     const isLed = hasLiveLeader(image, partition)
     const isLeaving = isLed ? isGone : isDraining
-    const size = Math.min(replicasWanted(topic, cluster), image.state.brokers.size)
+    const size = Math.min(replicasWanted(image, topic, cluster), image.state.brokers.size)
     const isShort = isLed && partition.replicas.length < size
     const plan = { topic, partition, replicas: partition.replicas }
     if (isShort || plan.replicas.some(isLeaving)) {

@@ -7,9 +7,11 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import type { TopicCondition } from '../../ports/upstream.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
 import { PROPERTY_OWNER, type ClusterImage, type ConfigMap, type TopicImage } from '../image.ts'
+import { writeRefusal } from '../links/state.ts'
 import type { MetadataRecord } from '../records.ts'
 import { TOPIC_ROLES } from '../topic-name.ts'
 import { TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
+import { RETRY_OFFSET } from './internal-topics.ts'
 
 /**
  * The name of the property that marks an unchecked table. Its value tells one conversion from the
@@ -31,14 +33,28 @@ const markRecord = (topicId: string, value: string | null): MetadataRecord => {
 export const unmarkRecords = (image: ClusterImage, topicId: string): MetadataRecord[] =>
   image.property(uncheckedMark(topicId)) === undefined ? [] : [markRecord(topicId, null)]
 
+/** What the author of a change has seen of a topic. An older controller ignores new members. */
+export interface Expected extends TopicCondition {
+  /** The `queue.retry.offset` of dead jobs. Another one fails with OPERATION_NOT_ATTEMPTED. */
+  readonly retryOffset?: number
+  /** The leader epoch of the first partition. Another one fails likewise. */
+  readonly leaderEpoch?: number
+}
+
 /** Returns why a topic is not the one that the author of a change has seen, or null. */
 export function unmetCondition(
   topic: TopicImage,
-  { id = topic.id, indexes }: TopicCondition = {},
+  { id = topic.id, indexes, retryOffset, leaderEpoch }: Expected = {},
 ): Outcome | null {
   if (id !== topic.id) {
     const text = 'The topic was deleted and created again, so nothing has changed.'
     return errorOutcome(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text)
+  }
+  if (
+    (retryOffset !== undefined && retryOffset !== Number(topic.configs.get(RETRY_OFFSET) ?? 0)) ||
+    (leaderEpoch !== undefined && leaderEpoch !== topic.partitions.get(0)?.leaderEpoch)
+  ) {
+    return errorOutcome(ErrorCode.OPERATION_NOT_ATTEMPTED, 'The dead jobs have changed meanwhile.')
   }
   const own = topic.configs.get('table.indexes')?.match(/[^,\s]+/g) ?? []
   if (indexes === undefined || indexes.toSorted().join() === own.toSorted().join()) return null
@@ -59,6 +75,10 @@ export function tableRecords(
   const invalid = (text: string): Outcome => errorOutcome(ErrorCode.INVALID_CONFIG, text)
   if (TOPIC_ROLES.has(name)) return invalid(`The internal topic ${name} cannot be a table.`)
   if (before !== null) {
+    // Its reads hide expired keys without a tombstone, so those would come back (INV-127).
+    const readOnly = writeRefusal(image, topic?.id ?? '')
+    if (readOnly !== null && (after.ttlMs || Infinity) > (before.ttlMs || Infinity))
+      return invalid(`Cannot extend table.ttl.ms of a read-only table. ${readOnly}.`)
     const text = `table.conflicts of ${name} is ${before.conflicts}, and cannot change.`
     return before.conflicts === after.conflicts ? [] : invalid(text)
   }

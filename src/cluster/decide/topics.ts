@@ -11,22 +11,13 @@ import { linkRemovalRecords } from '../links/state.ts'
 import { Placer } from '../placement/placer.ts'
 import type { EpochMembers, MetadataRecord } from '../records.ts'
 import { settledOn } from '../records.ts'
-import {
-  AUDIT_READ_ONLY,
-  collisionKey,
-  isRegistryTopic,
-  METADATA_TOPIC,
-  OFFSETS_TOPIC,
-  QUEUE_STATE_TOPIC,
-  TRANSACTIONS_TOPIC,
-  validateTopicName,
-} from '../topic-name.ts'
+import { AUDIT_READ_ONLY, collisionKey, METADATA_TOPIC, validateTopicName } from '../topic-name.ts'
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
 import { forkRemovalRecords } from './history.ts'
-import { REGISTRY_OWNED, withPinnedSettings, deadJobsTopicsOf } from './internal-topics.ts'
+import { deadJobsTopicsOf, shapeRefusal, withPinnedSettings } from './internal-topics.ts'
 import { movableOf } from './moves/movable.ts'
 import { icebergRemovalRecords } from '../iceberg-rules.ts'
-import { unmarkRecords, unmetCondition } from './tables.ts'
+import { unmarkRecords, unmetCondition, type Expected } from './tables.ts'
 import { serviceRecords } from './service-rules.ts'
 import { modeRemovalRecords } from './storage-mode.ts'
 
@@ -72,6 +63,8 @@ export const notCreated = (name: string, { code, message }: Outcome): CreatedTop
 export interface TopicReference {
   readonly name: string | null
   readonly topicId: string | null
+  /** The conditions of a deletion. */
+  readonly expected?: Expected
 }
 
 /** A request to add partitions. `assignments` is null or has one item per new partition. */
@@ -441,8 +434,9 @@ export const deleteTopics = (
     }
     // The result for the topic's name already reports the error.
     if (topicId !== null && names.has(topic.name)) return []
-    if (topic.name === AUDIT_TOPIC) return [{ ...AUDIT_READ_ONLY, ...known }]
-    if (isRegistryTopic(topic)) return [{ ...REGISTRY_OWNED, ...known }]
+    const refusal =
+      shapeRefusal(image, topic, 'delete') ?? unmetCondition(topic, reference.expected)
+    if (refusal !== null) return [{ ...refusal, ...known }]
     entries.push([
       { kind: 'removeTopic', topicId: topic.id },
       raiseFirstEpoch(image, topic, floors),
@@ -477,10 +471,11 @@ const validateNewPartitions = (
       `The topic '${request.name}' does not exist.`,
     )
   }
-  const unmet = unmetCondition(topic, request) ?? growthRefusal(image, topic.id)
-  if (unmet !== null) return unmet
-  if (topic.name === AUDIT_TOPIC) return AUDIT_READ_ONLY
-  if (isRegistryTopic(topic)) return REGISTRY_OWNED
+  const refusal =
+    unmetCondition(topic, request) ??
+    growthRefusal(image, topic.id) ??
+    shapeRefusal(image, topic, 'add partitions to')
+  if (refusal !== null) return refusal
   const currentCount = topic.partitions.size
   if (request.count <= currentCount) {
     const message =
@@ -488,18 +483,6 @@ const validateNewPartitions = (
         ? `Topic already has ${currentCount} partition(s).`
         : `The topic ${request.name} currently has ${currentCount} partition(s); ` +
           `${request.count} would not be an increase.`
-    return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
-  }
-  if (topic.name === OFFSETS_TOPIC && !image.isAlone) {
-    return errorOutcome(
-      ErrorCode.INVALID_PARTITIONS,
-      `Cannot add partitions to ${OFFSETS_TOPIC} in a cluster of several brokers: ` +
-        'groups would lose their committed offsets.',
-    )
-  }
-  if (topic.name === TRANSACTIONS_TOPIC || topic.name === QUEUE_STATE_TOPIC) {
-    const users = topic.name === TRANSACTIONS_TOPIC ? 'producers' : 'share groups'
-    const message = `Cannot add partitions to ${topic.name}: ${users} would lose their state.`
     return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
   }
   if (policy.replication(topic.configs).table) {

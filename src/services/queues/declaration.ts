@@ -10,7 +10,7 @@ import { onDemand, type OnDemand } from '../../broker/assembly/on-demand.ts'
 import { QUEUE_STATE_TOPIC } from '../../cluster/topic-name.ts'
 import { lazy } from '../../flow/lazy.ts'
 import type { GroupParts } from '../groups/declaration.ts'
-import { LEASE, SETTLE } from './broker/http/methods.ts'
+import { DROP, LEASE, SETTLE } from './broker/http/methods.ts'
 import type * as loaded from './broker/http/service.ts'
 import { shareGroupHeartbeatApi } from './broker/kafka/76-share-group-heartbeat.ts'
 import { shareGroupDescribeApi } from './broker/kafka/77-share-group-describe.ts'
@@ -61,5 +61,6 @@ export const queueService: Declaration<QueueParts, GroupParts> = {
   serve(peers, { queues }) {
     peers.handle(LEASE, (sent, _, signal) => queues.with((own) => own.leases.lease(sent, signal)))
     peers.handle(SETTLE, (sent) => queues.with((own) => own.leases.settle(sent)))
+    peers.handle(DROP, (sent) => queues.with((own) => own.dead.dropHere(sent)))
   },
 }

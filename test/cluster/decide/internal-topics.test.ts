@@ -34,6 +34,32 @@ test.each(['reconcile', 'register'])('%s makes an existing offsets topic durable
   expect(it.partition().quorum.write).toBe(1)
 })
 
+test('an offsets topic that retention could empty becomes compacted', async () => {
+  const it = await withOldOffsets({ 'cleanup.policy': 'delete' })
+  await it.reconcile()
+  expect(it.image().topicByName(OFFSETS_TOPIC)?.configs.get('cleanup.policy')).toBe('compact')
+})
+
+test('existing dead jobs of a diskless topic become tiered and durable', async () => {
+  const it = await withOldOffsets({ 'ack.after': 'memory' })
+  const [name, topicId] = ['__dead_jobs.0', '00000000-0000-4000-8000-00000000fffe']
+  const config = { kind: 'config', owner: 'topic' } as const
+  const ownerId = it.image().topicByName('t')?.id ?? ''
+  await it.log.propose(
+    encodeEntry([
+      { ...config, ownerId, name: 'storage.mode', value: 'bucket' },
+      { kind: 'topic', topicId, name },
+      { ...config, ownerId: topicId, name: 'queue.topic', value: 't' },
+      { ...config, ownerId: topicId, name: 'ack.after', value: 'memory' },
+      { kind: 'partition', topicId, ...it.partition() },
+    ]),
+  )
+  await it.reconcile()
+  const values = it.settings.topic(it.image().topicByName(name)?.configs ?? new Map())
+  expect(values).toMatchObject({ isArchiving: true, ackAfter: 'fsync' })
+  expect(it.partition(name).quorum).toEqual({ write: 2, seal: 2 })
+})
+
 test('the values that an administrator has set on the topic stay', async () => {
   const it = await withOldOffsets({ 'replication.mode': 'available', 'write.caching': 'true' })
   await it.reconcile()

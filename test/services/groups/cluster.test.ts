@@ -131,5 +131,5 @@ test('the offsets topic of a cluster cannot grow', () =>
       topics,
       timeoutMs: 5_000,
     })
-    expect(results[0]?.errorMessage).toContain('committed offsets')
+    expect(results[0]?.errorMessage).toContain('would lose the state')
   }))

@@ -1,5 +1,6 @@
 // Tables, schemas and queues on a mirror, and after their topics have changed sides.
 import { expect, test } from 'vitest'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { scopedConfigs } from '../../../src/cluster/scopes.ts'
 import type { Settlement } from '../../../src/services/queues/ports/queues.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
@@ -86,6 +87,19 @@ test('Siblings survive a promotion, and the fenced table still serves reads', ()
     expect(await table.get('brief')).toBeNull()
     await reverse(east, west)
     expect((await table.entry('k'))?.values.map(({ bytes }) => text(bytes))).toEqual(['z'])
+  }))
+
+test('Neither a mirror nor a fenced table can bring back the keys that it has hidden', () =>
+  regions(SMALL, async (east, west) => {
+    await SimTable.create(east, { configs: { 'table.ttl.ms': '60000' } })
+    const setTtl = ({ client }: SimCluster, ms: string): Promise<number> =>
+      configureGroup(client, { 'table.ttl.ms': ms }, { resourceType: 2, resourceName: 'table' })
+    await link(west, east)
+    const codes = [await setTtl(west, '0'), await setTtl(west, '60001')]
+    await end(west, 'promote')
+    codes.push(await setTtl(east, '0'))
+    expect(codes).toEqual(Array(3).fill(ErrorCode.INVALID_CONFIG))
+    expect([await setTtl(east, '1000'), await setTtl(west, '0')]).toEqual([0, 0])
   }))
 
 const register = (cluster: SimCluster, name: string) =>

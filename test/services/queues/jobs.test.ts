@@ -331,6 +331,23 @@ test.each([300, 600, 900, 1200, 1500])('A job given up %i ms before a loss is re
   }),
 )
 
+test.each([300, 1500, 6000])('A job of a diskless topic given up %i ms ago is restored', (ms) =>
+  Yard.run(
+    { settings: ARCHIVING, configs: { 'storage.mode': 'bucket' } },
+    async (yard, cluster) => {
+      const queue = yard.queue()
+      await yard.produce(['a', 'b'])
+      await reject(queue, 1)
+      await cluster.sleep(5000)
+      await reject(queue, 1)
+      await cluster.sleep(ms)
+      await restore(cluster)
+      const jobs = [...(await queue.receive({ waitMs: 5000 })), ...(await queue.deadJobs()).jobs]
+      expect(new Set(jobs.map((job) => job.text()))).toEqual(new Set(['a', 'b']))
+    },
+  ),
+)
+
 test.each([600, 900, 1200])('A job that died again %i ms before a loss is restored', (ms) =>
   Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
     const queue = yard.queue()

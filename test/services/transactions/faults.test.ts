@@ -1,8 +1,8 @@
 // Transactions through failovers, late messages and lost state, on simulated clusters.
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { TRANSACTIONS_TOPIC } from '../../../src/cluster/topic-name.ts'
+import { TOPIC_ROLES, TRANSACTIONS_TOPIC } from '../../../src/cluster/topic-name.ts'
 import type { MarkerWrite } from '../../../src/services/transactions/broker/methods.ts'
 import { Api } from '../../broker/requests.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
@@ -232,7 +232,9 @@ describe('A hanging transaction', () => {
       const producer = await it.producer(2)
       await producer.send(it.topic, 'a', ALL)
       const body = { topicNames: [TRANSACTIONS_TOPIC], timeoutMs: 5000 }
-      await cluster.client.call(1, Api.deleteTopics, 5, body)
+      // An older controller allows this.
+      const isInternal = vi.spyOn(TOPIC_ROLES, 'has').mockReturnValue(false)
+      await cluster.client.call(1, Api.deleteTopics, 5, body).finally(() => isInternal.mockRestore())
       await cluster.sleep(2500)
       for (const partition of ALL) expect(await it.read(partition)).toEqual({ values: [], lag: 0 })
       expect(await producer.end(true)).toBe(ErrorCode.INVALID_PRODUCER_ID_MAPPING)

@@ -2,6 +2,7 @@
 import { DISKLESS } from '../diskless/scenarios.ts'
 import { ADMISSION_SCENARIOS } from './admission.ts'
 import { CUT_OFF } from './cut-off.ts'
+import { DEAD_JOB_SCENARIOS } from './dead-jobs.ts'
 import { DUPLICATES } from './duplicates.ts'
 import { FULL_FOLLOWERS } from './full-followers.ts'
 import { GAUGE_SCENARIOS } from './gauges.ts'
@@ -32,5 +33,6 @@ export const DIRECTED: Scenarios = {
   ...DUPLICATES,
   ...PARTIAL_ABORTS,
   ...CUT_OFF,
+  ...DEAD_JOB_SCENARIOS,
   ...DISKLESS,
 }

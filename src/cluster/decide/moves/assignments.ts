@@ -11,7 +11,8 @@ import { leastBy } from '../../placement/copysets.ts'
 import { isEligible, Placer } from '../../placement/placer.ts'
 import type { MetadataRecord } from '../../records.ts'
 import { sameIds } from '../../records.ts'
-import { replicasWanted, TRANSACTIONS_TOPIC } from '../../topic-name.ts'
+import { TRANSACTIONS_TOPIC } from '../../topic-name.ts'
+import { replicasWanted } from '../internal-topics.ts'
 import type { Located } from '../epochs.ts'
 import { movableOf } from './movable.ts'
 import { validateAssignment } from '../topics.ts'
@@ -224,7 +225,7 @@ export const setReplicationFactor = (
   if (conflict !== null) throw invalid(conflict)
   const { scatterWidth } = policy.cluster()
   const eligible = image.brokers().filter(isEligible).length
-  if (factor < Math.min(replicasWanted(topic, policy.cluster()), eligible)) {
+  if (factor < Math.min(replicasWanted(image, topic, policy.cluster()), eligible)) {
     const prefix = name === TRANSACTIONS_TOPIC ? 'transaction.state.log' : 'offsets.topic'
     throw invalid(`the controller would add them again; lower ${prefix}.replication.factor`)
   }

@@ -33,6 +33,14 @@ const CORRECTIONS: Corrections = {
         ? OK
         : result
     }),
+  alterConfigs: (results, [changes], { after }) =>
+    results.map((result, at) => {
+      const { expected, steps = [] } = changes[at] ?? {}
+      if (result.code !== ErrorCode.OPERATION_NOT_ATTEMPTED) return result
+      const configs = after.topicById(expected?.id ?? '')?.configs
+      const isMade = steps.every(({ name, value }) => configs?.get(name) === value)
+      return expected?.retryOffset !== undefined && isMade ? { ...result, ...OK } : result
+    }),
   createTopics: (results, [topics, validateOnly], { before, after }) =>
     results.map((result) => {
       const { name, code } = result

@@ -93,7 +93,8 @@ export interface Settlement {
 /**
  * The outcomes of a settlement:
  *
- *   done          The action is applied. Except for an extension, it is durable.
+ *   done          The action is applied. Except for an extension, it is durable. A job that it
+ *                 gives up is among the dead jobs.
  *   expired       The lease has ended, so nothing changed. An earlier request may have settled it.
  *   invalid       This queue issued no such receipt.
  *   refused       The group's settings forbid extensions, or an older broker would ignore a delay.

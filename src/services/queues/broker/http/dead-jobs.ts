@@ -1,52 +1,72 @@
 // Lists, sends back and drops the dead jobs of queues, from any broker. A queue's dead jobs are
 // the records of its hidden topic from the retry offset on (cluster/decide/internal-topics.ts).
+//
+// A retry and a drop are each one change of the metadata, on the condition that the topic and its
+// retry offset are still those that were counted. So each job is sent back or dropped by exactly
+// one call, which reports it (INV-126).
+import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../base/error-codes.ts'
-import { OperatingError } from '../../../../base/errors.ts'
+import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { Core } from '../../../../broker/assembly/core.ts'
 import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
+import { hasCode, leaderOf } from '../../../../broker/cluster-log/partition-lookup.ts'
+import { atBroker } from '../../../../broker/cluster-log/serve-method.ts'
 import { ConfigOperation, ResourceType } from '../../../../cluster/decide/configs.ts'
+import { HISTORY_LEVEL, hasLevel } from '../../../../cluster/decide/features.ts'
 import { RETRY_OFFSET } from '../../../../cluster/decide/internal-topics.ts'
 import type { Outcome } from '../../../../cluster/decision.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { checkWritable } from '../../../../cluster/links/rules.ts'
-import { baseOffset, batchLength, recordCount } from '../../../../record/header.ts'
-import { readBatch } from '../../../../record/reader.ts'
+import { baseOffset, recordCount } from '../../../../record/header.ts'
 import { GAP_OFFSETS_MIN } from '../../../../tier/bucket/offset-gap.ts'
 import { sizeOf, type Range } from '../../core/spans.ts'
 import { Step } from '../../core/state/shard.ts'
 import type { DeadJob, DeadJobs, QueueCall } from '../../ports/queues.ts'
-import { deadJobOf, deadJobsTopic } from '../leader/dead-jobs.ts'
+import { deadJobOf, deadJobsTopic, readLetters, readPage } from '../leader/dead-jobs.ts'
 import { requireCoordinator } from '../state/client.ts'
 import { boundsOf } from '../state/progress.ts'
 import type { QueueStates } from '../state/states.ts'
+import { DROP, type DropRequest, type Dropped } from './methods.ts'
 
 /** Dependencies of DeadJobKeeper. */
 export interface DeadJobKeeperDeps extends Pick<
   Core,
-  'ports' | 'member' | 'settings' | 'supervisor'
+  'ports' | 'member' | 'settings' | 'supervisor' | 'partitions'
 > {
   readonly log: ClusterLog
   readonly queueStates: Pick<QueueStates, 'service'>
 }
 
-/** The size of one read, and of the values after which a page ends. */
+/** The size of the values after which a page ends. */
 const PAGE_BYTES = MiB
-const DECOMPRESSED_MAX = 512 * MiB
 /** The time between two checks whether the jobs that were sent back are done. */
 const CHECK_MS = 10_000
 /** Maximum number of remembered checks. A full table is cleared. */
 const CHECKS_MAX = 10_000
+/** Maximum attempts of a call that other changes overtake. */
+const ATTEMPTS_MAX = 8
+/** The time limit of a drop at the leader. It covers the election of a controller. */
+const DROP_MS = 20_000
+/** These errors have changed nothing, and end with newer metadata. */
+const OVERTAKEN: readonly number[] = [
+  ErrorCode.OPERATION_NOT_ATTEMPTED,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+]
 
 /** The dead jobs of a queue at one moment. */
 interface Kept {
   readonly topic: TopicImage
+  readonly retryOffset: number
   readonly logStart: number
   readonly dead: Range
 }
 
 function check(outcome: Outcome | undefined): void {
   if (outcome?.code === ErrorCode.NONE) return
+  if (outcome && OVERTAKEN.includes(outcome.code)) throw new KafkaError(outcome.code, 'Overtaken')
   throw new OperatingError('retry', `Cannot change the dead jobs: ${outcome?.message ?? 'retry'}`)
 }
 
@@ -86,74 +106,106 @@ export class DeadJobKeeper {
     return topic
   }
 
-  async list(
+  list(
     queue: QueueCall,
     page: { readonly from: number; readonly limit: number },
   ): Promise<DeadJobs> {
-    const kept = await this.#find(queue)
-    if (kept === null) return { count: 0, retrying: 0, jobs: [], next: null }
-    const { topic, dead } = kept
-    const [count, retrying] = await Promise.all([
-      this.#count(topic, dead),
-      this.#retrying(queue, kept),
-    ])
-    const source = { compression: this.#deps.ports.compression, decompressedMax: DECOMPRESSED_MAX }
-    const jobs: DeadJob[] = []
-    let bytes = 0
-    for (let from = Math.max(dead.from, page.from); from < dead.to;) {
-      const { batches, to } = await this.#read(topic, from)
-      for (const batch of batches) {
-        for (const record of readBatch(batch, 0, source)) {
-          if (record.offset < from || record.offset >= dead.to) continue
-          if (jobs.length === page.limit || bytes >= PAGE_BYTES) {
-            return { count, retrying, jobs, next: record.offset }
-          }
-          jobs.push(deadJobOf(record))
-          for (const { key, value } of [record, ...record.headers]) {
-            bytes += (key?.length ?? 0) + (value?.length ?? 0)
-          }
+    const none: DeadJobs = { count: 0, retrying: 0, jobs: [], next: null }
+    return this.#withKept(queue, none, async (kept) => {
+      const { topic, dead } = kept
+      const [count, retrying] = await Promise.all([
+        this.#count(topic, dead),
+        this.#retrying(queue, kept),
+      ])
+      const jobs: DeadJob[] = []
+      let bytes = 0
+      const range = { from: Math.max(dead.from, page.from), to: dead.to }
+      for await (const record of readLetters(this.#deps, topic.id, range)) {
+        if (jobs.length === page.limit || bytes >= PAGE_BYTES) {
+          return { count, retrying, jobs, next: record.offset }
+        }
+        jobs.push(deadJobOf(record))
+        for (const { key, value } of [record, ...record.headers]) {
+          bytes += (key?.length ?? 0) + (value?.length ?? 0)
         }
       }
-      from = to
+      return { count, retrying, jobs, next: null }
+    })
+  }
+
+  retry(queue: QueueCall): Promise<number> {
+    const { member, ports } = this.#deps
+    return this.#withKept(queue, 0, async ({ topic, retryOffset, dead }) => {
+      if (sizeOf(dead) === 0) return 0
+      checkWritable(member.image(), topic.id)
+      assert(dead.to > retryOffset, 'A retry offset only rises')
+      const jobs = await this.#count(topic, dead)
+      const change = {
+        resourceType: ResourceType.TOPIC,
+        resourceName: topic.name,
+        steps: [{ name: RETRY_OFFSET, operation: ConfigOperation.SET, value: String(dead.to) }],
+        expected: { id: topic.id, retryOffset },
+      }
+      check((await member.controller.alterConfigs([change], false))[0])
+      const fields = { group: queue.group, topic: queue.topic, jobs }
+      ports.telemetry.log('info', 'dead jobs sent back', fields)
+      return jobs
+    })
+  }
+
+  drop(queue: QueueCall): Promise<number | null> {
+    const { member, ports } = this.#deps
+    return this.#withKept<number | null>(queue, 0, async (kept) => {
+      const { topic, retryOffset, dead } = kept
+      checkWritable(member.image(), topic.id)
+      if ((await this.#retrying(queue, kept)) > 0) return null
+      const counted = await this.#count(topic, dead)
+      const end = await this.#delete(topic, { topicId: topic.id, retryOffset })
+      const jobs = counted + Math.max(0, end - dead.to)
+      const fields = { group: queue.group, topic: queue.topic, jobs }
+      ports.telemetry.log('warn', 'dead jobs dropped', fields)
+      return jobs
+    })
+  }
+
+  /** Serves `DROP`. Only the leader learns of the jobs that die until the topic is deleted. */
+  async dropHere({ topicId, retryOffset }: DropRequest): Promise<Dropped> {
+    const { member, partitions } = this.#deps
+    const leader = await leaderOf(partitions, { topicId, partition: 0 })
+    const expected = { retryOffset, leaderEpoch: leader.leaderEpoch }
+    check((await member.controller.deleteTopics([{ name: null, topicId, expected }]))[0])
+    return { end: leader.offsets.highWatermark }
+  }
+
+  /** Deletes the topic. Returns its last end, or 0 if its leader may be too old to tell. */
+  async #delete(topic: TopicImage, request: DropRequest): Promise<number> {
+    const { member, ports } = this.#deps
+    const { peers, controller } = member
+    const leader = topic.partitions.get(0)?.leader ?? -1
+    if (leader !== peers.selfId && !hasLevel(member.image(), HISTORY_LEVEL)) {
+      const expected = { retryOffset: request.retryOffset }
+      check((await controller.deleteTopics([{ name: null, topicId: topic.id, expected }]))[0])
+      return 0
     }
-    return { count, retrying, jobs, next: null }
+    const dropped = await atBroker({ peers, clock: ports.clock }, leader, DROP, request, DROP_MS)
+    if (dropped !== null) return dropped.end
+    throw new OperatingError(
+      'fenced',
+      `Broker ${leader} did not respond, but may have dropped them`,
+    )
   }
 
-  async retry(queue: QueueCall): Promise<number> {
-    const { member, log, ports } = this.#deps
-    const kept = await this.#find(queue)
-    if (kept === null || sizeOf(kept.dead) === 0) return 0
-    checkWritable(member.image(), kept.topic.id)
-    const jobs = await this.#count(kept.topic, kept.dead)
-    const steps = [
-      { name: RETRY_OFFSET, operation: ConfigOperation.SET, value: String(kept.dead.to) },
-    ]
-    const change = { resourceType: ResourceType.TOPIC, resourceName: kept.topic.name, steps }
-    check((await member.controller.alterConfigs([change], false))[0])
-    await log.fresh.catchUp()
-    ports.telemetry.log('info', 'dead jobs sent back', {
-      group: queue.group,
-      topic: queue.topic,
-      jobs,
-    })
-    return jobs
-  }
-
-  async drop(queue: QueueCall): Promise<number | null> {
-    const { member, log, ports } = this.#deps
-    const kept = await this.#find(queue)
-    if (kept === null) return 0
-    checkWritable(member.image(), kept.topic.id)
-    if ((await this.#retrying(queue, kept)) > 0) return null
-    const jobs = await this.#count(kept.topic, kept.dead)
-    check((await member.controller.deleteTopics([{ name: null, topicId: kept.topic.id }]))[0])
-    await log.fresh.catchUp()
-    ports.telemetry.log('warn', 'dead jobs dropped', {
-      group: queue.group,
-      topic: queue.topic,
-      jobs,
-    })
-    return jobs
+  /** Runs `use` on the present dead jobs, and again if another change has overtaken it. */
+  async #withKept<T>(queue: QueueCall, none: T, use: (kept: Kept) => Promise<T>): Promise<T> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      try {
+        const kept = await this.#find(queue)
+        return kept === null ? none : await use(kept)
+      } catch (error) {
+        if (!hasCode(error, ...OVERTAKEN)) throw error
+      }
+    }
+    throw new OperatingError('retry', 'The dead jobs or their leader keep changing: retry')
   }
 
   #retryOffsetOf({ configs }: TopicImage): number {
@@ -166,8 +218,9 @@ export class DeadJobKeeper {
     const topic = this.topicOf(queue)
     if (topic === undefined) return null
     const { start, end } = await log.bounds({ topicId: topic.id, partition: 0 })
-    const from = Math.min(Math.max(start, this.#retryOffsetOf(topic)), end)
-    return { topic, logStart: start, dead: { from, to: end } }
+    const retryOffset = this.#retryOffsetOf(topic)
+    const from = Math.min(Math.max(start, retryOffset), end)
+    return { topic, retryOffset, logStart: start, dead: { from, to: end } }
   }
 
   /** Counts the jobs that were sent back and are not settled. */
@@ -189,26 +242,11 @@ export class DeadJobKeeper {
   async #count(topic: TopicImage, range: Range): Promise<number> {
     let [count, from] = [0, range.from]
     while (range.to - from >= GAP_OFFSETS_MIN) {
-      const { batches, to } = await this.#read(topic, from)
+      const { batches, to } = await readPage(this.#deps.log, topic.id, from)
       for (const batch of batches)
         if (baseOffset(batch, 0) < range.to) count += recordCount(batch, 0)
       from = to
     }
     return count + Math.max(0, range.to - from)
-  }
-
-  /** Returns copies of the batches from an offset below the end on. */
-  async #read({ id }: TopicImage, from: number): Promise<{ batches: Uint8Array[]; to: number }> {
-    const request = { from, bytesMax: PAGE_BYTES, waitMs: 0 }
-    const read = await this.#deps.log.read({ topicId: id, partition: 0 }, request)
-    const batches: Uint8Array[] = []
-    for (const part of read.parts) {
-      for (let at = 0; at < part.length; at += batchLength(part, at)) {
-        batches.push(new Uint8Array(part.subarray(at, at + batchLength(part, at))))
-      }
-    }
-    read.release()
-    if (read.nextOffset > from) return { batches, to: read.nextOffset }
-    throw new OperatingError('retry', 'The dead jobs cannot be read now: retry')
   }
 }

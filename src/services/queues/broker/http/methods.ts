@@ -1,5 +1,5 @@
-// The calls with which a broker leases and settles records at their leader. Both use one channel,
-// so an `undo` cannot overtake the lease that it ends.
+// The calls with which a broker leases, settles and drops jobs at their leader. All use one
+// channel, so an `undo` cannot overtake the lease that it ends.
 import { peerMethod } from '../../../../peer/methods.ts'
 import type { PeerMethod } from '../../../../peer/peers.ts'
 import type { Field } from '../../../../wire/schema.ts'
@@ -36,6 +36,17 @@ export interface SettleRequest extends QueueId {
 /** One outcome for each lease of the request. */
 export interface Settled {
   readonly outcomes: readonly QueueOutcome[]
+}
+
+/** The dead jobs that a broker has seen, and wants to drop. */
+export interface DropRequest {
+  readonly topicId: string
+  readonly retryOffset: number
+}
+
+/** The last high watermark of a deleted topic. */
+export interface Dropped {
+  readonly end: number
 }
 
 const QUEUE: readonly Field[] = [
@@ -92,4 +103,14 @@ export const SETTLE: PeerMethod<SettleRequest, Settled> = peerMethod(
   ['SettleLeases', 116, 'forward'],
   [...QUEUE, ['leases', '[]struct', { fields: SETTLEMENT }]],
   [['outcomes', '[]string']],
+)
+
+/** Deletes a topic of dead jobs at its leader, unless its retry offset has changed. */
+export const DROP: PeerMethod<DropRequest, Dropped> = peerMethod(
+  ['DropDeadJobs', 117, 'forward'],
+  [
+    ['topicId', 'uuid'],
+    ['retryOffset', 'int64'],
+  ],
+  [['end', 'int64']],
 )

@@ -35,14 +35,14 @@ const LEASE_SETTING = 'group.share.max.record.lock.duration.ms'
 /** Implements the Queues port. */
 export class HttpQueues implements Queues {
   readonly leases: Leases
+  readonly dead: DeadJobKeeper
   readonly #deps: HttpQueuesDeps
-  readonly #dead: DeadJobKeeper
   #receives = 0
 
   constructor(deps: HttpQueuesDeps) {
     this.#deps = deps
     this.leases = new Leases(deps)
-    this.#dead = new DeadJobKeeper(deps)
+    this.dead = new DeadJobKeeper(deps)
   }
 
   async receive(queue: QueueCall, limits: ReceiveLimits, signal: AbortSignal): Promise<Received> {
@@ -56,7 +56,7 @@ export class HttpQueues implements Queues {
       ...ports,
       waits: log.waits,
       topic: () => this.#topic(queue),
-      retries: () => this.#dead.retries(queue),
+      retries: () => this.dead.retries(queue),
       lease: (request: LeaseRequest, ended: AbortSignal) => this.#lease(request, ended),
       undo: (leader: number, request: LeaseRequest) => void this.#undo(leader, request),
     }
@@ -78,8 +78,8 @@ export class HttpQueues implements Queues {
     })
     const isRetry = ({ holder }: Lease): boolean => holder.startsWith(RETRY_HOLDER)
     const hasRetries = named.some(isRetry)
-    if (hasRetries && this.#dead.topicOf(queue) === undefined) await log.fresh.catchUp()
-    const dead = hasRetries ? this.#dead.topicOf(queue) : undefined
+    if (hasRetries && this.dead.topicOf(queue) === undefined) await log.fresh.catchUp()
+    const dead = hasRetries ? this.dead.topicOf(queue) : undefined
     const mayDelay = jobsFault(member.image(), settings.broker.finalizesFeatures) === null
     const leases = named.flatMap((lease) => {
       const topic = isRetry(lease) ? dead : own
@@ -103,17 +103,17 @@ export class HttpQueues implements Queues {
 
   async deadJobs(queue: QueueCall, page: Parameters<Queues['deadJobs']>[1]): Promise<DeadJobs> {
     await this.#check(queue)
-    return this.#dead.list(queue, page)
+    return this.dead.list(queue, page)
   }
 
   async retryDead(queue: QueueCall): Promise<number> {
     await this.#check(queue)
-    return this.#dead.retry(queue)
+    return this.dead.retry(queue)
   }
 
   async dropDead(queue: QueueCall): Promise<number | null> {
     await this.#check(queue)
-    return this.#dead.drop(queue)
+    return this.dead.drop(queue)
   }
 
   /** Validates a call, and returns its topic. */

@@ -2,14 +2,23 @@
 // key, value and headers of its job, and one more header with the job's origin and fate as JSON.
 // That header comes last, so a producer cannot forge it.
 import { hex } from '../../../../base/bytes.ts'
-import { FormatError } from '../../../../base/errors.ts'
+import { FormatError, OperatingError } from '../../../../base/errors.ts'
+import { MiB } from '../../../../base/units.ts'
+import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
+import type { Compression } from '../../../../ports/compression.ts'
 import type { Crypto } from '../../../../ports/crypto.ts'
 import type { NewRecord } from '../../../../record/builder.ts'
+import { batchLength } from '../../../../record/header.ts'
+import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
+import type { Range } from '../../core/spans.ts'
 import { DEAD_JOBS_PREFIX, type DeadJob, type Job } from '../../ports/queues.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 const HEADER = '__dead_job'
+
+/** The batches passed a smaller limit when they were produced. */
+export const DECOMPRESSED_MAX: number = 512 * MiB
 
 /** Returns the name of the topic that holds the dead jobs of a queue. */
 export function deadJobsTopic(
@@ -38,4 +47,43 @@ export function deadJobOf({
   }
   const fate = JSON.parse(decoder.decode(last.value)) as DeadJob
   return { ...fate, key, value, headers: headers.slice(0, -1) }
+}
+
+/** Returns copies of the next batches from an offset below the end on. */
+export async function readPage(
+  log: ClusterLog,
+  topicId: string,
+  from: number,
+): Promise<{ batches: Uint8Array[]; to: number }> {
+  const read = await log.read({ topicId, partition: 0 }, { from, bytesMax: MiB, waitMs: 0 })
+  const batches: Uint8Array[] = []
+  for (const part of read.parts) {
+    for (let at = 0; at < part.length; at += batchLength(part, at)) {
+      batches.push(new Uint8Array(part.subarray(at, at + batchLength(part, at))))
+    }
+  }
+  read.release()
+  if (read.nextOffset > from) return { batches, to: read.nextOffset }
+  throw new OperatingError('retry', 'The dead jobs cannot be read now: retry')
+}
+
+/** Yields the records in a range of a topic of dead jobs. */
+export async function* readLetters(
+  {
+    log,
+    ports,
+  }: { readonly log: ClusterLog; readonly ports: { readonly compression: Compression } },
+  topicId: string,
+  range: Range,
+): AsyncGenerator<BatchRecord> {
+  const source = { compression: ports.compression, decompressedMax: DECOMPRESSED_MAX }
+  for (let { from } = range; from < range.to;) {
+    const { batches, to } = await readPage(log, topicId, from)
+    for (const batch of batches) {
+      for (const record of readBatch(batch, 0, source)) {
+        if (record.offset >= from && record.offset < range.to) yield record
+      }
+    }
+    from = to
+  }
 }

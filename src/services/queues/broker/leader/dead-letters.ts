@@ -1,6 +1,6 @@
 // Writes rejected and exhausted records to a group's dead-letter topic, in the format of KIP-1191,
 // or to their queue's topic of dead jobs. A letter is written at least once: a failover between its
-// append and the archiving repeats it.
+// append and the archiving repeats it. A leader looks among the dead jobs before it repeats one.
 //
 // The broker writes with its own authority. A dead-letter topic must therefore opt in, and only a
 // user who may write to it can name it (broker/dead-letter-rights.ts).
@@ -22,7 +22,7 @@ import { foreignClusters } from '../../../schemas/ports/origins.ts'
 import type { Mark, Span } from '../../core/spans.ts'
 import type { DeadJob } from '../../ports/queues.ts'
 import { groupSettings, type QueueLeaderDeps } from './context.ts'
-import { deadJobOf, deadJobsTopic, letterOf } from './dead-jobs.ts'
+import { DECOMPRESSED_MAX, deadJobOf, deadJobsTopic, letterOf, readLetters } from './dead-jobs.ts'
 import { READ_BYTES, offeredBatches } from './read-ahead.ts'
 
 const ENABLE = 'errors.deadletterqueue.group.enable'
@@ -35,8 +35,8 @@ const EXHAUSTED = 'Offset delivery count exceeded the threshold.'
 const HEADER_OVERHEAD_BYTES = 10
 /** The size of one append, unless the topic allows less or one letter is larger. */
 const BATCH_BYTES_MAX = MiB
-/** The batches passed a smaller limit when they were produced. */
-const DECOMPRESSED_MAX = 512 * MiB
+/** The newest dead jobs among which a leader looks for those of an interrupted attempt. */
+const SEARCHED_MAX = 10_000
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -75,14 +75,14 @@ interface Discard {
 
 /**
  * Appends one batch of letters for the first of the `due` offsets, and returns the offset below
- * which all are durable. `keeps` selects the topic of dead jobs. Throws an error whose message
- * tells the operator what to change.
+ * which all are durable. `keeps` selects the topic of dead jobs. `isRepeated` means that an earlier
+ * attempt may have stored some. Throws an error whose message tells the operator what to change.
  */
 export async function writeDeadLetters(
   deps: QueueLeaderDeps,
   source: Source,
   due: readonly Span[],
-  keeps: boolean,
+  { keeps, isRepeated }: { readonly keeps: boolean; readonly isRepeated: boolean },
 ): Promise<number> {
   const { ports, settings, log } = deps
   const { groupId, leader, signal } = source
@@ -94,6 +94,7 @@ export async function writeDeadLetters(
     keeps || group.deadLettersCopy
       ? await readOriginals(deps, source, due[0]?.from ?? 0)
       : noOriginals(Infinity)
+  const stored = keeps && isRepeated ? await newestJobs(deps, topic) : null
   const timestampMs = Math.floor(ports.clock.wallMs())
   const origins = originsOf(deps.member.image(), leader.topic)
   const letters: NewRecord[] = []
@@ -105,16 +106,37 @@ export async function writeDeadLetters(
       const found = originals.find(at)
       const original = found && forCopy(found, foreignClusters(origins, leader.index, found))
       const discard = { at, mark, original, timestampMs }
-      const letter = (keeps ? jobLetter : kafkaLetter)(source, discard)
-      room -= sizeOf(letter)
-      if (room < 0 && letters.length > 0) break filling
-      letters.push(letter)
+      const job = keeps ? jobOf(source, discard) : null
+      if (job === null || stored?.has(identityOf(job)) !== true) {
+        const letter = job === null ? kafkaLetter(source, discard) : letterOf(job)
+        room -= sizeOf(letter)
+        if (room < 0 && letters.length > 0) break filling
+        letters.push(letter)
+      }
       end = at + 1
     }
   }
-  const target = { topicId: topic.id, partition: leader.index % topic.partitions.size }
+  if (letters.length === 0) return end
+  const target = { topicId: topic.id, partition: keeps ? 0 : leader.index % topic.partitions.size }
   await log.append(target, buildBatch(letters, { codec: originals.codec }, ports), { signal })
   return end
+}
+
+/** The time tells apart two records at one offset, before and after a link's failover. */
+const identityOf = ({ partition, offset, timestampMs }: DeadJob): string =>
+  `${partition}/${offset}/${timestampMs}`
+
+/** Returns the newest jobs that are still dead. One that was sent back may have died again. */
+async function newestJobs(
+  deps: QueueLeaderDeps,
+  { id, configs }: TopicImage,
+): Promise<Set<string>> {
+  const { start, end } = await deps.log.bounds({ topicId: id, partition: 0 })
+  const from = Math.max(start, deps.settings.topic(configs).retryOffset, end - SEARCHED_MAX)
+  const found = new Set<string>()
+  for await (const record of readLetters(deps, id, { from, to: end }))
+    found.add(identityOf(deadJobOf(record)))
+  return found
 }
 
 function kafkaLetter(
@@ -139,7 +161,7 @@ function kafkaLetter(
   return { timestampMs, key, value, headers: [...kept, ...context] }
 }
 
-function jobLetter({ leader, reasonOf }: Source, discard: Discard): NewRecord {
+function jobOf({ leader, reasonOf }: Source, discard: Discard): DeadJob {
   const { at, mark, original, timestampMs: failedMs } = discard
   const { key = null, value = null, headers = [], timestampMs = -1 } = original ?? {}
   const place = { partition: leader.index, offset: at, timestampMs }
@@ -148,7 +170,7 @@ function jobLetter({ leader, reasonOf }: Source, discard: Discard): NewRecord {
       ? deadJobOf(original)
       : { ...place, key, value, headers, hasRecord: original !== undefined }
   const { deliveries, error } = mark
-  return letterOf({ ...job, deliveries, reason: reasonOf(mark), error, failedMs })
+  return { ...job, deliveries, reason: reasonOf(mark), error, failedMs }
 }
 
 /** Returns the topic if it accepts dead letters. Creates it first if the cluster allows that. */

@@ -13,6 +13,7 @@ import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { offset } from '../../../../base/units.ts'
 import { leaderOf } from '../../../../broker/cluster-log/partition-lookup.ts'
 import type { ResponseMemory } from '../../../../broker/kafka/response-memory.ts'
+import { jobsFault } from '../../../../cluster/decide/internal-topics.ts'
 import { isDeadJobsTopic } from '../../../../cluster/topic-name.ts'
 import type { GroupSettings } from '../../../../config/resources/group-values.ts'
 import type { TopicSettings } from '../../../../config/topic-values.ts'
@@ -23,7 +24,7 @@ import type { Counter } from '../../../../ports/telemetry.ts'
 import type { Isolation, Partition } from '../../../../replication/partition.ts'
 import { Waiters } from '../../../../replication/waiters.ts'
 import { AcknowledgeType, type Acknowledgement } from '../../core/delivery.ts'
-import { sizeOf, type Mark } from '../../core/spans.ts'
+import { sizeOf, type Mark, type Span } from '../../core/spans.ts'
 import { QueueWindow, limitOf } from '../../core/window.ts'
 import type { Claim, Counts, Offer, OnLoss, Rules, Taken } from '../../core/window.ts'
 import { DELAY_MS_MAX, type DeadJob } from '../../ports/queues.ts'
@@ -54,6 +55,10 @@ const NO_STATE: Verdict = {
 const NOT_HELD: Verdict = {
   code: ErrorCode.INVALID_RECORD_STATE,
   message: 'This consumer does not hold the record: it is settled, or its lock has ended',
+}
+const NOT_KEPT: Verdict = {
+  code: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  message: 'The job is not among the dead jobs yet: the leader keeps trying',
 }
 
 /** Translates an error of the state store. */
@@ -124,11 +129,15 @@ export class QueuePartition {
   readonly #watchers = new Set<() => void>()
   /** Callers that wait for a version of the window to be durable. */
   readonly #waiters = new Waiters()
+  /** Callers that wait for the next attempt to write dead letters. */
+  readonly #letterWaiters = new Waiters()
   #loading: Promise<void> = Promise.resolve()
   #durableVersion = 0
   #isWriting = false
   #writeFailures = 0
   #isArchiving = false
+  /** A discarded record below this offset may have its letter already. */
+  #repeatedEnd = 0
   #confirming: Promise<void> | null = null
   #confirmedMs = -Infinity
   #timer: { readonly atMs: number; readonly cancel: Cancel } | null = null
@@ -191,6 +200,7 @@ export class QueuePartition {
     }
     const reading = { clock: ports.clock, supervisor, memory }
     const reader = new ReadAhead(reading, leader, () => this.#wake(), this.#closing.signal)
+    this.#repeatedEnd = window.archiving.at(-1)?.to ?? 0
     this.active = { leader, epochs, window, reader, fates }
     this.#changed(this.active)
     this.#wake()
@@ -341,7 +351,10 @@ export class QueuePartition {
     return false
   }
 
-  /** Applies acknowledgements as `QueueWindow.acknowledge` does. Resolves once they are durable. */
+  /**
+   * Applies acknowledgements as `QueueWindow.acknowledge` does. Resolves once they are durable, and
+   * the jobs that they give up are among the dead (INV-126).
+   */
   async acknowledge(
     by: Parameters<QueueWindow['acknowledge']>[0],
     acknowledgements: readonly Acknowledgement[],
@@ -356,7 +369,28 @@ export class QueuePartition {
     // A renewal writes nothing, so no fence would stop it on a former leader.
     const renews = acknowledgements.some(({ type }) => type === AcknowledgeType.RENEW)
     if (renews && !this.#isConfirmed(active)) await this.#confirming
+    while (this.closed === null && this.#awaitsLetters(active, acknowledgements)) {
+      const code = await new Promise<number>((done) => this.#letterWaiters.add(0, 0, done))
+      if (code !== ErrorCode.NONE) return this.closed ?? NOT_KEPT
+    }
     return this.closed ?? this.#durable(active)
+  }
+
+  #awaitsLetters({ window, leader }: Active, all: readonly Acknowledgement[]): boolean {
+    const { member, settings } = this.#deps
+    const isOwn = ({ from, to, mark }: Span): boolean =>
+      all.some(({ firstOffset, lastOffset }) => firstOffset < to && lastOffset >= from) &&
+      this.#isKept(leader, mark)
+    // A cluster that is too old for dead jobs keeps them in the state until its upgrade.
+    return (
+      window.archiving.some(isOwn) &&
+      jobsFault(member.image(), settings.broker.finalizesFeatures) === null
+    )
+  }
+
+  /** Whether a discarded record becomes a dead job. */
+  #isKept(leader: Partition, { isJob }: Mark): boolean {
+    return isDeadJobsTopic(leader.topic) || (isJob && !this.#rules().hasDeadLetters)
   }
 
   /** Ends the locks of a holder. Unless `counts`, their deliveries are undone. */
@@ -378,6 +412,7 @@ export class QueuePartition {
     this.#closing.abort()
     this.#timer?.cancel()
     this.#waiters.fail(verdict.code)
+    this.#letterWaiters.fail(verdict.code)
     this.#deps.deadLetterFailures.clear(this)
     this.#deps.onClosed(this)
     this.#wake()
@@ -441,6 +476,7 @@ export class QueuePartition {
         this.#writeFailures = 0
       } else if (stateError(code) === NO_COORDINATOR) {
         this.#waiters.fail(code)
+        this.#letterWaiters.fail(code)
         await this.#backOff(++this.#writeFailures)
       } else this.close(stateError(code))
     }
@@ -470,13 +506,12 @@ export class QueuePartition {
       // Otherwise the next leader could deliver a record that already has a letter.
       if ((await this.#durable(active)) !== DONE) continue
       const { hasDeadLetters } = this.#rules()
-      const isKept = ({ isJob }: Mark): boolean =>
-        isDeadJobsTopic(leader.topic) || (isJob && !hasDeadLetters)
-      const keeps = isKept(all[0].mark)
-      const due = all.filter(({ mark }) => isKept(mark) === keeps)
+      const keeps = this.#isKept(leader, all[0].mark)
+      const due = all.filter(({ mark }) => this.#isKept(leader, mark) === keeps)
+      const options = { keeps, isRepeated: all[0].from < this.#repeatedEnd }
       const writes = keeps || hasDeadLetters
       try {
-        const end = writes ? await writeDeadLetters(this.#deps, source, due, keeps) : Infinity
+        const end = writes ? await writeDeadLetters(this.#deps, source, due, options) : Infinity
         for (const { from, to, mark } of due.filter((span) => span.from < end)) {
           const run = { from, to: Math.min(to, end) }
           window.archive(run)
@@ -488,14 +523,18 @@ export class QueuePartition {
         failures = 0
         deadLetterFailures.clear(this)
         if (this.active === active) this.#changed(active)
+        this.#letterWaiters.completeUpTo(0)
       } catch (error) {
         if (error instanceof AssertionError) throw error
         if (this.active !== active) break
+        this.#repeatedEnd = Math.max(this.#repeatedEnd, due.at(-1)?.to ?? 0)
+        this.#letterWaiters.fail(NOT_KEPT.code)
         deadLetterFailures.report(this, error, this.#fieldsOf(leader))
         await this.#backOff(++failures)
       }
     }
     this.#isArchiving = false
+    this.#repeatedEnd = 0
   }
 
   /** Closing ends the delay. */
