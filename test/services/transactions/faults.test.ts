@@ -234,7 +234,9 @@ describe('A hanging transaction', () => {
       const body = { topicNames: [TRANSACTIONS_TOPIC], timeoutMs: 5000 }
       // An older controller allows this.
       const isInternal = vi.spyOn(TOPIC_ROLES, 'has').mockReturnValue(false)
-      await cluster.client.call(1, Api.deleteTopics, 5, body).finally(() => isInternal.mockRestore())
+      await cluster.client
+        .call(1, Api.deleteTopics, 5, body)
+        .finally(() => isInternal.mockRestore())
       await cluster.sleep(2500)
       for (const partition of ALL) expect(await it.read(partition)).toEqual({ values: [], lag: 0 })
       expect(await producer.end(true)).toBe(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
