@@ -21,6 +21,7 @@ import { Feed, positionName } from './feed.ts'
 import { passing, refusalOf, type Gateway } from './gateway.ts'
 import { SUFFIX, stateTopicOf, type Layout, type TopicLayout } from './layout.ts'
 import { Outbox, TRANSACTION_TYPE } from './outbox.ts'
+import type { Placement } from './placement.ts'
 import { getAll, scan, textOf } from './remote.ts'
 import type { LocalCopy } from './sqlite.ts'
 
@@ -49,6 +50,8 @@ interface Checkpoint {
     readonly [offset: number, id: string, changelogId: string, atMs?: number]
   >
   progress: Progress
+  /** By the label of a table. */
+  placements?: Record<string, Placement>
 }
 
 /** The facts of a commit besides its records. */
@@ -105,6 +108,11 @@ export class Changelog {
 
   get progress(): Progress {
     return this.#checkpoint.progress
+  }
+
+  /** The next commit stores any change of them. */
+  get placements(): Record<string, Placement> {
+    return (this.#checkpoint.placements ??= {})
   }
 
   /** Returns the committed position in a partition. A topic that was made anew has none. */

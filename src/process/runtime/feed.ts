@@ -18,6 +18,8 @@ export interface FeedOptions {
   readonly skipsGaps: boolean
   /** Absent for the processor's own topics. */
   readonly source?: Source
+  /** Gets all records before the reader does, with their keys as they are stored. */
+  readonly inspect?: ((page: Page) => void) | undefined
 }
 
 /** Names the position of all streams in a partition, or that of one reader of a table. */
@@ -71,24 +73,34 @@ export class Feed {
 
   /** Fetches a page. Only a feed that has seen the end waits for records. */
   async fetch(waitMs: number): Promise<void> {
-    const { source, pageBytes } = this.#options
+    const { source, pageBytes, inspect } = this.#options
     const from = this.#pages.at(-1)?.end ?? this.position
-    const parameters = query({
-      offset: from < 0 ? undefined : from,
-      format: 'batch',
-      decompress: true,
-      decode: source?.format === 'registry',
-      maxBytes: pageBytes,
-      waitMs: this.end === Infinity ? 0 : waitMs,
-    })
+    const decodes = source?.format === 'registry'
+    const read = async (at: number, decode: boolean) => {
+      const parameters = query({
+        offset: at < 0 ? undefined : at,
+        format: 'batch',
+        decompress: true,
+        decode,
+        maxBytes: pageBytes,
+        waitMs: this.end === Infinity ? 0 : waitMs,
+      })
+      const path = `${this.#path}/records${parameters}`
+      const { headers, bytes } = await this.#gateway.send(path, this.#call, waitMs === 0)
+      const offset = (name: string): number => Number(headers.get(`stratalog-${name}-offset`))
+      return { bytes, start: offset('start'), next: offset('next'), end: offset('end') }
+    }
     this.#isFetching = true
     try {
-      const path = `${this.#path}/records${parameters}`
-      const reply = await this.#gateway.send(path, this.#call, waitMs === 0)
-      const offset = (name: string): number => Number(reply.headers.get(`stratalog-${name}-offset`))
-      if (from < 0) this.position = offset('start')
-      this.end = offset('end')
-      this.#pages.push(new Page(this, reply.bytes, offset('next')))
+      const reply = await read(from, decodes)
+      for (let at = from < 0 ? reply.start : from; inspect && at < reply.next;) {
+        const { bytes, next } = decodes ? await read(at, false) : reply
+        if (next <= at) throw passing(`${this.topic}-${this.partition} has no offset ${at}`)
+        inspect(new Page(this, bytes, (at = next)))
+      }
+      if (from < 0) this.position = reply.start
+      this.end = reply.end
+      this.#pages.push(new Page(this, reply.bytes, reply.next))
     } catch (error) {
       // A step has a budget, so it goes on with the pages that it has.
       if (refusalOf(error, 429)) return

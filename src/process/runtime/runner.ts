@@ -17,6 +17,7 @@ import { passing, refusalOf, type Gateway } from './gateway.ts'
 import { limitHeap } from './heap.ts'
 import { shuffleTopicOf, type Layout } from './layout.ts'
 import { Outbox } from './outbox.ts'
+import { placementCheck } from './placement.ts'
 
 /** How long a task computes before it lets others run. */
 const SLICE_MS = 20
@@ -162,6 +163,9 @@ export class Runner {
         pageBytes,
         source,
         skipsGaps,
+        inspect: source.isTable
+          ? placementCheck(changelog.placements, layout.topic(source.topic))
+          : undefined,
       })
       const isBarred = barrier?.topic === source.topic && barrier.partition === partition
       const stopAt = isBarred ? Number(barrier.offset) : Infinity
@@ -218,6 +222,13 @@ export class Runner {
         : `The topic of ${input.source.label} ${cause}, so the steps after it may keep rows that ` +
             'are gone: give them new names, or reset the processor.'
     })
+  }
+
+  /** The partitioners that fit the rows of each table. */
+  get fits(): TaskInfo['fits'] {
+    const { placements } = this.#deps.changelog
+    const labels = this.#inlets.map(({ input }) => input.source.label)
+    return Object.fromEntries(labels.map((label) => [label, placements[label]?.[0]]))
   }
 
   /** Describes the oldest call of a user's function if that hangs. */

@@ -35,7 +35,7 @@ export class Slot {
   readonly #member: Member
   #gateway: Gateway | null = null
   #changelog: Changelog | null = null
-  #numbers: Pick<TaskInfo, 'counts' | 'steps'>
+  #numbers: Pick<TaskInfo, 'counts' | 'steps' | 'fits'>
   /** The records to skip, each with whether an operator wants that. The others are too large. */
   readonly #skips = new Map<string, boolean>()
   #barrier: Barrier | undefined
@@ -59,6 +59,7 @@ export class Slot {
       worker: this.#member.id,
       counts,
       steps,
+      fits: (runner ?? this.#numbers).fits,
       skips: wanted.length > 0 ? wanted : undefined,
     }
     const cause = failure ?? setback

@@ -30,6 +30,14 @@ export function stepStatusOf(tasks: readonly TaskInfo[]): Record<string, StepSta
 const countsOf = (tasks: readonly TaskInfo[]): ReturnType<typeof totalOf> =>
   totalOf(tasks.flatMap(({ counts }) => counts ?? []))
 
+/** The labels of the tables for which no partitioner fits the rows of all tasks. */
+function scatteredIn(tasks: readonly TaskInfo[]): string[] {
+  const all = new Map<string, number>()
+  for (const [label, bits = -1] of tasks.flatMap(({ fits = {} }) => Object.entries(fits)))
+    all.set(label, bits & (all.get(label) ?? -1))
+  return [...all].flatMap(([label, bits]) => (bits === 0 ? label : []))
+}
+
 /** Returns a sentence for each kind of record that was dropped since `before`, or is held now. */
 export function warningsOf(
   before: readonly TaskInfo[],
@@ -44,6 +52,13 @@ export function warningsOf(
     warnings.push(
       "Timestamps are too far ahead to move the time: correct their clock, or raise 'aheadMsMax'.",
     )
+  for (const label of scatteredIn(tasks))
+    if (!scatteredIn(before).includes(label))
+      warnings.push(
+        `A key of ${label} can lie in two partitions, and its older row can then win. The topic ` +
+          'has gained partitions, or has mixed or custom partitioners. Unless each key stays in ' +
+          'one partition, write the current rows to a new topic, and read that.',
+      )
   for (const [label, step] of Object.entries(stepStatusOf(tasks))) {
     const hasGrown = (name: 'late' | 'matched' | 'unmatched'): boolean =>
       step[name] > (earlier[label]?.[name] ?? 0)

@@ -69,6 +69,8 @@ export interface TaskInfo {
   readonly drain?: 'holding' | 'busy' | 'done' | undefined
   /** Whether it cannot keep up with its messages. */
   readonly isBehind?: boolean | undefined
+  /** By the label of a table: the partitioners that fit its rows. See placement.ts. */
+  readonly fits?: Readonly<Record<string, number | undefined>> | undefined
   /** The records that an operator has skipped, until that is committed. */
   readonly skips?: readonly string[] | undefined
   readonly error?: (Place & { readonly message: string; readonly atMs: number }) | undefined
