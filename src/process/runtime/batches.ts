@@ -68,9 +68,15 @@ export class Page implements Stored {
   }
 
   bytes(): Uint8Array | null {
-    this.#seek(1)
+    const view = this.fieldView(1)
+    return view && new Uint8Array(view)
+  }
+
+  /** Returns the bytes of the key (0) or the value (1) within the page. */
+  fieldView(field: 0 | 1): Uint8Array | null {
+    this.#seek(field)
     const length = this.#varint()
-    return length < 0 ? null : new Uint8Array(this.#bytes.subarray(this.#at, this.#at + length))
+    return length < 0 ? null : this.#bytes.subarray(this.#at, this.#at + length)
   }
 
   headers(): Headers {

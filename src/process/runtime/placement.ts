@@ -3,8 +3,7 @@
 //
 // If one partitioner explains the place of every row, each key has one partition. A task therefore
 // keeps no keys, but only the partitioners that fit all its rows. control/report.ts combines them.
-import { partitionOf } from '../core/shuffle.ts'
-import { encodeText } from '../core/values.ts'
+import { murmur2 } from '../../client/producer/partitioner.ts'
 import type { Page } from './batches.ts'
 import type { TopicLayout } from './layout.ts'
 
@@ -23,11 +22,11 @@ function crc32(bytes: Uint8Array): number {
 const fnv1a = (bytes: Uint8Array): number =>
   bytes.reduce((hash, byte) => Math.imul(hash ^ byte, 0x1000193), 0x811c9dc5 | 0)
 
-/** The defaults of the Java client, librdkafka and Sarama. */
-const PARTITIONERS: readonly (typeof partitionOf)[] = [
-  partitionOf,
-  (key, partitions) => crc32(encodeText(key)) % partitions,
-  (key, partitions) => Math.abs(fnv1a(encodeText(key))) % partitions,
+/** The hashes of the default partitioners of the Java client, librdkafka and Sarama. */
+const HASHES: readonly (typeof crc32)[] = [
+  (key) => murmur2(key) & 0x7fffffff,
+  crc32,
+  (key) => Math.abs(fnv1a(key)),
 ]
 
 /** Returns the function that takes a table's pages. It keeps the result in `all`, by label. */
@@ -41,14 +40,18 @@ export function placementCheck(
   // A row from before the growth may still be under way.
   else if (known[2] !== partitions) known[0] = 0
   return (page) => {
+    let placement = all[label]
     while (page.next()) {
-      const key = page.key()
+      const key = page.fieldView(0)
       if (key === null) continue
-      const placement = (all[label] ??= [2 ** PARTITIONERS.length - 1, id, partitions])
-      PARTITIONERS.forEach((place, at) => {
-        if (placement[0] & (1 << at) && place(key, partitions) !== page.partition)
-          placement[0] ^= 1 << at
-      })
+      placement ??= all[label] = [2 ** HASHES.length - 1, id, partitions]
+      // All partitioners fit a single partition.
+      if (partitions === 1) return
+      let bit = 1
+      for (const hash of HASHES) {
+        if (placement[0] & bit && hash(key) % partitions !== page.partition) placement[0] ^= bit
+        bit *= 2
+      }
     }
   }
 }
