@@ -134,6 +134,29 @@ describe('a changed program', () => {
     expect(await stage.lines(2)).toHaveLength(2)
   })
 
+  test('hears which steps keep rows that the functions of another have made', async () => {
+    const stage = new Stage(broker)
+    await stage.log.produce(stage.input, [{ key: 'k', value: 1 }])
+    const release = async (version: string): Promise<string[]> => {
+      const app = stage.app({ version })
+      const rows = app.table(stage.input)
+      const kept = rows.where(() => true)
+      rows.groupBy(() => version).count('grouped')
+      rows.joinRows('plain', rows)
+      rows.joinRows('filtered', kept)
+      rows.joinRows('foreign', rows, { foreignKey: () => 'k' })
+      app.from(stage.input).groupBy(String).joinTable('direct', rows, { type: 'left' })
+      if (version === '2') rows.groupBy(() => version).count('fresh')
+      await drain(app)
+      return stage.warnings.splice(0)
+    }
+    expect([await release('1'), await release('1')]).toEqual([[], []])
+    expect(await release('2')).toEqual([
+      expect.stringMatching(/ count\(grouped\), joinRows\(filtered\), joinRows\(foreign\) .*name/),
+    ])
+    expect(await release('2')).toEqual([])
+  })
+
   test('gives a new window its own time', async () => {
     const stage = new Stage(broker)
     const release = async (hasOwnTime: boolean) => {

@@ -76,6 +76,18 @@ export function warningsAtStart(
     )
       warnings.push(`The step '${name}' misses rows from now on, so no rollback can bring it back.`)
   }
+  const derived = stepsOf(program, 'stateful').filter(
+    ({ name, parts, tables }) =>
+      (parts ?? tables?.some(({ kind }) => kind === 'stateless')) &&
+      former?.shapes.some(([known]) => known === name),
+  )
+  // No program can tell whether a function has changed: it may depend on any variable.
+  if (derived.length > 0 && stored?.serial !== (former?.serial ?? 0))
+    warnings.push(
+      `The rows in ${derived.map(({ label }) => label).join(', ')} stay as earlier programs have ` +
+        'grouped, filtered or mapped them, until each changes. If this one does that differently, ' +
+        'give the step a new name.',
+    )
   const had = new Set(former?.tasks ? former.steps.map(({ label }) => label) : [])
   for (const { label, inputs } of stepsOf(program, 'sink')) {
     for (const one of had.has(label) ? [] : feedersOf(inputs))
