@@ -157,6 +157,37 @@ describe('a changed program', () => {
     expect(await release('2')).toEqual([])
   })
 
+  test.each([
+    ['worker', 1],
+    ['worker', 2],
+    ['step', 2],
+  ])('follows a %s with a slow call after %i states and a backlog', async (kind, states) => {
+    const stage = new Stage(broker)
+    await stage.log.createTopic(stage.input, { partitions: 4 })
+    await stage.words(...Array<string>(8000).fill('1'))
+    const calls: number[] = []
+    const release = (version: string, callMs: number): Processor => {
+      const app = stage.app({ version, tasks: 4 })
+      let counts = app.from<number>(stage.input)
+      for (let at = 0; at < states; at++)
+        counts = counts
+          .toStream()
+          .groupBy(() => 'ad'[at] ?? null)
+          .count(`n${at}`)
+      counts.forEach(({ value }) => (calls.push(value), callMs && sleep(callMs)))
+      return app
+    }
+    if (kind === 'step') await release('1', 20).step({ budgetMs: 3000 })
+    else {
+      const first = stage.start(release('1', 20))
+      await eventually(() => expect(calls.length).toBeGreaterThan(150))
+      await first.stop()
+    }
+    expect(await drain(release('2', 0))).toMatchObject({ done: true })
+    expect(calls).toEqual(Array.from({ length: 8000 }, (_, at) => at + 1))
+    expect(stage.warnings).toEqual([])
+  })
+
   test('gives a new window its own time', async () => {
     const stage = new Stage(broker)
     const release = async (hasOwnTime: boolean) => {

@@ -56,8 +56,10 @@ export class Effects {
       } finally {
         if (call === undefined) step.limit.release()
       }
+      step.limit.quickCalls++
       if (call === undefined) return undefined
     }
+    step.limit.quickCalls = 0
     const pending = { item, startMs: call === undefined ? undefined : this.#judge.now() }
     this.pending.add(pending)
     const end = this.#run(pending, call, before, step.emits ? this.#last : undefined).then(() => {

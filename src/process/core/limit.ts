@@ -9,6 +9,8 @@ export class Limit {
   pendingMax: number
   /** About how long a call takes. The start is cautious. */
   callMs = 1000
+  /** The calls that have returned no promise, since the last that has. */
+  quickCalls = 0
   #taken = 0
   readonly #waiters: (() => void)[] = []
 

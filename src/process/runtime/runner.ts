@@ -12,6 +12,7 @@ import { NO_TIME } from '../core/time/time.ts'
 import { Alarm } from './alarm.ts'
 import type { Changelog } from './changelog.ts'
 import type { TaskInfo } from './control/roster.ts'
+import { Credit } from './credit.ts'
 import { Feed } from './feed.ts'
 import { passing, refusalOf, type Gateway } from './gateway.ts'
 import { limitHeap } from './heap.ts'
@@ -96,6 +97,7 @@ export class Runner {
   readonly #shuffle: Feed
   readonly #inlets: readonly Inlet[]
   readonly #feeds: readonly Feed[]
+  readonly #credit: Credit
   readonly #alarm = new Alarm()
   #effects = 0
   readonly #failures: unknown[] = []
@@ -117,6 +119,7 @@ export class Runner {
     const { state, progress } = changelog
     const shuffle = layout.topic(shuffleTopicOf(layout.name))
     this.#deps = deps
+    this.#credit = new Credit(gateway, layout, program)
     this.#outbox = new Outbox(layout)
     this.#task = new Task(program, {
       index,
@@ -278,6 +281,7 @@ export class Runner {
       for (const feed of this.#feeds) if (feed.hasRoom) void this.#watch(feed.fetch(POLL_MS))
       for (const probe of [...this.#probe(this.#deps.commitMs), ...this.#askGates()])
         void this.#watch(probe)
+      if (this.#credit.isCheckDue) void this.#watch(this.#credit.check())
       const commitAtMs = (): number => {
         if (this.#committing !== null) return Infinity
         if (this.#isChanged) return this.#committedMs + this.#deps.commitMs
@@ -304,6 +308,7 @@ export class Runner {
     await Promise.all([
       ...feeds.filter((feed) => feed.peek() === null).map((feed) => feed.fetch(0)),
       ...this.#probe(0),
+      this.#credit.isCheckDue && this.#credit.check(),
     ])
     const before = this.#task.handled
     do {
@@ -460,7 +465,8 @@ export class Runner {
       let next: Inlet | undefined
       for (const inlet of this.#inlets) {
         if (!this.#takes(inlet) || (isHeld && !inlet.input.isAwaited)) continue
-        const isReady = (inlet.feed.peek()?.offset ?? Infinity) < inlet.stopAt
+        const mayRead = inlet.input.isAwaited || !this.#credit.isSpent
+        const isReady = (inlet.feed.peek()?.offset ?? Infinity) < inlet.stopAt && mayRead
         inlet.input.position.time = inlet.feed.position
         if (isReady && (next === undefined || timeOf(inlet) < timeOf(next))) next = inlet
         this.#adopt(inlet)
@@ -474,6 +480,9 @@ export class Runner {
         task.read(input, record)
         input.position.time = feed.position = record.offset + 1
         next.timestamp = Math.min(record.timestamp, this.#nowMs)
+        if (input.isAwaited) continue
+        this.#credit.read++
+        if (this.#credit.isSpent) break
       }
     }
     return true
@@ -527,6 +536,7 @@ export class Runner {
       skipped: [...failures.skipped],
     }
     const facts = { feeds: this.#feeds, hasClocks, heldBy: this.heldBy }
+    const { read } = this.#credit
     this.#outbox = new Outbox(layout)
     this.#committedMs = Date.now()
     this.#committedPlace = this.#place
@@ -534,6 +544,7 @@ export class Runner {
     this.#committing = this.#watch(
       commit.then(() => {
         this.committed = committed
+        this.#credit.committed = read
         this.#committing = null
       }),
     )
