@@ -85,8 +85,8 @@ export function warningsAtStart(
   if (derived.length > 0 && stored?.serial !== (former?.serial ?? 0))
     warnings.push(
       `The rows in ${derived.map(({ label }) => label).join(', ')} stay as earlier programs have ` +
-        'grouped, filtered or mapped them, until each changes. If this one does that differently, ' +
-        'give the step a new name.',
+        'grouped, filtered or mapped them, until each changes. If this one does that ' +
+        'differently, give the step a new name.',
     )
   const had = new Set(former?.tasks ? former.steps.map(({ label }) => label) : [])
   for (const { label, inputs } of stepsOf(program, 'sink')) {
