@@ -7,6 +7,7 @@ import type { RestoreOptions } from '../../../src/broker/tier/restore-plan.ts'
 import { restoreCluster } from '../../../src/broker/tier/restore.ts'
 import { Release, type Queue, type QueueRecord } from '../../../src/client/client.ts'
 import { CONSISTENCY_LEVEL, QUEUE_FEATURE } from '../../../src/cluster/decide/features.ts'
+import { isDeadJobsTopic } from '../../../src/cluster/topic-name.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { AcknowledgeType } from '../../../src/services/queues/core/delivery.ts'
 import { grant, secured } from '../../broker/authorization/secured.ts'
@@ -358,11 +359,9 @@ test.each([600, 900, 1200])('A job that died again %i ms before a loss is restor
     await cluster.sleep(5000)
     await reject(queue, 1)
     await cluster.sleep(ms)
-    const warnings: string[] = []
-    await restore(cluster, {}, warnings)
+    await restore(cluster)
     const jobs = [...(await queue.receive({ waitMs: 5000 })), ...(await queue.deadJobs()).jobs]
-    const isNamed = warnings.some((text) => /lost records.*dead jobs of jobs/.test(text))
-    expect(jobs.length > 0 || isNamed).toBe(true)
+    expect(jobs).not.toEqual([])
   }),
 )
 
@@ -381,7 +380,7 @@ test('An earlier time has the dead jobs of that time', () =>
     expect(seen(await queue.receive({ waitMs: 5000 }))).toEqual(['b#1'])
   }))
 
-test('A restore names the retried jobs that it cannot repeat, although their output is lost', () =>
+test('A restore repeats a retried job whose output is lost', () =>
   Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
     const configs = { ...TIERED, 'tier.upload.max.lag.ms': '600000' }
     const output = await cluster.client.createTopic('output', { configs })
@@ -394,10 +393,28 @@ test('A restore names the retried jobs that it cannot repeat, although their out
     await yard.produce(['done'], output)
     await queue.acknowledge(must(jobs[0], 'The job returns'))
     await cluster.sleep(30_000)
-    const warnings: string[] = []
-    await restore(cluster, {}, warnings)
-    expect(warnings.join('\n')).toMatch(/have since lost records.*\(dead jobs of jobs\)/)
+    await restore(cluster)
+    expect(seen(await queue.receive({ waitMs: 5000 }))).toEqual(['a#1'])
   }))
+
+test('A retried job leaves its archived topic once no restore can need it', () => {
+  const settings = { ...ARCHIVING, 'tier.restore.window.ms': '60000' }
+  return Yard.run({ settings, configs: TIERED }, async (yard, cluster) => {
+    const queue = yard.queue()
+    await yard.produce(['a'])
+    await reject(queue, 1)
+    await queue.retryDead()
+    await queue.acknowledge(must((await queue.receive({ waitMs: 5000 }))[0], 'The job returns'))
+    const { log, member } = cluster.machine(1).broker
+    const topic = must(member.image().topicNames().find(isDeadJobsTopic), 'A topic')
+    const starts: number[] = []
+    for (const untilMs of [50_000, 100_000].map((ms) => cluster.nowMs + ms)) {
+      while (cluster.nowMs < untilMs) expect(await queue.receive({ waitMs: 5000 })).toEqual([])
+      starts.push((await log.bounds({ topic, partition: 0 })).start)
+    }
+    expect(starts).toEqual([0, 1])
+  })
+})
 
 test('A retry from before a restore sends no later dead job back', () =>
   Yard.run({ settings: ARCHIVING }, async (yard, cluster) => {

@@ -73,8 +73,8 @@ function check(outcome: Outcome | undefined): void {
 /** The dead jobs of all queues. It checks no rights. */
 export class DeadJobKeeper {
   readonly #deps: DeadJobKeeperDeps
-  /** The last known log start of each topic of dead jobs, and when it was asked for. */
-  readonly #checks = new Map<string, { logStart: number; askedMs: number }>()
+  /** By topic of dead jobs: the offsets below which they were deleted and done at the last check. */
+  readonly #checks = new Map<string, { logStart: number; doneEnd: number; askedMs: number }>()
 
   constructor(deps: DeadJobKeeperDeps) {
     this.#deps = deps
@@ -86,24 +86,33 @@ export class DeadJobKeeper {
     return member.image().topicByName(deadJobsTopic(ports.crypto, queue))
   }
 
-  /** Returns the topic unless all jobs that were sent back are known to be done and deleted. */
+  /**
+   * Returns the topic unless all jobs that were sent back are known to be done. Until they are
+   * deleted too, each check still returns it, which keeps its leader at work.
+   */
   retries(queue: QueueCall): TopicImage | undefined {
-    const { ports, log, supervisor } = this.#deps
+    const { ports, supervisor } = this.#deps
     const topic = this.topicOf(queue)
     if (topic === undefined) return undefined
-    const known = this.#checks.get(topic.id) ?? { logStart: 0, askedMs: -Infinity }
-    if (known.logStart >= this.#retryOffsetOf(topic)) return undefined
+    const known = this.#checks.get(topic.id) ?? { logStart: 0, doneEnd: 0, askedMs: -Infinity }
+    const retryOffset = this.#retryOffsetOf(topic)
+    if (known.logStart >= retryOffset) return undefined
     const nowMs = ports.clock.monotonicMs()
-    if (nowMs - known.askedMs < CHECK_MS) return topic
+    if (nowMs - known.askedMs < CHECK_MS) return known.doneEnd < retryOffset ? topic : undefined
     if (this.#checks.size >= CHECKS_MAX) this.#checks.clear()
     known.askedMs = nowMs
     this.#checks.set(topic.id, known)
-    const asking = boundsOf(log, { topicId: topic.id, partition: 0 })
-    supervisor.watch(
-      'check retried jobs',
-      asking.then((bounds) => (known.logStart = bounds?.start ?? 0)),
-    )
+    const asking = this.#progressOf(queue, topic).then((found) => Object.assign(known, found))
+    supervisor.watch('check retried jobs', asking)
     return topic
+  }
+
+  async #progressOf({ group: groupId }: QueueCall, { id: topicId }: TopicImage): Promise<object> {
+    const { log, queueStates } = this.#deps
+    const bounds = await boundsOf(log, { topicId, partition: 0 })
+    const { client } = await queueStates.service()
+    const { code, startOffset } = await client.run(Step.SUMMARY, { groupId, topicId, partition: 0 })
+    return { logStart: bounds?.start ?? 0, doneEnd: code === ErrorCode.NONE ? startOffset : 0 }
   }
 
   list(

@@ -133,6 +133,8 @@ export class QueuePartition {
   readonly #letterWaiters = new Waiters()
   #loading: Promise<void> = Promise.resolve()
   #durableVersion = 0
+  /** The jobs below `end` that were sent back have been done since this time. */
+  #done: { readonly end: number; readonly sinceMs: number } | null = null
   #isWriting = false
   #writeFailures = 0
   #isArchiving = false
@@ -252,14 +254,23 @@ export class QueuePartition {
     return this.#topicSettings?.retryOffset ?? 0
   }
 
-  /** Deletes the dead jobs that were sent back and are done. */
+  /**
+   * Deletes the dead jobs that were sent back and are done. An archived one stays for as long as a
+   * restore can return to a time when it was not done.
+   */
   dropDone(): void {
     if (this.active === null || this.endOffset === Infinity) return
     const { leader, window } = this.active
     if (leader.rules.readOnly !== undefined) return
     const end = Math.min(window.start, this.endOffset)
+    if (end <= leader.offsets.logStart) this.#done = null
     if (end <= leader.offsets.logStart || window.version > this.#durableVersion) return
-    this.#deps.supervisor.watch('delete retried jobs', leader.deleteRecords(offset(end)))
+    const { ports, settings, supervisor } = this.#deps
+    const keptMs = this.#topicSettings?.isArchiving ? settings.broker.tierRestoreWindowMs : 0
+    const done = (this.#done ??= { end, sinceMs: ports.clock.monotonicMs() })
+    if (ports.clock.monotonicMs() < done.sinceMs + keptMs) return
+    this.#done = null
+    supervisor.watch('delete retried jobs', leader.deleteRecords(offset(done.end)))
   }
 
   #leads(leader: Partition, epoch: number): boolean {
@@ -284,7 +295,8 @@ export class QueuePartition {
 
   /** Whether closing would lose no lock and no work. */
   get isIdle(): boolean {
-    return !this.isBusy && !this.#isWriting && !this.#isArchiving && this.#timer === null
+    const isWaiting = this.#timer !== null || this.#done !== null
+    return !this.isBusy && !this.#isWriting && !this.#isArchiving && !isWaiting
   }
 
   /** Estimates the bytes from the next record to the end of the log. */
