@@ -82,6 +82,9 @@ export const METADATA_TOPIC = '__cluster_metadata'
 /** The topic whose settings name the holder of `cluster lock`. */
 export const LOCK_TOPIC = '__stratalog_lock'
 
+/** The topic in which `apply` records which file declares what. */
+export const LEDGER_TOPIC = '__stratalog_apply'
+
 const LEGAL = /^[A-Za-z0-9._-]+$/
 
 /** Returns an error message, or null for 1 to 249 of `[A-Za-z0-9._-]` other than "." and "..". */

@@ -3,6 +3,7 @@
 import { z } from 'zod'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import { LEDGER_TOPIC } from '../../cluster/topic-name.ts'
 import { createCompression } from '../../platform/compression.ts'
 import { createCrypto } from '../../platform/crypto.ts'
 import type { Client } from '../client/client.ts'
@@ -12,9 +13,6 @@ import { Producer } from '../client/producer.ts'
 import { check, leaderCode, retrying } from '../client/retry.ts'
 import { createTopic } from '../client/topics.ts'
 import { TYPES, type Claim } from './model.ts'
-
-/** The name of the topic. */
-export const LEDGER_TOPIC = '__stratalog_apply'
 
 const SETTINGS = Object.entries({
   'cleanup.policy': 'compact',

@@ -7,6 +7,7 @@ import { scrypt } from 'node:crypto'
 import { promisify } from 'node:util'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import { LEDGER_TOPIC } from '../../cluster/topic-name.ts'
 import {
   diff,
   isSecret,
@@ -24,7 +25,7 @@ import { groups } from './drivers/settings.ts'
 import { isUnwritten, topics } from './drivers/topics.ts'
 import { certificateUsers, users } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
-import { LEDGER_TOPIC, readClaims, replaceClaims } from './ledger.ts'
+import { readClaims, replaceClaims } from './ledger.ts'
 import { keyOf, TYPES, UNFINISHED } from './model.ts'
 import type { Change, Claim, Cluster, Driver, Item, Named, Run, State, Type } from './model.ts'
 import { isPaused, isUnmanaged, type Fault, type Origin, type Resource } from './resource.ts'

@@ -11,9 +11,14 @@ import { groupOwnershipRecords, ownershipRecords, settingsRefusal } from '../lin
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
 import { scopedId, scopedNames, type Scope } from '../scopes.ts'
-import { isInternalTopic, isRegistryTopic, validateTopicName } from '../topic-name.ts'
+import { validateTopicName } from '../topic-name.ts'
 import { hasLevel } from './features.ts'
-import { deadJobsTopicsOf, settingRefusal, withPinnedSettings } from './internal-topics.ts'
+import {
+  deadJobsTopicsOf,
+  hasPinnedSettings,
+  settingRefusal,
+  withPinnedSettings,
+} from './internal-topics.ts'
 import { unmetCondition, type Expected } from './tables.ts'
 import { serviceRecords } from './service-rules.ts'
 
@@ -379,7 +384,7 @@ export const pinInternalTopics = (
   policy: ControllerPolicy,
 ): MetadataRecord[] =>
   [...image.allTopics()]
-    .filter((topic) => isInternalTopic(topic.name) || isRegistryTopic(topic))
+    .filter(hasPinnedSettings)
     .flatMap(({ id }) => pinRecords(image, policy, id))
 
 /** Sets a property if its value is `expected`. Null means absent. Returns the value afterwards. */

@@ -25,6 +25,7 @@ import type { MetadataRecord } from '../records.ts'
 import {
   AUDIT_READ_ONLY,
   HTTP_TRANSACTIONS_TOPIC,
+  LEDGER_TOPIC,
   OFFSETS_TOPIC,
   REGISTRY_SETTING,
   SCHEMAS_TOPIC,
@@ -45,6 +46,16 @@ function policyOf(name: string): string | undefined {
   return role === 'coordinator' ? 'compact' : role === 'receipts' ? 'delete' : undefined
 }
 
+/** Whether a service keeps its state in a topic. */
+export const hasPinnedSettings = (topic: Pick<TopicImage, 'name' | 'configs'>): boolean =>
+  isInternalTopic(topic.name) || isRegistryTopic(topic) || topic.name === LEDGER_TOPIC
+
+/** A restore brings back topics and ACLs, so it must bring back the record of their files. */
+const ARCHIVED_AT_ONCE = Object.entries({
+  'remote.storage.enable': 'true',
+  'tier.upload.max.lag.ms': '1000',
+})
+
 /** Returns the settings of topic `name` with the overrides that it must have. */
 export function withPinnedSettings(
   image: ClusterImage,
@@ -52,8 +63,7 @@ export function withPinnedSettings(
   name: string,
   configs: ConfigMap,
 ): ConfigMap {
-  if (!isInternalTopic(name) && !isRegistryTopic({ name, configs }))
-    return withStorageMode(image, policy, name, configs)
+  if (!hasPinnedSettings({ name, configs })) return withStorageMode(image, policy, name, configs)
   // A stronger default is kept, unless the topic's own write quorum contradicts it.
   const isStrong =
     !configs.has('write.quorum') && policy.replication(new Map()).replicationMode === 'strong'
@@ -71,6 +81,7 @@ export function withPinnedSettings(
       configs.get('write.caching')?.trim().toLowerCase() === 'true' ? 'memory' : 'fsync',
     ],
     ...defaults,
+    ...(name === LEDGER_TOPIC && policy.cluster().store === 'given' ? ARCHIVED_AT_ONCE : []),
     ...configs,
     ...(cleanup === undefined ? [] : [[POLICY, cleanup] as const]),
   ])
@@ -128,7 +139,7 @@ export function replicasWanted(
 ): number {
   const { name, configs } = topic
   if (name === TRANSACTIONS_TOPIC || name === HTTP_TRANSACTIONS_TOPIC) return transactionsReplicas
-  if (!isInternalTopic(name) && !isRegistryTopic(topic)) return 0
+  if (!hasPinnedSettings(topic)) return 0
   const served = image.topicByName(configs.get(QUEUE_TOPIC) ?? '')?.partitions.values() ?? []
   return [...served].reduce((most, one) => Math.max(most, one.replicas.length), offsetsReplicas)
 }
