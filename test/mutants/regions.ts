@@ -23,7 +23,7 @@ export const REGION_MUTANTS: Readonly<Record<string, Mutant>> = {
     edit('broker/steward/watcher', "await this.#fence('fence', topics)", '[]'),
   ],
   'reversal-without-saving': [
-    edit('broker/copy/endings', 'loss === null ?', 'loss === null || request.isExact ?'),
+    edit('broker/copy/endings', 'loss === null ||', 'loss === null || request.isExact ||'),
   ],
   'mirror-without-probe': [
     edit('broker/copy/mirror', '!agrees(this.#probe, batch, rules.compacted, gapEnd)', 'false'),

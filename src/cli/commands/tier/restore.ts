@@ -110,6 +110,8 @@ async function print(io: Io, flags: RestoreFlags, restored: Restored): Promise<v
           : `A group that wrote such records is ahead of its output.${advice}\n`),
     )
   }
+  if (flags.at !== undefined)
+    await io.out.write('Settings, ACLs and schemas stay as in the newest snapshot.\n')
   if (cutMs !== null && rest.groupRecords > 0) {
     await io.out.write(
       'Stop all consumers before you start the broker. One that keeps running may keep its ' +
