@@ -1,6 +1,7 @@
 // A short-lived cache of topic metadata. Every produce request needs the partition count and the
-// batch size limit, and fetching them each time would double its round trips. Stale entries are
-// safe because brokers validate every append. An unknown-topic error invalidates the entry.
+// batch size limit, and fetching them each time would double its round trips. An entry may
+// describe an earlier topic of its name. A write therefore names the id that it was built for. One
+// that goes to the intake without showing that id to a broker calls `confirm` first.
 import { ErrorCode } from '../src/base/error-codes.ts'
 import { KafkaError } from '../src/base/errors.ts'
 import { isHiddenTopic, validateTopicName } from '../src/cluster/topic-name.ts'
@@ -96,23 +97,34 @@ type AutoCreate = false | { created(): Promise<void> }
 
 /** Looks up topics through the cache. */
 export class TopicCache {
-  readonly #upstream: Pick<Upstream, 'topic' | 'autoCreateTopic'>
+  readonly #upstream: Pick<Upstream, 'topic' | 'autoCreateTopic' | 'idOf'>
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #entries = new Map<string, CachedTopic>()
   #loadCount = 0
 
   constructor(
-    upstream: Pick<Upstream, 'topic' | 'autoCreateTopic'>,
+    upstream: Pick<Upstream, 'topic' | 'autoCreateTopic' | 'idOf'>,
     clock: Pick<Clock, 'monotonicMs'>,
   ) {
     this.#upstream = upstream
     this.#clock = clock
   }
 
-  /** Returns the cached topic, or null if it is missing or expired. */
+  /** Returns the cached topic, or null if it is missing, expired or known to be replaced. */
   cached(name: string): CachedTopic | null {
     const entry = this.#entries.get(name)
-    return entry !== undefined && entry.freshUntilMs > this.#clock.monotonicMs() ? entry : null
+    if (entry === undefined || entry.freshUntilMs <= this.#clock.monotonicMs()) return null
+    return (this.#upstream.idOf?.(name) ?? entry.info.id) === entry.info.id ? entry : null
+  }
+
+  /** Looks the topic up again. Throws KafkaError if it is gone, replaced or read-only by now. */
+  async confirm({ info: { name, id } }: CachedTopic, call: Call): Promise<void> {
+    const info = await this.#upstream.topic(name, call)
+    if (info?.id === id && info.readOnly === undefined) return
+    this.invalidate(name)
+    throw info?.id === id
+      ? new KafkaError(ErrorCode.POLICY_VIOLATION, info.readOnly ?? '')
+      : unknownTopic()
   }
 
   /**

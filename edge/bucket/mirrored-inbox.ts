@@ -55,8 +55,10 @@ export class MirroredInbox implements IntakeStore {
     }
   }
 
-  async isWaiting(topicId: string): Promise<boolean> {
-    return (await this.#find(async (inbox) => (await inbox.isWaiting(topicId)) || null)) ?? false
+  async isWaiting(topicId: string, last?: IntakeName): Promise<boolean> {
+    return (
+      (await this.#find(async (inbox) => (await inbox.isWaiting(topicId, last)) || null)) ?? false
+    )
   }
 
   status(receipt: string): Promise<Receipt | null> {

@@ -12,6 +12,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import {
   withDefaultDeadline,
   type Appended,
+  type AppendPlace,
   type Batches,
   type Bounds,
   type Call,
@@ -138,7 +139,7 @@ export class TieredUpstream implements Upstream {
     this.#names.delete(name)
   }
 
-  append(to: Place, batch: Uint8Array, call?: Call): Promise<Appended> {
+  append(to: AppendPlace, batch: Uint8Array, call?: Call): Promise<Appended> {
     return this.#write(to.topic, call, () => this.#brokers.append(to, batch, call))
   }
 

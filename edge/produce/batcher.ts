@@ -12,7 +12,7 @@ import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { MiB } from '../../src/base/units.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
-import type { Place, Upstream } from '../../src/ports/upstream.ts'
+import type { AppendPlace, Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import type { AppendedRange } from './result.ts'
 import type { Records } from './records.ts'
@@ -42,7 +42,7 @@ interface Waiter {
 }
 
 interface PartitionQueue {
-  readonly place: Place
+  readonly place: AppendPlace
   batchBytesMax: number
   readonly waiting: Waiter[]
   /**
@@ -90,7 +90,12 @@ export class Batcher {
    * Appends `records` in shared batches of at most `batchBytesMax`. Resolves when the write quorum
    * has them or an append fails. Never rejects.
    */
-  append(to: Place, records: Records, batchBytesMax: number, isDiskless = false): Promise<Outcome> {
+  append(
+    to: AppendPlace,
+    records: Records,
+    batchBytesMax: number,
+    isDiskless = false,
+  ): Promise<Outcome> {
     if (this.#waitingBytes > WAITING_BYTES_MAX) {
       const failure = new OperatingError('retry', 'The append queue is full: try again later')
       return Promise.resolve({ ranges: [], failure })
@@ -98,7 +103,7 @@ export class Batcher {
     this.#waitingBytes += records.bytes
     return new Promise((settle) => {
       const waiter: Waiter = { records, at: 0, ranges: [], settle }
-      const partition = `${to.topic}/${to.partition}`
+      const partition = `${to.expectedId ?? to.topic}/${to.partition}`
       const name = isDiskless ? this.#shortestQueue(partition) : partition
       const queue = this.#queues.get(name)
       if (queue !== undefined) {

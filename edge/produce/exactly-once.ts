@@ -20,7 +20,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { UNCOMMITTED } from '../../src/ports/upstream.ts'
-import type { Appended, Place, TopicInfo, Upstream } from '../../src/ports/upstream.ts'
+import type { Appended, AppendPlace, Place, TopicInfo, Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import { compareBatch } from '../../src/record/compare.ts'
 import { producerIdFrom } from '../../src/record/named-producers.ts'
@@ -84,7 +84,7 @@ export interface OnceDeps extends SectionSource {
 
 /** The destination of an idempotent append. */
 export interface OnceTarget {
-  readonly to: Place
+  readonly to: AppendPlace
   /** Unlike the topic's name, its ids are never reused. The retry id is the same in a mirror. */
   readonly topic: Pick<TopicInfo, 'id' | 'retryId'>
   readonly batchBytesMax: number
@@ -121,7 +121,7 @@ export async function appendOnce(
 /** Appends the batch of a single-use producer. Throws a 422 problem if its key was reused. */
 async function appendKeyed(
   deps: OnceDeps,
-  to: Place,
+  to: AppendPlace,
   batch: BatchWriter,
   producerId: number,
 ): Promise<Appended> {
@@ -139,7 +139,7 @@ async function appendKeyed(
 /** Appends a batch. Throws `reused` if the log takes it for a duplicate of other records. */
 async function appendCompared(
   deps: OnceDeps,
-  to: Place,
+  to: AppendPlace,
   bytes: Uint8Array,
   reused: () => ProblemError,
 ): Promise<Appended> {

@@ -98,9 +98,28 @@ export class ProduceHandler {
     const isBatch = essenceOf(type) === BATCH_TYPE
     const topic = this.#topics.cached(name) ?? (await this.#findTopic(context, name, isBatch))
     const options = parseOptions(context, topic, this.#deps.decodesHeaders === true)
-    const { compression, limits, relay, payloads } = this.#deps
-    const bodyOptions = { bodyBytesMax: limits.bodyBytesMax, compression }
-    const body = await readBody(context, bodyOptions)
+    const { compression, limits, clock } = this.#deps
+    const body = await readBody(context, { bodyBytesMax: limits.bodyBytesMax, compression })
+    try {
+      return await this.#produce(context, options, body, type)
+    } catch (error) {
+      if (!isUnknownTopic(error)) throw error
+      // Partitions and producer ids depend on the topic, so a new one needs new batches.
+      const current = await this.#topics.reload(name, callOf(context, clock))
+      if (current.info.id === topic.info.id) throw error
+      return this.#produce(context, { ...options, topic: current }, body, type)
+    }
+  }
+
+  async #produce(
+    context: Context,
+    options: ProduceOptions,
+    body: Uint8Array,
+    type: string,
+  ): Promise<Response> {
+    const { topic } = options
+    const { name } = topic.info
+    const { relay, payloads } = this.#deps
     const encoding = encodingOf(context)
     const encodes = (encoding.key ?? encoding.value) !== null
     const usesSchemas = encodes || (payloads?.validates(name) ?? topic.isValidated)
@@ -109,13 +128,14 @@ export class ProduceHandler {
       throw badRequest("Records with schemas cannot wait in the intake: omit '?mode=intake'.")
     }
     const mode = usesSchemas && this.#intake !== null ? 'direct' : modeOf(context)
-    const after = afterOf(context, mode)
-    if (isBatch) {
+    const after = afterOf(context)
+    if (after !== undefined && mode !== 'intake') throw badRequest("'after' requires mode=intake.")
+    if (essenceOf(type) === BATCH_TYPE) {
       if (encodes) throw badRequest("A record batch is stored as it is: omit '?schema='.")
       const target = batchPartition(options)
       await this.#topics.requirePartition(target, topic)
       return this.#appendOrStore(context, options, mode, {
-        append: () => this.#appendBatch(options, target, body),
+        append: () => this.#appendBatch(context, options, target, body),
         take: (intake) => intake.acceptBatch(topic, target, body, after),
         isIdempotent: body.length >= HEADER_BYTES && isIdempotent(body),
       })
@@ -179,6 +199,8 @@ export class ProduceHandler {
       }
     }
     if (intake === null) throw badRequest("This gateway has no intake: omit '?mode=intake'.")
+    // A failed append has already shown the topic's id to any broker that answers.
+    if (mode === 'intake') await this.#topics.confirm(topic, callOf(context, this.#deps.clock))
     const receipt = await actions.take(intake).catch((error: unknown) => {
       throw unknownOutcome ?? error
     })
@@ -270,7 +292,7 @@ export class ProduceHandler {
     idempotency: Idempotency | null,
     { partition, records }: Part,
   ): Promise<Outcome> {
-    const to = { topic: topic.info.name, partition }
+    const to = { topic: topic.info.name, partition, expectedId: topic.info.id }
     const { batchBytesMax } = topic
     if (idempotency === null) {
       const batcher = this.#deps.isolated === true ? new Batcher(this.#deps) : this.#batcher
@@ -289,22 +311,16 @@ export class ProduceHandler {
     }
   }
 
+  /** Another gateway sends the id of the topic for which it has built the batch. */
   async #appendBatch(
+    { req }: Context,
     { topic }: ProduceOptions,
     partition: number,
     batch: Uint8Array,
   ): Promise<AppendedRange[]> {
-    try {
-      const appended = await this.#deps.upstream.append(
-        { topic: topic.info.name, partition },
-        batch,
-      )
-      const { baseOffset, endOffset, isDuplicate: duplicate } = appended
-      return [{ partition, baseOffset, endOffset, duplicate }]
-    } catch (error) {
-      if (isUnknownTopic(error)) this.#topics.invalidate(topic.info.name)
-      throw error
-    }
+    const to = { topic: topic.info.name, partition, expectedId: req.query('id') }
+    const { baseOffset, endOffset, isDuplicate } = await this.#deps.upstream.append(to, batch)
+    return [{ partition, baseOffset, endOffset, duplicate: isDuplicate }]
   }
 }
 
@@ -317,12 +333,13 @@ export function modeOf(context: Context): Mode {
   throw badRequest('Send mode=intake or intake=false, not both.')
 }
 
-function afterOf(context: Context, mode: Mode): IntakeName | undefined {
+/** Parses `after` of the query. */
+export function afterOf(context: Context): IntakeName | undefined {
   const receipt = context.req.query('after')
   if (receipt === undefined) return undefined
   const name = parseReceipt(receipt)?.name
-  if (name !== undefined && mode === 'intake') return name
-  throw badRequest("'after' must be a receipt, and requires mode=intake.")
+  if (name !== undefined) return name
+  throw badRequest("'after' must be a receipt.")
 }
 
 function batchPartition({ partition, idempotency }: ProduceOptions): number {

@@ -48,6 +48,11 @@ const PARAMETERS: readonly Parameter[] = [
     schema: { enum: ['append', 'intake'] },
   },
   {
+    name: 'id',
+    in: 'query',
+    description: 'A broker refuses a record batch with a 404 unless the topic has this id',
+  },
+  {
     name: 'after',
     in: 'query',
     description: 'With mode=intake, the receipt of earlier records that these must follow',

@@ -8,6 +8,7 @@ import { callOf } from '../deadline.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import { ProblemError } from '../problems.ts'
+import { enumParameter } from '../query.ts'
 import type { Route } from '../route.ts'
 import { RECEIPT } from '../schemas.ts'
 import { unknownTopic } from '../topic-cache.ts'
@@ -22,11 +23,24 @@ export function receiptRoutes(deps: GatewayDeps): Route[] {
       path: '/v1/receipts/{receipt}',
       needs: 'login',
       summary: 'Get the state of records that were accepted with a receipt',
+      parameters: [
+        {
+          name: 'earlier',
+          in: 'query',
+          description:
+            "'true' reports 'pending' until all earlier records of the topic are drained",
+          schema: { type: 'boolean' },
+        },
+      ],
       responses: {
         200: { description: 'The state of the records', content: { [JSON_TYPE]: RECEIPT } },
       },
       handle: async (context) => {
         const id = context.req.param('receipt') ?? ''
+        const covers = enumParameter(context, 'earlier', ['true', 'false'], 'false') === 'true'
+        const last = covers ? parseReceipt(id)?.name : undefined
+        if (last && (await inbox.isWaiting(last.topicId, last)))
+          return context.json({ state: 'pending' })
         const receipt = await inbox.status(id)
         if (receipt !== null) {
           if (receipt.state === 'committed') await checkTopic(deps, context, id)
@@ -49,7 +63,7 @@ async function checkTopic(deps: GatewayDeps, context: Context, id: string): Prom
   if (!caller?.authorizer) return
   const topicId = parseReceipt(id)?.name.topicId
   const topics = await deps.upstream.topics(callOf(context, deps.clock))
-  const topic = topics.find((candidate) => candidate.id === topicId)
+  const topic = topics.find(({ id, retryId = id }) => id === topicId || retryId === topicId)
   if (topic === undefined) throw unknownTopic()
   caller.check('list', topic.name)
 }

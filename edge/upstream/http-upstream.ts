@@ -6,6 +6,7 @@ import { KafkaError } from '../../src/base/errors.ts'
 import { isHiddenTopic, validateTopicName } from '../../src/cluster/topic-name.ts'
 import type {
   Appended,
+  AppendPlace,
   Batches,
   Bounds,
   Call,
@@ -77,8 +78,9 @@ export class HttpUpstream implements Upstream {
     await this.#brokers.send({ method: 'DELETE', path: topicPath(name) + query, call })
   }
 
-  async append(to: Place, batch: Uint8Array, call: Call = {}): Promise<Appended> {
-    const path = `${topicPath(to.topic)}/records?partition=${to.partition}`
+  async append(to: AppendPlace, batch: Uint8Array, call: Call = {}): Promise<Appended> {
+    const id = to.expectedId === undefined ? '' : `&id=${encodeURIComponent(to.expectedId)}`
+    const path = `${topicPath(to.topic)}/records?partition=${to.partition}${id}`
     const request = {
       method: 'POST',
       path,

@@ -16,6 +16,12 @@ export interface Place {
   readonly partition: number
 }
 
+/** The partition of an append. */
+export interface AppendPlace extends Place {
+  /** The topic for which the batch was built. Another one of its name counts as unknown. */
+  readonly expectedId?: string | undefined
+}
+
 /**
  * The isolation level of a reader. `read_committed` ends at the last stable offset, and omits
  * markers and aborted batches. `read_uncommitted` is the log as stored, up to the high watermark.
@@ -81,7 +87,7 @@ export interface TopicInfo {
   readonly placement?: readonly Placement[]
   /** The id in the cluster that created the topic, if a link has copied it. */
   readonly originalId?: string | undefined
-  /** Replaces `id` in the identity of idempotent requests, if a link has passed one on. */
+  /** Replaces `id` in the identity of idempotent requests, after a link or a restore. */
   readonly retryId?: string | undefined
   /** Why a link keeps clients from writing. */
   readonly readOnly?: string | undefined
@@ -182,6 +188,8 @@ export interface Upstream {
   topics(call?: Call): Promise<readonly TopicInfo[]>
   /** Returns the topic, or null if it does not exist. */
   topic(name: string, call?: Call): Promise<TopicInfo | null>
+  /** The id that a name has now. Only the upstream inside a broker knows it without a request. */
+  idOf?(name: string): string | undefined
   /** Creates a topic and resolves once it accepts writes. */
   createTopic(topic: NewTopicInfo, call?: Call): Promise<TopicInfo>
   /**
@@ -202,7 +210,7 @@ export interface Upstream {
    * settles. The log deduplicates by producer id, epoch and sequence while it retains the
    * producer's state.
    */
-  append(to: Place, batch: Uint8Array, call?: Call): Promise<Appended>
+  append(to: AppendPlace, batch: Uint8Array, call?: Call): Promise<Appended>
   read(from: Place, request: ReadRequest, call?: Call): Promise<Batches>
   bounds(of: Place, call?: Call): Promise<Bounds>
   /** Returns the offset of the first record at or after `timestampMs`, or else the end offset. */

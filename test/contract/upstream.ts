@@ -104,6 +104,8 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       await expect(upstream.deleteTopic('orders')).rejects.toEqual(unknown)
       const second = await upstream.createTopic({ name: 'orders', settings: {} })
       expect(second.id).not.toBe(first?.id)
+      const late = upstream.append({ ...orders, expectedId: first?.id }, batchOf(['late']))
+      await expect(late).rejects.toEqual(unknown)
       expect(await upstream.bounds(orders)).toEqual({ start: 0, end: 0 })
     })
 

@@ -1,8 +1,10 @@
 // Tests producing without a broker. Records become durable in the bucket, brokers append them
 // exactly once, and receipts report the result.
+import { Hono } from 'hono'
 import { describe, expect, it } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
+import { receiptRoutes } from '../../edge/routes/receipts.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
@@ -11,8 +13,10 @@ import type { Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import { Drain } from '../../src/tier/intake/drain.ts'
 import { Inbox } from '../../src/tier/intake/inbox.ts'
+import { receiptOf } from '../../src/tier/intake/intake-keys.ts'
 import { build } from '../record/support.ts'
 import { SimUpstream } from '../sim/upstream.ts'
+import { openGateway } from './support.ts'
 
 interface Taken {
   readonly receipt: string
@@ -91,6 +95,22 @@ const taken = async (answer: Promise<Response>): Promise<Taken> => {
   expect(response.headers.get('location')).toBe(`/v1/receipts/${body.receipt}`)
   return body
 }
+
+it('shows the offsets of a receipt from before a restore to a caller who may see its topic', async () => {
+  const [former, checked] = ['ffffffff-ffff-4fff-8fff-ffffffffffff', [] as string[]]
+  const { deps, upstream } = await openGateway()
+  upstream.topics = () =>
+    Promise.resolve([{ id: 'new', retryId: former, name: 't', partitions: 1, settings: {} }])
+  const inbox = new Inbox({ ...deps, store: openMemoryStore() })
+  inbox.status = () => Promise.resolve({ state: 'committed', partitions: [] })
+  const caller = { authorizer: {}, check: (_: string, name: string) => checked.push(name) }
+  const app = new Hono<{ Variables: { caller: object } }>()
+  app.use((context, next) => (context.set('caller', caller), next()))
+  for (const { handle } of receiptRoutes({ ...deps, inbox })) app.get('/:receipt', handle)
+  const name = { topicId: former, madeMs: 0, count: 0, nonce: '0'.repeat(32) }
+  const { status } = await app.request(`/${receiptOf({ name, index: 0 })}`)
+  expect([status, checked]).toEqual([200, ['t']])
+})
 
 describe('POST records while no broker answers', () => {
   it('returns 202 and a receipt that later reports the offsets', async () => {

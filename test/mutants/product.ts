@@ -33,7 +33,7 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
   'restore-strands-intake': bug(
     61,
     ['restore'],
-    edit('src/broker/tier/intake-drains', 'topicId: presentId(member, topicId)', 'topicId'),
+    edit('src/broker/tier/intake-drains', 'topicId: present(topicId)', 'topicId'),
   ),
   'restore-keeps-lost-rows': bug(
     11,

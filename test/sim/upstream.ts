@@ -8,6 +8,7 @@ import { isHiddenTopic, validateTopicName } from '../../src/cluster/topic-name.t
 import type { Clock } from '../../src/ports/clock.ts'
 import type {
   Appended,
+  AppendPlace,
   Batches,
   Bounds,
   Call,
@@ -118,11 +119,12 @@ export class SimUpstream implements Upstream {
     for (const { waiting } of topic.partitions) for (const wake of waiting) wake()
   }
 
-  async append(to: Place, batch: Uint8Array): Promise<Appended> {
+  async append(to: AppendPlace, batch: Uint8Array): Promise<Appended> {
     await (this.gate === null ? this.#turn() : this.gate())
     await this.#checkOpen()
     const topic = this.#topics.get(to.topic)
     const partition = this.#partition(to)
+    if (to.expectedId !== undefined && to.expectedId !== topic?.info.id) throw unknown()
     const verdict = this.#validate(topic?.info.settings ?? {}, batch)
     const count = verdict.lastOffsetDelta + 1
     if (verdict.producerId >= 0) {

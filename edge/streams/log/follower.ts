@@ -17,6 +17,11 @@ import { batchNoteAt, entriesAt, producerOf, type BatchNote } from './entries.ts
 import { hasCode } from './failures.ts'
 import { apply, EMPTY_STATE, fromSummary, type StreamState } from './state.ts'
 
+/** A stream's topic. `id` is the same in all linked clusters, unlike `localId`. */
+export interface StreamTopic extends TopicInfo {
+  readonly localId: string
+}
+
 /** A stream uses only this partition of its topic. */
 export const PARTITION = 0
 
@@ -44,7 +49,7 @@ export function* batchesIn({ parts }: Batches): Generator<readonly [Uint8Array, 
 
 /** The state of one stream, as far as its log was read. */
 export class Follower {
-  readonly topic: TopicInfo
+  readonly topic: StreamTopic
   /** The id under which gateways write to it. */
   readonly producer: number
   readonly #deps: GatewayDeps
@@ -61,7 +66,7 @@ export class Follower {
   /** `state` must belong to the same topic and may be stale. */
   constructor(
     deps: GatewayDeps,
-    topic: TopicInfo,
+    topic: StreamTopic,
     state: StreamState,
     onBatch: (note: BatchNote, offset: number) => void,
   ) {

@@ -2,8 +2,8 @@
 // topic ids, so a recreated stream never gets the state of its predecessor.
 //
 // Deletion has two steps. A gateway appends a `deleted` entry, which takes effect at once. The same
-// gateway then deletes the topic. Other gateways do so only after a grace period, because a second
-// deletion by name could hit a recreated topic.
+// gateway then deletes the topic. Other gateways do so only after a grace period, because an older
+// broker deletes by name, and could hit a recreated topic.
 import { Cache } from '../../../src/base/collections/cache.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
@@ -189,8 +189,9 @@ export class Streams {
   }
 
   async #deleteTopic({ follower }: StreamLog): Promise<void> {
-    this.#cache.delete(follower.topic.name)
-    await this.deps.upstream.deleteTopic(follower.topic.name).catch((error: unknown) => {
+    const { name, localId } = follower.topic
+    this.#cache.delete(name)
+    await this.deps.upstream.deleteTopic(name, {}, localId).catch((error: unknown) => {
       if (!isTopicMissing(error)) throw error
     })
   }
@@ -216,11 +217,13 @@ export class Streams {
   }
 
   #cachedLog(info: TopicInfo): StreamLog {
-    const topic = { ...info, id: idOf(info) }
+    const topic = { ...info, id: idOf(info), localId: info.id }
     const last = this.#cache.get(topic.name)
-    const { id, readOnly, rewinds } = last?.follower.topic ?? {}
+    const { localId, readOnly, rewinds } = last?.follower.topic ?? {}
     const isSame =
-      id === topic.id && readOnly === topic.readOnly && rewinds?.length === topic.rewinds?.length
+      localId === info.id &&
+      readOnly === topic.readOnly &&
+      rewinds?.length === topic.rewinds?.length
     const known = isSame ? (last ?? null) : null
     const isOurs = known !== null && (this.#own === null || this.#own.has(known))
     const log = isOurs ? known : new StreamLog(this.deps, topic, known?.follower.state)

@@ -8,10 +8,9 @@ import type { GatewayDeps } from '../../deps.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { buildBatch, type NewRecord } from '../../../src/record/builder.ts'
 import { recordsOf, type BatchNote, type Entry, type NewEntry } from './entries.ts'
-import { Follower, PARTITION, sequenceAfter } from './follower.ts'
+import { Follower, PARTITION, sequenceAfter, type StreamTopic } from './follower.ts'
 import { isTopicMissing, isOvertaken, isOutcomeUnknown } from './failures.ts'
 import { apply, EMPTY_STATE, summaryOf, type StreamState } from './state.ts'
-import type { TopicInfo } from '../../../src/ports/upstream.ts'
 
 /** Returns the entries to append, or none. It may be called again with a newer state. */
 export type Decide = (state: StreamState) => readonly NewEntry[]
@@ -75,7 +74,7 @@ export class StreamLog {
   #summaryBytes = 0
 
   /** `state` must belong to the same topic and may be stale. */
-  constructor(deps: GatewayDeps, topic: TopicInfo, state: StreamState = EMPTY_STATE) {
+  constructor(deps: GatewayDeps, topic: StreamTopic, state: StreamState = EMPTY_STATE) {
     this.#deps = deps
     this.#writerId = deps.crypto.uuid()
     this.follower = new Follower(deps, topic, state, ({ nonce }, offset) => {
@@ -196,7 +195,8 @@ export class StreamLog {
       baseSequence: from.sequence,
     }
     const batch = buildBatch(records, options, this.#deps)
-    const place = { topic: this.follower.topic.name, partition: PARTITION }
+    const { name, localId } = this.follower.topic
+    const place = { topic: name, partition: PARTITION, expectedId: localId }
     this.#sentNonce = nonce
     this.#landedAt = -1
     let lost: unknown = null

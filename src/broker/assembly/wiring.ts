@@ -131,7 +131,8 @@ export async function wire(
     .with(transactionService)
   if (tiering !== null) {
     const drain: BrokerTables['drain'] = (...call) => tables.drain(...call)
-    const sources = { ...archived.parts, log, tables: { drain }, compression }
+    const isMerged = (batchView: Uint8Array): boolean => tables.isMerged(batchView)
+    const sources = { ...archived.parts, log, tables: { drain, isMerged }, compression }
     services.add(tiering.service(partitions, { ...sources, security: security.http }))
   }
   const assembly = archived.with(tableService).with(icebergService).with(linkService)

@@ -21,7 +21,8 @@ import {
   isUncommitted,
   type CallWithDeadline,
 } from '../../ports/upstream.ts'
-import type { Appended, Batches, Bounds, Call, Place, ReadRequest } from '../../ports/upstream.ts'
+import type { Appended, AppendPlace, Batches, Bounds } from '../../ports/upstream.ts'
+import type { Call, Place, ReadRequest } from '../../ports/upstream.ts'
 import { isIdempotent } from '../../record/header.ts'
 import type { Input } from '../../wire/schema.ts'
 import { PRODUCE_VERSION } from '../append/admission.ts'
@@ -38,7 +39,7 @@ import {
 import { coordinatorLog, type CoordinatorLogDeps } from './coordinator-log.ts'
 import { FreshImage } from './fresh-image.ts'
 import * as methods from './methods.ts'
-import { unknownTopic, type Target } from './partition-lookup.ts'
+import { replacedTopic, unknownTopic, type Target } from './partition-lookup.ts'
 import { Reads, type Probed } from './reads.ts'
 import { Router, type Operation } from './router.ts'
 import { Waits } from './waits.ts'
@@ -137,7 +138,7 @@ export class ClusterLog {
   }
 
   /** Appends one batch like a producer with acks=all. See `Upstream.append`. */
-  append(to: Target | Place, batch: Uint8Array, call: AppendCall = {}): Promise<Appended> {
+  append(to: Target | AppendPlace, batch: Uint8Array, call: AppendCall = {}): Promise<Appended> {
     return this.write(to, batch, call, (staged) => ({
       kind: isIdempotent(batch) ? 'idempotent write' : 'write',
       local: (target) =>
@@ -149,7 +150,7 @@ export class ClusterLog {
 
   /** Like `route`, for an append. For a diskless topic it uploads, and routes the placeholder. */
   async write(
-    where: Target | Place,
+    where: Target | AppendPlace,
     batch: Uint8Array,
     { after, ...call }: WriteCall,
     operation: (staged: methods.Staged) => Operation<Appended>,
@@ -296,15 +297,17 @@ export class ClusterLog {
     return this.#router.run(found instanceof Promise ? await found : found, call, operation)
   }
 
-  /** Finds a topic's id. Catches up first if the partition may just have been created. */
-  #resolve(where: Target | Place, isFresh = false): Target | Promise<Target> {
+  /** Finds a topic's id. Catches up first if the caller may know a newer topic or partition. */
+  #resolve(where: Target | AppendPlace, isFresh = false): Target | Promise<Target> {
     if (!('topic' in where)) return where
     const { partition } = where
     const topic = this.#deps.member.image().topicByName(where.topic)
-    if (!isFresh && topic?.partitions.has(partition) !== true) {
+    const isReplaced = where.expectedId !== undefined && where.expectedId !== topic?.id
+    if (!isFresh && (isReplaced || topic?.partitions.has(partition) !== true)) {
       return this.fresh.catchUp().then(() => this.#resolve(where, true))
     }
     if (topic === undefined) throw unknownTopic()
+    if (isReplaced) throw replacedTopic()
     return { topicId: topic.id, partition }
   }
 

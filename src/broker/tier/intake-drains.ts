@@ -6,6 +6,7 @@
 // membership.ts assigns the work.
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
+import { presentId } from '../../cluster/decide/successors.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import { Rounds } from '../../log/retention/rounds.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -17,7 +18,7 @@ import { INTAKE_PREFIX, parseIntakeKey } from '../../tier/intake/intake-keys.ts'
 import { withDeadlines } from '../../tier/store/deadlines.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { IntakeRouter, type IntakeRouterDeps } from './intake-router.ts'
-import { drainsTopic, hasPeers, presentId } from './membership.ts'
+import { drainsTopic, hasPeers } from './membership.ts'
 
 /** Dependencies of IntakeDrains. */
 export interface IntakeDrainsDeps extends IntakeRouterDeps {
@@ -116,7 +117,7 @@ export class IntakeDrains {
     for (const { store } of stores) {
       const timed = withDeadlines(store, clock, () => clock.monotonicMs() + LOOK_MS)
       for await (const { key } of listAll(timed, INTAKE_PREFIX))
-        ids.add(presentId(member, parseIntakeKey(key)?.topicId ?? ''))
+        ids.add(presentId(member.image(), parseIntakeKey(key)?.topicId ?? ''))
     }
     return ids
   }
@@ -131,15 +132,17 @@ export class IntakeDrains {
     const { clock, crypto, failureLog, member, telemetry } = this.#deps
     const { store } = bucket
     const isOurs = (): Promise<boolean> => bucket.confirm()
+    const present = (topicId: string): string => presentId(member.image(), topicId)
     const append: DrainDeps['append'] = (topicId, batch, needsProducer) =>
-      this.#router.append({ topicId: presentId(member, topicId), ...batch, needsProducer })
+      this.#router.append({ topicId: present(topicId), ...batch, needsProducer })
     const rejected: DrainDeps['rejected'] = (key, requests, why) =>
       telemetry.log('warn', 'intake request rejected', { store: bucket.name, key, requests, why })
-    const drains = (topicId: string): boolean => drainsTopic(member, presentId(member, topicId))
+    const drains = (topicId: string): boolean => drainsTopic(member, present(topicId))
     const others = this.#deps.stores
       .filter((other) => other !== bucket)
       .map((other) => withDeadlines(other.store, clock, () => clock.monotonicMs() + LOOK_MS))
-    const drain = new Drain({ store, others, clock, crypto, isOurs, drains, append, rejected })
+    const ports = { store, others, clock, crypto, isMerged: this.#deps.tables.isMerged }
+    const drain = new Drain({ ...ports, isOurs, present, drains, append, rejected })
     const { everyMs, receiptsMs } = this.#options
     let prunedMs = clock.wallMs()
     let progressMs = -Infinity

@@ -39,6 +39,7 @@ export interface IntakeRouterDeps {
   /** Merges a put or delete of a table, and calls `append` for any other batch. */
   readonly tables: {
     drain(topicId: string, batch: Uint8Array, append: () => Promise<Appended>): Promise<Appended>
+    readonly isMerged: (batchView: Uint8Array) => boolean
   }
 }
 

@@ -40,13 +40,6 @@ export async function updateProperty(
 /** Whether other brokers are registered, live or not. */
 export const hasPeers = (member: TierMember): boolean => !member.image().isAlone
 
-/** Starts the name of the property that gives a topic's id after a restore has replaced it. */
-export const SUCCESSOR_PROPERTY = 'successor/'
-
-/** The present id of a topic. Gateways fill the intake under the id that they know. */
-export const presentId = (member: TierMember, topicId: string): string =>
-  member.image().property(SUCCESSOR_PROPERTY + topicId) ?? topicId
-
 /** Whether this broker drains a topic's intake. Only the controller knows that a topic is gone. */
 export function drainsTopic(member: TierMember, topicId: string): boolean {
   if (!hasPeers(member)) return true

@@ -10,6 +10,7 @@ import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts
 import { continued, originsOf } from '../../cluster/links/writers.ts'
 import { NO_ROLE } from '../../services/links/core/plan.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
+import { SUCCESSOR_PROPERTY } from '../../cluster/decide/successors.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { RETRY_OFFSET } from '../../cluster/decide/internal-topics.ts'
 import { restoredModeRecords } from '../../cluster/decide/storage-mode.ts'
@@ -31,7 +32,6 @@ import { listItems } from '../../config/setting.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { RestoredPartition } from '../../tier/bucket/restore-partition.ts'
 import { keyOf } from '../moments/context.ts'
-import { SUCCESSOR_PROPERTY } from './membership.ts'
 
 /** Skips producer ids that may have been allocated after the snapshot. */
 const PRODUCER_IDS_SKIPPED = 1_000_000
@@ -84,6 +84,9 @@ export async function writeMetadata(
     if (isHiddenTopic(image.topicById(old)?.name ?? '')) continue
     const name = SUCCESSOR_PROPERTY + old
     records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value })
+    // A retry must find its original, which the intake may still bring.
+    const retryId = inheritedRetryId(roleOf(image, old)) ?? old
+    records.push(valueRecord(Owner.role + value, 'role', { ...NO_ROLE, retryId }))
   }
   for (const { id, name, partitions } of image.allTopics()) {
     const role = roleOf(image, id)

@@ -25,6 +25,7 @@ import type { PastName } from '../../tier/compacted/past.ts'
 import { isCut, lacking } from '../../tier/cut/cut.ts'
 import type { Extent, ExtentOf, Position, Positions, TimeBound } from '../../tier/cut/cut.ts'
 import { listMoments, readMoment } from '../../tier/cut/moments.ts'
+import { presentId } from '../../cluster/decide/successors.ts'
 import type { ListedMoment, Moment, MomentPorts } from '../../tier/cut/moments.ts'
 import type { Cutting } from '../../tier/cut/shorten.ts'
 import { Tails, type Known } from '../../tier/diskless/tails.ts'
@@ -33,7 +34,6 @@ import { headKey, type ArchiveIdentity } from '../../tier/keys.ts'
 import { readHead } from '../../tier/manifest/head.ts'
 import { archiveBase, archiveEnd, type Manifest } from '../../tier/manifest/manifest.ts'
 import { keyOf } from '../moments/context.ts'
-import { SUCCESSOR_PROPERTY } from './membership.ts'
 
 /** The operator's choices. */
 export interface RestoreOptions {
@@ -277,7 +277,7 @@ async function lateTopics({ image, store }: PlanSources, atMs: number): Promise<
   const names = new Set<string>()
   for await (const { key } of listUnordered(store, INTAKE_PREFIX)) {
     const { topicId = '', madeMs = 0 } = parseIntakeKey(key) ?? {}
-    const topic = image.topicById(image.property(SUCCESSOR_PROPERTY + topicId) ?? topicId)
+    const topic = image.topicById(presentId(image, topicId))
     if (topic !== undefined && madeMs > atMs) names.add(topic.name)
   }
   return [...names]

@@ -12,10 +12,10 @@ import {
 } from '../../cluster/topic-name.ts'
 import { decodeRecord } from '../../services/groups/core/records.ts'
 import { fromArchived } from '../../services/queues/core/state/archive.ts'
+import { presentId } from '../../cluster/decide/successors.ts'
 import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
 import { holds, lacking, type TopicPositions } from '../../tier/cut/cut.ts'
 import { keyOf } from '../moments/context.ts'
-import { SUCCESSOR_PROPERTY } from './membership.ts'
 import type { RestorePlan } from './restore-plan.ts'
 
 /** The archived records of one partition that lie beyond the cut. */
@@ -120,8 +120,7 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
     return
   }
   // A topic that an earlier restore has returned empty has another id.
-  const exists = (id: string): boolean =>
-    image.topicById(image.property(SUCCESSOR_PROPERTY + id) ?? id) !== undefined
+  const exists = (id: string): boolean => image.topicById(presentId(image, id)) !== undefined
   const unarchived = cut.topics.filter(
     ({ id, positions }) =>
       exists(id) &&

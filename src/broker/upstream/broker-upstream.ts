@@ -13,6 +13,7 @@ import { AUDIT_READ_ONLY, isHiddenTopic, validateTopicName } from '../../cluster
 import type { BrokerSettings } from '../../config/broker-values.ts'
 import type {
   Appended,
+  AppendPlace,
   Batches,
   Bounds,
   Call,
@@ -69,6 +70,10 @@ export class BrokerUpstream implements Upstream {
   async topic(name: string, call?: Call): Promise<TopicInfo | null> {
     if (this.#deps.image().topicByName(name) === undefined) await this.#deps.log.fresh.catchUp()
     return this.#visible(name, call)
+  }
+
+  idOf(name: string): string | undefined {
+    return this.#deps.image().topicByName(name)?.id
   }
 
   #visible(name: string, { signal }: Call = {}): TopicInfo | null {
@@ -143,7 +148,7 @@ export class BrokerUpstream implements Upstream {
     throwIfFailed(changed)
   }
 
-  async append(to: Place, batch: Uint8Array, call?: Call): Promise<Appended> {
+  async append(to: AppendPlace, batch: Uint8Array, call?: Call): Promise<Appended> {
     rejectInternal(to.topic)
     return this.#deps.log.append(to, batch, call)
   }

@@ -2,8 +2,8 @@
 // client's key and a topic's retry id into a producer id (edge/produce/exactly-once.ts). Mirrors
 // have the producer state of their source, so they must have its retry id too.
 //
-// A topic has one retry id at a time. It is the topic's own id, unless a link has passed one on.
-// Commit 72061b47 passed none on, so the topics that it has promoted keep their own.
+// A topic has one retry id at a time. It is the topic's own id, unless a link or a restore has
+// passed one on. Commit 72061b47 passed none on, so the topics that it has promoted keep their own.
 import { ZERO_UUID } from '../../wire/schema.ts'
 import { HISTORY_LEVEL, hasLevel } from '../decide/features.ts'
 import type { ClusterImage } from '../image.ts'

@@ -15,6 +15,7 @@ import type { OverdueReport } from '../../wire/cluster-admin.ts'
 import type { TransactionParts } from '../transactions/declaration.ts'
 import type { TablesDeps } from './broker/context.ts'
 import type * as loaded from './broker/service.ts'
+import { decodeWrite } from './core/conflicts/stored-write.ts'
 import type { Tables } from './ports/tables.ts'
 
 const code = lazy(() => import('./broker/service.ts'))
@@ -25,6 +26,8 @@ const LOADING = { code: ErrorCode.NOT_ENOUGH_REPLICAS, message: 'The table is st
 export interface BrokerTables extends Tables, OnDemand<loaded.TableService> {
   /** Merges a batch from the intake if it is a put or delete of a table, or else calls `append`. */
   drain(topicId: string, batch: Uint8Array, append: () => Promise<Appended>): Promise<Appended>
+  /** Whether a batch from the intake is a put or delete. */
+  isMerged(batchView: Uint8Array): boolean
   /** The indexes that cannot be updated, or null. */
   stuck(): OverdueReport | null
 }
@@ -89,6 +92,7 @@ function openTables(deps: TablesDeps): BrokerTables {
       if (!isTable(topicId)) return append()
       return (tables.loaded() ?? (await tables.service())).drain(topicId, batch) ?? append()
     },
+    isMerged: (batchView) => decodeWrite(batchView, deps.ports) !== null,
     async *watch(...call) {
       yield* (tables.loaded() ?? (await tables.service())).watch(...call)
     },

@@ -27,10 +27,16 @@ import type { IntakeBatch, IntakeRequest } from './intake-object.ts'
 import { DeleteQueue } from './delete-queue.ts'
 import { encodeReceipts, type CommittedRange, type Receipt } from './receipt.ts'
 import { StoreOrder, continuesProducer, type OtherIntakes } from './store-order.ts'
-import { readReceipts, wavesOf, type ReadIntake, type ListedIntake } from './waves.ts'
+import {
+  readReceipts,
+  wavesOf,
+  type ReadIntake,
+  type ListedIntake,
+  type WavesDeps,
+} from './waves.ts'
 
 /** Dependencies of Drain. */
-export interface DrainDeps {
+export interface DrainDeps extends Pick<WavesDeps, 'isMerged'> {
   readonly store: ObjectStore
   /** The broker's other stores, whose intakes may hold a producer's earlier requests. */
   readonly others?: readonly ObjectStore[]
@@ -38,6 +44,8 @@ export interface DrainDeps {
   readonly crypto: Pick<Crypto, 'crc32c'>
   /** Whether this cluster still owns the bucket. If not, a newer life drains it. */
   isOurs(): Promise<boolean>
+  /** The id that a topic has now. The objects under all of its ids keep one order. */
+  present?(topicId: string): string
   /** Whether this broker drains the topic. Defaults to true. Other objects count as left. */
   drains?(topicId: string): boolean
   /**
@@ -127,15 +135,18 @@ export class Drain {
   async round(): Promise<Drained> {
     const waiting = await this.#listPending()
     const total = { committed: 0, rejected: 0, left: 0 }
-    const byTopic = Map.groupBy(waiting, ({ name }) => name.topicId)
-    this.#order.keep(byTopic)
+    const byTopic = Map.groupBy(
+      waiting,
+      ({ name: { topicId } }) => this.#deps.present?.(topicId) ?? topicId,
+    )
+    this.#order.keep(new Set(waiting.map(({ name }) => name.topicId)))
     if (waiting.length === 0 || !(await this.#deps.isOurs())) return total
     await forEachConcurrent([...byTopic], TOPIC_CONCURRENCY, async ([topicId, waiting]) => {
       if (this.#deps.drains?.(topicId) === false) {
         total.left += waiting.length
         return
       }
-      const done = await this.#drainTopic(topicId, waiting)
+      const done = await this.#drainTopic(waiting)
       total.committed += done.committed
       total.rejected += done.rejected
       total.left += done.left
@@ -174,12 +185,13 @@ export class Drain {
   }
 
   /** Drains one topic wave by wave. Stops early if it is unavailable or waits for another store. */
-  async #drainTopic(topicId: string, waiting: readonly ListedIntake[]): Promise<Drained> {
+  async #drainTopic(waiting: readonly ListedIntake[]): Promise<Drained> {
     const done = { committed: 0, rejected: 0, left: waiting.length }
     const round: TopicRound = { deferred: new Map(), others: null }
     const deleter = new DeleteQueue(this.#deps.store)
     for await (const whole of wavesOf(this.#deps, waiting)) {
-      if (whole.some(continuesProducer)) round.others ??= await this.#order.look(topicId)
+      const continuing = whole.find(continuesProducer)
+      if (continuing) round.others ??= await this.#order.look(continuing.name.topicId)
       const wave = round.others?.admit(whole) ?? whole
       const settled = await Promise.allSettled(
         wave.map((object) => this.#drainObject(object, round)),
@@ -306,10 +318,10 @@ export const isTransient = (error: unknown): boolean =>
 
 /**
  * Orders objects by the store's timestamp, because gateway clocks differ. Stores report only whole
- * seconds, so the key breaks ties.
+ * seconds, so the name breaks ties.
  */
 function byArrival(a: ListedIntake, b: ListedIntake): number {
   const seconds = Math.floor(a.modifiedMs / 1000) - Math.floor(b.modifiedMs / 1000)
   if (seconds !== 0) return seconds
-  return a.key < b.key ? -1 : 1
+  return a.name.madeMs - b.name.madeMs || a.name.count - b.name.count || (a.key < b.key ? -1 : 1)
 }

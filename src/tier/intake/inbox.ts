@@ -5,7 +5,7 @@ import { OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import { hasObjects } from '../bucket/bulk-operations.ts'
+import { firstObjects } from '../bucket/bulk-operations.ts'
 import { RequestBatcher } from './request-batcher.ts'
 import {
   INTAKE_PREFIX,
@@ -36,6 +36,12 @@ const NONCE_BYTES = 16
 /** The largest difference between the clocks of gateways that `after` compensates. */
 const SKEW_MS_MAX = 300_000
 
+/** The time of a request that follows the object `after`, whose gateway has its own clock. */
+export const timeAfter = (after: IntakeName | undefined, nowMs: number): number =>
+  after !== undefined && after.madeMs < nowMs + SKEW_MS_MAX
+    ? Math.max(nowMs, after.madeMs + 1)
+    : nowMs
+
 /** Stores records until a broker drains them. */
 export class Inbox {
   readonly #deps: InboxDeps
@@ -58,16 +64,16 @@ export class Inbox {
    * request after the object `after`, even if that one's gateway has a faster clock.
    */
   async put(topicId: string, request: IntakeRequest, after?: IntakeName): Promise<string> {
-    if (after !== undefined && after.madeMs < this.#deps.clock.wallMs() + SKEW_MS_MAX) {
-      this.#lastMs = Math.max(this.#lastMs, after.madeMs + 1)
-    }
+    if (after !== undefined)
+      this.#lastMs = Math.max(this.#lastMs, timeAfter(after, this.#deps.clock.wallMs()))
     if (this.#deps.isolated !== true) return receiptOf(await this.#batcher.add(topicId, request))
     return receiptOf({ name: await this.#put(topicId, [request]), index: 0 })
   }
 
-  /** Whether the topic has undrained records. Store errors propagate. */
-  isWaiting(topicId: string): Promise<boolean> {
-    return hasObjects(this.#deps.store, `${INTAKE_PREFIX}${topicId}/`)
+  /** Whether the topic has undrained records, in objects up to `last`. Store errors propagate. */
+  async isWaiting(topicId: string, last?: IntakeName): Promise<boolean> {
+    const [first] = await firstObjects(this.#deps.store, `${INTAKE_PREFIX}${topicId}/`, 1)
+    return first !== undefined && (last === undefined || first.key <= intakeKey(last))
   }
 
   /** Whether the object is undrained, or null if it is unknown here. Store errors propagate. */

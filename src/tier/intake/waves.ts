@@ -36,6 +36,8 @@ export interface ReadIntake extends ListedIntake {
 export interface WavesDeps {
   readonly store: Pick<ObjectStore, 'get'>
   readonly crypto: Pick<Crypto, 'crc32c'>
+  /** Whether a table merges the batch. That takes longer, so a plain append would overtake it. */
+  isMerged?(batchView: Uint8Array): boolean
 }
 
 /** Limits on the objects and bytes of one wave. */
@@ -54,10 +56,14 @@ export async function* wavesOf(
   let producers = new ProducerCounts()
   let bytes = 0
   let isFull = false
+  let wasMerged = false
   for await (const object of read(deps, waiting)) {
     const requests = object.requests ?? []
+    const kinds = new Set(requests.flat().map((batch) => deps.isMerged?.(batch.bytes) === true))
     // A request's batches for one partition are appended sequentially, so it needs its own wave.
-    const needsOwnWave = requests.some(repeatsPartition)
+    const needsOwnWave = requests.some(repeatsPartition) || kinds.size > 1
+    isFull ||= kinds.has(!wasMerged)
+    wasMerged = kinds.has(true)
     isFull ||= needsOwnWave || wave.length === WAVE_MAX || bytes + object.size > WAVE_BYTES_MAX
     isFull ||= !producers.hasRoom(requests)
     if (isFull && wave.length > 0) {

@@ -116,6 +116,22 @@ function dying(store: ObjectStore, at: number, isAfter: boolean): ObjectStore {
 }
 
 describe('Drain', () => {
+  it('keeps one order among the ids that a topic had before and after a restore', async () => {
+    const { store, log, inbox } = bed()
+    const former = 'ffffffff-ffff-4fff-8fff-ffffffffffff'
+    const producers = Array.from({ length: OBJECTS }, (_, at) => at + 1)
+    for (const id of producers) await inbox.put(id > OBJECTS / 2 ? topicId : former, [batch(id)])
+    await new Drain({
+      store,
+      crypto,
+      clock: { wallMs: () => 0 },
+      isOurs: () => Promise.resolve(true),
+      present: () => topicId,
+      append: (_, { bytes }) => Promise.resolve(log.append(bytes)),
+    }).round()
+    expect(log.batches.map((one) => header.producerId(one, 0))).toEqual(producers)
+  })
+
   it('appends once, in order and with receipts, wherever it is interrupted', async () => {
     for (const isAfter of [false, true]) {
       // One listing, two operations for each object, and one that removes them all.

@@ -6,16 +6,19 @@
 // outcome is unknown, because the leader applies only one copy. It also gets a time, after which
 // the leader refuses it. The 202 waits until then, so a stalled copy cannot replace the next write.
 import type { Context } from 'hono'
+import { callOf } from '../../../../edge/deadline.ts'
 import type { GatewayDeps } from '../../../../edge/deps.ts'
 import { ProblemError, badRequest, problemOf } from '../../../../edge/problems.ts'
 import { parseIdempotency } from '../../../../edge/produce/exactly-once.ts'
-import { modeOf, tooLarge } from '../../../../edge/produce/produce.ts'
+import { afterOf, modeOf, tooLarge } from '../../../../edge/produce/produce.ts'
+import { isUnknownTopic } from '../../../../edge/produce/result.ts'
 import { parseUnsigned } from '../../../../edge/query.ts'
 import type { CachedTopic } from '../../../../edge/topic-cache.ts'
+import { responseOfError } from '../../../../edge/upstream/responses.ts'
 import { hex } from '../../../base/bytes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import { sleep } from '../../../flow/backoff.ts'
-import type { IntakeStore } from '../../../tier/intake/inbox.ts'
+import { timeAfter, type IntakeStore } from '../../../tier/intake/inbox.ts'
 import { checkMode, isUnconditional, type Mode } from '../core/conflicts/modes.ts'
 import { encodeWrite, producerOf } from '../core/conflicts/stored-write.ts'
 import { partitionOf } from '../core/record.ts'
@@ -72,15 +75,17 @@ export async function writeOrStore(
   context: Context,
   changes: readonly Change[],
   write: (once: Once) => Promise<Written>,
+  isRepeated = false,
 ): Promise<Written | Response> {
   const { deps } = services
   const [change, second] = changes
-  const way = modeOf(context)
+  const [way, after] = [modeOf(context), afterOf(context)]
   const inbox = way === 'direct' ? undefined : deps.inbox
   const isStorable = inbox && change && second === undefined && isUnconditional(change)
   const table = isStorable ? await findTable(services, context) : null
   if (!isStorable || table === null) {
     if (way === 'intake') throw badRequest(RULE)
+    if (after !== undefined) throw behindIntake()
     if (deps.inbox !== undefined) await checkDrained(deps.inbox, context, changes)
     const sentMs = parseUnsigned(context.req.header(SENT_HEADER) ?? '') ?? undefined
     const writing = write({ requestId: requestIdOf(context), sentMs })
@@ -88,20 +93,22 @@ export async function writeOrStore(
   }
   const requestId = requestIdOf(context) ?? hex(deps.crypto.randomBytes(16))
   const tried =
-    way === 'append'
+    way === 'append' && after === undefined
       ? await tryBrokers(deps, memoryOf(inbox), (sentMs) => write({ requestId, sentMs }))
-      : { acceptedMs: deps.clock.wallMs(), failure: null, expiredMs: 0 }
+      : { acceptedMs: timeAfter(after, deps.clock.wallMs()), failure: null, expiredMs: 0 }
   if ('results' in tried) return tried
   const { acceptedMs, failure, expiredMs } = tried
   try {
-    checkMode(table, change)
     const { topic } = table
+    const isUnanswered = failure instanceof OperatingError && responseOfError(failure) === null
+    if (!isUnanswered) await services.topics.confirm(topic, callOf(context, deps.clock))
+    checkMode(table, change)
     topic.checkWritable()
     const producerId = producerOf(deps.crypto, requestId, change)
     const bytes = encodeWrite({ change, acceptedMs, producerId }, deps)
     if (bytes.length + HEADERS_BYTES_MAX > topic.batchBytesMax) throw tooLarge(topic)
     const partition = partitionOf(change.key, topic.info.partitions)
-    const receipt = await inbox.put(table.id, [{ partition, bytes }])
+    const receipt = await inbox.put(table.id, [{ partition, bytes }], after)
     if (table.conflicts === 'last-write-wins') {
       memoryOf(inbox).receipts.set(groupOf(context, change), receipt)
       const leftMs = expiredMs - deps.clock.monotonicMs()
@@ -110,7 +117,10 @@ export async function writeOrStore(
     const location = `/v1/receipts/${receipt}`
     return context.json({ receipt, state: 'pending' }, 202, { ...HEADERS, location })
   } catch (error) {
-    throw isUnknown(failure) ? failure : error
+    if (isUnknown(failure)) throw failure
+    if (!isUnknownTopic(error) || isRepeated) throw error
+    // The name may belong to a new table.
+    return writeOrStore(services, context, changes, write, true)
   }
 }
 
@@ -160,15 +170,13 @@ async function checkDrained(
   const waiting = Map.groupBy(groups, (group) => receipts.get(group))
   for (const [receipt, own] of waiting) {
     if (receipt === undefined) continue
-    if ((await inbox.status(receipt))?.state === 'pending') {
-      throw new OperatingError(
-        'retry',
-        `An earlier write waits in the intake: retry later. ${RULE}`,
-      )
-    }
+    if ((await inbox.status(receipt))?.state === 'pending') throw behindIntake()
     for (const group of own) if (receipts.get(group) === receipt) receipts.delete(group)
   }
 }
+
+const behindIntake = (): OperatingError =>
+  new OperatingError('retry', `An earlier write waits in the intake: retry later. ${RULE}`)
 
 const isUnknown = (failure: unknown): boolean => problemOf(failure)?.status === 504
 

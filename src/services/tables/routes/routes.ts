@@ -83,6 +83,10 @@ const WRITTEN = {
 const ONCE = [
   header('Idempotency-Key', 'Unique request ID. It makes a single put or delete safe to repeat'),
   query('mode', "'intake' stores the write in the bucket at once", { enum: ['append', 'intake'] }),
+  query(
+    'after',
+    'The receipt of an earlier write. This one follows it in the intake, or gets a 503',
+  ),
   query('intake', "'false' fails the request instead of using the intake", { type: 'boolean' }),
 ]
 const ATOMIC = query('atomic', "'false' is faster, but a failure may leave a part", {

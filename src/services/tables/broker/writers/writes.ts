@@ -1,8 +1,10 @@
 // Atomic lists of changes. The changes of one partition are one proposal to its leader's lane.
 import { OperatingError, asError } from '../../../../base/errors.ts'
 import { NO_CONFIGS } from '../../../../cluster/image.ts'
+import { formerIds } from '../../../../cluster/decide/successors.ts'
 import type { Appended } from '../../../../ports/upstream.ts'
 import { buildBatch } from '../../../../record/builder.ts'
+import { rebindContext } from '../../core/conflicts/context.ts'
 import { isUnconditional } from '../../core/conflicts/modes.ts'
 import { decodeWrite, producerOf } from '../../core/conflicts/stored-write.ts'
 import { checkChanges, decide, invalid, isBlind } from '../../core/decide.ts'
@@ -84,12 +86,13 @@ export class Writes {
   }
 
   /** See `Tables.write`. The changes are judged. It may throw instead of rejecting. */
-  write(table: Table, call: TableCall, changes: readonly Change[]): Promise<Written> {
+  write(table: Table, call: TableCall, sent: readonly Change[]): Promise<Written> {
+    const changes = sent.map((change) => this.#rebound(table, change))
     checkChanges(changes, table)
     if (call.isAtomic === false) return this.#writeApart(table, call, changes)
     const [only] = changes
     if (call.requestId !== undefined && changes.length === 1 && only && isUnconditional(only)) {
-      const producerId = producerOf(this.#deps.ports.crypto, call.requestId, only)
+      const producerId = producerOf(this.#deps.ports.crypto, call.requestId, sent[0] ?? only)
       return this.#once.write(table, call, only, producerId)
     }
     if (only && changes.length === 1 && call.signal === undefined && isBlind(changes, table)) {
@@ -103,6 +106,14 @@ export class Writes {
     if (other !== undefined) return this.#batches.write(table, call, changes)
     const request = { isJoint: false, changes: changes.map(fields.packChange) }
     return this.#write({ table, partition }, request, call)
+  }
+
+  /** A context stays valid when a restore gives its table a new id. */
+  #rebound({ id }: Table, change: Change): Change {
+    const { key, context } = change
+    if (context === undefined) return change
+    const table = { id, formerIds: formerIds(this.#deps.member.image(), id) }
+    return { ...change, context: rebindContext(table, key, context) }
   }
 
   /**
@@ -154,8 +165,9 @@ export class Writes {
 
   /** Merges a put or delete from the intake. Returns null for a batch of produced records. */
   drain(table: Table, batch: Uint8Array): Promise<Appended> | null {
-    const write = decodeWrite(batch, this.#deps.ports)
-    if (write === null) return null
+    const stored = decodeWrite(batch, this.#deps.ports)
+    if (stored === null) return null
+    const write = { ...stored, change: this.#rebound(table, stored.change) }
     const judging = this.judge(table, [write.change])
     return judging?.then(() => this.#once.drain(table, write)) ?? this.#once.drain(table, write)
   }

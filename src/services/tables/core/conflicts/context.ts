@@ -49,16 +49,32 @@ export function encodeContext(origin: string, key: Uint8Array, vector: Vector): 
 export function decodeContext(origin: string, key: Uint8Array, text: string): Vector {
   const bytes = text.length <= TEXT_LENGTH_MAX ? fromBase64(text) : null
   if (bytes?.[0] !== FORMAT) throw invalidContext('is malformed')
-  const body = bytes.subarray(0, -CHECK_BYTES)
-  if (!equalBytes(bytes.subarray(-CHECK_BYTES), checkOf(origin, key, body))) {
+  if (!isBound(origin, key, bytes)) {
     throw invalidContext('is damaged, or belongs to another key, another table or a deleted table')
   }
   try {
-    return readVector(new Reader(body, 1))
+    return readVector(new Reader(bytes.subarray(0, -CHECK_BYTES), 1))
   } catch (error) {
     throw error instanceof FormatError ? invalidContext('is malformed') : error
   }
 }
+
+/** Binds a context that the table gave under one of its `formerIds` to the id that it has now. */
+export function rebindContext(
+  { id, formerIds }: { readonly id: string; readonly formerIds: Iterable<string> },
+  key: Uint8Array,
+  text: string,
+): string {
+  const bytes = text.length <= TEXT_LENGTH_MAX ? fromBase64(text) : null
+  if (bytes === null || isBound(id, key, bytes)) return text
+  for (const former of formerIds) {
+    if (isBound(former, key, bytes)) return encodeContext(id, key, decodeContext(former, key, text))
+  }
+  return text
+}
+
+const isBound = (origin: string, key: Uint8Array, bytes: Uint8Array): boolean =>
+  equalBytes(bytes.subarray(-CHECK_BYTES), checkOf(origin, key, bytes.subarray(0, -CHECK_BYTES)))
 
 /** Creates the error for a context that cannot be used. */
 export const invalidContext = (why: string): KafkaError =>
