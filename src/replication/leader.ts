@@ -55,10 +55,10 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 /** A gateway acknowledges no larger request. */
 const ACKNOWLEDGED_BYTES_MAX = 16 * MiB
 
-/** The rules for an acknowledged batch. It has aged since, and the size limit may have fallen. */
+/** The rules for an acknowledged batch. It has aged since, and any limit may have fallen. */
 const lenient = (rules: TopicRules): Mutable<TopicRules> => {
   const maxBytes = Math.max(rules.maxBytes, ACKNOWLEDGED_BYTES_MAX)
-  return { ...rules, maxBytes, beforeMaxMs: Infinity }
+  return { ...rules, maxBytes, beforeMaxMs: Infinity, afterMaxMs: Infinity }
 }
 
 const NOT_LEADER: Refusal = { code: ErrorCode.NOT_LEADER_OR_FOLLOWER, message: null }
@@ -253,7 +253,7 @@ export class Leader implements Partition {
       return this.#reject(verdict.code, verdict.message)
     }
     if (verdict.producerId >= 0 && this.#checkProducer(verdict)) return outcome
-    return this.#appendValid(batch, verdict, rules)
+    return this.#appendValid(batch, verdict, rules, isAcknowledged)
   }
 
   /** Checks producer state. For a duplicate or rejection, sets the outcome and returns true. */
@@ -293,7 +293,12 @@ export class Leader implements Partition {
     )
   }
 
-  #appendValid(batch: Uint8Array, verdict: BatchVerdict, rules: TopicRules): AppendOutcome {
+  #appendValid(
+    batch: Uint8Array,
+    verdict: BatchVerdict,
+    rules: TopicRules,
+    isAcknowledged: boolean,
+  ): AppendOutcome {
     const outcome = this.#outcome
     const { nowMs } = rules
     let stored = batch
@@ -301,7 +306,9 @@ export class Leader implements Partition {
     if (compression !== 'producer' && compression !== verdict.codec && !isPlaceholder(batch, 0)) {
       stored = recompress(batch, compression, this.#tools, rules.decompressedMax)
       if (stored.length > rules.maxBytes) {
-        return this.#reject(ErrorCode.MESSAGE_TOO_LARGE, 'Recompressed batch exceeds the limit')
+        if (!isAcknowledged)
+          return this.#reject(ErrorCode.MESSAGE_TOO_LARGE, 'Recompressed batch exceeds the limit')
+        stored = batch
       }
     }
     if (rules.timestampType === 'append') {

@@ -155,7 +155,7 @@ export interface Partition {
    * call order. `batch` is stamped in place and copied before it returns. The outcome is reused by
    * the next append to this partition. Without `needsQuorum`, missing replicas do not reject it.
    * Request paths call it through `Admission`. `validated` must belong to the same bytes.
-   * A batch that `isAcknowledged` from the intake has passed the limits of size and age then.
+   * A batch that `isAcknowledged` from the intake has passed the limits of size and time then.
    */
   append(
     batch: Uint8Array,

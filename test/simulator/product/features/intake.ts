@@ -26,8 +26,6 @@ export async function intake(world: World): Promise<Feature> {
   world.topics.push({ name: NAME, isTiered })
   const book = world.book(NAME)
   const http = world.http(GATEWAY)
-  // The drain applies the settings of its own time, and another timestamp type has other limits.
-  const isFixed = !world.plan.features.includes('settings')
   /** Returns whether the response is final. */
   const send = async (
     write: Write,
@@ -55,7 +53,7 @@ export async function intake(world: World): Promise<Feature> {
       key: write.ids.join(),
       partition: pick(prng, PARTITIONS),
       value: 'x'.repeat(prng.below(world.does('breaks limits', 0.1) ? 2 * BYTES_MAX : 500)),
-      ...(world.does('breaks limits', 0.05) && isFixed && { timestamp: site.wallMs() + FUTURE_MS }),
+      ...(world.does('breaks limits', 0.05) && { timestamp: site.wallMs() + FUTURE_MS }),
     }
     const isKeyed = prng.chance(0.7)
     for (let attempt = 0; attempt < (isKeyed ? 3 : 1); attempt++) {
