@@ -102,7 +102,7 @@ export class Log {
   /** See `connect`. */
   constructor(options: ConnectOptions) {
     this.#transport = new Transport(options)
-    this.#order = options.ordered === false ? null : new IntakeOrder(this.#transport)
+    this.#order = options.ordered === false ? null : new IntakeOrder(this.#transport, options.fetch)
   }
 
   /**
@@ -123,24 +123,25 @@ export class Log {
     const headers = { ...type, 'idempotency-key': idempotencyKey }
     // Copy the bytes, so that retries are unaffected if the caller changes them.
     const body = isValue ? new Uint8Array(records) : bodyOf(records)
-    const route = await this.#order?.next(topic, signal)
+    const route = await this.#order?.next(`${topic}/`, signal)
     const path = `${pathOf(topic)}/records${query({ ...parameters, ...route })}`
     const request = { method: 'POST', headers, body, signal }
     const json = await this.#transport.json<ProducedJson>(path, request)
-    if ('receipt' in json) this.#order?.add(topic, json.receipt)
+    if ('receipt' in json) this.#order?.add(`${topic}/`, json.receipt)
     return producedOf(this.#transport, json)
   }
 
   /**
    * Appends records to any partitions and commits a group's offsets, all or nothing, and at most
    * once despite retries. The `problem.outcome` of a StratalogError is `aborted` or `unknown`.
+   * It first waits for this client's writes to its topics that are still in the intake.
    */
   transact(
     transaction: Transaction,
     options: Pick<ProduceOptions, 'idempotencyKey' | 'signal'> = {},
   ): Promise<Committed> {
     const { idempotencyKey = randomKey(), signal } = options
-    return transact(this.#transport, transaction, idempotencyKey, signal)
+    return transact(this.#transport, this.#order, transaction, idempotencyKey, signal)
   }
 
   /** The offsets that a group has committed in a topic. */
@@ -170,7 +171,7 @@ export class Log {
 
   /** Returns the client of a table, without sending a request. */
   table<T = unknown>(name: string, options: TableOptions = {}): Table<T> {
-    return new Table(this.#transport, name, options)
+    return new Table(this.#transport, name, options, this.#order)
   }
 
   /** All topics, by name. */

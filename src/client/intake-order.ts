@@ -1,9 +1,11 @@
-// Keeps a client's records in order through an outage. Records sent to a broker would overtake
+// Keeps a client's writes in order through an outage. Records sent to a broker would overtake
 // those in the intake, so later requests follow them there. Once brokers drain the intake, requests
 // pause until it holds nothing of this client, and then go to the brokers again.
 //
 //   direct ──202──▶ intake ──oldest receipt settles──▶ pause ──all receipts settle──▶ direct
 //                      ▲─────────────────────────────────┘ the drain takes too long
+//
+// A write that the intake cannot take, such as a transaction, waits until it is empty.
 //
 // Callers share values but never promises, because a Worker cancels I/O when its request ends.
 import { StratalogError, isRetriable } from './error.ts'
@@ -13,9 +15,15 @@ import { backOff, type Transport } from './transport.ts'
 const CHECK_MS = 250
 /** Maximum pause. Brokers look at the intake every 10 seconds. */
 const PAUSE_MS_MAX = 12_000
-/** Receipts kept per backlog. Brokers drain in order, so the oldest and the newest ones suffice. */
+/** Maximum wait of a write that cannot go to the intake. Retries take about as long. */
+const WAIT_MS_MAX = 30_000
+/** Receipts kept per backlog. */
 const RECEIPTS_MAX = 128
 const LOOKUPS_MAX = 16
+/** Makes a receipt stand for all earlier ones of its topic. */
+const EARLIER = '?earlier=true'
+/** A receipt starts with its topic's id, which a restore may change. Its time follows. */
+const TIME_AT = 37
 
 /** The requests of a topic or partition that may still be in the intake. */
 interface Backlog {
@@ -26,49 +34,85 @@ interface Backlog {
   pauseEndMs: number
 }
 
-/** Routes produce requests so that none overtakes an earlier one. */
+/** The backlogs by `fetch` and name. All clients of one gateway share them. */
+const BACKLOGS = new WeakMap<object, Map<string, Backlog>>()
+
+const plain = (receipt = ''): string => receipt.replace(EARLIER, '')
+
+const sorted = (receipts: string[]): string[] =>
+  receipts.sort((a, b) => (a.slice(TIME_AT) < b.slice(TIME_AT) ? -1 : 1))
+
+/**
+ * Routes writes so that none overtakes an earlier one. The `name` of a write is `TOPIC/`, or
+ * `TOPIC/PARTITION/` if the client knows its partition.
+ */
 export class IntakeOrder {
   readonly #transport: Transport
-  readonly #backlogs = new Map<string, Backlog>()
+  readonly #backlogs: Map<string, Backlog>
 
-  constructor(transport: Transport) {
+  constructor(transport: Transport, send: object = fetch) {
     this.#transport = transport
+    this.#backlogs = BACKLOGS.get(send) ?? new Map<string, Backlog>()
+    BACKLOGS.set(send, this.#backlogs)
   }
 
   /**
-   * Records that a request of the sequence `name` went to the intake. If it `mayBeEarly`, brokers
-   * may defer it. Later requests then wait for it without a time limit.
+   * Records that a write went to the intake. If it `mayBeEarly`, brokers may defer it. Later writes
+   * then wait for it without a time limit.
    */
   add(name: string, receipt: string, mayBeEarly = false): void {
-    const backlog = this.#backlogs.get(name) ?? { receipts: [], checkMs: 0, pauseEndMs: 0 }
-    this.#backlogs.set(name, backlog)
+    const key = `${this.#transport.url} ${name}`
+    const backlog = this.#backlogs.get(key) ?? { receipts: [], checkMs: 0, pauseEndMs: 0 }
+    const { receipts } = backlog
+    this.#backlogs.set(key, backlog)
     if (mayBeEarly) backlog.pauseEndMs = Infinity
-    if (backlog.receipts.push(receipt) > RECEIPTS_MAX) backlog.receipts.splice(1, 1)
+    receipts.push(receipt)
+    if (sorted(receipts).length > RECEIPTS_MAX) receipts.splice(1, 2, plain(receipts[2]) + EARLIER)
   }
 
-  /** Whether requests of `name` may still be in the intake. */
+  /** Whether a write of `name` could overtake one in the intake. */
   has(name: string): boolean {
-    return this.#backlogs.has(name)
+    return this.#ahead(name).length > 0
   }
 
-  /** Returns the query parameters that place the next request of `name` after the earlier ones. */
+  /** Returns the query parameters that place a write after the earlier ones. */
   async next(name: string, signal?: AbortSignal): Promise<{ mode?: string; after?: string }> {
     for (;;) {
-      const backlog = this.#backlogs.get(name)
-      if (backlog !== undefined && performance.now() >= backlog.checkMs) {
-        await this.#check(backlog, signal)
+      for (const backlog of this.#ahead(name)) {
+        if (performance.now() >= backlog.checkMs) await this.#check(backlog, signal)
       }
-      if (backlog !== this.#backlogs.get(name)) continue
-      // The receipts of a topic sort by the time of their objects.
-      const after = backlog?.receipts.toSorted().at(-1)
-      if (backlog === undefined || after === undefined) {
-        this.#backlogs.delete(name)
-        return {}
-      }
-      if (performance.now() >= backlog.pauseEndMs) return { mode: 'intake', after }
+      const backlogs = this.#ahead(name)
+      const after = plain(sorted(backlogs.flatMap(({ receipts }) => receipts)).pop())
+      if (after === '') return {}
+      if (backlogs.every(({ pauseEndMs }) => performance.now() >= pauseEndMs))
+        return { mode: 'intake', after }
       await backOff(0, signal)
       signal?.throwIfAborted()
     }
+  }
+
+  /** Waits until the intake has no earlier write. Throws a 503 if that takes too long. */
+  async drained(name: string, signal?: AbortSignal): Promise<void> {
+    const endMs = performance.now() + WAIT_MS_MAX
+    while ((await this.next(name, signal)).after) {
+      if (performance.now() > endMs)
+        throw new StratalogError(503, {
+          detail: 'An earlier write is in the intake.',
+          outcome: 'aborted',
+        })
+      await backOff(0, signal)
+      signal?.throwIfAborted()
+    }
+  }
+
+  /** The backlogs that may share a partition with `name`. */
+  #ahead(name: string): Backlog[] {
+    const key = `${this.#transport.url} ${name}`
+    return [...this.#backlogs].flatMap(([other, backlog]) => {
+      if (backlog.receipts.length === 0) this.#backlogs.delete(other)
+      else if (other.startsWith(key) || key.startsWith(other)) return backlog
+      return []
+    })
   }
 
   /** Drops the settled receipts. The first of them shows that brokers are back. */

@@ -1,6 +1,8 @@
 // Sends a transaction and retries it under one idempotency key. A gateway reports the outcome of
 // one attempt, so the client must remember whether an earlier attempt may have committed.
+import { checkConditions } from './conditions.ts'
 import { StratalogError } from './error.ts'
+import type { IntakeOrder } from './intake-order.ts'
 import type { Range } from './receipts.ts'
 import { bodyOf, type NewRecord } from './records.ts'
 import type { Transport } from './transport.ts'
@@ -39,16 +41,19 @@ export interface Committed {
 /** See `Log.transact`. */
 export async function transact(
   transport: Transport,
+  order: IntakeOrder | null,
   { records = {}, ...rest }: Transaction,
   key: string,
   signal?: AbortSignal,
 ): Promise<Committed> {
+  rest.offsets?.forEach(checkConditions)
   const lists = Object.entries(records).map(([topic, list]) => [
     topic,
     JSON.parse(bodyOf(list)) as unknown,
   ])
   const body = JSON.stringify({ ...rest, records: Object.fromEntries(lists) as object })
   const headers = { 'content-type': 'application/json', 'idempotency-key': key }
+  for (const topic of Object.keys(records)) await order?.drained(`${topic}/`, signal)
   const attempts: StratalogError[] = []
   const onRetry = (error: StratalogError): void => void attempts.push(error)
   try {

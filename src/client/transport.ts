@@ -52,13 +52,14 @@ export interface OpenResponse {
 
 /** Sends requests to one gateway. */
 export class Transport {
-  readonly #url: string
+  /** The prefix of the gateway's paths. */
+  readonly url: string
   readonly #options: ConnectOptions
 
   /** Throws TypeError for an invalid URL. */
   constructor(options: ConnectOptions) {
     this.#options = options
-    this.#url = baseOf(options.url)
+    this.url = baseOf(options.url)
   }
 
   /** Sends a request with retries. Returns its JSON body, or null for status 204. */
@@ -101,9 +102,7 @@ export class Transport {
       }
     }
     const either = signal === undefined ? end.signal : AbortSignal.any([signal, end.signal])
-    const response = await receive(
-      send(this.#url + path, { ...rest, headers: all, signal: either }),
-    )
+    const response = await receive(send(this.url + path, { ...rest, headers: all, signal: either }))
     if (response.ok) return { response, receive, abort: () => end.abort() }
     throw errorOf(response, await receive(response.json()).catch(() => null))
   }

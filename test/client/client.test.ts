@@ -7,8 +7,8 @@ import { connect } from '../../src/client/client.ts'
 import { openStage } from './stage.ts'
 
 it.each([
-  ['connect', 5_800],
-  ['Producer', 5_200],
+  ['connect', 6_250],
+  ['Producer', 5_400],
 ])('%s weighs less than %i bytes in the bundle of a page', async (name, bytesMax) => {
   const folder = mkdtempSync(join(tmpdir(), 'stratalog-page-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))

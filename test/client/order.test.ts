@@ -53,6 +53,30 @@ describe.each(Object.entries(CLIENTS))('%s', (_, open) => {
   })
 })
 
+it("a Producer's pipelined batch does not overtake produce()", async () => {
+  const outage = await openOutage()
+  const producer = new Producer({ ...outage.options, lingerMs: 0 })
+  await producer.send('t', { value: '0' })
+  const [isSent, mayReturn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  outage.around = async (_, send) => {
+    outage.around = (_, next) => next()
+    const response = await send()
+    isSent.resolve()
+    return mayReturn.promise.then(() => response)
+  }
+  void producer.send('t', { value: '1' })
+  await isSent.promise
+  outage.isDown = true
+  await connect(outage.options).produce('t', [{ value: '2' }])
+  outage.isDown = false
+  void producer.send('t', { value: '3' })
+  const flushed = producer.flush()
+  mayReturn.resolve()
+  await flushed
+  await outage.drain()
+  expect(await outage.stored()).toEqual(numbers(4))
+})
+
 it.each([
   ['after=x&mode=intake', "'after' must be a receipt"],
   ['mode=intake&intake=false', 'not both'],

@@ -90,6 +90,12 @@ it('an undefined condition is an error, and does not match everything', async ()
   const lost = undefined as never
   await table.put('kept', 1)
   await expect(table.swap('kept', lost, 2)).rejects.toThrow(TypeError)
+  for (const ifRevision of [lost, NaN]) {
+    await expect(table.delete('kept', { ifRevision })).rejects.toThrow(TypeError)
+    await expect(table.batch([{ key: 'kept', value: 2, ifRevision }])).rejects.toThrow(TypeError)
+  }
+  await expect(table.define({ ifId: lost })).rejects.toThrow(TypeError)
+  await expect(table.define({ ifIndexes: lost })).rejects.toThrow(TypeError)
   const stale = { ifRevision: 7 } as never
   await expect(table.put('kept', 2, stale)).rejects.toMatchObject({ status: 412 })
   await expect(table.increment('kept', 2, stale)).rejects.toMatchObject({ status: 412 })

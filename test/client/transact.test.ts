@@ -27,6 +27,12 @@ it('the documented worker handles each order once, however many copies run', asy
   expect(await stage.stored('mails', 1)).toHaveLength(2)
 })
 
+it.each([undefined, NaN])('transact() refuses the expected offset %s', async (expected) => {
+  const offsets = [{ topic: 'in', partition: 0, offset: 1, expected: expected as never }]
+  const log = connect({ url: 'http://gateway', fetch: () => Promise.resolve(Response.json({})) })
+  await expect(log.transact({ group: 'g', offsets })).rejects.toThrow(TypeError)
+})
+
 it('transact() commits once if the response is lost', async () => {
   await using stage = await openStage()
   await stage.direct.createTopic('out', { partitions: 1 })

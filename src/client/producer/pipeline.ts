@@ -73,6 +73,8 @@ export class Pipeline {
   readonly #options: PipelineOptions
   readonly #path: string
   readonly #partition: number
+  /** The partition's name in the IntakeOrder. */
+  readonly #name: string
   /** The batches that are not sent yet. The last one is still open. */
   readonly #queue: Batch[] = []
   #linger: ReturnType<typeof setTimeout> | null = null
@@ -87,6 +89,7 @@ export class Pipeline {
     this.#options = options
     this.#path = `${pathOf(topic)}/records`
     this.#partition = partition
+    this.#name = `${topic}/${partition}/`
   }
 
   add(record: Pending): void {
@@ -118,6 +121,8 @@ export class Pipeline {
         this.#isStalled = false
         if (isSpent || idleMs > IDLE_MS_MAX) this.#sender = newSender()
       } else if (isSpent || this.#isStalled || idleMs > KNOWN_MS) return
+      // Only a head can follow another writer's records into the intake.
+      else if (this.#options.order?.has(this.#name) === true) return
       if (this.#inFlight === this.#options.inFlightMax) return
       const { records } = this.#queue.shift() as Batch
       const previous = this.#inFlight++ === 0 ? null : this.#last
@@ -191,10 +196,6 @@ export class Pipeline {
     const path = this.#path + query({ partition: this.#partition, ...route })
     const request = { method: 'POST', headers: HEADERS, body, retriesMax, onRetry }
     return producedOf(transport, await transport.json<ProducedJson>(path, request))
-  }
-
-  get #name(): string {
-    return `${this.#path}/${this.#partition}`
   }
 }
 

@@ -91,7 +91,7 @@ export class Producer {
       throw new TypeError('lingerMs and batchBytesMax must be at least 0, bufferBytesMax above 0')
     }
     const transport = new Transport(options)
-    const order = options.ordered === false ? null : new IntakeOrder(transport)
+    const order = options.ordered === false ? null : new IntakeOrder(transport, options.fetch)
     this.#options = { transport, order, lingerMs, batchBytesMax, inFlightMax }
     this.#partitioner = partitioner
     this.#bufferBytesMax = bufferBytesMax

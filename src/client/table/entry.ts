@@ -1,5 +1,6 @@
 // Converts a table's keys, values and entries to and from the gateway's JSON. Bytes are stored as
 // they are, and any other value as JSON.
+import { checkConditions } from '../conditions.ts'
 import { bytesOf, toJson } from '../records.ts'
 
 /** A key of 1 to 4,096 bytes. A key that is read is a string unless it is not UTF-8. */
@@ -38,6 +39,7 @@ export interface WriteOptions {
 /** One part of a batch. */
 export type Change<T> = WriteOptions & {
   readonly key: Key
+  /** Omit it for no condition. `undefined` throws a TypeError. */
   readonly ifRevision?: number | 'absent' | 'present' | undefined
 } & (
     | { readonly op?: 'put'; readonly value: T }
@@ -67,9 +69,10 @@ export interface EntryJson extends ValueJson {
   readonly deleted?: true
 }
 
-/** Encodes a change. */
+/** Encodes a change. Throws a TypeError for a condition that is `undefined`. */
 export function changeJson(change: Change<unknown>): object {
   const { key, value, ...rest } = change as Change<unknown> & { readonly value?: unknown }
+  checkConditions(rest)
   const isBytes = value instanceof ArrayBuffer || ArrayBuffer.isView(value)
   const stored = isBytes ? (toJson(value) as object) : { value }
   return { ...rest, key: toJson(key), ...stored }

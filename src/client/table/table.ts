@@ -1,7 +1,9 @@
 // The client of one table. It repeats a read after any passing failure, but a write only if the
 // gateway reports that nothing has changed. All keys travel in JSON or base64, so any key works.
+import { checkConditions, defined } from '../conditions.ts'
 import { eventsOf, retriesMaxFor } from '../consume.ts'
 import { StratalogError, UnknownOutcomeError, isRetriable } from '../error.ts'
+import type { IntakeOrder } from '../intake-order.ts'
 import { toJson } from '../records.ts'
 import { RETRIES_MAX, backOff, query } from '../transport.ts'
 import type { OpenResponse, Transport } from '../transport.ts'
@@ -135,13 +137,6 @@ const BACKOFF_SHIFT = 5
 const isUnapplied = ({ status, type }: StratalogError): boolean =>
   status === 503 ? type.startsWith('urn:stratalog') : status === 429
 
-/** Throws a TypeError for `undefined`, which JSON would omit. The condition would always hold. */
-function defined<C>(condition: C): C {
-  if (condition === undefined) throw new TypeError('A condition cannot be undefined')
-  if (typeof condition === 'object') Object.values(condition ?? {}).forEach(defined)
-  return condition
-}
-
 function base64Of(key: Key | undefined): string | undefined {
   const bytes = typeof key === 'string' ? new TextEncoder().encode(key) : key
   return bytes && btoa(String.fromCharCode(...bytes)).replaceAll('/', '_')
@@ -159,16 +154,29 @@ export class Table<T> {
   readonly #transport: Transport
   readonly #path: string
   readonly #options: TableOptions
+  readonly #order: IntakeOrder | null
+  /** The table's name in `#order`. */
+  readonly #name: string
 
   /** See `Log.table`. */
-  constructor(transport: Transport, name: string, options: TableOptions) {
+  constructor(
+    transport: Transport,
+    name: string,
+    options: TableOptions,
+    order: IntakeOrder | null = null,
+  ) {
     this.#transport = transport
     this.#path = `/v1/tables/${encodeURIComponent(name)}`
     this.#options = options
+    this.#order = order
+    this.#name = `${name}/`
   }
 
   /** Creates or changes the table. `indexes` replaces all indexes. `settings` are its topic's. */
-  define(definition: Partial<TableDefinition> & DefineOptions = {}): Promise<TableDefinition> {
+  async define(
+    definition: Partial<TableDefinition> & DefineOptions = {},
+  ): Promise<TableDefinition> {
+    checkConditions(definition)
     return this.#send('', {}, definition, 'PUT')
   }
 
@@ -203,9 +211,7 @@ export class Table<T> {
     value: T,
     options?: WriteOptions,
   ): Promise<number | null> {
-    const { applied, results } = await this.batch([
-      { ...options, key, value, ifRevision: defined(ifRevision) },
-    ])
+    const { applied, results } = await this.batch([{ ...options, key, value, ifRevision }])
     return applied ? (results[0]?.revision as number) : null
   }
 
@@ -345,8 +351,8 @@ export class Table<T> {
       if (rounded) throw new TypeError(`${rounded} needs a reviver`)
       const value = await next(entry?.values ?? [])
       const context = usesContext ? entry?.context : undefined
-      const ifRevision = context ? undefined : (entry?.revision ?? 'absent')
-      if ((await this.batch([{ ...options, key, value, context, ifRevision }])).applied)
+      const condition = !context && { ifRevision: entry?.revision ?? ('absent' as const) }
+      if ((await this.batch([{ ...options, key, value, context, ...condition }])).applied)
         return value
       await backOff(attempt - BACKOFF_SHIFT, this.#options.signal)
     }
@@ -355,9 +361,14 @@ export class Table<T> {
 
   /** Throws a 412 if a condition has failed. Plain JavaScript can give one to any method. */
   async #apply(changes: readonly Change<T>[], options?: BatchOptions): Promise<Written> {
-    const json = await this.#send<object>(BATCH, options as Pick<BatchOptions, 'atomic'>, {
-      changes: changes.map(changeJson),
-    })
+    const json = await this.#send<Partial<Written>>(
+      BATCH,
+      options as Pick<BatchOptions, 'atomic'>,
+      {
+        changes: changes.map(changeJson),
+      },
+    )
+    if (json.receipt) this.#order?.add(this.#name, json.receipt)
     return { applied: true, results: [{ revision: PENDING }], ...json }
   }
 
@@ -378,9 +389,11 @@ export class Table<T> {
     fallback?: Reviver,
   ): Promise<R> {
     const { consistency, reviver = fallback, signal } = this.#options
-    const url = this.#path + path + query({ ...parameters, consistency })
     const request = { method, signal, ...(json && { body: JSON.stringify(json) }) }
     for (let retries = 0; ; retries++) {
+      // The gateway stores the write behind `after`, or refuses it for now.
+      const route = path === BATCH ? await this.#order?.next(this.#name, signal) : undefined
+      const url = this.#path + path + query({ ...parameters, consistency, after: route?.after })
       try {
         const { response, receive } = await this.#transport.open(url, request)
         return await receive(response.text().then((text) => JSON.parse(text, reviver) as R))

@@ -114,7 +114,7 @@ async function write(io: Io, name: string, flags: Flags, change: Change<unknown>
     text === undefined ? ifAbsent && 'absent' : wholeNumber(text, '--if-revision', UNSIGNED)
   const ttlMs = ttl === undefined ? ttl : ttl === '0' ? 0 : duration(ttl, '--ttl')
   const { applied, results, receipt } = await withTable(name, flags, io, ({ table }) =>
-    table.batch([{ ...change, ifRevision, ttlMs, context }]),
+    table.batch([{ ...change, ...(ifRevision !== undefined && { ifRevision }), ttlMs, context }]),
   )
   const { revision = null, value } = results[0] ?? {}
   const found = revision === null ? 'no key' : `revision ${revision}`
