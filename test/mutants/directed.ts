@@ -18,6 +18,70 @@ const anyProcess = (scenario: string): DirectedMutant =>
 
 /** The mutants by name. */
 export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
+  'append-ignores-topic-id': bug(
+    'A retry to a recreated topic',
+    'broker/cluster-log/cluster-log',
+    'if (isReplaced) throw replacedTopic()',
+  ),
+  'broker-caches-replaced-topic': bug(
+    'A key finds its partition',
+    'broker/upstream/broker-upstream',
+    'return this.#deps.image().topicByName(name)?.id',
+    'return undefined',
+  ),
+  'intake-trusts-cached-topic': {
+    scenario: 'A 202 for a recreated topic',
+    edits: [
+      {
+        file: 'edge/topic-cache.ts',
+        find: 'info?.id === id && info.readOnly === undefined',
+        replace: 'true',
+      },
+    ],
+  },
+  'stream-appends-by-name': {
+    scenario: 'An append to a replaced stream',
+    edits: [{ file: 'edge/streams/log/writer.ts', find: ', expectedId: localId', replace: '' }],
+  },
+  'restore-forgets-retry-id': bug(
+    'A retry after restores',
+    'broker/tier/restore-metadata',
+    'inheritedRetryId(roleOf(image, old)) ?? old',
+    'old',
+  ),
+  'context-loses-its-table': bug(
+    'A context outlives',
+    'services/tables/broker/writers/writes',
+    'this.#rebound(table, stored.change)',
+    'stored.change',
+  ),
+  'drain-applies-new-time-limit': bug(
+    'A 202 outlasts a change',
+    'replication/leader',
+    ', afterMaxMs: Infinity',
+  ),
+  'drain-applies-new-codec': bug(
+    'A 202 outlasts a codec',
+    'replication/leader',
+    'if (!isAcknowledged)',
+  ),
+  'transaction-overtakes-intake': bug(
+    'No method of the client',
+    'client/transact',
+    'await order?.drained(`${topic}/`, signal)',
+    'void topic',
+  ),
+  'table-overtakes-intake': bug(
+    'No method of the client',
+    'client/table/table',
+    'after: route?.after',
+  ),
+  'record-overtakes-merged-put': bug(
+    'No method of the client',
+    'tier/intake/waves',
+    'isFull ||= kinds.has(!wasMerged)',
+  ),
+  'client-forgets-receipts': bug('The client waits for one', 'client/intake-order', ' + EARLIER'),
   'pack-overtakes-failed-one': bug(
     'A failed upload fails',
     'broker/diskless/packer',

@@ -14,10 +14,12 @@ export async function withVirtualGlobals<T>(
         clearTimeout: (timer?: Cancel | number) =>
           typeof timer === 'function' ? timer() : real.clearTimeout(timer),
       })
+      Object.assign(performance, { now: () => clock.monotonicMs() })
       Object.assign(crypto, { getRandomValues: (all: Uint32Array) => all.map(() => prng.uint32()) })
     })
   } finally {
     Object.assign(globalThis, real)
+    Reflect.deleteProperty(performance, 'now')
     Reflect.deleteProperty(crypto, 'getRandomValues')
   }
 }

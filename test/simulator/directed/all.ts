@@ -1,6 +1,7 @@
 // All directed scenarios. test/mutants/directed.ts names the bugs that they must find.
 import { DISKLESS } from '../diskless/scenarios.ts'
 import { ADMISSION_SCENARIOS } from './admission.ts'
+import { CLIENT_ORDER } from './client-order.ts'
 import { CUT_OFF } from './cut-off.ts'
 import { DUPLICATES } from './duplicates.ts'
 import { FULL_FOLLOWERS } from './full-followers.ts'
@@ -14,6 +15,7 @@ import { SPARES } from './spares.ts'
 import type { Scenarios } from './support.ts'
 import { TABLE_SCENARIOS } from './tables.ts'
 import { TOMBSTONES } from './tombstones.ts'
+import { TOPIC_IDS } from './topic-ids.ts'
 import { VOTER_SCENARIOS } from './voters.ts'
 
 /** The scenarios by the sentence that each proves. */
@@ -25,6 +27,8 @@ export const DIRECTED: Scenarios = {
   ...SPARES,
   ...TABLE_SCENARIOS,
   ...TOMBSTONES,
+  ...TOPIC_IDS,
+  ...CLIENT_ORDER,
   ...ADMISSION_SCENARIOS,
   ...GAUGE_SCENARIOS,
   ...PLACEMENT_SCENARIOS,
