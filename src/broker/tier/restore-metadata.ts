@@ -10,7 +10,7 @@ import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts
 import { continued, originsOf } from '../../cluster/links/writers.ts'
 import { NO_ROLE } from '../../services/links/core/plan.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
-import { SUCCESSOR_PROPERTY } from '../../cluster/decide/successors.ts'
+import { SUCCESSOR_PROPERTY } from '../metadata/successors.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { RETRY_OFFSET } from '../../cluster/decide/internal-topics.ts'
 import { restoredModeRecords } from '../../cluster/decide/storage-mode.ts'

@@ -12,7 +12,7 @@ import {
 } from '../../cluster/topic-name.ts'
 import { decodeRecord } from '../../services/groups/core/records.ts'
 import { fromArchived } from '../../services/queues/core/state/archive.ts'
-import { presentId } from '../../cluster/decide/successors.ts'
+import { presentId } from '../metadata/successors.ts'
 import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
 import { holds, lacking, type TopicPositions } from '../../tier/cut/cut.ts'
 import { keyOf } from '../moments/context.ts'
