@@ -1,4 +1,4 @@
-// Builds the reference of settings, commands, routes and metrics from the descriptions in the code.
+// Builds the reference pages from the descriptions in the code and from the table in test/survival.
 // `npm run docs` writes the pages, and test/docs/reference.test.ts fails while one is stale. Each
 // page begins with prose that a person maintains, and is generated from its marker on.
 import { execFileSync } from 'node:child_process'
@@ -16,6 +16,7 @@ import { GROUP_SETTINGS, type GroupSetting } from '../../src/config/resources/gr
 import { SUBSCRIPTION_SETTINGS } from '../../src/config/resources/subscriptions.ts'
 import { INT_MAX, type Setting } from '../../src/config/setting.ts'
 import { TOPIC_SETTINGS } from '../../src/config/topic-settings.ts'
+import { survivalPage } from '../../test/survival/page.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const MARKER = '<!-- `npm run docs` generates the rest of this page. -->'
@@ -194,6 +195,7 @@ export const REFERENCE: Readonly<Record<string, () => string | Promise<string>>>
   'docs/reference/commands.md': commands,
   'docs/reference/routes.md': routes,
   'docs/reference/metrics.md': metrics,
+  'docs/reference/survival.md': survivalPage,
 }
 
 /** Returns the text that a page of `REFERENCE` must have. */

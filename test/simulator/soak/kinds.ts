@@ -2,6 +2,9 @@
 import { asError } from '../../../src/base/errors.ts'
 import { simulateMembership } from '../../cluster/member/faults.ts'
 import { simulate as simulateRaft } from '../../raft/simulation.ts'
+import { SIMULATED } from '../../survival/simulated/events.ts'
+import '../../survival/simulated/preload.ts'
+import { simulateEvent } from '../../survival/simulated/simulation.ts'
 import { noChaosCounts } from '../../tier/chaos/counts.ts'
 import { simulate as simulateTier } from '../../tier/chaos/simulation.ts'
 import { simulateDiskless } from '../diskless/simulation.ts'
@@ -34,6 +37,11 @@ const SIMULATIONS: Record<Kind, Simulation> = {
   regions: throwing(simulateRegions),
   tours: throwing(simulateTour),
   tables: async (seed) => (await simulateTables(seed, 'linearizable', 7))[0] ?? null,
+  survival: async (seed) => {
+    const names = Object.keys(SIMULATED)
+    const name = names[seed % names.length] ?? ''
+    return (await simulateEvent(name, seed)).map((text) => `${name}: ${text}`).join('\n') || null
+  },
   membership: throwing(simulateMembership),
   tier: throwing((seed) => simulateTier(seed, noChaosCounts())),
   raft: throwing(simulateRaft),

@@ -11,6 +11,7 @@ export const SHARES = {
   regions: 3,
   tours: 1,
   tables: 2,
+  survival: 2,
   membership: 1,
   tier: 1,
   raft: 0.25,

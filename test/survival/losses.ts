@@ -1,0 +1,140 @@
+// The cells of the table that are not equal before and after, by column. The manual prints the texts.
+import { WORK, type Event, type Loss } from './table.ts'
+
+const GROUPS = ['Classic groups', 'Consumer groups', 'Streams groups', 'Share groups']
+const TOPICS = ['Topics without an archive', 'Tiered topics', 'Compacted topics', 'Diskless topics']
+
+const each = (rows: readonly string[], parts: Loss['cells'][string]): Loss['cells'] =>
+  Object.fromEntries(rows.map((row) => [row, parts]))
+
+const MEMBERS: Loss = {
+  cells: each(GROUPS, { isMember: false }),
+  lost: 'The members of groups. They join again',
+  notice: 'A heartbeat gets `UNKNOWN_MEMBER_ID`',
+  heard: /A member of \w+ gets UNKNOWN_MEMBER_ID/,
+}
+
+const OPEN_TRANSACTION: Loss = {
+  cells: { Transactions: { isOpen: false } },
+  lost: 'Open transactions, and transactional ids. Producers initialize again',
+  notice: 'A commit gets `INVALID_PRODUCER_ID_MAPPING`',
+  heard: /The producer gets INVALID_PRODUCER_ID_MAPPING/,
+}
+
+const PASSWORDS = { users: [], reading: 401, deletion: 401 }
+const NEVER_FOLLOWS = { notice: '`link create`, `promote` and `failover` say so' }
+
+/** The losses. A column also has those of the column that it includes. */
+export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
+  restore: [
+    {
+      cells: { 'Topics without an archive': { records: [] } },
+      lost: 'The records of topics and tables without an archive. They come back empty, with new ids',
+      notice: 'The restore lists them as `emptyTopics`',
+      heard: /emptyTopics: .*\bplain\b/,
+    },
+    MEMBERS,
+    OPEN_TRANSACTION,
+    {
+      cells: { 'Idempotent HTTP writes': { atomic: false } },
+      lost: 'The idempotency keys of HTTP transactions. One that is sent again is applied again',
+      notice: 'The restore warns',
+      heard: /the keys of HTTP transactions are forgotten/,
+    },
+    {
+      cells: { 'Users and rights': PASSWORDS },
+      lost: 'Passwords, because any gateway could guess them offline if the bucket had them',
+      notice: 'The restore names the users to create again',
+      heard: /Create these again: ada/,
+    },
+  ],
+  'restore-at': [
+    {
+      cells: { Schemas: { versions: (count: number) => count + 1 } },
+      lost: 'Schemas, settings and ACLs do not go back. They stay as they were last',
+      notice: 'The restore says so',
+      heard: /Settings, ACLs and schemas stay/,
+    },
+    {
+      cells: { Queues: { dead: [], due: [1, 4] } },
+      lost: 'A later `queue retry` is not undone. Its jobs come again, even if they were done',
+      notice: 'The restore says that queues get later records again',
+      heard: /get later records again/,
+    },
+  ],
+  promotion: [
+    {
+      cells: { 'Users and rights': { ...PASSWORDS, roles: [], quotas: [] } },
+      lost: 'Users, roles and quotas. Create them in both clusters',
+      ...NEVER_FOLLOWS,
+      heard: /Users, roles, quotas.* are each cluster's own/,
+    },
+    {
+      cells: { Iceberg: { hasTable: false } },
+      lost: 'Iceberg tables. `iceberg.enable` builds one in the target from its log',
+      ...NEVER_FOLLOWS,
+      heard: /Iceberg tables.* are each cluster's own/,
+    },
+    {
+      cells: { 'The intake': { receipts: ['unknown', 'unknown'] } },
+      lost: "The intake's receipts. Only the source's gateways know them",
+      ...NEVER_FOLLOWS,
+      heard: /the intake's receipts are each cluster's own/,
+    },
+    {
+      cells: { 'Applied files': { isRevoked: false, isPruned: false } },
+      lost: 'The record of applied files. Apply them in the target before you edit them',
+      notice: 'The link names the topic `__stratalog_apply` as left out',
+      heard: /follow only if the link names them in full: __stratalog_apply/,
+    },
+  ],
+  failover: [
+    MEMBERS,
+    OPEN_TRANSACTION,
+    {
+      cells: { 'The intake': { records: 0, isPut: false } },
+      lost: "Records that wait in the source's intake. They stay in its bucket",
+      notice: '`link failover` says so',
+      heard: /Records that wait in the source's intake stay in its bucket/,
+    },
+  ],
+  'made-anew': [
+    {
+      cells: {
+        ...each(TOPICS, { records: [] }),
+        ...each(GROUPS, { offset: null }),
+        Transactions: { committed: [[], []] },
+        Queues: { delayed: 0, dead: [] },
+        Tables: { entries: [], index: [], history: [], siblings: [] },
+        Schemas: { records: [] },
+        Iceberg: { rows: [] },
+        'Durable Streams': { open: 404, closed: 404 },
+        'Idempotent HTTP writes': { isFenced: false, keyed: false, numbered: false },
+        'Applied files': { isPruned: false },
+      },
+      lost: "The topic's records, with their offsets, jobs, rows, idempotency keys and fences. Files no longer prune it",
+      notice: 'The command confirms the deletion',
+      heard: /deleted topic mails/,
+    },
+  ],
+  'new-key': [
+    {
+      cells: { Iceberg: { [WORK]: /strictly deep-equal/ } },
+      lost: 'Iceberg tables stop, because engines need plaintext',
+      notice: '`topic describe` shows the error',
+      heard: /Cannot update the Iceberg table.*is encrypted/,
+    },
+  ],
+  security: [
+    {
+      cells: { 'Idempotent HTTP writes': { atomic: false } },
+      lost: 'The idempotency keys of anonymous HTTP transactions, because each user has its own',
+      notice: '`secure init` says so',
+      heard: /first let anonymous HTTP transactions end/,
+    },
+  ],
+}
+
+/** Returns all losses of a column. */
+export const lossesOf = (name: string, { includes = '' }: Pick<Event<never>, 'includes'>): Loss[] =>
+  [includes, name].flatMap((column) => LOSSES[column] ?? [])
