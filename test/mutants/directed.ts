@@ -95,6 +95,11 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'if (hasWaited) this.#wait',
     'if (false) this.#wait',
   ),
+  'overtaken-batch-appended': bug(
+    'A batch that its successor has stopped',
+    'broker/diskless/clients/route-order',
+    'if (batch.isOvertaken) return rerouted()',
+  ),
   'old-route-unfenced': bug(
     'A paused leader does not append',
     'broker/diskless/relay',

@@ -94,6 +94,8 @@ export const DISKLESS: Scenarios = {
 
   'No leader moves while all brokers lack the bucket': () => simulateBystanders(1, ['outage']),
 
+  'A batch that its successor has stopped waiting for fails': () => simulateBystanders(278955495),
+
   'A paused leader does not append a batch behind its successor': () =>
     withSite({ settings: SLOW }, async (site) => {
       const { cluster, client, topic } = site

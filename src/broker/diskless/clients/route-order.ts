@@ -71,7 +71,13 @@ interface Lane {
   absences: number
 }
 
-type Pending = Pick<BucketWrite, 'deadlineMs' | 'requester'> & Pick<Ticket, 'stamp'>
+interface Pending extends Pick<BucketWrite, 'deadlineMs' | 'requester'>, Pick<Ticket, 'stamp'> {
+  /** Set once another broker has stopped waiting for it. Their stamps may be equal. */
+  isOvertaken?: true
+}
+
+const rerouted = (): Promise<never> =>
+  Promise.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, REROUTED))
 
 /** A lane with batches that have no result yet. */
 interface Busy {
@@ -186,17 +192,16 @@ export class RouteOrder {
       if (hasWaited) this.#wait(queue, client, { ...to, stamp })
       // A later leader knows nothing of the batches that its predecessors have admitted.
       const ticket = { client, broker: this.#selfId, stamp, hasWaited, epochMax: route.epoch + 1 }
-      const send = (): Promise<Placed> =>
-        isAbandoned(batch, this.#broker.ports.clock)
-          ? Promise.reject(storeError(TOO_LATE))
-          : append(placeholder, ticket)
+      const send = (): Promise<Placed> => {
+        if (batch.isOvertaken) return rerouted()
+        const isLate = isAbandoned(batch, this.#broker.ports.clock)
+        return isLate ? Promise.reject(storeError(TOO_LATE)) : append(placeholder, ticket)
+      }
       return queue.add(send)
     }
     const endedAt = this.#ended.get(key) ?? -1
     const isOvertaken = stamp !== null && (route.isNamed ? stamp < endedAt : stamp <= endedAt)
-    const writing = isOvertaken
-      ? Promise.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, REROUTED))
-      : this.#writer.write(write, commit)
+    const writing = isOvertaken ? rerouted() : this.#writer.write(write, commit)
     const end = (error: unknown): void => {
       pending.delete(ended)
       if (pending.size === 0) this.#busy.delete(key)
@@ -250,13 +255,14 @@ export class RouteOrder {
       const { lane = this.#lanes.peek(key), pending = [] } = this.#busy.get(key) ?? {}
       this.#ended.set(key, Math.max(this.#ended.get(key) ?? 0, end.stamp))
       if (lane !== undefined) lane.absences++
-      return [...pending].flatMap(([ended, batch]) =>
-        batch.stamp > end.stamp || isAbandoned(batch, clock) ? [] : ended,
+      return [...pending].filter(
+        ([, batch]) => batch.stamp <= end.stamp && !isAbandoned(batch, clock),
       )
     })
     const timeUp = Promise.withResolvers<void>()
     const cancel = clock.after(DRAIN_MS, timeUp.resolve)
-    await Promise.race([Promise.all(older), timeUp.promise]).finally(cancel)
+    await Promise.race([Promise.all(older.map(([ended]) => ended)), timeUp.promise]).finally(cancel)
+    for (const [, batch] of older) batch.isOvertaken = true
     return {}
   }
 
