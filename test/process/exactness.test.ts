@@ -270,3 +270,18 @@ test("a running worker follows a link's failover that takes its last commits awa
   await stage.words('a', 'b', 'd')
   await stage.expectCounted()
 })
+
+test('a worker warns of its own topics if its input is archived only later', async () => {
+  const broker = await onDisk(join(root, 'tiered-later'))
+  onTestFinished(() => broker.close())
+  const stage = new Stage(broker)
+  await stage.words('a')
+  await stage.counter().step({ budgetMs: 60_000 })
+  expect(stage.warnings).toEqual([])
+  const words = ['topic', 'alter', stage.input, '--config', 'remote.storage.enable=true']
+  await runCli([...words, '--bootstrap', `127.0.0.1:${broker.kafka.port}`])
+  await eventually(async () => {
+    await stage.counter().step({ budgetMs: 60_000 })
+    expect(stage.warnings.join()).toContain(`A restore would lose '${stage.name}.processor`)
+  })
+})

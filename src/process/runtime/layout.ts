@@ -146,6 +146,12 @@ export class Layout {
       throw new ProcessorError(`A task can read ${INPUTS_MAX} partitions: set more 'tasks'.`)
   }
 
+  /** One of its own topics that a restore would lose, although it brings back an input. */
+  get unarchived(): string | undefined {
+    const own = [...this.#topics.values()].filter(({ name }) => name.startsWith(this.name + SUFFIX))
+    return TIERED in this.#tiering ? own.find(({ isTiered }) => !isTiered)?.name : undefined
+  }
+
   /** Throws a passing error if an input has been made anew, or has gained partitions. */
   async confirmInputs(gateway: Gateway): Promise<void> {
     const checks = stepsOf(this.#program, 'source').map(async ({ topic, label: step }) => {

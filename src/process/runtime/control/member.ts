@@ -87,6 +87,9 @@ export class Member {
     await layout.begin()
     while (this.stored === undefined) await this.#register(layout, isRemote)
     await layout.complete(this.stored.tasks, isRemote, !this.stored.keepsQuotes)
+    const { unarchived } = layout
+    if (unarchived)
+      this.warn(`A restore would lose '${unarchived}': set remote.storage.enable=true.`)
     return layout
   }
 
