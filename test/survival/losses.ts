@@ -109,12 +109,20 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
         Schemas: { records: [] },
         Iceberg: { rows: [] },
         'Durable Streams': { open: 404, closed: 404 },
-        'Idempotent HTTP writes': { isFenced: false, keyed: false, numbered: false },
+        'Idempotent HTTP writes': { isFenced: false, keyed: false, hashed: false, numbered: false },
         'Applied files': { isPruned: false },
       },
       lost: "The topic's records, with their offsets, jobs, rows, idempotency keys and fences. Files no longer prune it",
       notice: 'The command confirms the deletion',
       heard: /deleted topic mails/,
+    },
+  ],
+  partitions: [
+    {
+      cells: { 'Idempotent HTTP writes': { hashed: false } },
+      lost: 'The idempotency of an HTTP request that names no partition. Its retry can be stored in another one',
+      notice: '`topic alter` says so',
+      heard: /so can the retry of an HTTP request that names none/,
     },
   ],
   'new-key': [

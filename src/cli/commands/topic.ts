@@ -195,6 +195,9 @@ interface AlterFlags extends ClientFlags, WaitFlags {
   readonly unset: readonly string[]
 }
 
+const KEYS_MOVE =
+  'note: keys now go to other partitions, and so can the retry of an HTTP request that names none\n'
+
 function alterCommand(io: Io): Command {
   return withWait(withBootstrap(new Command('alter')))
     .description('change the settings or replication factor of a topic, or add partitions')
@@ -234,6 +237,7 @@ function alterCommand(io: Io): Command {
         await warnOfLoss(io, set)
         if (factor !== null && !grows) await resize(factor)
         if (count !== null) await addPartitions(client, name, count)
+        if (count !== null) await io.err.write(KEYS_MOVE)
         await awaitMoves(
           client,
           io,

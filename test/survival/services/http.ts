@@ -12,6 +12,10 @@ const REQUESTS: Record<string, (user: User, id: string) => Promise<Answer>> = {
     user.send('POST /v1/topics/keyed/records?partition=0', [{ value: id }], {
       'idempotency-key': id,
     }),
+  hashed: (user, id) =>
+    user.send('POST /v1/topics/hashed/records', [{ key: 'ada', value: id }], {
+      'idempotency-key': id,
+    }),
   numbered: (user, id) => numbered(user, id, 1),
   atomic: (user, id) =>
     user.send(
