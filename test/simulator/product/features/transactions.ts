@@ -1,6 +1,7 @@
 // Transactional producers of Kafka's protocol with bad manners. A transaction is whole if its
 // commit has succeeded, absent if no commit was sent, and otherwise one of the two.
 import assert from 'node:assert/strict'
+import { CONSISTENCY_LEVEL, hasLevel } from '../../../../src/cluster/decide/features.ts'
 import { Producer, World as Reader } from '../../../services/transactions/producer.ts'
 import { succeeded } from '../../client.ts'
 import { abortByHand } from '../../directed/partial-aborts.ts'
@@ -12,6 +13,10 @@ import type { Feature, World } from '../world.ts'
 
 const NAME = 'sales'
 const TIMEOUT_MS = 3000
+
+/** Until a new cluster has this level, a marker by hand may tear a transaction, and logs that. */
+const isProtected = ({ cluster }: World): boolean =>
+  cluster.running.every(({ broker }) => hasLevel(broker.member.image(), CONSISTENCY_LEVEL))
 
 /** One application. It starts a new producer after any error. */
 function application(world: World, book: Book, id: string): () => Promise<void> {
@@ -40,7 +45,7 @@ function application(world: World, book: Book, id: string): () => Promise<void> 
       if (world.does('pauses', 0.03)) await cluster.sleep(prng.below(2 * TIMEOUT_MS))
       if (world.does('is replaced', 0.02)) await start()
     }
-    if (world.does('aborts by hand', 0.1)) {
+    if (world.does('aborts by hand', 0.1) && isProtected(world)) {
       const errorCode = await abortByHand({ cluster, topic }, producer, pick(prng, partitions))
       succeeded({ errorCode: errorCode ?? -1 })
     }
