@@ -1,4 +1,4 @@
-// The cells of the table that are not equal before and after, by column. The manual prints the texts.
+// The cells that are not equal before and after, by column. The manual prints their texts.
 import { WORK, type Event, type Loss } from './table.ts'
 
 const GROUPS = ['Classic groups', 'Consumer groups', 'Streams groups', 'Share groups']
@@ -29,7 +29,7 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
   restore: [
     {
       cells: { 'Topics without an archive': { records: [] } },
-      lost: 'The records of topics and tables without an archive. They come back empty, with new ids',
+      lost: 'The records of topics and tables without an archive. They return empty, with new ids',
       notice: 'The restore lists them as `emptyTopics`',
       heard: /emptyTopics: .*\bplain\b/,
     },
@@ -112,7 +112,9 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
         'Idempotent HTTP writes': { isFenced: false, keyed: false, hashed: false, numbered: false },
         'Applied files': { isPruned: false },
       },
-      lost: "The topic's records, with their offsets, jobs, rows, idempotency keys and fences. Files no longer prune it",
+      lost:
+        "The topic's records, with their offsets, jobs, rows, idempotency keys and fences. " +
+        'Files no longer prune it',
       notice: 'The command confirms the deletion',
       heard: /deleted topic mails/,
     },
@@ -120,7 +122,9 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
   partitions: [
     {
       cells: { 'Idempotent HTTP writes': { hashed: false } },
-      lost: 'The idempotency of an HTTP request that names no partition. Its retry can be stored in another one',
+      lost:
+        'The idempotency of an HTTP request that names no partition. ' +
+        'Its retry can be stored in another one',
       notice: '`topic alter` says so',
       heard: /so can the retry of an HTTP request that names none/,
     },

@@ -113,7 +113,10 @@ export class Trial {
         Object.entries(cells[name] ?? {}),
       )) {
         const before = expected[part]
-        expected[part] = typeof becomes === 'function' ? becomes(before) : becomes
+        expected[part] =
+          typeof becomes === 'function'
+            ? (becomes as (before: unknown) => unknown)(before)
+            : becomes
         if (isDeepStrictEqual(before, expected[part]))
           problems.push(`${name}: ${part} loses nothing`)
       }

@@ -1,5 +1,5 @@
-// A user of a cluster, with the command line, the HTTP client and Kafka's protocol. It knows neither
-// the simulator nor processes, so a row of the table runs on both. It remembers all that it is told.
+// A user of a cluster, with the command line, the HTTP client and Kafka's protocol. It knows
+// neither the simulator nor processes, so a row runs on both. It remembers all that it is told.
 import { fail } from 'node:assert'
 import { Client } from '../../src/cli/client/client.ts'
 import type { ClientSecurity } from '../../src/cli/client/connection.ts'
@@ -41,12 +41,14 @@ export const sleep = (delayMs: number): Promise<void> =>
 
 /** Repeats `attempt` until it stops throwing. */
 export async function eventually<T>(attempt: () => Promise<T>): Promise<T> {
-  for (const untilMs = Date.now() + PATIENCE_MS; ; await sleep(500)) {
+  const untilMs = Date.now() + PATIENCE_MS
+  for (;;) {
     try {
       return await attempt()
     } catch (error) {
       if (Date.now() > untilMs) throw error
     }
+    await sleep(500)
   }
 }
 

@@ -85,7 +85,7 @@ test('a discovered address that passes to another cluster appends nothing', () =
     // To broker 2, these requests look like those of another cluster's gateway.
     const fetch: Fetch = async (url, init) => {
       const headers = new Headers(init.headers)
-      if (!url.includes('b2') || !headers.has('stratalog-cluster')) return stage.fetch(url, init)
+      if (!url.includes('//b2') || !headers.has('stratalog-cluster')) return stage.fetch(url, init)
       headers.set('stratalog-cluster', 'other')
       const response = await stage.fetch(url, { ...init, headers })
       statuses.push(response.status)

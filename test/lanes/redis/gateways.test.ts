@@ -68,10 +68,11 @@ async function read({ url }: Gateway, from: number): Promise<[string, number]> {
 }
 
 it('gateways share cached blocks and fetch only the head, on every runtime', async () => {
-  const [first, ...others] = [await start('node'), await start('deno'), await start('bun')]
-  const [text, taken] = await read(first, 100)
+  // Each reads at once, because its list of topics expires while another one starts.
+  const [text, taken] = await read(await start('node'), 100)
   expect(taken).toBe(2)
-  for (const gateway of others) expect(await read(gateway, 100)).toEqual([text, 1])
+  for (const runtime of ['deno', 'bun'])
+    expect(await read(await start(runtime), 100)).toEqual([text, 1])
   const warning: unknown = expect.stringMatching(/^.*Deno accepts forged X\.509.*\n$/)
   expect(gateways.map(({ errors }) => errors)).toEqual(['', warning, ''])
 })

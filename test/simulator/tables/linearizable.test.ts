@@ -16,7 +16,11 @@ test.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
 )
 
 test('Reads from any replica are not linearizable', async () => {
-  expect((await simulateTables(1, 'any', 1)).join()).toContain('A read misses version')
+  let found = ''
+  // Most seeds let a read meet a replica that lags.
+  for (let seed = 1; seed <= 8 && found === ''; seed++)
+    found = (await simulateTables(seed, 'any', 1)).join()
+  expect(found).toContain('A read misses version')
 }, 120_000)
 
 test.each<[string, Partial<Step>[]]>([

@@ -2,13 +2,14 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert'
 import type { Table } from '../../../src/client/client.ts'
 import { processor } from '../../../src/process/process.ts'
+import { listOf } from '../../edge/support.ts'
 import type { Service } from '../table.ts'
 import { TIERED, eventually, sleep, type User } from '../user.ts'
 
 const DAY_MS = 86_400_000
 
 async function entriesOf(table: Table<unknown>): Promise<unknown[]> {
-  const entries = await Array.fromAsync(table.scan())
+  const entries = await listOf(table.scan())
   // A context belongs to its cluster.
   return entries.map((entry) => ({ ...entry, context: undefined }))
 }
@@ -37,11 +38,11 @@ export const tables = (): Service => ({
   },
   async read({ log }) {
     const accounts = log.table('accounts')
-    const found = await Array.fromAsync(accounts.query({ city: 'Oslo' }))
+    const found = await listOf(accounts.query({ city: 'Oslo' }))
     return {
       entries: await entriesOf(accounts),
       index: found.map(({ key }) => key),
-      history: (await Array.fromAsync(accounts.history('ada'))).map(({ value }) => value),
+      history: (await listOf(accounts.history('ada'))).map(({ value }) => value),
       siblings: await entriesOf(log.table('carts')),
     }
   },

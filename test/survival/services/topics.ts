@@ -30,7 +30,7 @@ function topicRow(name: string, settings: Record<string, string>): Service {
     return records.filter((one) => !isCompacted || (one.value && latest.get(keyOf(one)) === one))
   }
   return {
-    keeps: `${isCompacted ? 'The latest record of each key, deletions' : 'Records'}, offsets and settings`,
+    keeps: `${isCompacted ? 'Latest records by key, deletions' : 'Records'}, offsets and settings`,
     topics: [name],
     async fill({ log }) {
       await log.createTopic(name, { partitions: 2, settings })

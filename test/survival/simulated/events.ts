@@ -168,7 +168,8 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
   promotion: {
     title: "A link's promotion",
     story:
-      'A link with `--schemas` and `--acls` copies the cluster. The clients stop, and move to the target.',
+      'A link with `--schemas` and `--acls` copies the cluster. ' +
+      'The clients stop, and move to the target.',
     async run(site, trial) {
       const west = await mirror(site, trial)
       await trial.strike()
@@ -189,7 +190,8 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
   'way-home': {
     title: "A link's way home",
     story:
-      'After a failover all services work in the target. Two reversals and a promotion bring them back.',
+      'After a failover all services work in the target. ' +
+      'Two reversals and a promotion bring them back.',
     async run(site, trial) {
       const { east } = site
       const { user } = trial

@@ -96,7 +96,7 @@ function initCommand(io: Io): Command {
         ...(brokers.length > 1 && flags.store === undefined
           ? ['Tiered topics need the same store.url in the settings of all brokers.']
           : []),
-        'In an existing cluster, first let anonymous HTTP transactions end: each user has its own keys.',
+        'In an existing cluster, first let anonymous HTTP transactions end: keys are per user.',
         '',
       ])
       await printStart(io, dir, brokers)

@@ -73,7 +73,7 @@ function check(outcome: Outcome | undefined): void {
 /** The dead jobs of all queues. It checks no rights. */
 export class DeadJobKeeper {
   readonly #deps: DeadJobKeeperDeps
-  /** By topic of dead jobs: the offsets below which they were deleted and done at the last check. */
+  /** By topic of dead jobs: the offsets below which they were deleted and done at a check. */
   readonly #checks = new Map<string, { logStart: number; doneEnd: number; askedMs: number }>()
 
   constructor(deps: DeadJobKeeperDeps) {
