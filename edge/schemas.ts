@@ -136,6 +136,7 @@ export const TOPIC: Schema = object(
     settings,
     originalId: { type: 'string', description: 'Its first id, if a link has copied it.' },
     retryId: { type: 'string', description: 'The id that its idempotency keys belong to.' },
+    formerIds: { type: 'array', items: { type: 'string' }, description: 'Ids before restores.' },
     readOnly: { type: 'string', description: 'Why a link keeps clients from writing.' },
     rewinds: {
       type: 'array',

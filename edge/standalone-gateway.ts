@@ -9,6 +9,7 @@ import type { SharedBlocks, SharedQuotas } from '../src/ports/shared-cache.ts'
 import type { Telemetry } from '../src/ports/telemetry.ts'
 import { QUERY_TIMEOUT_MS, type Upstream } from '../src/ports/upstream.ts'
 import { encryptedStore } from '../src/tier/encryption/encrypted-store.ts'
+import { readMark } from '../src/tier/bucket/history-mark.ts'
 import { Inbox, type IntakeStore } from '../src/tier/intake/inbox.ts'
 import { ReadMemory } from '../src/tier/read/read-memory.ts'
 import { withDeadlines } from '../src/tier/store/deadlines.ts'
@@ -163,7 +164,10 @@ function inboxOf(bucket: BucketPorts, isolated: boolean): IntakeStore {
   const open = ({ name, store: untimed }: Replica): Inbox => {
     const store = withDeadlines(untimed, clock, () => clock.monotonicMs() + QUERY_TIMEOUT_MS)
     const owner = ownerReader(store, clock)
-    const checkDrained = async (): Promise<void> => inUse.checkOwner(name, await owner())
+    const checkDrained = async (): Promise<void> => {
+      inUse.checkOwner(name, await owner())
+      await inUse.checkMark(name, () => readMark(store, crypto).catch(unlessRefused))
+    }
     return new Inbox({ store, checkDrained, clock, crypto, isolated })
   }
   if (replicas.length === 1) return open(must(replicas[0], 'There is a main store'))
@@ -181,6 +185,12 @@ function inboxOf(bucket: BucketPorts, isolated: boolean): IntakeStore {
       return (await directory.hasId(topicId)) && !inUse.hasDropped(replica.name, own)
     },
   })
+}
+
+/** A gateway's credentials need not cover the mark. */
+function unlessRefused(error: unknown): null {
+  if (error instanceof OperatingError && error.kind === 'refused') return null
+  throw error
 }
 
 function throwNoUpstream(): Upstream {

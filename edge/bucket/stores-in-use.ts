@@ -1,11 +1,15 @@
 // Tracks which stores the brokers use. A gateway's own list may be outdated: brokers drop a mirror,
-// or a restore from a mirror leaves the old main store behind. No broker drains the intake of such
-// a store, and its archives no longer change. Brokers name their stores in every response and in
-// every snapshot, and the newest word counts.
+// or a move or a restore from a mirror leaves the old main store behind. No broker drains the
+// intake of such a store, and its archives no longer change. Brokers name their stores in every
+// response and in every snapshot, and the newest word counts.
 import { OperatingError } from '../../src/base/errors.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
 import type { BucketOwner } from '../../src/tier/bucket/claim.ts'
+import type { Mark } from '../../src/tier/bucket/history-mark.ts'
 import { archiveEnd, type Manifest } from '../../src/tier/manifest/manifest.ts'
+
+/** Maximum number of remembered checks. A full table is cleared. */
+const REACHED_MAX = 1000
 
 /** The stores of a cluster at the wall time `asOfMs`. */
 export interface StoreList {
@@ -29,6 +33,9 @@ export const outdatedStore = (name: string): OperatingError =>
 export class StoresInUse {
   #list: StoreList | null = null
   #hasHeard = false
+  /** The marks of the broker that answered last, as `CHAIN:SEQUENCE`. */
+  #marks: readonly string[] = []
+  readonly #reached = new Set<string>()
   readonly #rewinds = new Map<string, TopicInfo['rewinds']>()
 
   /** The highest number of restores that is known. */
@@ -49,7 +56,9 @@ export class StoresInUse {
 
   /** Takes in a broker's `ROUTING.stores` header. */
   hear(text: string, asOfMs: number): void {
-    const [clusterId = '', restores, ...stores] = text.split(' ')
+    const [clusterId = '', restores, ...words] = text.split(' ')
+    const stores = words.filter((word) => !word.includes(':'))
+    this.#marks = words.filter((word) => word.includes(':'))
     this.#hasHeard = true
     this.#update({ clusterId, restores: Number(restores) || 0, stores, asOfMs })
   }
@@ -74,6 +83,29 @@ export class StoresInUse {
       const text = `The brokers do not use the store ${name}: check --store and --mirror`
       throw new OperatingError('retry', text)
     }
+  }
+
+  /**
+   * Throws `retry` if the brokers have gone on in a copy of a store. They have then read a later
+   * mark of its chain than it has. A store that has kept up is not read again for the same marks.
+   */
+  async checkMark(name: string, read: () => Promise<Mark | null>): Promise<void> {
+    const marks = this.#marks
+    if (marks.every((mark) => this.#reached.has(`${name} ${mark}`))) return
+    const own = await read()
+    const heard = marks.map((mark) => mark.split(':')).filter(([chain]) => chain === own?.chain)
+    if (
+      heard.length > 0 &&
+      heard.every(([, sequence]) => Number(sequence) > (own?.sequence ?? 0))
+    ) {
+      throw new OperatingError(
+        'retry',
+        `The brokers have moved away from the store ${name}: give this gateway their --store, ` +
+          'and repeat "stratalog tier mirror" for the records that wait in the old one',
+      )
+    }
+    if (this.#reached.size >= REACHED_MAX) this.#reached.clear()
+    for (const mark of marks) this.#reached.add(`${name} ${mark}`)
   }
 
   /**

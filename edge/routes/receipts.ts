@@ -61,9 +61,9 @@ export function receiptRoutes(deps: GatewayDeps): Route[] {
 async function checkTopic(deps: GatewayDeps, context: Context, id: string): Promise<void> {
   const caller = callerOf(context)
   if (!caller?.authorizer) return
-  const topicId = parseReceipt(id)?.name.topicId
+  const topicId = parseReceipt(id)?.name.topicId ?? ''
   const topics = await deps.upstream.topics(callOf(context, deps.clock))
-  const topic = topics.find(({ id, retryId = id }) => id === topicId || retryId === topicId)
+  const topic = topics.find(({ id, formerIds = [] }) => [id, ...formerIds].includes(topicId))
   if (topic === undefined) throw unknownTopic()
   caller.check('list', topic.name)
 }

@@ -123,7 +123,7 @@ function toJson(context: Context, topic: TopicInfo): object {
   const { id, name, partitions, replicas, placement, originalId, retryId, readOnly, rewinds } =
     topic
   const settings = may(context, 'settings', name) ? topic.settings : {}
-  const linked = { originalId, retryId, readOnly, rewinds }
+  const linked = { originalId, retryId, formerIds: topic.formerIds, readOnly, rewinds }
   return { id, name, partitions, replicas, settings, placement, ...linked }
 }
 

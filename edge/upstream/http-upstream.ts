@@ -189,7 +189,7 @@ function topicOf(value: unknown, isWrite: boolean): TopicInfo {
   const json = typeof value === 'object' && value !== null ? value : {}
   const fields = json as Readonly<Record<string, unknown>>
   const { id, name, partitions, settings, replicas, placement } = fields
-  const { originalId, retryId, readOnly, rewinds } = fields
+  const { originalId, retryId, formerIds, readOnly, rewinds } = fields
   const isTopic = typeof id === 'string' && typeof name === 'string'
   if (!isTopic || typeof settings !== 'object' || settings === null) throw invalidResponse(isWrite)
   const entries = Object.entries(settings).map(([key, text]) => [key, String(text)] as const)
@@ -203,6 +203,7 @@ function topicOf(value: unknown, isWrite: boolean): TopicInfo {
     ...(Array.isArray(placement) && { placement: placement as Placement[] }),
     ...(typeof originalId === 'string' && { originalId }),
     ...(typeof retryId === 'string' && { retryId }),
+    ...(Array.isArray(formerIds) && { formerIds: formerIds.map(String) }),
     ...(typeof readOnly === 'string' && { readOnly }),
     ...(Array.isArray(rewinds) && { rewinds: rewinds as NonNullable<TopicInfo['rewinds']> }),
   }

@@ -39,9 +39,16 @@ export class StratalogError extends Error {
   }
 }
 
-/** A write to a table that may have happened, or may still happen. */
+/** A write to a table or to dead jobs that may have happened, or may still happen. */
 export class UnknownOutcomeError extends StratalogError {
   override name = 'UnknownOutcomeError'
+}
+
+/** Throws unless a failed write has certainly not happened. A proxy's 503 proves nothing. */
+export function checkUnapplied(error: StratalogError): void {
+  const { status, type, problem } = error
+  if (status === 503 ? !type.startsWith('urn:stratalog') : status !== 429)
+    throw new UnknownOutcomeError(status, problem, error)
 }
 
 /** Whether the same request may succeed later. */

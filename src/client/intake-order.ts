@@ -32,6 +32,7 @@ interface Backlog {
   /** Monotonic times of the next lookup and of the end of a pause. */
   checkMs: number
   pauseEndMs: number
+  hasRecords?: true
 }
 
 /** The backlogs by `fetch` and name. All clients of one gateway share them. */
@@ -57,15 +58,16 @@ export class IntakeOrder {
   }
 
   /**
-   * Records that a write went to the intake. If it `mayBeEarly`, brokers may defer it. Later writes
-   * then wait for it without a time limit.
+   * Records that a write went to the intake. Brokers may defer an `early` one. Later writes then
+   * wait for it without a time limit.
    */
-  add(name: string, receipt: string, mayBeEarly = false): void {
+  add(name: string, receipt: string, kind?: 'put' | 'early'): void {
     const key = `${this.#transport.url} ${name}`
     const backlog = this.#backlogs.get(key) ?? { receipts: [], checkMs: 0, pauseEndMs: 0 }
     const { receipts } = backlog
     this.#backlogs.set(key, backlog)
-    if (mayBeEarly) backlog.pauseEndMs = Infinity
+    if (kind === 'early') backlog.pauseEndMs = Infinity
+    if (kind !== 'put') backlog.hasRecords = true
     receipts.push(receipt)
     if (sorted(receipts).length > RECEIPTS_MAX) receipts.splice(1, 2, plain(receipts[2]) + EARLIER)
   }
@@ -89,6 +91,12 @@ export class IntakeOrder {
       await backOff(0, signal)
       signal?.throwIfAborted()
     }
+  }
+
+  /** Like `next`, for a put. A waiting record could win against it by its timestamp. */
+  async nextPut(name: string, signal?: AbortSignal): ReturnType<IntakeOrder['next']> {
+    if (this.#ahead(name).some(({ hasRecords }) => hasRecords)) await this.drained(name, signal)
+    return this.next(name, signal)
   }
 
   /** Waits until the intake has no earlier write. Throws a 503 if that takes too long. */

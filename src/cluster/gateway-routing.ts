@@ -19,7 +19,7 @@ export const ROUTING = {
   leader: 'stratalog-leader',
   /** Response: present if the broker has lost contact with the controller. */
   isolated: 'stratalog-isolated',
-  /** Response: the cluster's id, its number of restores and its stores, separated by spaces. */
+  /** Response: the cluster's id, its number of restores, its stores and their marks, as words. */
   stores: 'stratalog-stores',
 } as const
 

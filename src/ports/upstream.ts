@@ -89,6 +89,8 @@ export interface TopicInfo {
   readonly originalId?: string | undefined
   /** Replaces `id` in the identity of idempotent requests, after a link or a restore. */
   readonly retryId?: string | undefined
+  /** Its ids before restores. Receipts and the contexts of a table may name them. */
+  readonly formerIds?: readonly string[] | undefined
   /** Why a link keeps clients from writing. */
   readonly readOnly?: string | undefined
   /** The records from `end` on are void in an archive that was last written before `epoch`. */

@@ -11,6 +11,16 @@ export const continuesNamedProducer = (batch: Uint8Array): boolean =>
   header.baseSequence(batch, 0) > 0 &&
   header.producerId(batch, 0) >= NAMED_PRODUCER_ID_MIN
 
+/**
+ * A sender puts this in place of the leader epoch once brokers have acknowledged all its earlier
+ * batches. A gap before such a batch is the cluster's own loss, as after a restore. It never fills.
+ */
+const FOLLOWS_LOG = -2
+
+/** Whether no earlier batch of the producer of `batch` can still arrive. */
+export const followsLog = (batch: Uint8Array): boolean =>
+  header.leaderEpoch(batch, 0) === FOLLOWS_LOG
+
 /** Derives a producer id from eight random or hashed bytes. */
 export function producerIdFrom(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset)

@@ -15,6 +15,7 @@ import type { LogStore } from '../log/store/log-store.ts'
 import { recompress } from '../record/builder.ts'
 import { endTransactionMarker } from '../record/control.ts'
 import * as header from '../record/header.ts'
+import { followsLog } from '../record/named-producers.ts'
 import { isPlaceholder, realLength } from '../record/placeholder.ts'
 import type { RecordTools } from '../record/section.ts'
 import { BatchVerdict, validateBatch } from '../record/validate.ts'
@@ -252,18 +253,20 @@ export class Leader implements Partition {
       outcome.badRecordIndexes = verdict.badIndexes
       return this.#reject(verdict.code, verdict.message)
     }
-    if (verdict.producerId >= 0 && this.#checkProducer(verdict)) return outcome
+    const maySkip = isAcknowledged && followsLog(batch)
+    if (verdict.producerId >= 0 && this.#checkProducer(verdict, maySkip)) return outcome
     return this.#appendValid(batch, verdict, rules, isAcknowledged)
   }
 
   /** Checks producer state. For a duplicate or rejection, sets the outcome and returns true. */
-  #checkProducer(verdict: BatchVerdict): boolean {
+  #checkProducer(verdict: BatchVerdict, maySkip = false): boolean {
     const outcome = this.#outcome
     if (this.#awaitsProducers) {
       this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker is repairing the producer state')
       return true
     }
-    const found = this.log.state.producers.check(verdict, this.#rules.produceVersion >= BUMPS_FROM)
+    const bumps = this.#rules.produceVersion >= BUMPS_FROM
+    const found = this.log.state.producers.check(verdict, bumps, maySkip)
     if (found.code !== 0 || (verdict.transactional && this.#mayLackEarlier(verdict))) {
       this.#reject(found.code || ErrorCode.UNKNOWN_PRODUCER_ID, null)
       return true

@@ -49,6 +49,8 @@ export interface ClaimedStoreDeps {
 export class ClaimedStore implements TierStore, Retryable {
   readonly isGone = false
   readonly name: string
+  /** `CHAIN:SEQUENCE` of the history mark with which this process was admitted. */
+  mark?: string
   readonly health: StoreHealth = new StoreHealth()
   /** Set by the broker while it is not known that all brokers see this bucket. */
   hold: string | null = null

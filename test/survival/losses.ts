@@ -33,6 +33,22 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
       notice: 'The restore lists them as `emptyTopics`',
       heard: /emptyTopics: .*\bplain\b/,
     },
+    {
+      cells: {
+        'Tiered topics': {
+          settings: ({ 'min.insync.replicas': _, ...others }: Record<string, string>) => others,
+        },
+      },
+      lost: 'Further replicas, and the settings that need them. The cluster has one broker',
+      notice: 'The restore names each setting',
+      heard: /Removed min.insync.replicas=2 from cold/,
+    },
+    {
+      cells: { 'Applied files': { isRevoked: false, isPruned: false } },
+      lost: 'The record of applied files, which has hashes of passwords, unless you tier it',
+      notice: 'The restore warns',
+      heard: /The record of applied files is lost/,
+    },
     MEMBERS,
     OPEN_TRANSACTION,
     {
@@ -51,7 +67,7 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
   'restore-at': [
     {
       cells: { Schemas: { versions: (count: number) => count + 1 } },
-      lost: 'Schemas, settings and ACLs do not go back. They stay as they were last',
+      lost: 'Schemas, settings, ACLs and the deletion of topics or of dead jobs do not go back',
       notice: 'The restore says so',
       heard: /Settings, ACLs and schemas stay/,
     },
@@ -93,9 +109,17 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
     OPEN_TRANSACTION,
     {
       cells: { 'The intake': { records: 0, isPut: false } },
-      lost: "Records that wait in the source's intake. They stay in its bucket",
+      lost: "Records that wait in the source's intake. They stay with the source",
       notice: '`link failover` says so',
       heard: /Records that wait in the source's intake stay in its bucket/,
+    },
+  ],
+  'way-home': [
+    {
+      cells: { 'The intake': { records: 0, isPut: false } },
+      lost: 'Records that the old source drains before the reversal, although their receipts stay',
+      notice: '`link reverse` names the topics to which it has moved them',
+      heard: /inbox\.unmirrored-1/,
     },
   ],
   'made-anew': [
@@ -114,7 +138,7 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
       },
       lost:
         "The topic's records, with their offsets, jobs, rows, idempotency keys and fences. " +
-        'Files no longer prune it',
+        'Files no longer prune it. An HTTP transaction that is sent again stays a duplicate',
       notice: 'The command confirms the deletion',
       heard: /deleted topic mails/,
     },

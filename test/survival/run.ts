@@ -2,7 +2,7 @@
 //
 //   node test/survival/run.ts NAME...     SEED=N chooses a seed, and SIM_LOG=1 prints all output
 //
-// A name is that of an event, or of a mutant, which passes if the table catches it.
+// A name is that of an event, of a case, or of a mutant, which passes if the table catches it.
 import { must } from '../../src/base/assert.ts'
 import { asError } from '../../src/base/errors.ts'
 import { loadMutant } from '../mutants/load.ts'
@@ -12,7 +12,8 @@ import { ON_PROCESSES } from './processes/events.ts'
 import { ProcessSite } from './processes/site.ts'
 import './simulated/preload.ts'
 import { SIMULATED } from './simulated/events.ts'
-import { simulateEvent } from './simulated/simulation.ts'
+import { CASES } from './simulated/cases.ts'
+import { simulateCase, simulateEvent } from './simulated/simulation.ts'
 import { carry } from './table.ts'
 import { newRows } from './services/all.ts'
 
@@ -46,7 +47,14 @@ async function escapes(name: string, seed: number): Promise<string[]> {
 
 for (const name of process.argv.slice(2)) {
   const seed = Number(process.env['SEED'] ?? 1)
-  const run = name in SIMULATED ? simulateEvent : name in ON_PROCESSES ? onProcesses : escapes
+  const run =
+    name in SIMULATED
+      ? simulateEvent
+      : name in CASES
+        ? simulateCase
+        : name in ON_PROCESSES
+          ? onProcesses
+          : escapes
   const problems = await run(name, seed).catch((error: unknown) => [String(asError(error).stack)])
   console.log([`${problems.length === 0 ? 'ok   ' : 'FAIL '} ${name}`, ...problems].join('\n'))
   if (problems.length > 0) process.exitCode = 1

@@ -6,12 +6,13 @@ import { SURVIVAL_MUTANTS } from '../mutants/survival.ts'
 import { LOSSES } from './losses.ts'
 import { ON_PROCESSES } from './processes/events.ts'
 import { newRows } from './services/all.ts'
+import { CASES } from './simulated/cases.ts'
 import { SIMULATED } from './simulated/events.ts'
 
 const LIMIT_MS = 300_000
 
-test.each(Object.keys(SIMULATED))(
-  'All services keep their contract through %s',
+test.each(Object.keys({ ...SIMULATED, ...CASES }))(
+  'The contract holds: %s',
   async (name) => {
     const words = ['test/survival/run.ts', name]
     const output = await new Promise((resolve) => {

@@ -117,6 +117,7 @@ export class History {
       const { mark } = found
       if (mark !== null && !isRecorded(this.#inherited, mark)) {
         this.#isAdmitted = true
+        this.#bucket.mark = `${mark.chain}:${mark.sequence}`
         this.#stored = null
         return
       }

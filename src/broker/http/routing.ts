@@ -3,6 +3,7 @@
 // src/cluster/gateway-routing.ts defines the exchange.
 import type { Context, Next } from 'hono'
 import { ROUTING, restoresOf, type BrokerList } from '../../cluster/gateway-routing.ts'
+import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { standInOf, storageOf } from '../partitions/topic-rules.ts'
 import { jsonError } from './json-error.ts'
@@ -34,7 +35,7 @@ export interface RoutedRequest {
   readonly view: ClusterView
   readonly route: string
   /** This broker's main store and mirrors. */
-  readonly stores: readonly { readonly name: string; readonly claimed: boolean }[] | undefined
+  readonly stores: readonly Pick<ClaimedStore, 'name' | 'claimed' | 'mark'>[] | undefined
   /** Returns the error response of a secured broker for a gateway that it does not trust. */
   refusal(): Promise<Response | null> | undefined
 }
@@ -63,7 +64,9 @@ export async function withRouting(
   // Before the first claim, a gateway could not recognize any store as this cluster's.
   if (stores?.some(({ claimed }) => claimed) === true) {
     const [image, names] = [view.image(), stores.map(({ name }) => name)]
-    headers.set(ROUTING.stores, [image.clusterId, restoresOf(image), ...names].join(' '))
+    // Stores may share a chain, so some of the marks would prove nothing.
+    const marks = stores.every(({ mark }) => mark) ? stores.map(({ mark }) => mark) : []
+    headers.set(ROUTING.stores, [image.clusterId, restoresOf(image), ...names, ...marks].join(' '))
   }
   addRouting(headers, view, route, context.req.header(ROUTING.zone))
 }

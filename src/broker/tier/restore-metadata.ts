@@ -10,7 +10,7 @@ import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts
 import { continued, originsOf } from '../../cluster/links/writers.ts'
 import { NO_ROLE } from '../../services/links/core/plan.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
-import { SUCCESSOR_PROPERTY } from '../metadata/successors.ts'
+import { SUCCESSOR_PROPERTY } from '../../cluster/links/successors.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
 import { RETRY_OFFSET } from '../../cluster/decide/internal-topics.ts'
 import { restoredModeRecords } from '../../cluster/decide/storage-mode.ts'
@@ -24,6 +24,7 @@ import { imageRecords } from '../../cluster/snapshot.ts'
 import {
   QUEUE_STATE_TOPIC,
   isRegistryTopic,
+  LEDGER_TOPIC,
   TRANSACTIONS_TOPIC,
   isHiddenTopic,
 } from '../../cluster/topic-name.ts'
@@ -67,6 +68,8 @@ export async function writeMetadata(
   for (const topic of image.allTopics()) {
     if (isKept(topic, found)) continue
     ids.set(topic.id, crypto.uuid())
+    if (topic.name === LEDGER_TOPIC)
+      warn('The record of applied files is lost: apply them again before you edit them')
     if (image.property(icebergMark(topic.id)) !== undefined) {
       warn(
         `The Iceberg table of ${topic.name} starts empty, like its topic. The former one stays ` +

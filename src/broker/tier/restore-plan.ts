@@ -5,9 +5,10 @@
 // The decisions are plain data. A restore changes the archives on which they rest, so one that was
 // interrupted must not decide again. It takes them from its journal.
 import { ERA_PROPERTY } from '../../cluster/decide/storage-mode.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
+import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { rewindsOf } from '../../cluster/links/state.ts'
 import {
+  LEDGER_TOPIC,
   RESTORES_PROPERTY,
   TRANSACTIONS_TOPIC,
   isDeadJobsTopic,
@@ -25,7 +26,7 @@ import type { PastName } from '../../tier/compacted/past.ts'
 import { isCut, lacking } from '../../tier/cut/cut.ts'
 import type { Extent, ExtentOf, Position, Positions, TimeBound } from '../../tier/cut/cut.ts'
 import { listMoments, readMoment } from '../../tier/cut/moments.ts'
-import { presentId } from '../metadata/successors.ts'
+import { presentId } from '../../cluster/links/successors.ts'
 import type { ListedMoment, Moment, MomentPorts } from '../../tier/cut/moments.ts'
 import type { Cutting } from '../../tier/cut/shorten.ts'
 import { Tails, type Known } from '../../tier/diskless/tails.ts'
@@ -165,6 +166,13 @@ export async function decide(
   }
 }
 
+/**
+ * Whether a topic keeps its whole archive. A later schema harms no record, and its id must stay
+ * taken. The record of applied files describes ACLs and topics, which do not go back.
+ */
+export const staysAsLast = (topic: TopicImage | undefined): boolean =>
+  isRegistryTopic(topic) || topic?.name === LEDGER_TOPIC
+
 /** Applies decisions to the partitions of `image`. */
 export function planOf(image: ClusterImage, decisions: Decisions): RestorePlan {
   const { cut, before, after, newest, extents, unrecorded } = decisions
@@ -192,8 +200,7 @@ export function planOf(image: ClusterImage, decisions: Decisions): RestorePlan {
     newestOf: at.newest,
     pastOf: ({ topicId, partition }) => decisions.pasts?.[keyOf(topicId, partition)],
     cuttingOf(identity) {
-      // A later schema harms no record, and its id must stay taken.
-      if (isRegistryTopic(image.topicById(identity.topicId))) return null
+      if (staysAsLast(image.topicById(identity.topicId))) return null
       const position = at.cut(identity)
       return {
         cutEnd: cut === null ? Infinity : (position?.end ?? 0),

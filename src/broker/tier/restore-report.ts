@@ -4,19 +4,14 @@ import { QUEUE_TOPIC } from '../../cluster/decide/internal-topics.ts'
 import { isDiskless } from '../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { isCopy, roleOf } from '../../cluster/links/state.ts'
-import {
-  TRANSACTIONS_TOPIC,
-  hasUserRecords,
-  isDeadJobsTopic,
-  isRegistryTopic,
-} from '../../cluster/topic-name.ts'
+import { TRANSACTIONS_TOPIC, hasUserRecords, isDeadJobsTopic } from '../../cluster/topic-name.ts'
 import { decodeRecord } from '../../services/groups/core/records.ts'
 import { fromArchived } from '../../services/queues/core/state/archive.ts'
-import { presentId } from '../metadata/successors.ts'
+import { presentId } from '../../cluster/links/successors.ts'
 import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
 import { holds, lacking, type TopicPositions } from '../../tier/cut/cut.ts'
 import { keyOf } from '../moments/context.ts'
-import type { RestorePlan } from './restore-plan.ts'
+import { staysAsLast, type RestorePlan } from './restore-plan.ts'
 
 /** The archived records of one partition that lie beyond the cut. */
 export interface LeftOut {
@@ -198,7 +193,7 @@ export const isBeforeAll = (outcome: Outcome): boolean =>
   leftOutOf(outcome).length > 0 &&
   userTopics(outcome.image).every(
     (topic) =>
-      isRegistryTopic(topic) ||
+      staysAsLast(topic) ||
       [...topic.partitions.keys()].every((at) => !outcome.found.get(keyOf(topic.id, at))?.records),
   )
 

@@ -83,6 +83,11 @@ export function encodeBatch(
   return bytes.subarray(0, at)
 }
 
+/** States that brokers have acknowledged all earlier batches. See record/named-producers.ts. */
+export function markFollowsLog(batch: Uint8Array): void {
+  batch[15] = 0xfe // a leader epoch of -2
+}
+
 /** Writes a zigzag varint and returns the position after it. */
 function putVarint(bytes: Uint8Array, at: number, value: number): number {
   let rest = value < 0 ? -2 * value - 1 : 2 * value

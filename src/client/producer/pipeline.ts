@@ -12,7 +12,7 @@ import { StratalogError } from '../error.ts'
 import type { IntakeOrder } from '../intake-order.ts'
 import { producedOf, type Produced, type ProducedJson } from '../receipts.ts'
 import { RETRIES_MAX, pathOf, query, type Transport } from '../transport.ts'
-import { encodeBatch, type EncodedRecord, type Stamp } from './batch.ts'
+import { encodeBatch, markFollowsLog, type EncodedRecord, type Stamp } from './batch.ts'
 import { random } from './partitioner.ts'
 
 /** A record that awaits its outcome. */
@@ -41,6 +41,7 @@ interface Sender {
   /** Monotonic time of the last acknowledgement by a broker. */
   knownMs: number
   isRetired: boolean
+  hasReceipt?: true
 }
 
 interface Batch {
@@ -148,9 +149,9 @@ export class Pipeline {
       const produced = followed ?? (await this.#sendAsHead(body, sender, isContiguous))
       if (produced.receipt === null) sender.knownMs = performance.now()
       else {
-        sender.isRetired = true
+        sender.isRetired = sender.hasReceipt = true
         // Only a gateway that ignores `intake=false` gives a follower a receipt.
-        this.#options.order?.add(this.#name, produced.receipt, followed !== null)
+        this.#options.order?.add(this.#name, produced.receipt, followed ? 'early' : undefined)
       }
       for (const [index, record] of records.entries()) record.stored(produced, index)
       return true
@@ -181,6 +182,7 @@ export class Pipeline {
     const { order } = this.#options
     // The intake would accept a batch that the log then rejects for the gap before it.
     let route: Record<string, string> = isContiguous ? {} : { intake: 'false' }
+    if (isContiguous && !sender.hasReceipt) markFollowsLog(body)
     // Wait only if necessary, or a follower would leave first.
     if (isContiguous && order?.has(this.#name) === true) route = await order.next(this.#name)
     return this.#post(body, route, RETRIES_MAX, () => (sender.isRetired = true))

@@ -3,7 +3,7 @@
 //
 //   const jobs = new Queue({ url, topic: 'jobs', group: 'mailers' })
 //   await jobs.work((job) => send(job.json<Mail>()), { concurrency: 8, signal })
-import { StratalogError } from '../error.ts'
+import { StratalogError, checkUnapplied } from '../error.ts'
 import {
   Transport,
   backOff,
@@ -136,7 +136,9 @@ export class Queue {
 
   async #changeDead(verb: string): Promise<number> {
     const path = `${this.#path}/dead/${verb}`
-    return (await this.#transport.json<{ count: number }>(path, { method: 'POST' })).count
+    // A repetition would take the jobs that have died since, and miscount.
+    const request = { method: 'POST', onRetry: checkUnapplied }
+    return (await this.#transport.json<{ count: number }>(path, request)).count
   }
 
   /**

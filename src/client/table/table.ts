@@ -2,7 +2,7 @@
 // gateway reports that nothing has changed. All keys travel in JSON or base64, so any key works.
 import { checkConditions, defined } from '../conditions.ts'
 import { eventsOf, retriesMaxFor } from '../consume.ts'
-import { StratalogError, UnknownOutcomeError, isRetriable } from '../error.ts'
+import { StratalogError, checkUnapplied, isRetriable } from '../error.ts'
 import type { IntakeOrder } from '../intake-order.ts'
 import { toJson } from '../records.ts'
 import { RETRIES_MAX, backOff, query } from '../transport.ts'
@@ -132,10 +132,6 @@ const PAGE_MAX = 1000
 const ATTEMPTS_MAX = 40
 /** Shortens the backoff after a lost swap, to 3 ms at first. */
 const BACKOFF_SHIFT = 5
-
-/** A proxy's 503 proves nothing, so only a gateway's own counts. */
-const isUnapplied = ({ status, type }: StratalogError): boolean =>
-  status === 503 ? type.startsWith('urn:stratalog') : status === 429
 
 function base64Of(key: Key | undefined): string | undefined {
   const bytes = typeof key === 'string' ? new TextEncoder().encode(key) : key
@@ -368,7 +364,7 @@ export class Table<T> {
         changes: changes.map(changeJson),
       },
     )
-    if (json.receipt) this.#order?.add(this.#name, json.receipt)
+    if (json.receipt) this.#order?.add(this.#name, json.receipt, 'put')
     return { applied: true, results: [{ revision: PENDING }], ...json }
   }
 
@@ -392,16 +388,14 @@ export class Table<T> {
     const request = { method, signal, ...(json && { body: JSON.stringify(json) }) }
     for (let retries = 0; ; retries++) {
       // The gateway stores the write behind `after`, or refuses it for now.
-      const route = path === BATCH ? await this.#order?.next(this.#name, signal) : undefined
+      const route = path === BATCH ? await this.#order?.nextPut(this.#name, signal) : undefined
       const url = this.#path + path + query({ ...parameters, consistency, after: route?.after })
       try {
         const { response, receive } = await this.#transport.open(url, request)
         return await receive(response.text().then((text) => JSON.parse(text, reviver) as R))
       } catch (error) {
         if (!isRetriable(error)) throw error
-        if (path === BATCH && !isUnapplied(error)) {
-          throw new UnknownOutcomeError(error.status, error.problem, error)
-        }
+        if (path === BATCH) checkUnapplied(error)
         if (retries >= RETRIES_MAX) throw error
         await backOff(retries, signal, error)
         signal?.throwIfAborted()

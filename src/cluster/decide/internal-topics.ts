@@ -43,18 +43,13 @@ const POLICY = 'cleanup.policy'
 /** Returns a topic's fixed cleanup policy. Retention would delete a coordinator's live state. */
 function policyOf(name: string): string | undefined {
   const role = TOPIC_ROLES.get(name)
-  return role === 'coordinator' ? 'compact' : role === 'receipts' ? 'delete' : undefined
+  if (role === 'coordinator' || name === LEDGER_TOPIC) return 'compact'
+  return role === 'receipts' ? 'delete' : undefined
 }
 
 /** Whether a service keeps its state in a topic. */
 export const hasPinnedSettings = (topic: Pick<TopicImage, 'name' | 'configs'>): boolean =>
   isInternalTopic(topic.name) || isRegistryTopic(topic) || topic.name === LEDGER_TOPIC
-
-/** A restore brings back topics and ACLs, so it must bring back the record of their files. */
-const ARCHIVED_AT_ONCE = Object.entries({
-  'remote.storage.enable': 'true',
-  'tier.upload.max.lag.ms': '1000',
-})
 
 /** Returns the settings of topic `name` with the overrides that it must have. */
 export function withPinnedSettings(
@@ -81,7 +76,6 @@ export function withPinnedSettings(
       configs.get('write.caching')?.trim().toLowerCase() === 'true' ? 'memory' : 'fsync',
     ],
     ...defaults,
-    ...(name === LEDGER_TOPIC && policy.cluster().store === 'given' ? ARCHIVED_AT_ONCE : []),
     ...configs,
     ...(cleanup === undefined ? [] : [[POLICY, cleanup] as const]),
   ])

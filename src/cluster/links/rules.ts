@@ -8,6 +8,7 @@ import { deepEqual } from '../image-delta.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
 import { REGISTRY_SETTING } from '../topic-name.ts'
+import { formerIds } from './successors.ts'
 import { followsRetries, retryIdOf } from './retries.ts'
 import { Owner, isCopy, linksOf, ownGroupSettings, rewindsOf, roleOf } from './state.ts'
 import { valueRecord, writeRefusal } from './state.ts'
@@ -32,16 +33,18 @@ export function checkWritable(image: ClusterImage, topicId: string): void {
 export function linkInfo(
   image: ClusterImage,
   { id, partitions }: TopicImage,
-): Pick<TopicInfo, 'originalId' | 'retryId' | 'readOnly' | 'rewinds'> {
+): Pick<TopicInfo, 'originalId' | 'retryId' | 'formerIds' | 'readOnly' | 'rewinds'> {
   const role = roleOf(image, id)
   if (role === undefined) return {}
   const readOnly = writeRefusal(image, id)
   const rewinds = [...partitions.keys()].flatMap((partition) =>
     rewindsOf(image, id, partition).map((rewind) => ({ partition, ...rewind })),
   )
+  const former = formerIds(image, id)
   return {
     originalId: role.originalId,
     retryId: retryIdOf(image, role),
+    ...(former.length > 0 && { formerIds: former }),
     ...(readOnly !== null && { readOnly }),
     ...(rewinds.length > 0 && { rewinds }),
   }

@@ -134,9 +134,9 @@ export class Producers {
   /**
    * Classifies a client's batch as acceptable, duplicate or invalid, without changing state.
    * `epochBumps` means that the coordinator bumps the epoch for every transaction (transaction
-   * version 2). An unknown producer must then start at sequence 0.
+   * version 2). An unknown producer must then start at sequence 0. `maySkip` allows a gap.
    */
-  check(batch: ProducerBatch, epochBumps: boolean): ProducerVerdict {
+  check(batch: ProducerBatch, epochBumps: boolean, maySkip = false): ProducerVerdict {
     const verdict = this.#verdict
     verdict.duplicate = false
     verdict.baseOffset = NONE
@@ -164,7 +164,7 @@ export class Producers {
         return verdict
       }
     }
-    verdict.code = checkKnown(entry, batch)
+    verdict.code = checkKnown(entry, batch, maySkip)
     return verdict
   }
 
@@ -375,13 +375,14 @@ const descriptionOf = (entry: ProducerEntry): ProducerDescription => ({
 })
 
 /** Validates a non-duplicate batch against `entry`. Returns 0 or an error code. */
-function checkKnown(entry: ProducerEntry, batch: ProducerBatch): number {
+function checkKnown(entry: ProducerEntry, batch: ProducerBatch, maySkip: boolean): number {
   if (batch.producerEpoch < entry.epoch) return ErrorCode.INVALID_PRODUCER_EPOCH
   if (batch.baseSequence >= 0) {
     // If a marker started the epoch, `lastSequence` is -1 and the expected sequence is 0.
     const isNewEpoch = batch.producerEpoch > entry.epoch
     const expected = isNewEpoch ? 0 : advanceSequence(entry.lastSequence, 1)
-    if (batch.baseSequence !== expected) return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    const isNext = maySkip ? batch.baseSequence >= expected : batch.baseSequence === expected
+    if (!isNext) return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
   }
   if (entry.transactionStart !== NONE && !batch.transactional) return ErrorCode.INVALID_TXN_STATE
   return ErrorCode.NONE

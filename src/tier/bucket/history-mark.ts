@@ -10,7 +10,10 @@
 //
 // Each bucket has a chain of its own, because buckets fail and are replaced independently.
 import { assert } from '../../base/assert.ts'
+import { FormatError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
+import { HISTORY_KEY } from '../keys.ts'
 import { decodeEnvelope, encodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
 
 /** A mark of a chain. The metadata keeps the last of each process. */
@@ -51,6 +54,20 @@ export function decodeMark(crypto: Pick<Crypto, 'crc32c'>, bytes: Uint8Array): M
   const names = { life: text(), chain: text(), token: text() }
   const [sequence, flags] = [from.uvarlong(), from.uint8()]
   return { ...names, sequence, isChallenged: (flags & 1) !== 0, isFinal: (flags & 2) !== 0 }
+}
+
+/** Reads the mark of a store. Returns null if it is missing or damaged. */
+export async function readMark(
+  store: ObjectStore,
+  crypto: Pick<Crypto, 'crc32c'>,
+): Promise<Mark | null> {
+  const found = await store.get(HISTORY_KEY)
+  try {
+    return found && decodeMark(crypto, found.bytes)
+  } catch (error) {
+    if (!(error instanceof FormatError)) throw error
+    return null
+  }
 }
 
 /** Whether the metadata has recorded a mark. Otherwise another history has written it. */

@@ -39,11 +39,13 @@ export async function copyPrefix({ from, to }: StorePair, prefix: string): Promi
 
 /**
  * Copies the waiting records under `intake/<path>`. Call the result once the archives are copied,
- * to delete the copies that the source has drained.
+ * to delete the copies that the source has drained. If the cluster `hasMoved` to the target, it
+ * drains the copies there, and the marks tell which objects it has had.
  */
 export async function copyIntake(
   { from, to }: StorePair,
   path: string,
+  hasMoved = false,
 ): Promise<() => Promise<void>> {
   const markOf = (key: string): string => key.replace(INTAKE_PREFIX, COPIED_PREFIX)
   const spare = await sizesIn(to, COPIED_PREFIX + path)
@@ -56,11 +58,12 @@ export async function copyIntake(
   const byTopic = Map.groupBy(waiting, ({ key }) => key.split('/', 2).join())
   await forEachConcurrent(byTopic.values(), COPIES_MAX, async (objects) => {
     for (const { key } of objects) {
-      spare.delete(markOf(key))
-      const found = present.has(key) ? null : await from.get(key)
+      const isMarked = spare.delete(markOf(key))
+      const found = present.has(key) || (hasMoved && isMarked) ? null : await from.get(key)
       if (found === null) continue
+      if (hasMoved) await to.put(key, found.bytes)
       await to.put(markOf(key), new Uint8Array(0))
-      await to.put(key, found.bytes)
+      if (!hasMoved) await to.put(key, found.bytes)
     }
   })
   return async () => {

@@ -66,7 +66,7 @@ const KEPT = { 'retention.ms': '2592000000' }
 export const ordinary = (): Service => topicRow('plain', KEPT)
 /** A topic whose records leave the disks at once. */
 export const tiered = (): Service =>
-  topicRow('cold', { ...KEPT, ...TIERED, 'local.retention.ms': '1000' })
+  topicRow('cold', { ...KEPT, ...TIERED, 'local.retention.ms': '1000', 'min.insync.replicas': '2' })
 /** A tiered topic that is compacted often. */
 export const compacted = (): Service =>
   topicRow('prices', {

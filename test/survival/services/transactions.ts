@@ -50,6 +50,9 @@ async function begin(user: User, value: string): Promise<Session> {
   return session
 }
 
+/** The answers to an old epoch, and to any epoch once the transactional id is forgotten. */
+const REFUSALS = ['PRODUCER_FENCED', 'INVALID_PRODUCER_ID_MAPPING']
+
 async function end(user: User, session: Session, committed: boolean): Promise<string> {
   const body = { transactionalId, ...session, committed }
   const { errorCode } = await coordinate(user, (broker) => ask(broker, [Api.endTxn, 5], body))
@@ -94,7 +97,7 @@ export function transactions(): Service {
       return {
         committed: await committed(user),
         isOpen: open === null || out.includes('Ongoing'),
-        isFenced: fenced === null || (await end(user, fenced, true)) !== 'NONE',
+        isFenced: fenced === null || REFUSALS.includes(await end(user, fenced, true)),
       }
     },
     work,

@@ -10,9 +10,10 @@ import { eventually, sleep, type User } from '../user.ts'
 import type { Region, SimSite } from './site.ts'
 
 /** The time in which the bucket gets all records and a moment after them. */
-const ARCHIVE_MS = 45_000
+export const ARCHIVE_MS = 45_000
 
-const healthy = (user: User): Promise<string> => eventually(() => user.ok('cluster status'))
+/** Waits until the cluster has no problem. */
+export const healthy = (user: User): Promise<string> => eventually(() => user.ok('cluster status'))
 
 const shuffled = ({ cluster }: Region): Machine[] => {
   const first = cluster.prng.below(cluster.machines.length)
@@ -22,15 +23,31 @@ const shuffled = ({ cluster }: Region): Machine[] => {
 const topicsOf = async ({ user, topics }: Trial): Promise<Topic[]> =>
   (await user.log.topics()).filter(({ name }) => topics.includes(name))
 
-async function restore({ east }: SimSite, trial: Trial, flags = ''): Promise<void> {
-  const { cluster } = east
-  await sleep(ARCHIVE_MS)
-  await trial.strike(() => cluster.machines.forEach((machine) => machine.wipe()))
+/** Restores a cluster whose disks are empty. */
+export async function rebuild({ cluster }: Region, user: User, flags = ''): Promise<void> {
   const machine = cluster.machine(1)
   delete machine.settings['cluster.peers']
-  await trial.user.ok(`tier restore --store s3://bucket --data-dir data${flags}`)
+  await user.ok(`tier restore --store s3://bucket --data-dir data${flags}`)
   await machine.start()
-  await healthy(trial.user)
+  await healthy(user)
+}
+
+async function restore({ east }: SimSite, trial: Trial, flags = ''): Promise<void> {
+  await sleep(ARCHIVE_MS)
+  await trial.strike(() => east.cluster.machines.forEach((machine) => machine.wipe()))
+  await rebuild(east, trial.user, flags)
+}
+
+/** Copies the bucket of stopped brokers, and gives them the copy. */
+export async function moveBucket({ cluster, buckets }: Region, user: User): Promise<SimBucket> {
+  const bucket = new SimBucket(cluster.scheduler, cluster.prng.fork())
+  buckets.set('s3://other', bucket)
+  await user.ok('tier mirror --store s3://bucket --to s3://other')
+  for (const machine of cluster.machines) {
+    machine.bucket = bucket
+    machine.settings['store.url'] = 's3://other'
+  }
+  return bucket
 }
 
 /** Runs a command on the link in a region. */
@@ -62,6 +79,12 @@ async function mirror(site: SimSite, { user }: Trial): Promise<Region> {
   await caughtUp(user, west)
   user.access = site.east.access
   return west
+}
+
+/** Only a table or a compacted topic may refuse a change. */
+async function alter(user: User, topic: string, flags: string): Promise<void> {
+  const { code, err } = await user.run(`topic alter ${topic} ${flags}`)
+  ok(code === 0 || /\btable\b/.test(err), err)
 }
 
 const lose = ({ cluster }: Region): void => cluster.machines.forEach((machine) => machine.kill())
@@ -148,17 +171,11 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
   },
   'new-bucket': {
     title: 'A move to another bucket',
-    story: 'The brokers stop, `tier mirror` copies the bucket, and they start with the copy.',
+    story: 'Brokers and gateways stop, and start with a copy of the bucket by `tier mirror`.',
     async run({ east }, trial) {
       const { cluster } = east
-      const bucket = new SimBucket(cluster.scheduler, cluster.prng.fork())
-      east.buckets.set('s3://other', bucket)
       await trial.strike(() => Promise.all(cluster.machines.map((machine) => machine.stop())))
-      await trial.user.ok('tier mirror --store s3://bucket --to s3://other')
-      for (const machine of cluster.machines) {
-        machine.bucket = bucket
-        machine.settings['store.url'] = 's3://other'
-      }
+      const bucket = await moveBucket(east, trial.user)
       await cluster.startAll()
       east.startGateway(bucket)
       trial.user.access = east.access
@@ -168,7 +185,7 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
   promotion: {
     title: "A link's promotion",
     story:
-      'A link with `--schemas` and `--acls` copies the cluster. ' +
+      'A link with `--schemas`, `--acls` and `--deletions` copies the cluster. ' +
       'The clients stop, and move to the target.',
     async run(site, trial) {
       const west = await mirror(site, trial)
@@ -190,22 +207,22 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
   'way-home': {
     title: "A link's way home",
     story:
-      'After a failover all services work in the target. ' +
-      'Two reversals and a promotion bring them back.',
+      'After a failover all services work in the target. Two reversals and a promotion bring ' +
+      'back all that a link copies.',
     async run(site, trial) {
       const { east } = site
       const { user } = trial
       await user.stopClients()
       const west = await mirror(site, trial)
-      lose(east)
+      await trial.strike(() => lose(east))
       await link(user, west, 'failover --yes')
       await trial.advance()
       await user.stopClients()
       await east.cluster.startAll()
+      await sleep(30_000)
       await eventually(() => link(user, west, 'reverse --yes'))
       await caughtUp(user, east)
       await link(user, east, 'promote --yes')
-      await trial.strike()
       await link(user, east, 'reverse --yes')
       await caughtUp(user, west)
       user.access = east.access
@@ -231,7 +248,7 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
     async run(_, trial) {
       await trial.strike()
       for (const { name, partitions } of await topicsOf(trial))
-        await trial.user.run(`topic alter ${name} --partitions ${partitions + 1}`)
+        await alter(trial.user, name, `--partitions ${partitions + 1}`)
     },
   },
   'storage-mode': {
@@ -242,7 +259,7 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
       await trial.strike()
       for (const { name, settings } of await topicsOf(trial)) {
         const mode = settings['storage.mode'] === 'bucket' ? 'disk' : 'bucket'
-        await trial.user.run(`topic alter ${name} --config storage.mode=${mode}`)
+        await alter(trial.user, name, `--config storage.mode=${mode}`)
       }
     },
   },

@@ -2,16 +2,15 @@
 // target belongs to the same cluster, so it can be verified, restored from, or given to the brokers
 // as their store. `COPIES` has the step of each kind of object.
 import { Command } from 'commander'
-import { FormatError, OperatingError } from '../../../base/errors.ts'
+import { OperatingError } from '../../../base/errors.ts'
 import { floorIn } from '../../../cluster/decide/storage-mode.ts'
 import { restoresOf } from '../../../cluster/gateway-routing.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
-import type { ObjectStore } from '../../../ports/object-store.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
 import type { AuditFinding } from '../../../tier/audit/audit-partition.ts'
 import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
 import { claimBucket } from '../../../tier/bucket/claim.ts'
-import { decodeMark, type Mark } from '../../../tier/bucket/history-mark.ts'
+import { readMark } from '../../../tier/bucket/history-mark.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
 import { listAsides, viewOf } from '../../../tier/cut/aside.ts'
 import { copyMoments } from '../../../tier/cut/moments.ts'
@@ -80,7 +79,7 @@ type Step = (copy: Copy) => Promise<unknown>
 /** In the order of the steps. Records move down this list, so a running source hides none. */
 const COPIES: ByKind<Step | null> = {
   owner: async ({ from, to, crypto }) => claimBucket(to, crypto, await readArchiveOwner(from)),
-  intake: async (copy) => copy.deletions.push(await copyIntake(copy, pathOf(copy))),
+  intake: async (copy) => copy.deletions.push(await copyIntake(copy, pathOf(copy), copy.hasMoved)),
   receipt: (copy) => copyPrefix(copy, RECEIPTS_PREFIX + pathOf(copy)),
   rejected: (copy) => copyPrefix(copy, REJECTED_PREFIX + pathOf(copy)),
   order: copyDiskless,
@@ -156,17 +155,8 @@ async function copyMark({ from, to }: Copy): Promise<void> {
 
 /** Whether the target's mark is later in the chain than the source's. */
 async function hasMoved({ from, to, crypto }: CopyArchivePorts): Promise<boolean> {
-  const markIn = async (store: ObjectStore): Promise<Mark | null> => {
-    const found = await store.get(HISTORY_KEY)
-    try {
-      return found && decodeMark(crypto, found.bytes)
-    } catch (error) {
-      if (!(error instanceof FormatError)) throw error
-      return null
-    }
-  }
   // The source may be in use, and a broker's mirror may share its chain.
-  const [target, source] = [await markIn(to), await markIn(from)]
+  const [target, source] = [await readMark(to, crypto), await readMark(from, crypto)]
   return source !== null && target?.chain === source.chain && target.sequence > source.sequence
 }
 

@@ -110,9 +110,10 @@ export async function handleDeadChange(
 ): Promise<Response> {
   const queue = queueOf(context)
   const { queues } = deps
+  const request = { path: pathOf(queue, `dead/${verb}`), isIdempotent: false, call: {} }
   const count =
     queues === undefined
-      ? jsonOf(await forward(deps, { path: pathOf(queue, `dead/${verb}`), call: {} }))['count']
+      ? jsonOf(await forward(deps, request))['count']
       : await (verb === 'retry' ? queues.retryDead(queue) : queues.dropDead(queue))
   if (count !== null) return context.json({ count }, 200, HEADERS)
   throw new ProblemError({
@@ -228,7 +229,7 @@ const pathOf = ({ topic, group, leaseMs }: QueueCall, verb: string): string =>
   `/v1/topics/${topic}/queues/${encodeURIComponent(group)}/${verb}?` +
   (leaseMs > 0 ? `leaseMs=${leaseMs}` : '')
 
-/** All requests are safe to repeat: a lost lease expires, and a receipt settles only once. */
+/** Most requests are safe to repeat: a lost lease expires, and a receipt settles only once. */
 async function forward(
   { forwarder }: GatewayDeps,
   request: Omit<BrokerRequest, 'method'> & { readonly method?: 'GET' },
@@ -237,11 +238,12 @@ async function forward(
     throw new OperatingError('retry', 'A queue needs a broker: start the gateway with --brokers')
   }
   try {
-    const response = await forwarder.send({ method: 'POST', ...request, isIdempotent: true })
+    const response = await forwarder.send({ method: 'POST', isIdempotent: true, ...request })
     if (response.headers.get('content-type')?.startsWith(JSON_TYPE) === true) return response
-    throw invalidResponse(false)
+    throw invalidResponse(request.isIdempotent === false)
   } catch (error) {
     if (!(error instanceof OperatingError)) throw passedOn(error, 'queues')
+    if (error.kind === 'fenced' && request.isIdempotent === false) throw error
     throw new OperatingError('retry', `A queue needs a broker. ${error.message}`, error)
   }
 }

@@ -19,6 +19,7 @@ import { hex } from '../../../base/bytes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import { sleep } from '../../../flow/backoff.ts'
 import { timeAfter, type IntakeStore } from '../../../tier/intake/inbox.ts'
+import { rebindContext } from '../core/conflicts/context.ts'
 import { checkMode, isUnconditional, type Mode } from '../core/conflicts/modes.ts'
 import { encodeWrite, producerOf } from '../core/conflicts/stored-write.ts'
 import { partitionOf } from '../core/record.ts'
@@ -102,10 +103,12 @@ export async function writeOrStore(
     const { topic } = table
     const isUnanswered = failure instanceof OperatingError && responseOfError(failure) === null
     if (!isUnanswered) await services.topics.confirm(topic, callOf(context, deps.clock))
-    checkMode(table, change)
+    const { id, formerIds = [] } = topic.info
+    const bound = rebindContext({ id, formerIds }, change)
+    checkMode(table, bound)
     topic.checkWritable()
-    const producerId = producerOf(deps.crypto, requestId, change)
-    const bytes = encodeWrite({ change, acceptedMs, producerId }, deps)
+    const producerId = producerOf(deps.crypto, requestId, bound)
+    const bytes = encodeWrite({ change: bound, acceptedMs, producerId }, deps)
     if (bytes.length + HEADERS_BYTES_MAX > topic.batchBytesMax) throw tooLarge(topic)
     const partition = partitionOf(change.key, topic.info.partitions)
     const receipt = await inbox.put(table.id, [{ partition, bytes }], after)

@@ -5,6 +5,7 @@
 // One job runs per group at a time. This file checks no rights.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { scopedConfigs } from '../../../../cluster/scopes.ts'
+import { isDeadJobsTopic } from '../../../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../../../flow/for-each.ts'
 import type { Instant } from '../../../groups/core/classic/types.ts'
 import { JOIN_EPOCH, LEAVE_EPOCH, refusal } from '../../../groups/core/modern/members.ts'
@@ -274,6 +275,8 @@ export class QueueGroups {
         await run(Step.CREATE, key, { startOffset: await this.#startOf(key, queueId) })
         return
       }
+      // Which of the dead jobs were sent back and done belongs to their topic, and goes with that.
+      if (isDeadJobsTopic(this.#deps.member.image().topicById(key.topicId)?.name ?? '')) return
       const stateEpoch = await run(Step.SUMMARY, key)
       if (stateEpoch === -1) return
       // A deposed coordinator must not delete the state that its successor has created since.

@@ -1,7 +1,7 @@
 // Atomic lists of changes. The changes of one partition are one proposal to its leader's lane.
 import { OperatingError, asError } from '../../../../base/errors.ts'
 import { NO_CONFIGS } from '../../../../cluster/image.ts'
-import { formerIds } from '../../../../broker/metadata/successors.ts'
+import { formerIds } from '../../../../cluster/links/successors.ts'
 import type { Appended } from '../../../../ports/upstream.ts'
 import { buildBatch } from '../../../../record/builder.ts'
 import { rebindContext } from '../../core/conflicts/context.ts'
@@ -110,10 +110,8 @@ export class Writes {
 
   /** A context stays valid when a restore gives its table a new id. */
   #rebound({ id }: Table, change: Change): Change {
-    const { key, context } = change
-    if (context === undefined) return change
-    const table = { id, formerIds: formerIds(this.#deps.member.image(), id) }
-    return { ...change, context: rebindContext(table, key, context) }
+    if (change.context === undefined) return change
+    return rebindContext({ id, formerIds: formerIds(this.#deps.member.image(), id) }, change)
   }
 
   /**

@@ -60,17 +60,19 @@ export function decodeContext(origin: string, key: Uint8Array, text: string): Ve
 }
 
 /** Binds a context that the table gave under one of its `formerIds` to the id that it has now. */
-export function rebindContext(
+export function rebindContext<T extends { key: Uint8Array; context?: string | undefined }>(
   { id, formerIds }: { readonly id: string; readonly formerIds: Iterable<string> },
-  key: Uint8Array,
-  text: string,
-): string {
-  const bytes = text.length <= TEXT_LENGTH_MAX ? fromBase64(text) : null
-  if (bytes === null || isBound(id, key, bytes)) return text
+  change: T,
+): T {
+  const { key, context } = change
+  if (context === undefined || context.length > TEXT_LENGTH_MAX) return change
+  const bytes = fromBase64(context)
+  if (bytes === null || isBound(id, key, bytes)) return change
   for (const former of formerIds) {
-    if (isBound(former, key, bytes)) return encodeContext(id, key, decodeContext(former, key, text))
+    if (isBound(former, key, bytes))
+      return { ...change, context: encodeContext(id, key, decodeContext(former, key, context)) }
   }
-  return text
+  return change
 }
 
 const isBound = (origin: string, key: Uint8Array, bytes: Uint8Array): boolean =>
