@@ -203,6 +203,25 @@ test.for(['failover', 'promote'] as const)(
     }),
 )
 
+test.for([false, true])("The new source's dead jobs come home (copied before: %s)", (isCopied) =>
+  regions(SMALL, async (east, west) => {
+    await east.client.createTopic('jobs')
+    await produce(east, 'jobs', ['bad'])
+    await work(east, isCopied ? FATES : { b: { action: 'release', delayMs: 20_000 } })
+    await link(west, east)
+    await end(west, 'failover')
+    await east.sleep(20_000)
+    // Stray workers either finish the job, which deletes it, or make a topic of dead jobs too.
+    await brokerOf(east).queues.retryDead(QUEUE)
+    for (let round = 0; round < 20; round++) await work(east, isCopied ? {} : FATES)
+    await work(west, FATES)
+    await reverse(east, west)
+    await east.sleep(10_000)
+    await end(east, 'promote')
+    expect(await deadIn(east)).toEqual(['bad'])
+  }),
+)
+
 test("A queue's workers at the target keep their state, also through a restart", () =>
   regions(SMALL, async (east, west) => {
     await east.client.createTopic('jobs')

@@ -58,7 +58,8 @@ export function isSelected(options: LinkOptions, name: string, settings?: Values
   if (name === SCHEMAS_TOPIC) return options.schemas
   if (isDeadJobsTopic(name)) {
     const queue = settings?.[QUEUE_TOPIC]
-    return options.groups.length > 0 && queue !== undefined && isSelected(options, queue)
+    if (options.groups.length === 0 || options.topics.includes(`!${name}`)) return false
+    return queue !== undefined && isSelected(options, queue)
   }
   return fitsPatterns(options, name) && !isReserved(options, name)
 }
@@ -212,6 +213,22 @@ function droppedJobs(image: ClusterImage, link: Link, selected: readonly SourceT
   })
 }
 
+const NOTHING_SHARED = {
+  ends: [0],
+  stables: [0],
+  nexts: [0],
+  producerIds: 0,
+  isUnproven: true,
+} as const
+
+/** Whether both clusters have made a topic of dead jobs for a queue that a reversal takes back. */
+function isStrayJobs(image: ClusterImage, link: Link, source: SourceTopic, role: Role): boolean {
+  if (!link.isReversed || !isDeadJobsTopic(source.name)) return false
+  const queue = asIn(image, source.settings?.[QUEUE_TOPIC] ?? '').before
+  const isFree = role.state === 'writable' || role.sourceId === source.id
+  return isFree && queue?.state === 'mirror' && queue.link === link.name
+}
+
 /** The reason why a topic stops. */
 export type Obstacle = readonly [ProblemKind, cause: string]
 
@@ -260,6 +277,11 @@ function planTopic(
   }
   const isHeir = theirs?.sourceId === topic.id && theirs.generation > role.generation
   if (!isHeir || theirs.parting === undefined) {
+    if (isStrayJobs(image, link, source, role)) {
+      const parting = { ...NOTHING_SHARED, atMs: link.createdMs }
+      plan.rejoins.push({ topic, source, sourceId: source.id, parting })
+      return null
+    }
     if (link.isReversed && role.link === link.name)
       plan.rejoins.push(...orphanedRejoin({ topic, role }))
     return ['exists', 'This cluster has its own topic of that name']

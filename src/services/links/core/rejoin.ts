@@ -24,6 +24,8 @@ export interface Rejoining {
   readonly parting: Parting
   readonly hasMorePartitions: boolean
   readonly isSourceCompacting: boolean
+  /** Whether something other than retention has deleted records here that the new source has. */
+  readonly hasDeleted: boolean
   /** Empty unless this cluster compacts the topic. */
   readonly partitions: readonly RejoinedPartition[]
 }
@@ -33,6 +35,7 @@ export function renewalCause(topic: Rejoining): string | null {
   const { parting, partitions } = topic
   if (parting.isUnproven) return 'the clusters may have other records at the same offsets'
   if (topic.hasMorePartitions) return 'it has more partitions than the new source'
+  if (topic.hasDeleted) return 'it has deleted records that the new source still has'
   const hasCancelled = ({ tailEnd, cleanedTo }: RejoinedPartition, at: number): boolean =>
     (tailEnd !== null && cleanedTo > Math.min(tailEnd, parting.stables[at] ?? 0)) ||
     (cleanedTo > 0 && !topic.isSourceCompacting)

@@ -1,6 +1,7 @@
 // Turns the topics of a former source into mirrors of the cluster that has taken them over.
 // core/rejoin.ts decides which records stay, and core/followed.ts which settings.
 import { assert } from '../../../../base/assert.ts'
+import type { TopicImage } from '../../../../cluster/image.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { inheritedRetryId } from '../../../../cluster/links/retries.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
@@ -68,19 +69,37 @@ async function purgesOf(
   return purges
 }
 
+/** Without a retention only a request moves a log's start, as when retried jobs are done. */
+async function hasDeleted(
+  { log, settings }: Deps,
+  cluster: SourceCluster,
+  { id: topicId, configs, partitions }: TopicImage,
+  source: SourceTopic,
+): Promise<boolean> {
+  const { retentionMs, retentionBytes } = settings.topic(configs)
+  if (retentionMs >= 0 || retentionBytes >= 0) return false
+  const own = await Promise.all(
+    Array.from(partitions.keys(), (partition) => log.bounds({ topicId, partition })),
+  )
+  if (own.every(({ start }) => start === 0)) return false
+  return (await startsOf(cluster, source)).some((start, at) => start < (own[at]?.start ?? 0))
+}
+
 async function renewalOf(
-  { endings, settings }: Deps,
+  deps: Deps,
   cluster: SourceCluster,
   { topic, source, parting }: Rejoin,
   tails: readonly FoundTail[],
 ): Promise<string | null> {
   if (source === null) return null
+  const { endings, settings } = deps
   const { isCompacting } = settings.topic(topic.configs)
   const cleaned = isCompacting ? await endings.cleaned(topic) : []
   const purges = isCompacting ? await purgesOf(cluster, source) : []
   return renewalCause({
     parting,
     hasMorePartitions: topic.partitions.size > source.partitions,
+    hasDeleted: await hasDeleted(deps, cluster, topic, source),
     isSourceCompacting: source.settings?.['cleanup.policy']?.includes('compact') === true,
     partitions: cleaned.map((cleanedTo, at) => {
       const tailEnd = tails.find(({ partition }) => partition === at)?.end ?? null

@@ -86,6 +86,10 @@ export class OnceWrites {
         this.#warn(table, write)
       return appended
     } catch (error) {
+      if (hasCode(error, ErrorCode.OPERATION_NOT_ATTEMPTED) && this.#mayWarn(table)) {
+        const fields = { table: table.name }
+        this.#deps.ports.telemetry.log('warn', 'a put waits in the intake for a merge', fields)
+      }
       if (!(error instanceof KafkaError) || hasCode(error, ...OWN_FAULTS)) throw error
       throw new OperatingError('retry', error.message, error)
     }
@@ -96,15 +100,21 @@ export class OnceWrites {
     if (table.conflicts !== 'last-write-wins' || change.kind !== 'put') return
     const { member, settings, ports } = this.#deps
     const configs = member.image().topicById(table.id)?.configs ?? NO_CONFIGS
-    const [ageMs, nowMs] = [ports.clock.wallMs() - acceptedMs, ports.clock.monotonicMs()]
+    const ageMs = ports.clock.wallMs() - acceptedMs
     if (ageMs <= Math.max(settings.topic(configs).deleteRetentionMs, table.historyMs)) return
-    if (nowMs - (this.#warnedMs.get(table) ?? -Infinity) < WARNING_INTERVAL_MS) return
-    this.#warnedMs.set(table, nowMs)
+    if (!this.#mayWarn(table)) return
     ports.telemetry.log('warn', 'old puts from the intake may revive deleted keys', {
       table: table.name,
       ageMs,
       advice: 'keep delete.retention.ms above the longest outage of a store',
     })
+  }
+
+  #mayWarn(table: Table): boolean {
+    const nowMs = this.#deps.ports.clock.monotonicMs()
+    if (nowMs - (this.#warnedMs.get(table) ?? -Infinity) < WARNING_INTERVAL_MS) return false
+    this.#warnedMs.set(table, nowMs)
+    return true
   }
 
   #send(table: Table, call: Partial<TableCall>, write: StoredWrite): Promise<Appended> {
