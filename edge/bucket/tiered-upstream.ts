@@ -1,10 +1,10 @@
 // An upstream that reads archived offsets from the bucket and newer offsets from the brokers. Both
-// hold identical batches, so readers cannot see the boundary. Archived reads put no load on the
+// hold identical batches, so readers cannot see the boundary. Archived reads take no records from
 // brokers and keep working while they are down. If the store fails or is slow, all reads go to the
 // brokers. So do those of a compacted topic, whose archive may still have replaced values.
 //
-// Topic names are resolved through the brokers every few seconds, because the bucket's snapshot
-// lags when a topic is deleted and recreated.
+// The brokers resolve a topic's name, because the bucket's snapshot lags when a topic is deleted
+// and recreated. They do so for each new reader, and every few seconds for one that goes on.
 import { Cache } from '../../src/base/collections/cache.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
@@ -68,6 +68,8 @@ export class TieredUpstream implements Upstream {
   readonly #clock: Clock
   readonly #limits: TieredLimits
   readonly #names: Cache<string, CachedLookup>
+  /** The places at which archived reads have ended, by `placeOf`. */
+  readonly #ends: Cache<string, true>
   #storeBackoffUntilMs = -Infinity
   /** Whether the latest request to the brokers got no response. */
   #brokersMayBeDown = false
@@ -82,6 +84,7 @@ export class TieredUpstream implements Upstream {
     this.#clock = clock
     this.#limits = limits
     this.#names = new Cache({ entriesMax: this.#limits.namesMax })
+    this.#ends = new Cache({ entriesMax: this.#limits.namesMax })
   }
 
   topics(options: Call = {}): Promise<readonly TopicInfo[]> {
@@ -161,6 +164,7 @@ export class TieredUpstream implements Upstream {
 
   async read(place: Place, request: ReadRequest, options: Call = {}): Promise<Batches> {
     const call = withDefaultDeadline(options, this.#clock.monotonicMs(), request.waitMs)
+    const known = this.#names.get(place.topic)
     const identity = this.#shouldTryStore() ? await this.#identityOf(place, call) : null
     if (identity === null) return this.#readBrokers(place, request, call)
     const cold = await hedge(this.#clock, call, {
@@ -170,7 +174,29 @@ export class TieredUpstream implements Upstream {
       onFirstLate: () => this.#storeFailed(),
       drop: (late) => late?.release(),
     })
-    return cold ?? this.#readBrokers(place, request, call)
+    if (cold === null) return this.#readBrokers(place, request, call)
+    const isNew = this.#ends.get(placeOf(identity, request.from)) === undefined
+    const isUnconfirmed = isNew && known === this.#names.get(place.topic)
+    if (isUnconfirmed && !(await this.#isCurrent(place, identity, cold, call)))
+      return this.#readBrokers(place, request, call)
+    this.#ends.set(placeOf(identity, cold.nextOffset), true)
+    return cold
+  }
+
+  /** Whether the name still belongs to the topic that was read. If not, it releases the read. */
+  async #isCurrent(
+    place: Place,
+    { topicId }: ArchiveIdentity,
+    read: Batches,
+    call: Call,
+  ): Promise<boolean> {
+    let isCurrent = false
+    try {
+      isCurrent = this.#brokersMayBeDown || (await this.topic(place.topic, call))?.id === topicId
+    } finally {
+      if (!isCurrent) read.release()
+    }
+    return isCurrent
   }
 
   /** Reads from the brokers, and falls back to the bucket if none is available. */
@@ -305,6 +331,9 @@ export class TieredUpstream implements Upstream {
     }
   }
 }
+
+const placeOf = ({ topicId, partition }: ArchiveIdentity, offset: number): string =>
+  `${topicId}/${partition}/${offset}`
 
 /** Error codes for a partition that no broker currently serves. */
 const LEADERLESS: readonly number[] = [

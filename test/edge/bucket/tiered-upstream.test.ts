@@ -58,6 +58,20 @@ describe('TieredUpstream', () => {
     expect(read.nextOffset).toBe(PER_BATCH)
   })
 
+  test('asks the brokers for the id at a new reader, and not at one that goes on', async () => {
+    const asked = { bytesMax: 1, waitMs: 0 }
+    const readAt = async (from: number) =>
+      (await upstream.read(ORDERS, { ...asked, from })).release()
+    await readAt(0)
+    const topic = await brokers.topic('orders')
+    let lookups = 0
+    brokers.topic = () => Promise.resolve(topic && { ...topic, id: `anew-${++lookups}` })
+    await readAt(PER_BATCH)
+    expect([lookups, brokers.readFrom]).toEqual([0, []])
+    await readAt(0)
+    expect([lookups, brokers.readFrom]).toEqual([1, [0]])
+  })
+
   test('reports the log end to a reader that reaches the archive end', async () => {
     await stage.append()
     const asked = { from: stage.end - 1, bytesMax: 1, waitMs: 0 }
