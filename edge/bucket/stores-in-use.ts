@@ -101,7 +101,7 @@ export class StoresInUse {
       throw new OperatingError(
         'retry',
         `The brokers have moved away from the store ${name}: give this gateway their --store, ` +
-          'and repeat "stratalog tier mirror" for the records that wait in the old one',
+          'and bring the waiting records with "stratalog tier mirror --store URL --to URL"',
       )
     }
     if (this.#reached.size >= REACHED_MAX) this.#reached.clear()

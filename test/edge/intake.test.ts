@@ -100,7 +100,7 @@ it('shows the offsets of a receipt from before a restore to a caller who may see
   const [former, checked] = ['ffffffff-ffff-4fff-8fff-ffffffffffff', [] as string[]]
   const { deps, upstream } = await openGateway()
   upstream.topics = () =>
-    Promise.resolve([{ id: 'new', retryId: former, name: 't', partitions: 1, settings: {} }])
+    Promise.resolve([{ id: 'new', formerIds: [former], name: 't', partitions: 1, settings: {} }])
   const inbox = new Inbox({ ...deps, store: openMemoryStore() })
   inbox.status = () => Promise.resolve({ state: 'committed', partitions: [] })
   const caller = { authorizer: {}, check: (_: string, name: string) => checked.push(name) }
