@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { freePort } from '../interop/ports.ts'
 import { scratch, startChild, type StoreServer } from './child.ts'
 
@@ -15,11 +16,15 @@ const KEY =
 export async function startAzurite(pem?: string): Promise<StoreServer> {
   const require = createRequire(import.meta.url)
   const main = join(dirname(require.resolve('azurite/package.json')), 'dist/src/blob/main.js')
+  // Azurite ignores its flag for this. After 5 s it would close a connection under a busy test.
+  const constants = pathToFileURL(join(dirname(main), 'utils/constants.js')).href
+  const patient = `import all from '${constants}'; all.DEFAULT_BLOB_KEEP_ALIVE_TIMEOUT = 3600`
   const directory = scratch('azurite')
   const port = await freePort()
   const child = await startChild(
     [
-      ...[process.execPath, main, '--blobHost', '127.0.0.1', '--blobPort', String(port)],
+      ...[process.execPath, '--import', `data:text/javascript,${encodeURIComponent(patient)}`],
+      ...[main, '--blobHost', '127.0.0.1', '--blobPort', String(port)],
       ...['--inMemoryPersistence', '--disableTelemetry', '--skipApiVersionCheck', '--silent'],
       ...(pem === undefined ? [] : ['--oauth', 'basic', '--cert', pem, '--key', pem]),
     ] as [string, ...string[]],

@@ -21,6 +21,12 @@ const OPEN_TRANSACTION: Loss = {
   heard: /The producer gets INVALID_PRODUCER_ID_MAPPING/,
 }
 
+const NO_QUORUM = {
+  'Tiered topics': {
+    settings: ({ 'min.insync.replicas': _, ...others }: Record<string, string>) => others,
+  },
+}
+
 const PASSWORDS = { users: [], reading: 401, deletion: 401 }
 const NEVER_FOLLOWS = { notice: '`link create`, `promote` and `failover` say so' }
 
@@ -34,11 +40,7 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
       heard: /emptyTopics: .*\bplain\b/,
     },
     {
-      cells: {
-        'Tiered topics': {
-          settings: ({ 'min.insync.replicas': _, ...others }: Record<string, string>) => others,
-        },
-      },
+      cells: NO_QUORUM,
       lost: 'Further replicas, and the settings that need them. The cluster has one broker',
       notice: 'The restore names each setting',
       heard: /Removed min.insync.replicas=2 from cold/,
@@ -84,6 +86,12 @@ export const LOSSES: Readonly<Record<string, readonly Loss[]>> = {
       lost: 'Users, roles and quotas. Create them in both clusters',
       ...NEVER_FOLLOWS,
       heard: /Users, roles, quotas.* are each cluster's own/,
+    },
+    {
+      cells: NO_QUORUM,
+      lost: 'The settings of replication, such as `min.insync.replicas`. Set them in the target',
+      ...NEVER_FOLLOWS,
+      heard: /quorums.* are each cluster's own/,
     },
     {
       cells: { Iceberg: { hasTable: false } },

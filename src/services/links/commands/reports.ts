@@ -40,7 +40,8 @@ export const remarksOf = (status: LinkStatus): string[] => [
 
 /** What no link copies. The target must get it before its clients arrive. */
 export const NEVER_FOLLOWS =
-  "note: Users, roles, quotas, Iceberg tables and the intake's receipts are each cluster's own"
+  "note: Users, roles, quotas, quorums, Iceberg tables and the intake's receipts are each " +
+  "cluster's own"
 
 /** The row of a link in a listing. */
 export const linkRow = (status: LinkStatus): Row => ({
