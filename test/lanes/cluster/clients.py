@@ -205,7 +205,16 @@ def commit():
         except KafkaException as error:
             outcome, failure = 'unknown', {'error': str(error)}
         record('commit', name, invoked, outcome, group='commits', offset=offset, **failure)
-    read_commit(member)
+    # The client may still know the coordinator from before the last fault.
+    moved = (KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_NOT_AVAILABLE)
+    for attempts_left in reversed(range(30)):
+        try:
+            read_commit(member)
+            break
+        except KafkaException as error:
+            if attempts_left == 0 or error.args[0].code() not in moved:
+                raise
+            time.sleep(1)
     member.close()
 
 
