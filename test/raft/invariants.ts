@@ -31,6 +31,13 @@ export interface DiskModel {
   last: number
 }
 
+interface Holder {
+  readonly keys: Set<string>
+  /** By index, the term of the entry that the disk must not lose if it is committed. */
+  readonly log: (number | undefined)[]
+  snapshot: number
+}
+
 interface Committed {
   readonly term: number
   readonly inTerm: number
@@ -55,7 +62,7 @@ export class InvariantChecker {
   readonly #committed = new Map<number, Committed>()
   readonly #applied: string[] = []
   /** Per disk: every entry it ever persisted, as `index:term`, and its newest snapshot. */
-  readonly #held = new Map<number, { keys: Set<string>; snapshot: number }>()
+  readonly #held = new Map<number, Holder>()
   /** Granted votes by term: disk → candidate. */
   readonly #votes = new Map<number, Map<number, number>>()
   readonly #seenCommit = new Map<Raft, number>()
@@ -72,10 +79,10 @@ export class InvariantChecker {
     return this.commits
   }
 
-  #holder(disk: number): { keys: Set<string>; snapshot: number } {
+  #holder(disk: number): Holder {
     const known = this.#held.get(disk)
     if (known !== undefined) return known
-    const fresh = { keys: new Set<string>(), snapshot: 0 }
+    const fresh = { keys: new Set<string>(), log: [], snapshot: 0 }
     this.#held.set(disk, fresh)
     return fresh
   }
@@ -97,7 +104,14 @@ export class InvariantChecker {
   /** Records that entries or a snapshot are durable on `disk`. */
   persisted(disk: number, entries: readonly Entry[], snapshot: number): void {
     const holder = this.#holder(disk)
-    for (const entry of entries) holder.keys.add(`${entry.index}:${entry.term}`)
+    // A leader may replace entries that are not committed, and a later one may still commit them.
+    const first = entries[0]?.index ?? Infinity
+    for (let index = first; index < holder.log.length; index++)
+      if (holder.log[index] !== this.#committed.get(index)?.term) holder.log[index] = undefined
+    for (const { index, term } of entries) {
+      holder.keys.add(`${index}:${term}`)
+      holder.log[index] ??= term
+    }
     holder.snapshot = Math.max(holder.snapshot, snapshot)
   }
 
@@ -206,8 +220,7 @@ export class InvariantChecker {
   recovered(disk: number, raft: Raft): void {
     const holder = this.#holder(disk)
     for (let index = raft.baseIndex + 1; index <= this.maxCommitted; index++) {
-      const key = `${index}:${this.#committed.get(index)?.term ?? -1}`
-      if (!holder.keys.has(key)) continue
+      if (holder.log[index] !== (this.#committed.get(index)?.term ?? -1)) continue
       const kept = raft.termAt(index) === this.#committed.get(index)?.term
       check(kept, 'INV-11 a restart lost what was durable')
     }
