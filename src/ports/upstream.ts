@@ -97,7 +97,7 @@ export interface TopicInfo {
   readonly rewinds?: readonly Readonly<Record<'partition' | 'epoch' | 'end', number>>[]
 }
 
-/** What the author of a change has seen of a topic. */
+/** The state of a topic that a change expects. */
 export interface TopicCondition {
   /** Another id fails with UNKNOWN_TOPIC_OR_PARTITION. */
   readonly id?: string | undefined

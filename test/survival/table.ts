@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { asError } from '../../src/base/errors.ts'
 import { User, eventually, type Access } from './user.ts'
 
-/** What a user can observe of a service, by the names of its parts. */
+/** The observable parts of a service, by name. */
 export type View = Readonly<Record<string, unknown>>
 
 /** A row. */

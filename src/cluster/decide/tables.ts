@@ -33,7 +33,7 @@ const markRecord = (topicId: string, value: string | null): MetadataRecord => {
 export const unmarkRecords = (image: ClusterImage, topicId: string): MetadataRecord[] =>
   image.property(uncheckedMark(topicId)) === undefined ? [] : [markRecord(topicId, null)]
 
-/** What the author of a change has seen of a topic. An older controller ignores new members. */
+/** The state of a topic that a change expects. An older controller ignores new members. */
 export interface Expected extends TopicCondition {
   /** The `queue.retry.offset` of dead jobs. Another one fails with OPERATION_NOT_ATTEMPTED. */
   readonly retryOffset?: number

@@ -83,6 +83,7 @@ const input = [...cases, ...tableCases].map(({ type, a, b, graceMs, emit, record
   [type, a, b, graceMs, emit, ...records.map((one) => Object.values(one).join())].join(' '),
 )
 const work = process.env['WORK'] ?? ''
+if (work === '') throw new Error('Set WORK to an empty directory, as run.sh does')
 const flags = [
   '-XX:TieredStopAtLevel=1',
   '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',

@@ -22,6 +22,7 @@ import { START_MS, generate } from '../nexmark/nexmark.ts'
 const PARTITIONS = [0, 1, 2, 3]
 const BATCH_BYTES = 256 << 10
 const work = process.env['WORK'] ?? ''
+if (work === '') throw new Error('Set WORK to an empty directory, as run.sh does')
 const { only, ...options } = parseArgs({
   options: {
     only: { type: 'string', default: 'words|q5' },

@@ -275,7 +275,7 @@ export class QueueGroups {
         await run(Step.CREATE, key, { startOffset: await this.#startOf(key, queueId) })
         return
       }
-      // Which of the dead jobs were sent back and done belongs to their topic, and goes with that.
+      // The progress among dead jobs belongs to their topic, and is deleted with it.
       if (isDeadJobsTopic(this.#deps.member.image().topicById(key.topicId)?.name ?? '')) return
       const stateEpoch = await run(Step.SUMMARY, key)
       if (stateEpoch === -1) return
