@@ -8,6 +8,12 @@ import type { Field } from '../../wire/schema.ts'
 export interface Comparison extends Adopted {
   readonly isConflict: boolean
   readonly text: string
+  /**
+   * The first offset at which the bucket's records take the place of deleted, unproven ones, or -1.
+   * `stable` is the start of the transactions that are open there.
+   */
+  readonly replacedFrom: number
+  readonly stable: number
 }
 
 const COMPARISON: readonly Field[] = [
@@ -16,6 +22,8 @@ const COMPARISON: readonly Field[] = [
   ['epoch', 'int32'],
   ['isConflict', 'bool'],
   ['text', 'string'],
+  ['replacedFrom', 'int64', { tag: 0, default: -1 }],
+  ['stable', 'int64', { tag: 1, default: -1 }],
 ]
 
 /** Compares a broker's partitions with their archives. `ahead` names the stores that are. */

@@ -53,8 +53,8 @@ export async function adopt(broker: Shared, isDryRun: boolean): Promise<Outcome[
   await Promise.allSettled(Array.from(tiering?.histories.values() ?? [], (one) => one.check()))
   await log.fresh.catchUp()
   const ahead = storesAhead(member.image())
-  const { items, outcomes } = await plan(broker, ahead)
-  const tables = (await tiering?.planTables(ahead)) ?? []
+  const { items, outcomes, replaced } = await plan(broker, ahead)
+  const tables = (await tiering?.planTables(ahead, replaced)) ?? []
   for (const { message } of tables) if (message !== null) outcomes.push({ ...OK, message })
   if (isDryRun || outcomes.some(({ code }) => code !== ErrorCode.NONE)) return outcomes
   for (const table of tables) await table.commit()
@@ -67,7 +67,7 @@ export async function adopt(broker: Shared, isDryRun: boolean): Promise<Outcome[
 async function plan(
   broker: Shared,
   ahead: readonly string[],
-): Promise<{ items: Adopted[]; outcomes: Outcome[] }> {
+): Promise<{ items: Adopted[]; outcomes: Outcome[]; replaced: Comparison[] }> {
   const { member, ports, tiering } = broker
   const image = member.image()
   const calling = { peers: member.peers, clock: ports.clock }
@@ -110,7 +110,7 @@ async function plan(
     }
   }
   if (other !== image) outcomes.push(...differences(broker, other))
-  return { items, outcomes }
+  return { items, outcomes, replaced: [...found.values()].filter((one) => one.replacedFrom >= 0) }
 }
 
 /** Names the records in the bucket that no leader here compares. */
@@ -183,9 +183,9 @@ export async function compareAll(broker: Shared, ahead: readonly string[]): Prom
 
 type Finding = Omit<Comparison, 'topicId' | 'index'>
 
-const UNAFFECTED: Finding = { epoch: 0, isConflict: false, text: '' }
+const UNAFFECTED: Finding = { epoch: 0, isConflict: false, text: '', replacedFrom: -1, stable: -1 }
 
-const conflict = (text: string): Finding => ({ epoch: 0, isConflict: true, text })
+const conflict = (text: string): Finding => ({ ...UNAFFECTED, isConflict: true, text })
 
 async function compare(
   broker: Shared,
@@ -210,12 +210,10 @@ async function compare(
     ({ manifest, store } = await (await partitions.diskless.service()).withTail(head, store))
   const [end, logEnd] = [archiveEnd(manifest), log.nextOffset]
   const known = await readLocalManifest(ports, head)
-  const isNew = end > (known === null ? 0 : archiveEnd(known))
-  if (
-    isNew &&
-    !isShared(replica, manifest, known) &&
-    !(await agree(broker, replica, { manifest, store }))
-  ) {
+  const knownEnd = known === null ? 0 : archiveEnd(known)
+  const isProven = end <= knownEnd || isShared(replica, manifest, known)
+  const isSame = isProven || (await agree(broker, replica, { manifest, store }))
+  if (isSame === false) {
     return conflict(
       `has other records than the bucket below offset ${Math.min(end, logEnd)}, or the bucket ` +
         'no longer has them: copy the ones that you need, and delete the records below that ' +
@@ -227,9 +225,12 @@ async function compare(
     manifest.logStart > log.logStart
       ? `; the other cluster has deleted the offsets below ${manifest.logStart}`
       : ''
+  const from = Math.max(knownEnd, manifest.logStart)
+  const stable = Math.max(known?.entries.at(-1)?.stable ?? knownEnd, manifest.logStart)
   return {
+    ...UNAFFECTED,
+    ...(isSame === null && end > logEnd && from < logEnd && { replacedFrom: from, stable }),
     epoch: manifest.writerEpoch,
-    isConflict: false,
     text: `${gains}continues after a gap${loses}`,
   }
 }
@@ -246,12 +247,12 @@ function isShared({ log }: Replica, manifest: Manifest, known: Manifest | null):
   return archiveEnd(manifest) > last && (epochAt(manifest.lineage, last) ?? epoch) === epoch
 }
 
-/** Whether the last batch that both have is the same. */
+/** Whether the last batch that both have is the same. Null if the log has no such batch. */
 async function agree(
   { ports: { crypto } }: Shared,
   { log, reader }: Replica,
   { manifest, store }: ArchiveView,
-): Promise<boolean> {
+): Promise<boolean | null> {
   const isReplaced = archiveEnd(manifest) > log.nextOffset
   const limits = { end: log.nextOffset, maxBytes: 1, atLeastOne: true }
   let at = Math.min(archiveEnd(manifest), log.nextOffset) - 1
@@ -274,5 +275,5 @@ async function agree(
     const headOf = (batch: Uint8Array): Uint8Array => batch.subarray(0, header.HEADER_BYTES)
     return theirs !== undefined && equalBytes(headOf(theirs), headOf(own))
   }
-  return true
+  return null
 }

@@ -21,6 +21,7 @@ import type { ClaimedStore } from '../../tier/tier-store.ts'
 import { Tier, type TierDeps, type TieredPartition } from '../../tier/tier.ts'
 import type { Service } from '../assembly/services.ts'
 import type { DataDirectory } from '../data-directory.ts'
+import type { Comparison } from '../history/adoption-method.ts'
 import { History, noteAhead, type HistoryDeps } from '../history/history.ts'
 import type { MomentSources } from '../moments/context.ts'
 import { Recorder } from '../moments/recorder.ts'
@@ -65,8 +66,9 @@ export class Tiering {
   readonly tier: Tier
   /** The Iceberg service sets it, so that the cost metrics include its files. */
   tableSizes: CostSources['tables'] = () => []
-  /** The Iceberg service sets it. It plans the adoption of the tables in the stores `ahead`. */
-  planTables: (ahead: readonly string[]) => Promise<TablePlan[]> = () => Promise.resolve([])
+  /** The Iceberg service sets it. It plans what an adoption does to the tables. */
+  planTables: (ahead: readonly string[], replaced: readonly Comparison[]) => Promise<TablePlan[]> =
+    () => Promise.resolve([])
   /** The service of diskless topics sets it. */
   beforeTakeover: HistoryDeps['beforeTakeover'] = () => Promise.resolve()
   /** By store name. The default store has none, because a copy of the disk includes it. */

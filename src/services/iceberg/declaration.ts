@@ -31,7 +31,8 @@ export const icebergService: Declaration<{ readonly iceberg: BrokerIceberg }, Sc
 
 function openIceberg(deps: IcebergDeps): BrokerIceberg {
   const { member, settings, supervisor, tiering } = deps
-  if (tiering) tiering.planTables = async (ahead) => (await departure()).planTables(deps, ahead)
+  if (tiering)
+    tiering.planTables = async (...found) => (await departure()).planTables(deps, ...found)
   const hasTable = (id: string): boolean => {
     const configs = member.image().topicById(id)?.configs
     const isOn = configs?.has('iceberg.enable') && settings.topic(configs).iceberg !== undefined

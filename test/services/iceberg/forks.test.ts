@@ -1,6 +1,7 @@
 // A table follows the history that has the bucket. test/simulator/histories draws such stories.
 import { expect, test } from 'vitest'
 import { icebergPrefix } from '../../../src/tier/keys.ts'
+import { Api } from '../../broker/requests.ts'
 import { TIERED, coldCopy, withLine } from '../../diskless/lines.ts'
 import { configure, type Site } from '../../diskless/support.ts'
 import type { Line } from '../../simulator/histories/line.ts'
@@ -97,6 +98,30 @@ test('An adoption distrusts the rows of a snapshot that never wrote to the archi
     await line.cluster.sleep(1000)
     expect((await line.adopt()).filter(({ code }) => code !== 0)).toEqual([])
     expect(await settle(line, site)).toContain('other1')
+  }))
+
+test('An adoption replaces the row of a record that a snapshot took at an archived offset', () =>
+  withLine({ configs: { ...TIERED, ...EAGER } }, async (line, site) => {
+    const { bucket } = site.cluster
+    await produce(line, site, 'both')
+    await site.cluster.sleep(30_000)
+    await line.stop()
+    await line.start()
+    await produce(line, site, 'both')
+    const copy = line.fork()
+    await produce(line, site, 'other1', 'other2', 'other3')
+    line.kill()
+    // The copy takes a record before it can see the archive.
+    bucket.faults.window('outage', line.cluster.nowMs, line.cluster.nowMs + 5000)
+    await copy.start([line])
+    await produce(copy, site, 'own')
+    await copy.cluster.sleep(30_000)
+    expect(JSON.stringify(await copy.adopt())).toContain('has other records than the bucket')
+    const { client } = copy.cluster
+    const topics = [{ name: site.topic.name, partitions: [{ partitionIndex: 0, offset: -1 }] }]
+    await client.call(client.anyBroker(), Api.deleteRecords, 2, { topics, timeoutMs: 5000 })
+    expect(JSON.stringify(await copy.adopt())).toContain('Iceberg table of clicks')
+    expect(await settle(copy, site)).toContain('own')
   }))
 
 test('A table keeps the rows that compaction has removed through a change of the leader', () => {

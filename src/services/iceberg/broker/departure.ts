@@ -5,6 +5,7 @@
 // `tier adopt`, because both histories have used the same epochs. A table then keeps only the rows
 // that the archive proves: the adoption has compared that with the log.
 import type { Shared } from '../../../broker/assembly/declaration.ts'
+import type { Comparison } from '../../../broker/history/adoption-method.ts'
 import { updateProperty } from '../../../broker/tier/membership.ts'
 import type { TablePlan } from '../../../broker/tier/tiering.ts'
 import { icebergMark, icebergRollback } from '../../../cluster/iceberg-rules.ts'
@@ -43,9 +44,29 @@ export function requestRollback(
   })
 }
 
-/** Plans a rollback for each table in the stores that are ahead, even if it is off here. */
-export async function planTables(broker: Shared, ahead: readonly string[]): Promise<TablePlan[]> {
+/**
+ * Plans a rollback for each table in the stores that are ahead, even if it is off here, and for the
+ * tables of the partitions in which the bucket's records replace others.
+ */
+export async function planTables(
+  broker: Shared,
+  ahead: readonly string[],
+  replaced: readonly Comparison[],
+): Promise<TablePlan[]> {
   const plans: TablePlan[] = []
+  const image = broker.member.image()
+  for (const [topicId, found] of Map.groupBy(replaced, (one) => one.topicId)) {
+    const [topic, store] = [image.topicById(topicId), image.property(icebergMark(topicId))]
+    if (topic === undefined || store === undefined || ahead.includes(store)) continue
+    const all = (name: 'replacedFrom' | 'stable'): number[] =>
+      Array.from(
+        topic.partitions.keys(),
+        (at) => found.find(({ index }) => index === at)?.[name] ?? Number.MAX_SAFE_INTEGER,
+      )
+    const departure = { ends: all('replacedFrom'), stables: all('stable') }
+    const message = `the Iceberg table of ${topic.name} ${SET_ASIDE}`
+    plans.push({ message, commit: () => requestRollback(broker, topicId, departure) })
+  }
   for (const bucket of broker.tiering?.tier.stores ?? []) {
     const topics = ahead.includes(bucket.name) ? broker.member.image().allTopics() : []
     await forEachConcurrent(topics, TOPICS_MAX, async (topic) => {

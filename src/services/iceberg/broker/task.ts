@@ -327,6 +327,9 @@ export class TableTask {
       const converted = await this.#converter.convert(reads, columnsOf(metadata), Boolean(accepts))
       if ((await accepts?.(converted.refusals)) === false) return false
       const { files, deadLetters, columns, stop } = converted
+      // Only a read passes deleted offsets, because `tier adopt` can bring records back there.
+      for (const [at, next] of nextOffsets.entries())
+        nextOffsets[at] = Math.min(next, stored.nextOffsets[at] ?? 0)
       for (const [at, { partition, to, epoch }] of reads.entries()) {
         epochs[partition] = epoch
         nextOffsets[partition] = at === stop?.slice ? stop.offset : to
