@@ -1,5 +1,6 @@
 // All that a task stores in each commit besides its state and its positions. Times and counts
 // stand under the name of their step, so a step that leaves the program finds them on its return.
+import type { Replayed } from './replay.ts'
 import type { Newest, PartitionTime, Sample, StepTime } from './time/time.ts'
 
 /** Numbers of records since the first start. */
@@ -42,6 +43,8 @@ export interface Progress {
   readonly clocks: Record<string, StepTime>
   readonly outputs: Record<string, { time: number }>
   readonly gates: Record<string, Holding>
+  /** By the step, its input and the total. */
+  replays?: Record<string, Replayed>
   /** By label. */
   readonly steps: Record<string, StepStatus>
   /** The number of messages to and from each task. */
